@@ -14,9 +14,9 @@ export type { Bytes } from './arguments/values.js';
 export { bounded } from './common/bounds.js';
 export { type Clock, systemClock } from './common/clock.js';
 export { type AnyErrorCode, type ErrorKind, type Outcome, STORE_CLOSED, StoreError } from './common/errors.js';
-export { leaving } from './common/generators.js';
+export { withReturnHook } from './common/generators.js';
 export { octets } from './common/octets.js';
-export { linked, onAbort } from './common/signals.js';
+export { linkSignals, onAbort } from './common/signals.js';
 export type { BarrierOptions } from './recipes/barrier.js';
 export type { Cache, CacheOptions } from './recipes/cache.js';
 export type { Schema } from './recipes/codecs.js';
@@ -78,7 +78,7 @@ export type {
 } from './store/kv-options.js';
 export { type LeaseCalls, LeaseKeeper } from './store/lease-keeper.js';
 export { type GrantOptions, type Lease, Leases, type TimeToLiveOptions } from './store/leases.js';
-export { type NumberedWrite, Numbering, type RetryVerdict, type Setback } from './store/numbering.js';
+export { type AttemptFailure, type DeduplicatedWrite, RequestIdIssuer, type RetryVerdict } from './store/numbering.js';
 export {
   type Comparison,
   type Conditions,

@@ -1,6 +1,6 @@
 /** The parts of the store's interface and of the recipes that backends, servers and the simulator build on. */
 
-export { participantIn } from './recipes/participant.js';
+export { parseParticipant } from './recipes/participant.js';
 export {
   type CopiedKey,
   changeInOrder,
@@ -11,22 +11,29 @@ export {
   ttlMsUntil,
 } from './recipes/queue/copying.js';
 export { Backlog } from './recipes/queue/dispatch/backlog.js';
-export { Dispatcher, dispatchHere } from './recipes/queue/dispatch/dispatcher.js';
-export { idsInLine } from './recipes/queue/group-jobs.js';
+export { Dispatcher, dispatchLocally } from './recipes/queue/dispatch/dispatcher.js';
+export { queuedIdsOfGroup } from './recipes/queue/group-jobs.js';
 export { idsOf, JOB_STATES, type JobState, jobOf, stateCountsOf, workerRecordsOf } from './recipes/queue/inspection.js';
 export { GROUP_LENGTH_MAX, isGroup, jobIn, QueueKeys, type StoredJob, unparsedJobIn } from './recipes/queue/keys.js';
 export { isAgeSampled } from './recipes/queue/readiness.js';
 export { QUEUES_PREFIX, queueIn } from './recipes/queue/registry.js';
 export { type JobWindow, windowOf } from './recipes/queue/windows.js';
-export { persist } from './recipes/retry.js';
-export { isMissed, keysOf, nameIn, runsOf, SCHEDULES_PREFIX } from './recipes/schedule/state.js';
-export { muteSlips } from './recipes/transact/slips.js';
-export type { Applicant, Ask, PlainPutOptions } from './store/backend.js';
+export { retryUntilAborted } from './recipes/retry.js';
+export { isMissed, keysOf, parseRuns, SCHEDULES_PREFIX, scheduleNameOf } from './recipes/schedule/state.js';
+export { muteTransactionWarnings } from './recipes/transact/slips.js';
+export type { DispatchWorker, PlainPutOptions, SendToDispatcher } from './store/backend.js';
 export { BasicStore } from './store/basic-store.js';
-export { watchWith } from './store/boundary.js';
+export { setAsyncLocalStorage } from './store/boundary.js';
 export { withBoundedKey } from './store/bounded-increments.js';
 export { type FoundLeader, LeaderRoute } from './store/leader-route.js';
-export { NumberedWrite, Numbering, type Setback } from './store/numbering.js';
+export { type AttemptFailure, DeduplicatedWrite, RequestIdIssuer } from './store/numbering.js';
 export { putOf } from './store/operations.js';
-export { type CallFacts, decide, inDoubtIf, isMemberUnfit, mayLeave, setbackOf } from './store/retries.js';
-export { wrapped } from './store/wrapped.js';
+export {
+  classifyFailure,
+  decideRetry,
+  mayAbandonMember,
+  preserveUnknownOutcome,
+  type RetryContext,
+  shouldTryOtherMember,
+} from './store/retries.js';
+export { instrumentBackend } from './store/wrapped.js';

@@ -3,11 +3,11 @@
 import { checks } from './arguments/kinds.js';
 import type { Bytes } from './arguments/values.js';
 import { invalid } from './common/errors.js';
-import { showCallers } from './common/stacks.js';
-import { WAITS } from './common/tracing.js';
+import { addCallerStacks } from './common/stacks.js';
+import { WAIT_TRACING } from './common/tracing.js';
 import { type BarrierOptions, barrier } from './recipes/barrier.js';
 import { Cache, type CacheOptions } from './recipes/cache.js';
-import { asBytes, checkedBy, type Schema } from './recipes/codecs.js';
+import { asBytes, type Schema, schemaCodec } from './recipes/codecs.js';
 import {
   type Leader,
   type LeaderOptions,
@@ -16,7 +16,7 @@ import {
   lead,
   leader,
 } from './recipes/election.js';
-import { during, type Lock, type LockedWork, type LockOptions, lock } from './recipes/lock.js';
+import { type Lock, type LockedWork, type LockOptions, lock, runWithLock } from './recipes/lock.js';
 import type { QueueOptions } from './recipes/queue/options.js';
 import { Queue } from './recipes/queue/queue.js';
 import { type QueuesOptions, queues } from './recipes/queue/registry.js';
@@ -32,22 +32,22 @@ import type { Tx } from './recipes/transact/tx.js';
 import { BytesValue, type Initial, type Value, valueOf } from './recipes/value.js';
 import { BasicStore, type CloseOptions } from './store/basic-store.js';
 
-function workOf<Result>(name: string, value: unknown): LockedWork<Result> {
+function checkCallback<Result>(name: string, value: unknown): LockedWork<Result> {
   return checks.callback<LockedWork<Result>>()(name, value);
 }
 
 /** Throws if options are passed after the callback. The mistake is easy to make, because Store.lead() does take its options last. */
-function checkOrder(owner: string, given: readonly unknown[]): void {
+function checkArgumentOrder(method: string, given: readonly unknown[]): void {
   const workAt = given.findIndex((argument) => typeof argument === 'function');
   if (workAt !== -1 && given.slice(workAt + 1).some((argument) => argument !== undefined)) {
-    throw invalid(`${owner} takes its options before the callback: ${owner}(name, options, work)`);
+    throw invalid(`${method} takes its options before the callback: ${method}(name, options, work)`);
   }
 }
 
 /** A shared key-value store with locks, elections, queues and other recipes. Every failed call rejects with a StoreError. */
 export abstract class Store extends BasicStore implements AsyncDisposable {
   static {
-    showCallers(Store.prototype);
+    addCallerStacks(Store.prototype);
   }
 
   /** Lets running jobs finish, then ends all calls, watches and renewals of this process. Safe to call twice. */
@@ -99,13 +99,15 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
   lock<Result>(name: string, options: LockOptions, work: LockedWork<Result>): Promise<Result>;
   lock(name: string, options?: LockOptions): Promise<Lock>;
   async lock<Result>(name: string, ...given: readonly unknown[]): Promise<Result | Lock> {
-    checkOrder('lock', given);
+    checkArgumentOrder('lock', given);
     const [options, work] = typeof given[0] === 'function' ? [undefined, given[0]] : given;
     // Reject a callback argument that is explicitly undefined. Treating that argument as omitted would return a lock that the caller does
     // not know to release.
-    const todo = given.length < 2 && work === undefined ? undefined : workOf<Result>('work', work);
-    const held = await WAITS.run({ kind: 'lock', name }, () => lock(this, name, options as LockOptions | undefined));
-    return todo === undefined ? held.keep() : await this.task(during(held, todo));
+    const callback = given.length < 2 && work === undefined ? undefined : checkCallback<Result>('work', work);
+    const held = await WAIT_TRACING.run({ kind: 'lock', name }, () =>
+      lock(this, name, options as LockOptions | undefined),
+    );
+    return callback === undefined ? held.toHandleReleasedOnClose() : await this.task(runWithLock(held, callback));
   }
 
   /** Like lock(), for up to `count` processes at a time. */
@@ -116,10 +118,10 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
     options: SemaphoreOptions,
     ...given: readonly unknown[]
   ): Promise<Result | Lock> {
-    checkOrder('semaphore', [options, ...given]);
-    const todo = given.length === 0 ? undefined : workOf<Result>('work', given[0]);
-    const held = await WAITS.run({ kind: 'semaphore', name }, () => semaphore(this, name, options));
-    return todo === undefined ? held.keep() : await this.task(during(held, todo));
+    checkArgumentOrder('semaphore', [options, ...given]);
+    const callback = given.length === 0 ? undefined : checkCallback<Result>('work', given[0]);
+    const held = await WAIT_TRACING.run({ kind: 'semaphore', name }, () => semaphore(this, name, options));
+    return callback === undefined ? held.toHandleReleasedOnClose() : await this.task(runWithLock(held, callback));
   }
 
   /**
@@ -129,7 +131,9 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
    * same barrier again without waiting.
    */
   async barrier(name: string, options: BarrierOptions): Promise<Lock> {
-    return (await WAITS.run({ kind: 'barrier', name }, () => barrier(this, name, options))).keep();
+    return (
+      await WAIT_TRACING.run({ kind: 'barrier', name }, () => barrier(this, name, options))
+    ).toHandleReleasedOnClose();
   }
 
   /**
@@ -193,6 +197,6 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
     if (schema !== undefined) standardSchema('schema', schema);
     return schema === undefined
       ? await Cache.open(this, options, asBytes)
-      : await Cache.open(this, options, checkedBy(schema));
+      : await Cache.open(this, options, schemaCodec(schema));
   }
 }

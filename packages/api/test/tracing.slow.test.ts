@@ -5,7 +5,7 @@ import { type TestContext, test } from 'node:test';
 import { inspect } from 'node:util';
 import { type Backend, op } from '@quorate/api';
 import { testStore } from '@quorate/replica/test-store';
-import { wrapped } from '../src/store/wrapped.js';
+import { instrumentBackend } from '../src/store/wrapped.js';
 import { STORES } from './stores.js';
 
 type Event = Readonly<Record<string, unknown>>;
@@ -44,7 +44,7 @@ test('a conditional put keeps its fast path, and is published', async (t) => {
   const result = { revision: 2, succeeded: true, results: [] };
   const backend: Partial<Backend> = { putIf: () => Promise.resolve(result) };
   const calls = listen(t, 'call');
-  assert.equal(await wrapped(backend as Backend).putIf?.('a', 0, 'secret', {}), result);
+  assert.equal(await instrumentBackend(backend as Backend).putIf?.('a', 0, 'secret', {}), result);
   assert.deepEqual(calls, [{ operation: 'put', key: 'a', result: undefined }]);
 });
 

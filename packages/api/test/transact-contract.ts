@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type KeyValue, op, type Tx, when } from '@quorate/api';
 import { z } from 'zod';
-import { unwatched } from '../src/store/boundary.js';
+import { runOutsideTransactionScope } from '../src/store/boundary.js';
 import type { Opened } from './stores.js';
 
 function texts(found: readonly (KeyValue | undefined)[]): string {
@@ -188,7 +188,7 @@ export function testTransactions(opened: () => Opened): void {
       await store.kv.create(keys[1], 'b');
       await store.kv.put(keys[2], 'c', { once: 'id' });
       await store.kv.increment('app/alone/n', { once: 'id' });
-      if (++runs === 2) await unwatched(() => other.kv.put(keys[0], 'x'));
+      if (++runs === 2) await runOutsideTransactionScope(() => other.kv.put(keys[0], 'x'));
       tx.put('app/alone/done', String((await tx.get('app/alone/n'))?.value));
       return texts(found);
     });

@@ -1,15 +1,15 @@
 /** Opens the archive that a cluster's settings name. */
-import { anchorsIn } from '@quorate/api/tls-files';
+import { parseTrustAnchors } from '@quorate/api/tls-files';
 import type { Bucket } from './bucket/bucket.js';
 import {
   type CredentialSource,
   credentialSource,
   defaultCredentials,
-  type IdentityDoubt,
+  type IdentityWarningListener,
   withFileVariables,
 } from './bucket/credentials.js';
 import { DirectoryBucket, type LastGeneration } from './bucket/directory-bucket.js';
-import { RETRY_POLICY, systemWaiter } from './bucket/retrying-bucket.js';
+import { RETRY_POLICY, systemRetryHooks } from './bucket/retrying-bucket.js';
 import { readSettingFile } from './bucket/setting-file.js';
 import {
   type BackupTarget,
@@ -39,10 +39,10 @@ export async function readKeyFile(path: string | undefined): Promise<BackupKey[]
   return path === undefined || path === 'none' ? [] : parseKeys(await readSettingFile('key file', path), path);
 }
 
-async function readAuthorities(name: string): Promise<string> {
+async function readCaFile(name: string): Promise<string> {
   const content = await readSettingFile('CA file', name);
   try {
-    return anchorsIn({ name, content });
+    return parseTrustAnchors({ name, content });
   } catch (error) {
     throw invalidSetting((error as Error).message);
   }
@@ -53,15 +53,17 @@ async function openCredentials(
   s3: S3Settings,
   env: Environment,
   ca: string | undefined,
-  doubt: IdentityDoubt,
+  warnIdentity: IdentityWarningListener,
 ): Promise<CredentialSource> {
-  const named = credentialSource(s3, env, doubt);
+  const named = credentialSource(s3, env, warnIdentity);
   const role =
     named === undefined ? (await import('./bucket/role-credentials.js')).roleCredentials(env, ca) : undefined;
   if (role !== undefined && env['AWS_PROFILE'])
-    doubt(`the role ${env['AWS_ROLE_ARN'] ?? 'of the container'} takes precedence over AWS_PROFILE; set only one`);
+    warnIdentity(
+      `the role ${env['AWS_ROLE_ARN'] ?? 'of the container'} takes precedence over AWS_PROFILE; set only one`,
+    );
   if (role !== undefined) return role;
-  const credentials = named ?? defaultCredentials(env, doubt);
+  const credentials = named ?? defaultCredentials(env, warnIdentity);
   await credentials();
   return credentials;
 }
@@ -70,16 +72,17 @@ async function openBucket(
   target: BackupTarget,
   { mustExist = false, lastGeneration, warn, env: given = process.env }: OpenArchiveOptions,
 ): Promise<Bucket> {
-  const doubt: IdentityDoubt = (reason, id) => warn?.(id ? `signing with the access key ${id}: ${reason}` : reason);
-  const env = withFileVariables(given, target.s3?.variables, doubt);
+  const warnIdentity: IdentityWarningListener = (reason, id) =>
+    warn?.(id ? `signing with the access key ${id}: ${reason}` : reason);
+  const env = withFileVariables(given, target.s3?.variables, warnIdentity);
   const location = checkBackupTarget(target, env);
   if (location.kind === 'directory') return new DirectoryBucket(location.url, location.path, mustExist, lastGeneration);
   const { s3 = {} } = target;
-  const ca = s3.caFile === undefined ? undefined : await readAuthorities(s3.caFile);
+  const ca = s3.caFile === undefined ? undefined : await readCaFile(s3.caFile);
   const credentials =
     s3.awsSdk === true
       ? await (await import('./bucket/sdk-credentials.js')).sdkCredentials(s3, env, location.region)
-      : await openCredentials(s3, env, ca, doubt);
+      : await openCredentials(s3, env, ca, warnIdentity);
   const { S3Bucket } = await import('./bucket/s3-bucket.js');
   return new S3Bucket(location, { credentials, ca });
 }
@@ -87,5 +90,5 @@ async function openBucket(
 /** Reads the files that the settings name, and rejects with an `invalid-setting` if one is unusable. It does not contact the bucket. */
 export async function openArchive(target: BackupTarget, options: OpenArchiveOptions = {}): Promise<Archive> {
   const archive = new Archive({ bucket: await openBucket(target, options), keys: await readKeyFile(target.keyFile) });
-  return options.waiting === undefined ? archive : archive.retrying(RETRY_POLICY, systemWaiter(options.waiting));
+  return options.waiting === undefined ? archive : archive.withRetries(RETRY_POLICY, systemRetryHooks(options.waiting));
 }

@@ -3,18 +3,31 @@ import { ArchiveError, BucketError } from './common/errors.js';
 import { type Moment, momentOf } from './common/moment.js';
 import { mapInParallel } from './common/prefetch.js';
 import type { Archive } from './format/archive.js';
-import { doneName, timelineName } from './format/names.js';
+import { manifestName, timelineName } from './format/names.js';
 import { longestKeepMs } from './format/notes.js';
-import { type Catalog, readAlone, type Timeline } from './read/catalog.js';
-import { type Full, isFinished, isInConflict, isSuspect, isUsable, listFulls, type UsableFull } from './read/fulls.js';
-import { ancestorsOf, chooseTimeline, leftEntries } from './read/lineage.js';
-import { type RestoreQuestion, type RestoreVerdict, restorable, type StateCheck } from './read/restorable.js';
+import { type Catalog, listSingleTimeline, type Timeline } from './read/catalog.js';
+import {
+  type FullBackup,
+  hasUnresolvedMismatch,
+  isFinished,
+  isSuspect,
+  isUsable,
+  listFullBackups,
+  type UsableFullBackup,
+} from './read/fulls.js';
+import { ancestorsOf, chooseTimeline, droppedEntryWarnings } from './read/lineage.js';
+import {
+  checkRestorable,
+  type RestoreCheckOptions,
+  type RestoreCheckResult,
+  type StateCheck,
+} from './read/restorable.js';
 
-const FULLS_MIN = 2;
+const FULL_BACKUPS_MIN = 2;
 /** Deletions at a time. The number is small, because the uploads share the connection. */
-const DELETIONS_MAX = 8;
+const PARALLEL_DELETIONS_MAX = 8;
 
-export interface Window {
+export interface RetentionPeriod {
   readonly nowMs: number;
   /** Milliseconds before `nowMs` for which every moment stays restorable. */
   readonly keepMs: number;
@@ -22,14 +35,14 @@ export interface Window {
 
 export interface RetentionPlan {
   /** The full backups to delete, oldest first. */
-  readonly fulls: readonly Full[];
+  readonly fulls: readonly FullBackup[];
   /** Log files that end at or before this index are deleted. */
   readonly logsThrough: number;
   /** The moment of the oldest full backup that stays. */
   readonly earliest: Moment | undefined;
 }
 
-export interface RetentionWindow extends Window {
+export interface RetentionOptions extends RetentionPeriod {
   /** The caller's writer id. Its unfinished full backups are deleted once a later one is usable. Another writer may still be uploading. */
   readonly writer?: string;
   /**
@@ -40,16 +53,16 @@ export interface RetentionWindow extends Window {
 }
 
 /** Returns the oldest full backup to keep: the newest one from before the retention period that leaves at least FULL_BACKUPS_MIN. */
-function baseOf(
-  usable: readonly UsableFull[],
-  { nowMs, keepMs, stepMsMax = Infinity }: RetentionWindow,
-): UsableFull | undefined {
+function oldestBackupToKeep(
+  usable: readonly UsableFullBackup[],
+  { nowMs, keepMs, stepMsMax = Infinity }: RetentionOptions,
+): UsableFullBackup | undefined {
   let laterMs = nowMs;
   let ageMs = 0;
   for (const [newer, full] of usable.toReversed().entries()) {
     ageMs += Math.min(laterMs - full.record.timeMs, stepMsMax);
     laterMs = full.record.timeMs;
-    if (ageMs >= keepMs && newer + 1 >= FULLS_MIN) return full;
+    if (ageMs >= keepMs && newer + 1 >= FULL_BACKUPS_MIN) return full;
   }
   return undefined;
 }
@@ -58,18 +71,18 @@ function baseOf(
  * Keeps the newest usable full backup before the retention period, everything after that full backup, and always two usable full backups. A
  * suspect full backup does not count.
  */
-export function planRetention(fulls: readonly Full[], window: RetentionWindow): RetentionPlan {
+export function planRetention(fulls: readonly FullBackup[], window: RetentionOptions): RetentionPlan {
   const usable = fulls.filter(isUsable);
   // A cluster on cloned disks may have higher indexes. Its full backup must not cause the deletion of a more recent one of the original.
-  const replacesLater = (full: UsableFull): boolean =>
+  const replacesLater = (full: UsableFullBackup): boolean =>
     usable.some(({ index, record }) => index < full.index && record.timeMs > full.record.timeMs);
   // Every full backup after an unresolved mismatch may have the same wrong state, and only an operator can decide.
-  const conflictIndex = fulls.find(isInConflict)?.index ?? Infinity;
-  const base = baseOf(
+  const conflictIndex = fulls.find(hasUnresolvedMismatch)?.index ?? Infinity;
+  const base = oldestBackupToKeep(
     usable.filter((full) => full.index < conflictIndex && !isSuspect(full) && !replacesLater(full)),
     window,
   );
-  const isAbandoned = (full: Full): boolean =>
+  const isAbandoned = (full: FullBackup): boolean =>
     !isFinished(full) && full.writer === window.writer && full.index < (usable.at(-1)?.index ?? 0);
   const oldest = base ?? usable[0];
   return {
@@ -81,7 +94,7 @@ export function planRetention(fulls: readonly Full[], window: RetentionWindow): 
 }
 
 /** Rejects unless the files that the plan keeps can restore both the latest moment and the oldest full backup, which is downloaded. */
-export async function proveRetention(
+export async function verifyRetentionPlan(
   archive: Archive,
   id: string,
   plan: RetentionPlan,
@@ -89,28 +102,28 @@ export async function proveRetention(
   signal?: AbortSignal,
 ): Promise<void> {
   if (!plan.fulls.some(isFinished)) return;
-  requireKeysOf(plan.fulls);
+  requireDecryptable(plan.fulls);
   // The whole log is listed to detect a second cluster on this timeline, because the full backup that stays could be that cluster's.
-  const timeline = await readAlone(archive, id, signal);
+  const timeline = await listSingleTimeline(archive, id, signal);
   const fulls = timeline.fulls.filter(({ name }) => !plan.fulls.some((full) => full.name === name));
   const { highestRevision } = timeline;
   const remaining = { url: archive.bucket.url, timelines: [{ ...timeline, fulls }], highestRevision };
   const oldest = fulls.filter((one) => isUsable(one) && one.index === plan.earliest?.index);
-  if (timeline.fulls.some((one) => isInConflict(one) && one.index <= (plan.earliest?.index ?? 0)))
+  if (timeline.fulls.some((one) => hasUnresolvedMismatch(one) && one.index <= (plan.earliest?.index ?? 0)))
     throw new ArchiveError('ambiguous', 'a full has come into dispute');
   if (oldest.length === 0) throw new ArchiveError('missing', 'the oldest full that was to stay has vanished');
   // The plan may have missed that a clone of the cluster could have written this backup, because only the whole log shows that.
   const full = oldest.find((one) => !isSuspect(one))?.name;
   if (full === undefined) throw new ArchiveError('ambiguous', 'the oldest full that was to stay is in doubt');
-  await requireRestorable(archive, remaining, { evidence: 'listed', signal });
-  await requireRestorable(archive, remaining, { evidence: 'read', full, isFullAlone: true, checkState, signal });
+  await requireRestorable(archive, remaining, { depth: 'listed', signal });
+  await requireRestorable(archive, remaining, { depth: 'read', full, isFullBackupOnly: true, checkState, signal });
 }
 
 /**
  * Refuses to delete backups that the keys cannot decrypt. The key file may have been replaced by mistake, and the right key may still
  * exist.
  */
-function requireKeysOf(deleted: readonly Full[]): void {
+function requireDecryptable(deleted: readonly FullBackup[]): void {
   const unread = deleted.find(({ problem }) => problem?.kind === 'wrong-key')?.problem;
   if (unread !== undefined) throw unread;
 }
@@ -118,14 +131,14 @@ function requireKeysOf(deleted: readonly Full[]): void {
 async function requireRestorable(
   archive: Archive,
   remaining: Catalog,
-  question: RestoreQuestion,
-): Promise<RestoreVerdict> {
-  const verdict = await restorable(archive, remaining, question);
+  options: RestoreCheckOptions,
+): Promise<RestoreCheckResult> {
+  const verdict = await checkRestorable(archive, remaining, options);
   if (verdict.problem !== undefined) throw verdict.problem;
   return verdict;
 }
 
-class Deletions {
+class FileDeleter {
   count = 0;
   readonly #archive: Archive;
   readonly #signal: AbortSignal | undefined;
@@ -135,34 +148,34 @@ class Deletions {
     this.#signal = signal;
   }
 
-  async files(names: readonly string[]): Promise<void> {
+  async deleteFiles(names: readonly string[]): Promise<void> {
     const remove = async (name: string, signal: AbortSignal): Promise<void> => {
       await this.#archive.bucket.delete(name, signal);
       this.count++;
     };
-    for (let at = 0; at < names.length; at += DELETIONS_MAX)
-      await mapInParallel(names.slice(at, at + DELETIONS_MAX), remove, this.#signal);
+    for (let at = 0; at < names.length; at += PARALLEL_DELETIONS_MAX)
+      await mapInParallel(names.slice(at, at + PARALLEL_DELETIONS_MAX), remove, this.#signal);
   }
 
   /** Deletes the manifest first, so that no restore chooses a full backup that has lost parts. */
-  async full(full: Full): Promise<void> {
+  async deleteFullBackup(full: FullBackup): Promise<void> {
     const names = full.files.map(({ name }) => name);
-    await this.files(names.filter((name) => name === doneName(full)));
-    await this.files(names.filter((name) => name !== doneName(full)));
+    await this.deleteFiles(names.filter((name) => name === manifestName(full)));
+    await this.deleteFiles(names.filter((name) => name !== manifestName(full)));
   }
 
-  async logs(timeline: string, through: number): Promise<void> {
+  async deleteLogFiles(timeline: string, through: number): Promise<void> {
     const names: string[] = [];
     for await (const { name, last } of this.#archive.listLogs(timeline, 0, this.#signal)) {
       if (last > through) break;
-      if (names.push(name) === DELETIONS_MAX) await this.files(names.splice(0));
+      if (names.push(name) === PARALLEL_DELETIONS_MAX) await this.deleteFiles(names.splice(0));
     }
-    await this.files(names);
+    await this.deleteFiles(names);
   }
 
-  async folder(folder: string): Promise<void> {
+  async deleteFolder(folder: string): Promise<void> {
     for await (const page of this.#archive.bucket.list(folder, '', this.#signal))
-      await this.files(page.map(({ name }) => name));
+      await this.deleteFiles(page.map(({ name }) => name));
   }
 }
 
@@ -179,18 +192,19 @@ export async function applyRetention(
   plan: RetentionPlan,
   signal?: AbortSignal,
 ): Promise<RetentionResult> {
-  const deletions = new Deletions(archive, signal);
+  const deleter = new FileDeleter(archive, signal);
   try {
     for (const full of plan.fulls) {
       // A backup that looks unfinished is checked again: the listing may have missed its manifest, as when the disk was briefly unmounted.
-      if (isFinished(full) || !(await archive.bucket.has(doneName(full), signal))) await deletions.full(full);
+      if (isFinished(full) || !(await archive.bucket.has(manifestName(full), signal)))
+        await deleter.deleteFullBackup(full);
     }
-    if (plan.logsThrough > 0) await deletions.logs(timeline, plan.logsThrough);
+    if (plan.logsThrough > 0) await deleter.deleteLogFiles(timeline, plan.logsThrough);
   } catch (error) {
     if (!(error instanceof BucketError)) throw error;
-    return { deleted: deletions.count, refused: error };
+    return { deleted: deleter.count, refused: error };
   }
-  return { deleted: deletions.count, refused: undefined };
+  return { deleted: deleter.count, refused: undefined };
 }
 
 /** Returns the catalog that the deletion of whole timelines would leave. */
@@ -199,7 +213,7 @@ export function withoutTimelines(catalog: Catalog, ids: readonly string[]): Cata
 }
 
 /** Returns the timelines that have a descendant with a full backup before `startMs`, and no ancestor that stays. Ancestors come first. */
-function replacedBefore(catalog: Catalog, startMs: number): string[] {
+function timelinesReplacedBefore(catalog: Catalog, startMs: number): string[] {
   const replaced = new Set(
     catalog.timelines
       .filter(({ earliest }) => earliest !== undefined && earliest.timeMs <= startMs)
@@ -227,35 +241,35 @@ function replacedBefore(catalog: Catalog, startMs: number): string[] {
 export async function planPrune(
   archive: Archive,
   catalog: Catalog,
-  { nowMs, keepMs }: Window,
+  { nowMs, keepMs }: RetentionPeriod,
   checkState?: StateCheck,
 ): Promise<string[]> {
   const startMs = nowMs - Math.max(keepMs, ...catalog.timelines.map(({ notes }) => longestKeepMs(notes.ends)));
-  const ids = replacedBefore(catalog, startMs);
+  const ids = timelinesReplacedBefore(catalog, startMs);
   if (ids.length === 0) return ids;
   // This check uses all timelines, because the deletion could otherwise hide an ambiguity that the operator must resolve.
-  for (const { parent, problem } of leftEntries(catalog, chooseTimeline(catalog)))
+  for (const { parent, problem } of droppedEntryWarnings(catalog, chooseTimeline(catalog)))
     if (ids.includes(parent)) throw new ArchiveError('ambiguous', problem, { choices: [parent] });
-  requireKeysOf(catalog.timelines.flatMap(({ id, fulls }) => (ids.includes(id) ? fulls : [])));
+  requireDecryptable(catalog.timelines.flatMap(({ id, fulls }) => (ids.includes(id) ? fulls : [])));
   const remaining = withoutTimelines(catalog, ids);
-  const latest = await requireRestorable(archive, remaining, { evidence: 'read', checkState });
-  const { reading } = await restorable(archive, catalog, { evidence: 'listed' });
+  const latest = await requireRestorable(archive, remaining, { depth: 'read', checkState });
+  const { reader } = await checkRestorable(archive, catalog, { depth: 'listed' });
   // If the current backup may hold wrong data, an earlier timeline may have the only correct state, or the only evidence.
-  const [doubt] = reading?.caveats ?? [];
-  if (doubt !== undefined) throw new ArchiveError('ambiguous', doubt, { choices: ids });
+  const [caveat] = reader?.caveats ?? [];
+  if (caveat !== undefined) throw new ArchiveError('ambiguous', caveat, { choices: ids });
   const fulls = remaining.timelines.flatMap((timeline) => timeline.fulls.filter(isUsable));
   const oldest = fulls.findLast(({ record }) => record.timeMs <= startMs);
-  if (oldest === undefined || oldest.name === latest.reading?.full.name) return ids;
+  if (oldest === undefined || oldest.name === latest.reader?.full.name) return ids;
   const start = { timeline: oldest.timeline, full: oldest.name };
-  await requireRestorable(archive, remaining, { evidence: 'read', ...start, isFullAlone: true, checkState });
+  await requireRestorable(archive, remaining, { depth: 'read', ...start, isFullBackupOnly: true, checkState });
   return ids;
 }
 
 /** Deletes a whole timeline, and returns the number of its files. The record goes last, so an interrupted deletion can be repeated. */
 export async function deleteTimeline(archive: Archive, timeline: string, signal?: AbortSignal): Promise<number> {
-  const deletions = new Deletions(archive, signal);
-  for (const full of await listFulls(archive, timeline, signal)) await deletions.full(full);
-  await deletions.folder(`${timeline}/`);
-  await deletions.files([timelineName(timeline)]);
-  return deletions.count;
+  const deleter = new FileDeleter(archive, signal);
+  for (const full of await listFullBackups(archive, timeline, signal)) await deleter.deleteFullBackup(full);
+  await deleter.deleteFolder(`${timeline}/`);
+  await deleter.deleteFiles([timelineName(timeline)]);
+  return deleter.count;
 }

@@ -7,10 +7,10 @@ import { MemoryBucket } from '../src/bucket/memory-bucket.js';
 import { ArchiveError, BucketError } from '../src/common/errors.js';
 import { Archive } from '../src/format/archive.js';
 import type { LogContent } from '../src/format/log-file.js';
-import { type LogRef, parseLogName } from '../src/format/names.js';
+import { type LogFileRef, parseLogName } from '../src/format/names.js';
 import { id, inMemory, KEY, momentAt, OTHER_KEY, restore, timelineOf, Writer } from './history.js';
 
-const REF: LogRef = { timeline: id('1'), writer: id('a'), first: 1, last: 2 };
+const REF: LogFileRef = { timeline: id('1'), writer: id('a'), first: 1, last: 2 };
 const SIZE_AT = 10;
 
 function logOf(data: Uint8Array): LogContent {
@@ -159,12 +159,12 @@ test('names with impossible ranges are not log files', () => {
 
 test('only the latest rehearsal is kept, unless the bucket is locked', async () => {
   const { archive, bucket } = inMemory();
-  assert.equal(await archive.readRehearsal(id('1')), undefined);
-  for (const index of [1, 2]) await archive.writeRehearsal(id('1'), momentAt(index));
-  assert.deepEqual([await archive.readRehearsal(id('1')), bucket.files.size], [momentAt(2), 1]);
+  assert.equal(await archive.readVerification(id('1')), undefined);
+  for (const index of [1, 2]) await archive.writeVerification(id('1'), momentAt(index));
+  assert.deepEqual([await archive.readVerification(id('1')), bucket.files.size], [momentAt(2), 1]);
   bucket.delete = () => Promise.reject(new BucketError('denied', 'locked'));
-  await archive.writeRehearsal(id('1'), momentAt(3));
-  assert.deepEqual([await archive.readRehearsal(id('1')), bucket.files.size], [momentAt(3), 2]);
+  await archive.writeVerification(id('1'), momentAt(3));
+  assert.deepEqual([await archive.readVerification(id('1')), bucket.files.size], [momentAt(3), 2]);
 });
 
 test('the files of format 1 stay readable', async () => {

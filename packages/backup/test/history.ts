@@ -7,15 +7,15 @@ import { BackupKey } from '../src/format/keys.js';
 import type { LogEntry, LogLink } from '../src/format/log-file.js';
 import type { TimelineRecord } from '../src/format/records.js';
 import { readCatalog } from '../src/read/catalog.js';
-import type { ArchiveReadOptions, Target } from '../src/read/plan.js';
-import { Reading } from '../src/read/reading.js';
+import type { ArchiveReadOptions, RestoreTarget } from '../src/read/plan.js';
+import { RestoreReader } from '../src/read/reading.js';
 
 export const KEY: BackupKey = new BackupKey(Buffer.alloc(32, 1));
 export const OTHER_KEY: BackupKey = new BackupKey(Buffer.alloc(32, 2));
-export const LATEST: Target = { kind: 'latest' };
+export const LATEST: RestoreTarget = { kind: 'latest' };
 
 export const id = (digit: string): string => digit.repeat(16);
-export const at = (second: number): Target => ({ kind: 'time', timeMs: second * 1000 });
+export const at = (second: number): RestoreTarget => ({ kind: 'time', timeMs: second * 1000 });
 export const momentAt = (index: number): Moment => ({ index, revision: 2 * index, timeMs: index * 1000 });
 
 export function range(first: number, last: number): number[] {
@@ -74,14 +74,14 @@ export class Writer {
     const texts = ['secret state ', `at ${index}`];
     const parts = await Promise.all(texts.map((text, part) => archive.sealPart(ref, part, Buffer.from(text))));
     const fields = { timeline, writer: this.id, term: this.term, clusterVersion: 6, stateHash: 'hash', parts };
-    const done = await archive.sealDone({ ...this.momentAt(index), ...fields, ...(leadership && { leadership }) });
+    const done = await archive.sealManifest({ ...this.momentAt(index), ...fields, ...(leadership && { leadership }) });
     for (const file of isFinished ? [...parts, done] : parts) await archive.put(file);
     return done.name.slice(0, -'/done'.length);
   }
 }
 
 export interface Restored {
-  readonly reading: Reading;
+  readonly reading: RestoreReader;
   readonly state: string;
   readonly texts: readonly string[];
   /** The index of the full, and of the last entry. */
@@ -91,10 +91,10 @@ export interface Restored {
 /** Reads up to a target, and checks that the entries follow the full without a gap. */
 export async function restore(
   archive: Archive,
-  target: Target = LATEST,
+  target: RestoreTarget = LATEST,
   options: ArchiveReadOptions = {},
 ): Promise<Restored> {
-  const reading = await Reading.open(archive, await readCatalog(archive), target, options);
+  const reading = await RestoreReader.open(archive, await readCatalog(archive), target, options);
   let state = '';
   for await (const bytes of reading.state()) state += Buffer.from(bytes).toString();
   const texts: string[] = [];

@@ -8,7 +8,7 @@ import { prefetch } from '../src/common/prefetch.js';
 import type { Archive } from '../src/format/archive.js';
 import { logName } from '../src/format/names.js';
 import { readCatalog } from '../src/read/catalog.js';
-import { logEnd } from '../src/read/runs.js';
+import { findLogEnd } from '../src/read/runs.js';
 import { at, id, inMemory, LATEST, momentAt, range, restore, Writer } from './history.js';
 
 interface Backup {
@@ -100,7 +100,7 @@ describe('lost and damaged files', () => {
       [timeline?.gaps, timeline?.latest, timeline?.highestRevision],
       [[{ first: 31, last: 40 }], momentAt(30), 100],
     );
-    assert.equal((await logEnd(archive, id('1'), 25)).file?.name, logTo(30));
+    assert.equal((await findLogEnd(archive, id('1'), 25)).file?.name, logTo(30));
   });
 
   test('a damaged log file fails only the readings that need it', async () => {
@@ -143,7 +143,7 @@ describe('lost and damaged files', () => {
 
   test('a later full or a rehearsal reveals a lost tail', async () => {
     const { archive, bucket, writer } = await backup();
-    await archive.writeRehearsal(id('1'), momentAt(45));
+    await archive.writeVerification(id('1'), momentAt(45));
     bucket.files.delete(logTo(50));
     await assert.rejects(restore(archive), {
       kind: 'missing',
@@ -187,7 +187,7 @@ describe('two writers', () => {
     bucket.files.delete(logTo(40));
     await new Writer(archive, 'c').log(28, 52);
     assert.deepEqual((await restore(archive)).span, [25, 60]);
-    assert.equal((await logEnd(archive, id('1'), 25)).index, 60);
+    assert.equal((await findLogEnd(archive, id('1'), 25)).index, 60);
   });
 
   test('overlaps that differ are a fork, even before the newest full', async () => {

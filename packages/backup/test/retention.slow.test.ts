@@ -3,13 +3,13 @@ import { test } from 'node:test';
 import * as fc from 'fast-check';
 import { BucketError } from '../src/common/errors.js';
 import type { Archive } from '../src/format/archive.js';
-import { listFulls } from '../src/read/fulls.js';
+import { listFullBackups } from '../src/read/fulls.js';
 import { applyRetention, planRetention, type RetentionResult } from '../src/retention.js';
 import { at, id, inMemory, range, restore, Writer } from './history.js';
 
 async function clean(archive: Archive, nowSecond: number, keepSeconds: number): Promise<RetentionResult> {
   const window = { nowMs: nowSecond * 1000, keepMs: keepSeconds * 1000, writer: id('a') };
-  return applyRetention(archive, id('1'), planRetention(await listFulls(archive, id('1')), window));
+  return applyRetention(archive, id('1'), planRetention(await listFullBackups(archive, id('1')), window));
 }
 
 test('the newest full before the window stays with everything after it, and always two fulls', async () => {
@@ -22,7 +22,7 @@ test('the newest full before the window stays with everything after it, and alwa
   await writer.full(35, false);
   await writer.full(45, false);
   await new Writer(archive, 'b').full(25, false);
-  const indexes = async (): Promise<number[]> => (await listFulls(archive, id('1'))).map(({ index }) => index);
+  const indexes = async (): Promise<number[]> => (await listFullBackups(archive, id('1'))).map(({ index }) => index);
   assert.deepEqual(await clean(archive, 50, 21), { deleted: 6, refused: undefined });
   assert.deepEqual(await indexes(), [20, 25, 30, 40, 45]);
   await clean(archive, 1000, 1);
@@ -41,10 +41,10 @@ test('a full that cannot be used does not count as one of the two', async () => 
 test('a second listing reads only the new fulls', async () => {
   const { archive, bucket } = inMemory();
   await new Writer(archive).full(10);
-  const earlier = await listFulls(archive, id('1'));
+  const earlier = await listFullBackups(archive, id('1'));
   await new Writer(archive).full(20);
   const before = bucket.requests.get;
-  const fulls = await listFulls(archive, id('1'), undefined, earlier);
+  const fulls = await listFullBackups(archive, id('1'), undefined, earlier);
   assert.deepEqual([fulls.map(({ record }) => record?.index), bucket.requests.get - before], [[10, 20], 1]);
 });
 
@@ -73,7 +73,7 @@ test('after any clean-up, even one that is refused halfway, every moment of the 
       const { refused } = await clean(archive, last, keep);
       assert.equal(refused !== undefined, allowed < 0);
     }
-    const fulls = (await listFulls(archive, id('1'))).filter(({ record, problem }) => record ?? problem);
+    const fulls = (await listFullBackups(archive, id('1'))).filter(({ record, problem }) => record ?? problem);
     const first = Math.min(Math.max(0, last - keep), fulls[0]?.index ?? 0);
     for (const second of range(first, last)) assert.equal((await restore(archive, at(second))).span[1], second);
   });

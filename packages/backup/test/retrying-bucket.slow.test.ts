@@ -18,7 +18,7 @@ class Bench {
   readonly bucket = new RetryingBucket(this.memory, RETRY_POLICY, {
     nowMs: () => this.nowMs,
     after: (forMs, fire) => this.after(forMs, fire),
-    waits: (_request, problem) => void this.problems.push(problem),
+    onDelay: (_request, problem) => void this.problems.push(problem),
   });
 
   after(forMs: number, fire: () => void): () => void {

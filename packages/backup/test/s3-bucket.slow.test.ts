@@ -8,7 +8,7 @@ import type { AddressInfo } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { type IssuedFiles, TestCa } from '@quorate/testkit/common/test-ca';
 import type { Bucket } from '../src/bucket/bucket.js';
-import { RETRY_POLICY, RetryingBucket, systemWaiter } from '../src/bucket/retrying-bucket.js';
+import { RETRY_POLICY, RetryingBucket, systemRetryHooks } from '../src/bucket/retrying-bucket.js';
 import { S3Bucket } from '../src/bucket/s3-bucket.js';
 import type { S3Location } from '../src/bucket/target.js';
 import { checkBackupTarget } from '../src/bucket/target.js';
@@ -97,7 +97,7 @@ test('a listing in another order is read whole and sorted, or fails if names hav
   const retrying = new RetryingBucket(
     (await scripted(t, [...late, ...late, ...late])).bucket,
     RETRY_POLICY,
-    systemWaiter(() => {}),
+    systemRetryHooks(() => {}),
   );
   await assert.rejects(namesIn(retrying), /does not list names in order/);
 });
@@ -134,7 +134,7 @@ test('every kind of request outlasts passing faults, also the first of a command
   const policy = { ...RETRY_POLICY, retryMsMax: 1, firstContactMs: 0 };
   for (const [request, replies, expected] of requests) {
     const problems: string[] = [];
-    const waiter = systemWaiter((problem) => problems.push(problem));
+    const waiter = systemRetryHooks((problem) => problems.push(problem));
     assert.deepEqual(await request(new RetryingBucket((await scripted(t, replies)).bucket, policy, waiter)), expected);
     assert.match(problems[0] ?? '', /failed: (status 503|the listing is cut off)/);
   }

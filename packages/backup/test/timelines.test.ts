@@ -3,13 +3,19 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { BucketError } from '../src/common/errors.js';
 import type { Archive } from '../src/format/archive.js';
-import { noteBad, noteEnd, noteSuspicion, noteUnchosen, noteUnproven } from '../src/format/notes.js';
+import {
+  flagDamagedFile,
+  flagSuspectBackup,
+  recordAutoBranch,
+  recordLogEnd,
+  recordUnprovenOrigin,
+} from '../src/format/notes.js';
 import type { TimelineRecord } from '../src/format/records.js';
 import { readCatalog, readTimelines } from '../src/read/catalog.js';
-import { listFulls } from '../src/read/fulls.js';
-import { inheritedConflicts, otherTimelines } from '../src/read/lineage.js';
-import { restorable } from '../src/read/restorable.js';
-import { deleteTimeline, planPrune, planRetention, proveRetention } from '../src/retention.js';
+import { listFullBackups } from '../src/read/fulls.js';
+import { inheritedSuspectBackups, otherTimelines } from '../src/read/lineage.js';
+import { checkRestorable } from '../src/read/restorable.js';
+import { deleteTimeline, planPrune, planRetention, verifyRetentionPlan } from '../src/retention.js';
 import { at, id, inMemory, LATEST, momentAt, OTHER_KEY, restore, timelineOf, Writer } from './history.js';
 
 /** A timeline that began at `second`, from its parent's entry `index`. */
@@ -160,7 +166,7 @@ test('pruning stops at damage in any file that the start of the window or the la
 
 test('a child that nobody chose needs a choice, and does not let its parent be pruned', async () => {
   const { archive } = await withChild();
-  await noteUnchosen(archive, id('1'), id('2'));
+  await recordAutoBranch(archive, id('1'), id('2'));
   for (const asked of [restore, prunedLongAfter])
     await assert.rejects(asked(archive), { kind: 'ambiguous', choices: [id('1'), id('2')] });
 });
@@ -180,7 +186,7 @@ test('a moment before a child is not looked up in a parent that may have run bes
   const grown = await withChild();
   await new Writer(grown.archive).log(21, 22);
   const copied = await withChild();
-  await noteUnchosen(copied.archive, id('1'), id('2'));
+  await recordAutoBranch(copied.archive, id('1'), id('2'));
   for (const { archive } of [grown, copied]) {
     await assert.rejects(restore(archive, at(15), { timeline: id('2') }), { kind: 'ambiguous', choices: [id('1')] });
     assert.deepEqual((await restore(archive, at(15), { timeline: id('1') })).span, [0, 15]);
@@ -197,8 +203,8 @@ test('pruning keeps a parent whose cluster has taken a full within the window', 
 
 test('pruning keeps the longest window that a leader has noted', async () => {
   const { archive } = await withChild();
-  await noteEnd(archive, id('2'), { index: 110, keepMs: 950_000, writer: id('a') });
-  await noteEnd(archive, id('2'), { index: 120, keepMs: 1_000, writer: id('b') });
+  await recordLogEnd(archive, id('2'), { index: 110, keepMs: 950_000, writer: id('a') });
+  await recordLogEnd(archive, id('2'), { index: 120, keepMs: 1_000, writer: id('b') });
   assert.deepEqual(await prunedLongAfter(archive), []);
 });
 
@@ -235,9 +241,9 @@ test('a child inherits the warning of each full in doubt, since it may have been
   await new Writer(archive, 'a', timelineOf('1')).full(10);
   await fill(archive, childOf('1', '2', 30, 20));
   assert.deepEqual((await restore(archive)).reading.warnings, []);
-  const [full] = await listFulls(archive, id('1'));
+  const [full] = await listFullBackups(archive, id('1'));
   assert.ok(full);
-  await noteSuspicion(archive, full, 'doubt');
+  await flagSuspectBackup(archive, full, 'doubt');
   assert.match((await restore(archive)).reading.warnings.join(), /may be wrong/);
 });
 
@@ -248,16 +254,16 @@ test('a restore from a distant ancestor inherits its caveats, wherever the timel
   await fill(archive, childOf('1', '2', 30, 5));
   await fill(archive, childOf('2', '3', 60, 50, 50));
   await fill(archive, childOf('3', '4', 90, 0, 80));
-  const full = (await listFulls(archive, id('1'))).at(-1);
+  const full = (await listFullBackups(archive, id('1'))).at(-1);
   assert.ok(full);
   for (const [suspicion, expected] of [
     ['doubt', [0, 0, 0, 1]],
     ['dispute', [0, 1, 1, 1]],
   ] as const) {
-    await noteSuspicion(archive, full, suspicion);
+    await flagSuspectBackup(archive, full, suspicion);
     const catalog = await readCatalog(archive);
     assert.deepEqual(
-      catalog.timelines.map(({ record }) => inheritedConflicts(catalog, record).length),
+      catalog.timelines.map(({ record }) => inheritedSuspectBackups(catalog, record).length),
       expected,
     );
   }
@@ -323,9 +329,9 @@ test('retention that has not seen the whole log does not make a suspect full the
   const { archive } = await withStray();
   await new Writer(archive, 'a').full(40);
   const window = { nowMs: 40_000, keepMs: 5_000, stepMsMax: 60_000, writer: id('a') };
-  const plan = planRetention(await listFulls(archive, id('1')), window);
+  const plan = planRetention(await listFullBackups(archive, id('1')), window);
   assert.equal(plan.earliest?.index, 30);
-  await assert.rejects(proveRetention(archive, id('1'), plan), /in doubt/);
+  await assert.rejects(verifyRetentionPlan(archive, id('1'), plan), /in doubt/);
 });
 
 const suspectsAfter = async (write: (archive: Archive) => Promise<unknown>): Promise<number[]> => {
@@ -382,7 +388,7 @@ test("retention keeps the original's later full, although a copy of the disks is
   original.momentAt = (index) => ({ ...momentAt(index), timeMs: 45_000 });
   await original.full(20, true, OF_COPY);
   const deletedAt = async (nowMs: number): Promise<number[]> =>
-    planRetention(await listFulls(archive, id('1')), { nowMs, keepMs: 10_000 }).fulls.map(({ index }) => index);
+    planRetention(await listFullBackups(archive, id('1')), { nowMs, keepMs: 10_000 }).fulls.map(({ index }) => index);
   assert.deepEqual(await deletedAt(50_000), []);
   await copy.log(41, 60);
   await copy.full(50);
@@ -399,7 +405,7 @@ test("a restored cluster's timeline inherits the doubt about a copy of the disks
 test('a second restore, which goes back to the first timeline, inherits its doubt too', async () => {
   const { archive } = inMemory();
   await fill(archive, timelineOf('1'));
-  await noteUnproven(archive, id('1'), 10);
+  await recordUnprovenOrigin(archive, id('1'), 10);
   await new Writer(archive).full(20);
   await fill(archive, childOf('1', '2', 100, 20));
   assert.deepEqual((await restore(archive)).reading.caveats, []);
@@ -410,11 +416,11 @@ test('a second restore, which goes back to the first timeline, inherits its doub
 test('neither retention nor pruning relies on a full that a rehearsal has found bad', async () => {
   const { archive } = await withChild();
   const writer = new Writer(archive, 'a', childOf('1', '2', 100, 10));
-  await noteBad(archive, await writer.full(110));
+  await flagDamagedFile(archive, await writer.full(110));
   const newest = await writer.full(120);
-  const plan = planRetention(await listFulls(archive, id('2')), { nowMs: 130_000, keepMs: 15_000 });
-  await assert.rejects(proveRetention(archive, id('2'), plan), /110-a.*verify` has failed at it/);
-  await noteBad(archive, newest);
+  const plan = planRetention(await listFullBackups(archive, id('2')), { nowMs: 130_000, keepMs: 15_000 });
+  await assert.rejects(verifyRetentionPlan(archive, id('2'), plan), /110-a.*verify` has failed at it/);
+  await flagDamagedFile(archive, newest);
   await assert.rejects(prunedLongAfter(archive), /120-a.*verify` has failed at it/);
 });
 
@@ -422,9 +428,9 @@ test('retention keeps the full before a dispute, however many follow, and prunin
   const { archive } = inMemory();
   await fill(archive, timelineOf('1'));
   for (const index of [10, 20]) await new Writer(archive).full(index);
-  await noteSuspicion(archive, { timeline: id('1'), writer: id('a'), index: 10 }, 'dispute');
+  await flagSuspectBackup(archive, { timeline: id('1'), writer: id('a'), index: 10 }, 'dispute');
   await new Writer(archive).full(30);
-  assert.deepEqual(planRetention(await listFulls(archive, id('1')), { nowMs: 90_000, keepMs: 15_000 }).fulls, []);
+  assert.deepEqual(planRetention(await listFullBackups(archive, id('1')), { nowMs: 90_000, keepMs: 15_000 }).fulls, []);
   await fill(archive, childOf('1', '2', 100, 30, 30));
   await assert.rejects(prunedLongAfter(archive), { kind: 'ambiguous', message: /found a difference/ });
 });
@@ -434,7 +440,7 @@ test('a restore does not stop short of the entries that its catalog has seen', a
   const last = await fill(archive, timelineOf('1'));
   const catalog = await readCatalog(archive);
   bucket.files.delete(last);
-  const { problem } = await restorable(archive, catalog, { evidence: 'listed' });
+  const { problem } = await checkRestorable(archive, catalog, { depth: 'listed' });
   assert.match(problem?.message ?? '', /entries 11 to 20, which existed according to an earlier listing/);
 });
 
@@ -449,10 +455,10 @@ test("beside a copy with a longer log, only the chosen writer's files and notes 
       ['a', 20],
       ['b', 30],
     ] as const)
-      await noteEnd(archive, id('1'), { index, keepMs: 0, writer: id(digit) });
+      await recordLogEnd(archive, id('1'), { index, keepMs: 0, writer: id(digit) });
     const options = { writers: [id('a')] };
     assert.deepEqual((await restore(archive, LATEST, options)).span, [0, 20]);
-    await noteEnd(archive, id('1'), { index: 25, keepMs: 0, writer: id('c') });
+    await recordLogEnd(archive, id('1'), { index: 25, keepMs: 0, writer: id('c') });
     assert.match((await restore(archive, LATEST, options)).reading.warnings.join(), /c{16} had reached entry 25/);
     bucket.files.delete(last);
     await assert.rejects(restore(archive, LATEST, options), /entries 11 to 20, .* the note of writer a/);

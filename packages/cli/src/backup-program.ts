@@ -3,7 +3,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { addBucketCommands } from './backup/bucket-program.js';
 import type { CliIo } from './common/io.js';
-import { type ClientFlags, contextOf, type Reach, timeoutOption } from './connection/client-command.js';
+import { type ClientFlags, type ConnectionSettings, contextOf, timeoutOption } from './connection/client-command.js';
 import { addUserOption, credentialsOf } from './connection/credentials.js';
 import { endpointOption } from './connection/endpoint-option.js';
 import { endpointsFrom } from './connection/endpoints.js';
@@ -92,15 +92,15 @@ function addMigrate(program: Command, io: CliIo): void {
     .action(
       async ({ from, to, untilSynced, replaceTarget, rate: keysPerSecond, json, users, ...flags }: MigrateFlags) => {
         const { migrate } = await import('./migrate/command.js');
-        const reach = (list: string, user = ''): Reach => ({
+        const connection = (list: string, user = ''): ConnectionSettings => ({
           addresses: endpointsFrom([list], undefined),
           tls: commandTls(flags, io, [list]),
           credentials: credentialsOf({ user }, io),
           timeoutMs: MIGRATE_TIMEOUT_MS,
         });
         await migrate(io, {
-          from: reach(from, flags.fromUser),
-          to: reach(to, flags.toUser),
+          from: connection(from, flags.fromUser),
+          to: connection(to, flags.toUser),
           usersFile: users,
           untilSynced: untilSynced === true,
           replaceTarget: replaceTarget ?? false,
@@ -136,7 +136,7 @@ function addSave(snapshot: Command, io: CliIo): void {
 }
 
 function addStatus(snapshot: Command, io: CliIo): void {
-  skipOption(snapshot.command('status').description('Verify a whole backup and show what it contains.'))
+  addSkipHashCheckOption(snapshot.command('status').description('Verify a whole backup and show what it contains.'))
     .argument('<file>', SOURCE_HELP)
     .option('--json', 'print JSON')
     .addOption(writeOutOption())
@@ -151,7 +151,7 @@ function addStatus(snapshot: Command, io: CliIo): void {
 }
 
 function addRestore(snapshot: Command, io: CliIo): void {
-  skipOption(
+  addSkipHashCheckOption(
     snapshot.command('restore').description('Create the data directory of one member of a new cluster from a backup.'),
   )
     .argument('<file>', SOURCE_HELP)
@@ -201,7 +201,7 @@ function addRestore(snapshot: Command, io: CliIo): void {
 }
 
 function addConvert(snapshot: Command, io: CliIo): void {
-  skipOption(snapshot.command('convert'))
+  addSkipHashCheckOption(snapshot.command('convert'))
     .description('Write a backup as a snapshot that etcd restores, and name what etcd cannot keep.')
     .argument('<file>', SOURCE_HELP)
     .argument('<output>', 'the snapshot to write')
@@ -222,7 +222,7 @@ function writeOutOption(): Option {
   return new Option('-w, --write-out <format>', "etcdutl's flag; json is --json").choices(['simple', 'table', 'json']);
 }
 
-function skipOption(command: Command): Command {
+function addSkipHashCheckOption(command: Command): Command {
   return command.option('--skip-hash-check', "accept a file without a SHA-256 at its end: a member's own snapshot");
 }
 

@@ -9,11 +9,11 @@ import { addTop } from './cluster/top-program.js';
 import { isText } from './common/argument-bytes.js';
 import { textOfFile } from './common/input.js';
 import { CliFailure, type CliIo, EXIT } from './common/io.js';
-import { type ClientFlags, clientCommand, contextOf, examples } from './connection/client-command.js';
-import { fallBackToDev, takeEndpointsInFront } from './connection/endpoint-option.js';
-import { neighbours } from './connection/endpoints.js';
-import { chooseLoginFirst } from './connection/login.js';
-import { addPastOptions, type PastOptions } from './keys/past-options.js';
+import { addExamples, type ClientFlags, clientCommand, contextOf } from './connection/client-command.js';
+import { allowEndpointBeforeCommand, fallBackToDev } from './connection/endpoint-option.js';
+import { fallbackEndpoints } from './connection/endpoints.js';
+import { addLoginHook } from './connection/login.js';
+import { addPointInTimeOptions, type PointInTimeOptions } from './keys/past-options.js';
 import { addStoreCommands } from './keys/store-program.js';
 import { addPlayground } from './playground/playground-program.js';
 import { addQueues } from './queue/queue-program.js';
@@ -24,7 +24,16 @@ import { addUndo } from './undo/undo-program.js';
 import { addUsers } from './users/users-program.js';
 
 /** Commands whose arguments may contain arbitrary bytes, including invalid UTF-8. */
-const TAKES_BYTES: ReadonlySet<string> = new Set(['put', 'get', 'del', 'ls', 'watch', 'history', 'export', 'undo']);
+const BINARY_ARGUMENT_COMMANDS: ReadonlySet<string> = new Set([
+  'put',
+  'get',
+  'del',
+  'ls',
+  'watch',
+  'history',
+  'export',
+  'undo',
+]);
 
 const EXIT_CODES = `
 Exit codes: 0 done; 1 the operation failed; 2 wrong arguments or configuration; 3 not found;
@@ -81,12 +90,12 @@ export function programOf(io: CliIo, loadServe: () => Promise<ServeModules>, exi
       'after',
       '\nExamples:\n  quorate serve --name a --data-dir ./a --listen localhost:8888\n  quorate put colour blue\n  quorate get colour\n  quorate status',
     );
-  takeEndpointsInFront(program);
+  allowEndpointBeforeCommand(program);
   fallBackToDev(program, io);
   program.hook('preAction', (_program, command) => {
-    if (!TAKES_BYTES.has(command.name())) requireText(command);
+    if (!BINARY_ARGUMENT_COMMANDS.has(command.name())) requireText(command);
   });
-  chooseLoginFirst(program, io);
+  addLoginHook(program, io);
   addDev(program, io, loadServe);
   addPlayground(program, io, parsePort);
   addServe(program, io, loadServe);
@@ -104,7 +113,7 @@ export function programOf(io: CliIo, loadServe: () => Promise<ServeModules>, exi
   addSchedules(program, io);
   addSimulate(program, io, exit);
   addHelp(program);
-  pointToHelp(program, program.name());
+  addHelpHints(program, program.name());
   return program;
 }
 
@@ -137,10 +146,10 @@ const HINTS: Readonly<Record<string, string>> = {
 };
 
 /** Adds a hint about --help to each command's usage errors. */
-function pointToHelp(command: Command, path: string): void {
+function addHelpHints(command: Command, path: string): void {
   const hint = HINTS[path.split(' ')[1] ?? ''] ?? '';
   command.showHelpAfterError(`(see ${path} --help${hint})`);
-  for (const one of command.commands) pointToHelp(one, `${path} ${one.name()}`);
+  for (const one of command.commands) addHelpHints(one, `${path} ${one.name()}`);
 }
 
 /** Adds `quorate simulate`, which loads the simulator on demand. The simulator parses its own arguments and prints its own help. */
@@ -169,7 +178,7 @@ function addDev(program: Command, io: CliIo, loadServe: () => Promise<ServeModul
       const { dev } = await import('./serve/dev.js');
       await dev(io, port, loadServe);
     });
-  examples(command, 'quorate dev', 'quorate dev --port 8888');
+  addExamples(command, 'quorate dev', 'quorate dev --port 8888');
 }
 
 function parsePort(value: string): string {
@@ -177,7 +186,7 @@ function parsePort(value: string): string {
   return value;
 }
 
-interface GetCommandOptions extends ClientFlags, PastOptions {
+interface GetCommandOptions extends ClientFlags, PointInTimeOptions {
   readonly consistency: string;
   readonly raw?: boolean;
   readonly prefix?: boolean;
@@ -199,12 +208,12 @@ function addKeys(program: Command, io: CliIo): void {
         const { put: store, valueOfFile } = await import('./keys/keys.js');
         const { file } = options;
         if (file !== undefined && value !== undefined) self.error('error: give a value or --file, not both');
-        const isHere = value !== undefined && value !== '-';
-        const given = file === undefined ? (isHere ? value : await valueFromInput(io, self)) : valueOfFile(file);
+        const isInline = value !== undefined && value !== '-';
+        const given = file === undefined ? (isInline ? value : await valueFromInput(io, self)) : valueOfFile(file);
         await store(contextOf(io, options), key, given, options.create === true);
       },
     );
-  examples(
+  addExamples(
     put,
     'quorate put colour blue',
     'quorate put --create colour blue -e localhost:8889 -e localhost:8890',
@@ -229,8 +238,8 @@ function addKeys(program: Command, io: CliIo): void {
       const keys = await import('./keys/keys.js');
       await keys.get(contextOf(io, options), key, { ...options, raw: options.raw === true });
     });
-  addPastOptions(get, 'read the state');
-  examples(
+  addPointInTimeOptions(get, 'read the state');
+  addExamples(
     get,
     'quorate get colour',
     'quorate get colour --at 14:03',
@@ -244,7 +253,7 @@ function addKeys(program: Command, io: CliIo): void {
       const { history: show } = await import('./keys/history.js');
       await show(contextOf(io, options), key);
     });
-  examples(history, 'quorate history colour');
+  addExamples(history, 'quorate history colour');
 }
 
 function addDel(program: Command, io: CliIo): void {
@@ -260,12 +269,12 @@ function addDel(program: Command, io: CliIo): void {
       const keys = await import('./keys/keys.js');
       await keys.del(contextOf(io, options), key);
     });
-  examples(del, 'quorate del colour', 'quorate del --prefix cache/');
+  addExamples(del, 'quorate del colour', 'quorate del --prefix cache/');
 }
 
 async function valueFromInput(io: CliIo, command: Command): Promise<Buffer> {
   const input = io.input?.() ?? command.error("error: missing required argument 'value'");
-  const { valueFrom } = await import('./keys/keys.js');
+  const { readValueFromStdin: valueFrom } = await import('./keys/keys.js');
   return valueFrom(io, input);
 }
 
@@ -288,10 +297,10 @@ function addCluster(program: Command, io: CliIo): void {
     )
     .action(async (options: ClientFlags & { readonly strict?: boolean }) => {
       const { status } = await import('./cluster/status.js');
-      const isTold = options.endpoint.length > 0 || (io.env['QUORATE_ENDPOINTS'] ?? '') !== '';
-      return status(contextOf(io, options), isTold ? [] : neighbours(io.env), options.strict);
+      const hasExplicitEndpoint = options.endpoint.length > 0 || (io.env['QUORATE_ENDPOINTS'] ?? '') !== '';
+      return status(contextOf(io, options), hasExplicitEndpoint ? [] : fallbackEndpoints(io.env), options.strict);
     });
-  examples(show, 'quorate status', 'quorate status --json -e localhost:8889');
+  addExamples(show, 'quorate status', 'quorate status --json -e localhost:8889');
   const check = clientCommand(program, 'check', 'Compare the data of all members now.', '1h').action(
     async (options: ClientFlags) => (await import('./cluster/check.js')).check(contextOf(io, options)),
   );
@@ -299,23 +308,23 @@ function addCluster(program: Command, io: CliIo): void {
     'after',
     '\nExits with 0 if all members are equal, 1 if they differ, and 4 if one could not be checked.',
   );
-  examples(check, 'quorate check', 'quorate check --json');
+  addExamples(check, 'quorate check', 'quorate check --json');
   const disarm = clientCommand(program, 'disarm', 'End the alarm CORRUPT, so that the members serve again.').action(
     async (options: ClientFlags) => (await import('./cluster/disarm.js')).disarm(contextOf(io, options)),
   );
   disarm.addHelpText('after', '\nThis repairs nothing. Follow docs/operating/emergencies/member-differs.md.');
-  examples(disarm, 'quorate disarm');
+  addExamples(disarm, 'quorate disarm');
   const transfer = clientCommand(program, 'transfer-leadership', 'Transfer leadership to another member.')
     .argument('[target]', 'id or name of the next leader (default: the member with the longest log)')
     .action(async (target: string | undefined, options: ClientFlags) =>
       (await members()).transferLeadership(contextOf(io, options), target),
     );
-  examples(transfer, 'quorate transfer-leadership', 'quorate transfer-leadership node2');
+  addExamples(transfer, 'quorate transfer-leadership', 'quorate transfer-leadership node2');
   addMember(program.command('member').description('List, add, promote and remove members.'), io);
 }
 
 function addMember(member: Command, io: CliIo): void {
-  examples(
+  addExamples(
     clientCommand(member, 'list', 'List the members.').action(async (options: ClientFlags) =>
       (await members()).memberList(contextOf(io, options)),
     ),
@@ -343,18 +352,18 @@ function addMember(member: Command, io: CliIo): void {
         });
       },
     );
-  examples(add, 'quorate member add node4 localhost:21004 --promote');
+  addExamples(add, 'quorate member add node4 localhost:21004 --promote');
   const promote = clientCommand(member, 'promote', 'Make a learner a voter.')
     .argument('<member>', 'id or name')
     .action(async (idOrName: string, options: ClientFlags) =>
       (await members()).memberPromote(contextOf(io, options), idOrName),
     );
-  examples(promote, 'quorate member promote node4');
+  addExamples(promote, 'quorate member promote node4');
   const remove = clientCommand(member, 'remove', 'Remove a member, running or not.')
     .argument('<member>', 'id or name')
     .option('--rejoin', 'let the member join again if it starts with QUORATE_REJOIN')
     .action(async (idOrName: string, options: ClientFlags & { readonly rejoin?: boolean }) =>
       (await members()).memberRemove(contextOf(io, options), idOrName, options.rejoin),
     );
-  examples(remove, 'quorate member remove node3');
+  addExamples(remove, 'quorate member remove node3');
 }

@@ -6,12 +6,12 @@ import { fileURLToPath } from 'node:url';
 import { directDoor, type ServedDoor } from '@quorate/replica';
 import { formatAddress, settingKeys, settings } from '@quorate/server/config';
 import { Callers, HttpApi, HttpServer } from '@quorate/server/internal';
-import { nobodyAt, quorate } from '@quorate/testkit/servers/command-line';
+import { quorate, unusedAddress } from '@quorate/testkit/servers/command-line';
 import { FakeMember, info } from '@quorate/testkit/servers/fake-member';
 import { type Mode, testModes } from '@quorate/testkit/servers/modes';
 import { status } from '../src/cluster/status.js';
 import { contextOf } from '../src/connection/client-command.js';
-import { neighbours } from '../src/connection/endpoints.js';
+import { fallbackEndpoints } from '../src/connection/endpoints.js';
 
 async function run(
   t: TestContext,
@@ -40,7 +40,7 @@ async function run(
 testModes('status shows every member, also those that do not answer', async (t, mode) => {
   const member = new FakeMember();
   const { address } = await run(t, mode, member);
-  const nobody = await nobodyAt();
+  const nobody = await unusedAddress();
   member.members = [info(1, 'node1', 'p:1', address), info(2, 'node2', 'p:2', nobody), info(3, 'node3', 'p:3', '')];
   const shown = await mode.quorate(['status', '-e', nobody, '-e', address]);
   assert.equal(shown.code, 0);
@@ -64,7 +64,7 @@ testModes('status shows every member, also those that do not answer', async (t, 
 
 testModes('status tells a member that only the command cannot reach from one that is down', async (t, mode) => {
   const member = new FakeMember();
-  const [{ address }, nobody] = [await run(t, mode, member), await nobodyAt()];
+  const [{ address }, nobody] = [await run(t, mode, member), await unusedAddress()];
   const members = [address, nobody, nobody].map((at, index) => info(index + 1, `node${index + 1}`, 'p:1', at));
   const view = { ...member.cluster.status(), members, role: 'follower', leaderId: 0 } as const;
   const reports = (member.door as ServedDoor).reports ?? assert.fail('the member gives no reports');
@@ -104,9 +104,9 @@ testModes('status says what is wrong with a cluster', async (t, mode) => {
     /^alarm NOSPACE at node1: .*: run `quorate del --prefix PREFIX` and then `quorate compact`, or raise QUORATE_QUOTA/m,
   );
   member.alarms = [];
-  member.trouble = 'no-leader';
+  member.failureMode = 'no-leader';
   assert.match((await mode.quorate(['status', '-e', address])).out, /^no leader: less than a majority /m);
-  member.trouble = 'none';
+  member.failureMode = 'none';
   const { remarks } = JSON.parse((await mode.quorate(['status', '--json', '-e', address])).out) as { remarks: unknown };
   assert.deepEqual(remarks, []);
 });
@@ -141,9 +141,9 @@ testModes('status names no member to keep while another one may be running', asy
     t.mock.method(member.cluster, 'status', () => view);
     return (await mode.quorate(['status', '-e', address])).out;
   };
-  assert.match(await remarksWith(0, await nobodyAt()), /keep node1/);
-  assert.doesNotMatch(await remarksWith(3, await nobodyAt()), /keep/, 'the leader is only out of reach from here');
-  assert.match(await remarksWith(3, await nobodyAt(), false), /keep node1/, 'a learner never forgets its leader');
+  assert.match(await remarksWith(0, await unusedAddress()), /keep node1/);
+  assert.doesNotMatch(await remarksWith(3, await unusedAddress()), /keep/, 'the leader is only out of reach from here');
+  assert.match(await remarksWith(3, await unusedAddress(), false), /keep node1/, 'a learner never forgets its leader');
   assert.match(await remarksWith(0, refusing), /cannot be named, because node2 runs but does not report its log/);
 });
 
@@ -151,11 +151,11 @@ testModes('status without an endpoint asks the members that this one would join'
   const member = new FakeMember('node2');
   const { address } = await run(t, mode, member);
   const env = { SERVICE_RAFT_JOIN_ADDR: `"${address}"` };
-  const nobody = await nobodyAt();
+  const nobody = await unusedAddress();
   // Pass an unused address as the endpoint, because another program on this machine may be listening on the default port.
   const told = await mode.quorate(['status'], { ...env, QUORATE_ENDPOINTS: nobody });
   assert.deepEqual([told.code, told.out], [4, ''], 'only whom it was told to ask');
-  assert.deepEqual(neighbours(env), [address, 'localhost:8889', 'localhost:8890']);
+  assert.deepEqual(fallbackEndpoints(env), [address, 'localhost:8889', 'localhost:8890']);
   const io = { env: mode.env, out: (text: string) => void (shown += text), err: () => {} };
   let shown = '';
   await status(contextOf(io, { endpoint: [nobody], timeout: 1000 }), [address]);
@@ -325,7 +325,7 @@ test('get loads nothing of a member', async () => {
     'get',
     'a',
     '-e',
-    await nobodyAt(),
+    await unusedAddress(),
   );
   assert.equal(code, 4, stderr);
 });

@@ -2,7 +2,7 @@
 import { Buffer } from 'node:buffer';
 import { type Permission as PermissionMessage, type PermissionType, SERVICES } from '@quorate/proto';
 import { checks, optionsOf } from './arguments/kinds.js';
-import { CALL, type CallOptions } from './arguments/options.js';
+import { CALL_CHECKS, type CallOptions } from './arguments/options.js';
 import { rangeOfKeys, type SelectingKeys } from './arguments/selection.js';
 import type { Calls } from './calls/calls.js';
 
@@ -24,11 +24,15 @@ export interface AuthStatus {
 }
 
 const METHODS = SERVICES['etcdserverpb.Auth'];
-const TYPES: Readonly<Record<Access, PermissionType>> = { read: 'READ', write: 'WRITE', readwrite: 'READWRITE' };
+const PERMISSION_TYPES: Readonly<Record<Access, PermissionType>> = {
+  read: 'READ',
+  write: 'WRITE',
+  readwrite: 'READWRITE',
+};
 const access = checks.oneOf<Access>('read', 'write', 'readwrite');
 
 function permissionOf({ permType, key, rangeEnd }: PermissionMessage): Permission {
-  const found = (Object.keys(TYPES) as Access[]).find((one) => TYPES[one] === permType);
+  const found = (Object.keys(PERMISSION_TYPES) as Access[]).find((one) => PERMISSION_TYPES[one] === permType);
   return { access: found ?? 'read', key: Buffer.from(key), rangeEnd: Buffer.from(rangeEnd) };
 }
 
@@ -42,75 +46,82 @@ export class Auth {
 
   /** Returns whether authentication is enabled, and the revision of the users and roles. */
   async status(options?: CallOptions): Promise<AuthStatus> {
-    const taken = optionsOf('status', options, CALL);
-    const { enabled, authRevision } = await this.#calls.call(METHODS.AuthStatus, {}, taken);
+    const validated = optionsOf('status', options, CALL_CHECKS);
+    const { enabled, authRevision } = await this.#calls.call(METHODS.AuthStatus, {}, validated);
     return { enabled, revision: authRevision };
   }
 
   /** Enables authentication, so that later calls need an authorized user. The user `root` must exist and have the role `root`. */
   async enable(options?: CallOptions): Promise<void> {
-    await this.#calls.call(METHODS.AuthEnable, {}, optionsOf('enable', options, CALL));
+    await this.#calls.call(METHODS.AuthEnable, {}, optionsOf('enable', options, CALL_CHECKS));
   }
 
   /** Disables authentication, which gives every client full access. Users and roles are kept. */
   async disable(options?: CallOptions): Promise<void> {
-    await this.#calls.call(METHODS.AuthDisable, {}, optionsOf('disable', options, CALL));
+    await this.#calls.call(METHODS.AuthDisable, {}, optionsOf('disable', options, CALL_CHECKS));
   }
 
   /** Creates a user. A user without a password can authenticate only with a client certificate. */
   async addUser(name: string, password?: string, options?: CallOptions): Promise<void> {
-    const taken = optionsOf('addUser', options, CALL);
-    const request = { name: checks.text('name', name), password: password === undefined ? '' : secret(password) };
-    await this.#calls.call(METHODS.UserAdd, { ...request, options: { noPassword: password === undefined } }, taken);
+    const validated = optionsOf('addUser', options, CALL_CHECKS);
+    const request = {
+      name: checks.text('name', name),
+      password: password === undefined ? '' : checkPassword(password),
+    };
+    await this.#calls.call(METHODS.UserAdd, { ...request, options: { noPassword: password === undefined } }, validated);
   }
 
   /** Deletes a user and invalidates the user's tokens. The user `root` cannot be deleted while authentication is enabled. */
   async deleteUser(name: string, options?: CallOptions): Promise<void> {
-    const taken = optionsOf('deleteUser', options, CALL);
-    await this.#calls.call(METHODS.UserDelete, { name: checks.text('name', name) }, taken);
+    const validated = optionsOf('deleteUser', options, CALL_CHECKS);
+    await this.#calls.call(METHODS.UserDelete, { name: checks.text('name', name) }, validated);
   }
 
   /** Sets a user's password and invalidates the user's tokens. Has no effect on a user who was added without a password. */
   async changePassword(name: string, password: string, options?: CallOptions): Promise<void> {
-    const taken = optionsOf('changePassword', options, CALL);
-    const request = { name: checks.text('name', name), password: secret(password) };
-    await this.#calls.call(METHODS.UserChangePassword, request, taken);
+    const validated = optionsOf('changePassword', options, CALL_CHECKS);
+    const request = { name: checks.text('name', name), password: checkPassword(password) };
+    await this.#calls.call(METHODS.UserChangePassword, request, validated);
   }
 
   /** Returns the names of all users. */
   async users(options?: CallOptions): Promise<readonly string[]> {
-    return (await this.#calls.call(METHODS.UserList, {}, optionsOf('users', options, CALL))).users;
+    return (await this.#calls.call(METHODS.UserList, {}, optionsOf('users', options, CALL_CHECKS))).users;
   }
 
   /** Returns a user's roles. Users do not need the `root` role to list their own roles. */
   async rolesOf(user: string, options?: CallOptions): Promise<readonly string[]> {
-    const taken = optionsOf('rolesOf', options, CALL);
-    return (await this.#calls.call(METHODS.UserGet, { name: checks.text('user', user) }, taken)).roles;
+    const validated = optionsOf('rolesOf', options, CALL_CHECKS);
+    return (await this.#calls.call(METHODS.UserGet, { name: checks.text('user', user) }, validated)).roles;
   }
 
   /** Grants a role to a user. The role must exist, unless it is `root`. */
   async grantRole(user: string, role: string, options?: CallOptions): Promise<void> {
-    const taken = optionsOf('grantRole', options, CALL);
+    const validated = optionsOf('grantRole', options, CALL_CHECKS);
     await this.#calls.call(
       METHODS.UserGrantRole,
       { user: checks.text('user', user), role: checks.text('role', role) },
-      taken,
+      validated,
     );
   }
 
   /** Revokes a role from a user. Rejects if the user does not have the role. */
   async revokeRole(user: string, role: string, options?: CallOptions): Promise<void> {
-    const taken = optionsOf('revokeRole', options, CALL);
+    const validated = optionsOf('revokeRole', options, CALL_CHECKS);
     await this.#calls.call(
       METHODS.UserRevokeRole,
       { name: checks.text('user', user), role: checks.text('role', role) },
-      taken,
+      validated,
     );
   }
 
   /** Creates a role without permissions. Rejects if the role exists. */
   async addRole(name: string, options?: CallOptions): Promise<void> {
-    await this.#calls.call(METHODS.RoleAdd, { name: checks.text('name', name) }, optionsOf('addRole', options, CALL));
+    await this.#calls.call(
+      METHODS.RoleAdd,
+      { name: checks.text('name', name) },
+      optionsOf('addRole', options, CALL_CHECKS),
+    );
   }
 
   /** Deletes a role and revokes it from all users. */
@@ -118,19 +129,21 @@ export class Auth {
     await this.#calls.call(
       METHODS.RoleDelete,
       { role: checks.text('name', name) },
-      optionsOf('deleteRole', options, CALL),
+      optionsOf('deleteRole', options, CALL_CHECKS),
     );
   }
 
   /** Returns the names of all roles. */
   async roles(options?: CallOptions): Promise<readonly string[]> {
-    return (await this.#calls.call(METHODS.RoleList, {}, optionsOf('roles', options, CALL))).roles;
+    return (await this.#calls.call(METHODS.RoleList, {}, optionsOf('roles', options, CALL_CHECKS))).roles;
   }
 
   /** Returns a role's permissions. Users do not need the `root` role to inspect their own roles. */
   async permissionsOf(role: string, options?: CallOptions): Promise<readonly Permission[]> {
-    const taken = optionsOf('permissionsOf', options, CALL);
-    return (await this.#calls.call(METHODS.RoleGet, { role: checks.text('role', role) }, taken)).perm.map(permissionOf);
+    const validated = optionsOf('permissionsOf', options, CALL_CHECKS);
+    return (await this.#calls.call(METHODS.RoleGet, { role: checks.text('role', role) }, validated)).perm.map(
+      permissionOf,
+    );
   }
 
   /**
@@ -143,9 +156,9 @@ export class Auth {
     keys: Given,
     options?: CallOptions,
   ): Promise<void> {
-    const taken = optionsOf('grantPermission', options, CALL);
-    const perm = { permType: TYPES[access('kind', kind)], ...rangeOfKeys('grantPermission', keys) };
-    await this.#calls.call(METHODS.RoleGrantPermission, { name: checks.text('role', role), perm }, taken);
+    const validated = optionsOf('grantPermission', options, CALL_CHECKS);
+    const perm = { permType: PERMISSION_TYPES[access('kind', kind)], ...rangeOfKeys('grantPermission', keys) };
+    await this.#calls.call(METHODS.RoleGrantPermission, { name: checks.text('role', role), perm }, validated);
   }
 
   /** Revokes a permission. `keys` must match the keys passed to grantPermission(). */
@@ -154,13 +167,13 @@ export class Auth {
     keys: Given,
     options?: CallOptions,
   ): Promise<void> {
-    const taken = optionsOf('revokePermission', options, CALL);
+    const validated = optionsOf('revokePermission', options, CALL_CHECKS);
     const request = { role: checks.text('role', role), ...rangeOfKeys('revokePermission', keys) };
-    await this.#calls.call(METHODS.RoleRevokePermission, request, taken);
+    await this.#calls.call(METHODS.RoleRevokePermission, request, validated);
   }
 }
 
 /** Validates a password without including it in the error message. */
-function secret(value: unknown): string {
+function checkPassword(value: unknown): string {
   return checks.text('password', typeof value === 'string' ? value : undefined);
 }

@@ -2,7 +2,7 @@
 import type { MessageInit, Method } from '@quorate/proto';
 import { type ClientOptions, configOf } from './arguments/client-options.js';
 import { checks, optionsOf } from './arguments/kinds.js';
-import { CALL, type CallOptions } from './arguments/options.js';
+import { CALL_CHECKS, type CallOptions } from './arguments/options.js';
 import { checkMessage, checkMethod } from './arguments/request.js';
 import type { Selecting } from './arguments/selection.js';
 import { Auth } from './auth.js';
@@ -21,7 +21,7 @@ const wires = new WeakMap<Client, GrpcWire>();
 /** Returns a client's transport, through which a store shares the client's connections and leases. */
 export function wireOf(client: Client): GrpcWire {
   const wire = wires.get(client);
-  if (wire === undefined) throw checks.wrong('client', client, 'a Client');
+  if (wire === undefined) throw checks.invalidValue('client', client, 'a Client');
   return wire;
 }
 
@@ -56,10 +56,10 @@ export class Client {
     request: MessageInit<Request>,
     options?: CallOptions,
   ): Promise<Response> {
-    const taken = optionsOf('call', options, CALL);
+    const validated = optionsOf('call', options, CALL_CHECKS);
     checkMethod('call', method, 'unary');
     checkMessage('request', request, method.request.name);
-    return await this.#calls.call(method, request, taken);
+    return await this.#calls.call(method, request, validated);
   }
 
   /** Calls any streaming method of etcd's API. Resolves when the stream is open. If the stream fails later, it is not reopened. */
@@ -67,9 +67,9 @@ export class Client {
     method: Method<Request, Response, 'server-stream' | 'duplex'>,
     options?: CallOptions,
   ): Promise<ClientStream<Request, Response>> {
-    const taken = optionsOf('stream', options, CALL);
+    const validated = optionsOf('stream', options, CALL_CHECKS);
     checkMethod('stream', method, 'server-stream', 'duplex');
-    return await this.#calls.stream(method, taken);
+    return await this.#calls.stream(method, validated);
   }
 
   /**

@@ -1,9 +1,9 @@
 /** The members of the cluster: `client.cluster`. */
 
-import type { Check, Table } from '@quorate/api/arguments';
+import type { Check, OptionChecks } from '@quorate/api/arguments';
 import { type Member, SERVICES } from '@quorate/proto';
 import { checks, memberId, optionsOf } from './arguments/kinds.js';
-import { CALL, type CallOptions } from './arguments/options.js';
+import { CALL_CHECKS, type CallOptions } from './arguments/options.js';
 import type { Calls } from './calls/calls.js';
 
 export interface MemberInfo {
@@ -37,8 +37,8 @@ export interface AddOptions extends CallOptions {
   readonly isLearner?: boolean;
 }
 
-const MEMBERS: Table<MembersOptions> = { ...CALL, linearizable: checks.flag };
-const ADD: Table<AddOptions> = { ...CALL, isLearner: checks.flag };
+const MEMBERS_CHECKS: OptionChecks<MembersOptions> = { ...CALL_CHECKS, linearizable: checks.flag };
+const ADD_CHECKS: OptionChecks<AddOptions> = { ...CALL_CHECKS, isLearner: checks.flag };
 
 const urls: Check<readonly string[]> = checks.listOf(
   checks.text,
@@ -54,37 +54,37 @@ export class Cluster {
   }
 
   async members(options?: MembersOptions): Promise<MemberList> {
-    const taken = optionsOf('members', options, MEMBERS);
-    const { linearizable = true } = taken;
-    const { header, members } = await this.#calls.call(METHODS.MemberList, { linearizable }, taken);
+    const validated = optionsOf('members', options, MEMBERS_CHECKS);
+    const { linearizable = true } = validated;
+    const { header, members } = await this.#calls.call(METHODS.MemberList, { linearizable }, validated);
     return { clusterId: header?.clusterId ?? 0n, members: members.map(memberOf) };
   }
 
   /** Adds a member to the cluster. Call this before starting the new member, which is identified by its peer URLs. */
   async add(peerUrls: readonly string[], options?: AddOptions): Promise<MemberInfo> {
-    const taken = optionsOf('add', options, ADD);
+    const validated = optionsOf('add', options, ADD_CHECKS);
     const peerURLs = urls('peerUrls', peerUrls);
-    const request = { peerURLs, isLearner: taken.isLearner };
-    const { member } = await this.#calls.call(METHODS.MemberAdd, request, taken);
+    const request = { peerURLs, isLearner: validated.isLearner };
+    const { member } = await this.#calls.call(METHODS.MemberAdd, request, validated);
     return memberOf(member ?? { ID: 0n, name: '', peerURLs: [...peerURLs], clientURLs: [], isLearner: false });
   }
 
   async remove(id: bigint, options?: CallOptions): Promise<readonly MemberInfo[]> {
-    const taken = optionsOf('remove', options, CALL);
-    const { members } = await this.#calls.call(METHODS.MemberRemove, { ID: memberId('id', id) }, taken);
+    const validated = optionsOf('remove', options, CALL_CHECKS);
+    const { members } = await this.#calls.call(METHODS.MemberRemove, { ID: memberId('id', id) }, validated);
     return members.map(memberOf);
   }
 
   async update(id: bigint, peerUrls: readonly string[], options?: CallOptions): Promise<readonly MemberInfo[]> {
-    const taken = optionsOf('update', options, CALL);
+    const validated = optionsOf('update', options, CALL_CHECKS);
     const request = { ID: memberId('id', id), peerURLs: urls('peerUrls', peerUrls) };
-    return (await this.#calls.call(METHODS.MemberUpdate, request, taken)).members.map(memberOf);
+    return (await this.#calls.call(METHODS.MemberUpdate, request, validated)).members.map(memberOf);
   }
 
   /** Makes a learner a voting member. */
   async promote(id: bigint, options?: CallOptions): Promise<readonly MemberInfo[]> {
-    const taken = optionsOf('promote', options, CALL);
-    const { members } = await this.#calls.call(METHODS.MemberPromote, { ID: memberId('id', id) }, taken);
+    const validated = optionsOf('promote', options, CALL_CHECKS);
+    const { members } = await this.#calls.call(METHODS.MemberPromote, { ID: memberId('id', id) }, validated);
     return members.map(memberOf);
   }
 }

@@ -3,16 +3,16 @@
 import { type Condition, type Conditions, when as storeWhen } from '@quorate/api';
 import type { Check } from '@quorate/api/arguments';
 import { Compare } from '@quorate/proto';
-import { allAsClient, checks } from './arguments/kinds.js';
-import { messageCopied } from './arguments/request.js';
+import { allWithClientErrors, checks } from './arguments/kinds.js';
+import { checkAndCopyMessage } from './arguments/request.js';
 import { invalidRequest } from './common/errors.js';
 
 /** Builds transaction conditions. For a missing key, the version, revisions and lease ID all count as 0. */
-export const when: Conditions = allAsClient(storeWhen);
+export const when: Conditions = allWithClientErrors(storeWhen);
 
 /** Validates the transaction conditions that a caller passed, and returns a copy. */
 export const conditionsOf: Check<readonly Condition[]> = checks.listOf((name, value) => {
-  const condition = messageCopied(name, value, Compare);
+  const condition = checkAndCopyMessage(name, value, Compare);
   if (condition.key.length === 0) throw invalidRequest(`${name} has no key; make it with \`when\``);
   return condition;
 }, 'a list of conditions, each made with `when`');

@@ -21,7 +21,7 @@ export class ClientStore extends Store {
 
   /** Sets the function that explains, in error messages, why no member responds. @internal */
   protected explainOutages(reason: () => string | undefined): void {
-    wireOf(this.client).calls.outage = reason;
+    wireOf(this.client).calls.outageReason = reason;
   }
 
   override async close(options?: CloseOptions): Promise<void> {
@@ -39,7 +39,7 @@ export async function connect(to: string | readonly string[] | ClientOptions<Pas
   const endpoints = typeof to === 'string' ? to.split(',').map((one) => one.trim()) : to;
   const client = new Client(Array.isArray(endpoints) ? { endpoints } : (to as ClientOptions<Password>));
   try {
-    await wireOf(client).calls.learnFeatures();
+    await wireOf(client).calls.detectFeatures();
   } catch (error) {
     await client.close();
     throw error;

@@ -3,7 +3,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { hostname } from 'node:os';
 import { type KeyRange, LeaseKeeper, systemClock, type WatchBatch, type WatchSettings } from '@quorate/api';
-import { watchWith } from '@quorate/api/internal';
+import { setAsyncLocalStorage } from '@quorate/api/internal';
 import { GRPC_CODES, type MessageInit, type Method, SERVICES } from '@quorate/proto';
 import type { ClientConfig } from './arguments/client-options.js';
 import { socketPathOf } from './arguments/endpoints.js';
@@ -12,7 +12,7 @@ import { checkRequest } from './arguments/request.js';
 import { Calls } from './calls/calls.js';
 import { ClientError } from './common/errors.js';
 import { leaseCallsOf, type Wire } from './common/wire-backend.js';
-import { dispatchOver } from './dispatch.js';
+import { runDispatchStream } from './dispatch.js';
 import { Renewals } from './renewals.js';
 import { WatchStreams } from './watch.js';
 
@@ -21,13 +21,13 @@ const { Txn: TXN } = SERVICES['etcdserverpb.KV'];
 const VALUE_BYTES_MAX = 64 * 1024 * 1024;
 
 /** Error messages for the abort signal of a lost lease. */
-const LOSSES = {
+const LEASE_LOST_MESSAGES = {
   expired: 'the lease was not renewed within its time to live',
   missing: 'etcdserver: requested lease not found',
 } as const;
 
 /** The abort reason of a lost lease. It has the same `code` as in an embedded store, and etcd's gRPC status. */
-class LeaseLoss extends ClientError {
+class LeaseLostError extends ClientError {
   override readonly code = 'lock-lost';
 }
 
@@ -38,20 +38,21 @@ export class GrpcWire implements Wire {
   readonly takesAnyValue: boolean;
   readonly callTimeoutMs: number;
   /** @internal */
-  readonly dispatch: Wire['dispatch'] = (worker, signal) => dispatchOver(this.calls, worker, signal);
+  readonly dispatch: Wire['dispatch'] = (worker, signal) => runDispatchStream(this.calls, worker, signal);
   readonly #renewals: Renewals;
 
   constructor(config: ClientConfig) {
-    watchWith(AsyncLocalStorage);
+    setAsyncLocalStorage(AsyncLocalStorage);
     this.leases = new LeaseKeeper(systemClock, {
       ...leaseCallsOf(this),
-      keepAliveOnce: (id, call) => this.#renewals.once(id, call),
-      renew: (id, patienceMs) => this.#renewals.shared(id, patienceMs),
+      keepAliveOnce: (id, call) => this.#renewals.renewOnce(id, call),
+      renew: (id, timeoutMs) => this.#renewals.renewShared(id, timeoutMs),
       // A server on a Unix socket, such as the host of a shared data directory, is suspended together with its clients, and its leases
       // pause too.
       isElsewhere: () => config.origins.some((origin) => socketPathOf(origin) === undefined),
       idle: () => this.#renewals.end(),
-      lossOf: (loss, options) => new LeaseLoss(GRPC_CODES.NOT_FOUND, 'rejected', LOSSES[loss], options),
+      lossOf: (loss, options) =>
+        new LeaseLostError(GRPC_CODES.NOT_FOUND, 'rejected', LEASE_LOST_MESSAGES[loss], options),
     });
     this.calls = new Calls(config, this.leases);
     this.#renewals = new Renewals(this.calls);
@@ -60,7 +61,7 @@ export class GrpcWire implements Wire {
   }
 
   get isQuorate(): boolean {
-    return this.calls.numbering.isSupported;
+    return this.calls.requestIds.isSupported;
   }
 
   /** @internal */
@@ -68,7 +69,7 @@ export class GrpcWire implements Wire {
     const { calls } = this;
     if (this.isQuorate) return calls.readSource;
     // Detect the server's features now. Otherwise a client that was created without connect() and never writes would never learn them.
-    if (calls.readSource !== undefined && !calls.hasAskedForFeatures) calls.learnFeatures().catch(() => undefined);
+    if (calls.readSource !== undefined && !calls.hasAskedForFeatures) calls.detectFeatures().catch(() => undefined);
     return undefined;
   }
 
@@ -76,7 +77,7 @@ export class GrpcWire implements Wire {
     method: Method<Request, Response, 'unary'>,
     request: MessageInit<Request>,
     options: CallOptions,
-    onSend?: (isInDoubt: boolean) => void,
+    onSend?: (isOutcomeUnknown: boolean) => void,
   ): Promise<Response> {
     // Only a transaction can contain messages that the application has built by hand.
     if (method.path === TXN.path) checkRequest(request, method.request.name);

@@ -1,12 +1,12 @@
 /** `client.kv`: wraps the Kv of @quorate/api with the client's options and errors, and omits the stores' extensions to etcd's API. */
 
 import { Kv as CommonKv, type KeyValue, type PutSettings, type RangeResult } from '@quorate/api';
-import type { Bytes, Table } from '@quorate/api/arguments';
+import type { Bytes, OptionChecks } from '@quorate/api/arguments';
 import { withBoundedKey } from '@quorate/api/internal';
 import { SERVICES } from '@quorate/proto';
 import { DIALECT } from './arguments/dialect.js';
 import { checks, optionsOf } from './arguments/kinds.js';
-import { CALL, type CallOptions } from './arguments/options.js';
+import { CALL_CHECKS, type CallOptions } from './arguments/options.js';
 import type { KeySelection, Selecting } from './arguments/selection.js';
 import { type Wire, WireBackend } from './common/wire-backend.js';
 import type { GetOptions, RangeOptions, ScanOptions } from './ranges.js';
@@ -51,7 +51,7 @@ export interface CompactOptions extends CallOptions {
   readonly physical?: boolean;
 }
 
-const COMPACT: Table<CompactOptions> = { ...CALL, physical: checks.flag };
+const COMPACT_CHECKS: OptionChecks<CompactOptions> = { ...CALL_CHECKS, physical: checks.flag };
 
 export class Kv {
   readonly #wire: Wire;
@@ -74,7 +74,7 @@ export class Kv {
   }
 
   async get(key: Bytes, options?: GetOptions): Promise<KeyValue | undefined> {
-    return await this.#kv.get(checks.givenKey('key', key), options);
+    return await this.#kv.get(checks.nonEmptyKey('key', key), options);
   }
 
   /** Reads a range of keys in one response. Reads all keys if no options are given. */
@@ -106,7 +106,7 @@ export class Kv {
 
   /** Deletes one key. */
   async delete(key: Bytes, options?: DeleteOptions): Promise<DeleteResult> {
-    return await this.#kv.delete(checks.givenKey('key', key), options);
+    return await this.#kv.delete(checks.nonEmptyKey('key', key), options);
   }
 
   /** Deletes the selected keys in one revision. `{ prefix: '' }` selects every key. */
@@ -121,8 +121,8 @@ export class Kv {
 
   /** Deletes the history before `revision`. Unlike a store's compact(), it fails if that revision is already compacted. */
   async compact(revision: number, options?: CompactOptions): Promise<void> {
-    const taken = optionsOf('compact', options, COMPACT);
-    const request = { revision: checks.count('revision', revision), physical: taken.physical };
-    await this.#wire.call(SERVICES['etcdserverpb.KV'].Compact, request, taken);
+    const validated = optionsOf('compact', options, COMPACT_CHECKS);
+    const request = { revision: checks.count('revision', revision), physical: validated.physical };
+    await this.#wire.call(SERVICES['etcdserverpb.KV'].Compact, request, validated);
   }
 }

@@ -1,13 +1,13 @@
 /** Status, backups, alarms and leadership: `client.maintenance`. */
 
 import { systemClock } from '@quorate/api';
-import type { Check, Table } from '@quorate/api/arguments';
-import { budget } from '@quorate/api/common';
+import type { Check, OptionChecks } from '@quorate/api/arguments';
+import { shareDeadline } from '@quorate/api/common';
 import { type AlarmType, GRPC_CODES, SERVICES } from '@quorate/proto';
 import { checks, memberId, optionsOf } from './arguments/kinds.js';
-import { CALL, type CallOptions } from './arguments/options.js';
+import { CALL_CHECKS, type CallOptions } from './arguments/options.js';
 import type { Calls } from './calls/calls.js';
-import { reopening } from './calls/reopening.js';
+import { retryStreamOpen } from './calls/reopening.js';
 import { ClientError } from './common/errors.js';
 import { bufferOf } from './common/results.js';
 
@@ -54,13 +54,13 @@ export interface SnapshotPiece {
 
 const METHODS = SERVICES['etcdserverpb.Maintenance'];
 
-const HASH: Table<HashOptions> = { ...CALL, revision: checks.count };
+const HASH_CHECKS: OptionChecks<HashOptions> = { ...CALL_CHECKS, revision: checks.count };
 
 /** Validates an alarm type. Also accepts numbers, for alarm types added by newer servers. */
 const alarmType: Check<AlarmType> = (name, value) =>
   Number.isInteger(value) ? (value as number) : checks.oneOf('NONE', 'NOSPACE', 'CORRUPT')(name, value);
 
-const ALARM: Table<MemberAlarm> = { memberId, alarm: alarmType };
+const ALARM_CHECKS: OptionChecks<MemberAlarm> = { memberId, alarm: alarmType };
 
 export class Maintenance {
   readonly #calls: Calls;
@@ -71,9 +71,9 @@ export class Maintenance {
 
   /** Returns the status of one member. Any member may respond, unless `options.endpoint` names one. */
   async status(options?: CallOptions): Promise<Status> {
-    const taken = optionsOf('status', options, CALL);
-    const lastWrite = taken.endpoint === undefined ? this.#calls.router?.lastWrite() : undefined;
-    const response = await this.#calls.call(METHODS.Status, {}, taken);
+    const validated = optionsOf('status', options, CALL_CHECKS);
+    const lastWrite = validated.endpoint === undefined ? this.#calls.router?.lastWrite() : undefined;
+    const response = await this.#calls.call(METHODS.Status, {}, validated);
     const { header, version, leader, raftTerm, raftIndex, raftAppliedIndex, isLearner, errors } = response;
     return {
       clusterId: header?.clusterId ?? 0n,
@@ -93,47 +93,47 @@ export class Maintenance {
 
   /** Streams a backup of one revision in chunks. If the connection is lost, the iterator throws and you must restart the backup. */
   snapshotPieces(options?: CallOptions): AsyncGenerator<SnapshotPiece, void, undefined> {
-    return readSnapshot(this.#calls, optionsOf('snapshotPieces', options, CALL));
+    return readSnapshot(this.#calls, optionsOf('snapshotPieces', options, CALL_CHECKS));
   }
 
   /** Like snapshotPieces(), but yields only the bytes of each chunk. */
   snapshot(options?: CallOptions): AsyncGenerator<Buffer, void, undefined> {
-    return bytesOf(readSnapshot(this.#calls, optionsOf('snapshot', options, CALL)));
+    return bytesOf(readSnapshot(this.#calls, optionsOf('snapshot', options, CALL_CHECKS)));
   }
 
   /** Returns a hash of one member's keys and their history. Members with the same data return the same hash. */
   async hash(options?: HashOptions): Promise<HashResult> {
-    const taken = optionsOf('hash', options, HASH);
-    const { revision } = taken;
-    const left = await catchUp(this.#calls, taken);
+    const validated = optionsOf('hash', options, HASH_CHECKS);
+    const { revision } = validated;
+    const left = await catchUp(this.#calls, validated);
     const { header, hash, compactRevision } = await this.#calls.call(METHODS.HashKV, { revision }, left);
     return { hash, compactRevision, revision: revision ?? header?.revision ?? 0 };
   }
 
   async alarms(options?: CallOptions): Promise<readonly MemberAlarm[]> {
-    return await this.#alarms(optionsOf('alarms', options, CALL));
+    return await this.#alarms(optionsOf('alarms', options, CALL_CHECKS));
   }
 
   /** Clears the given alarm, or all alarms if `alarm` is omitted. */
   async disarm(alarm?: MemberAlarm, options?: CallOptions): Promise<void> {
-    const taken = optionsOf('disarm', options, CALL);
-    const active = alarm === undefined ? await this.#alarms(taken) : [alarmOf(alarm)];
+    const validated = optionsOf('disarm', options, CALL_CHECKS);
+    const active = alarm === undefined ? await this.#alarms(validated) : [alarmOf(alarm)];
     for (const { memberId: memberID, alarm: kind } of active) {
-      await this.#calls.call(METHODS.Alarm, { action: 'DEACTIVATE', memberID, alarm: kind }, taken);
+      await this.#calls.call(METHODS.Alarm, { action: 'DEACTIVATE', memberID, alarm: kind }, validated);
     }
   }
 
   /** Defragments the store of the member at `options.endpoint`. Only etcd servers need defragmentation. */
   async defragment(options?: CallOptions): Promise<void> {
-    await this.#calls.call(METHODS.Defragment, {}, optionsOf('defragment', options, CALL));
+    await this.#calls.call(METHODS.Defragment, {}, optionsOf('defragment', options, CALL_CHECKS));
   }
 
   /** Makes another member the leader. Without `options.endpoint` the client looks for the current leader among its endpoints. */
   async moveLeader(targetId: bigint, options?: CallOptions): Promise<void> {
-    const taken = optionsOf('moveLeader', options, CALL);
+    const validated = optionsOf('moveLeader', options, CALL_CHECKS);
     const request = { targetID: memberId('targetId', targetId) };
-    const endpoint = taken.endpoint ?? (await this.#leaderEndpoint(taken));
-    await this.#calls.call(METHODS.MoveLeader, request, { ...taken, endpoint });
+    const endpoint = validated.endpoint ?? (await this.#leaderEndpoint(validated));
+    await this.#calls.call(METHODS.MoveLeader, request, { ...validated, endpoint });
   }
 
   async #alarms(options: CallOptions): Promise<readonly MemberAlarm[]> {
@@ -141,30 +141,30 @@ export class Maintenance {
     return alarms.map(({ memberID, alarm }) => ({ memberId: memberID, alarm }));
   }
 
-  async #leaderEndpoint({ deadlineMs = LOOK_TIMEOUT_MS, ...options }: CallOptions): Promise<string> {
-    const call = { ...options, deadlineMs: Math.min(deadlineMs, LOOK_TIMEOUT_MS) };
-    const looks = await Promise.allSettled(
+  async #leaderEndpoint({ deadlineMs = STATUS_TIMEOUT_MS, ...options }: CallOptions): Promise<string> {
+    const call = { ...options, deadlineMs: Math.min(deadlineMs, STATUS_TIMEOUT_MS) };
+    const results = await Promise.allSettled(
       this.#calls.origins.map(async (endpoint) => ({ endpoint, ...(await this.status({ ...call, endpoint })) })),
     );
-    const leaders = looks
-      .flatMap((look) => (look.status === 'fulfilled' ? [look.value] : []))
+    const leaders = results
+      .flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []))
       .filter(({ memberId: id, leaderId }) => id === leaderId)
       // A deposed leader may still claim leadership, so prefer the highest term.
       .toSorted((a, b) => b.raftTerm - a.raftTerm);
     const [leader] = leaders;
     if (leader !== undefined) return leader.endpoint;
-    const reasons = looks.flatMap((look) => (look.status === 'rejected' ? [String(look.reason)] : []));
+    const reasons = results.flatMap((result) => (result.status === 'rejected' ? [String(result.reason)] : []));
     const message = `none of the endpoints is the leader${reasons.length > 0 ? `: ${reasons.join('; ')}` : ''}`;
     throw new ClientError(GRPC_CODES.FAILED_PRECONDITION, 'rejected', message);
   }
 }
 
 /** Timeout for each member's status request while looking for the leader. */
-const LOOK_TIMEOUT_MS = 2_000;
+const STATUS_TIMEOUT_MS = 2_000;
 
 function alarmOf(given: unknown): MemberAlarm {
-  const { memberId: id, alarm } = optionsOf('alarm', given, ALARM);
-  return { memberId: memberId('alarm.memberId', id), alarm: ALARM.alarm('alarm.alarm', alarm) };
+  const { memberId: id, alarm } = optionsOf('alarm', given, ALARM_CHECKS);
+  return { memberId: memberId('alarm.memberId', id), alarm: ALARM_CHECKS.alarm('alarm.alarm', alarm) };
 }
 
 /** Longest wait for a quorum in catchUp(). A backup must also work without one. */
@@ -174,8 +174,8 @@ const CATCH_UP_MS = 1_000;
  * Waits until the preferred endpoint has applied the writes that went directly to the leader. Returns the options with the remaining time.
  */
 async function catchUp(calls: Calls, options: CallOptions): Promise<CallOptions> {
-  if (options.endpoint !== undefined || !calls.router?.lastWrite()(calls.highWater.mark)) return options;
-  const left = budget(systemClock, options);
+  if (options.endpoint !== undefined || !calls.router?.lastWrite()(calls.highWater.highest)) return options;
+  const left = shareDeadline(systemClock, options);
   const brief = { ...options, deadlineMs: Math.min(CATCH_UP_MS, (options.deadlineMs ?? Infinity) / 2) };
   // The list of alarms is a linearizable read that needs no permission on a key.
   await calls.call(METHODS.Alarm, { action: 'GET' }, brief).catch(() => undefined);
@@ -184,7 +184,7 @@ async function catchUp(calls: Calls, options: CallOptions): Promise<CallOptions>
 
 async function* readSnapshot(calls: Calls, given: CallOptions): AsyncGenerator<SnapshotPiece, void, undefined> {
   const options = await catchUp(calls, given);
-  const { stream, first } = await reopening(
+  const { stream, first } = await retryStreamOpen(
     calls,
     options,
     ({ refusal }) => refusal === 'RateLimited',

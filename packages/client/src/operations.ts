@@ -3,14 +3,14 @@
 import { type Operation, type Operations, op as storeOp } from '@quorate/api';
 import type { Check } from '@quorate/api/arguments';
 import { RequestOp } from '@quorate/proto';
-import { allAsClient, checks } from './arguments/kinds.js';
-import { messageCopied } from './arguments/request.js';
+import { allWithClientErrors, checks } from './arguments/kinds.js';
+import { checkAndCopyMessage } from './arguments/request.js';
 import { invalidRequest } from './common/errors.js';
 import { conditionsOf } from './conditions.js';
 
 /** Validates the transaction operations that a caller passed, and returns a copy. */
 export const operationsOf: Check<readonly Operation[]> = checks.listOf((name, value) => {
-  const operation = messageCopied(name, value, RequestOp);
+  const operation = checkAndCopyMessage(name, value, RequestOp);
   const isAny = Object.values(operation).some((request) => request !== undefined);
   if (!isAny) throw invalidRequest(`${name} is not an operation; make it with \`op\``);
   return operation;
@@ -18,7 +18,7 @@ export const operationsOf: Check<readonly Operation[]> = checks.listOf((name, va
 
 /** Builds transaction operations. A list of operations must not contain two put operations for the same key. */
 export const op: Operations = {
-  ...allAsClient(storeOp),
+  ...allWithClientErrors(storeOp),
   txn: (conditions, success, failure = []) => ({
     requestTxn: {
       compare: conditionsOf('conditions', conditions),

@@ -9,17 +9,17 @@ import { systemClock } from '@quorate/api';
 import { GRPC_CODES, type LeaseKeepAliveRequest, type LeaseKeepAliveResponse, SERVICES } from '@quorate/proto';
 import type { CallOptions } from './arguments/options.js';
 import type { Calls } from './calls/calls.js';
-import { reopening } from './calls/reopening.js';
+import { retryStreamOpen } from './calls/reopening.js';
 import type { ClientStream } from './calls/stream.js';
-import { ClientError, isPassing } from './common/errors.js';
-import { leave } from './transport/grpc-call.js';
+import { ClientError, isTransient } from './common/errors.js';
+import { abandonCall } from './transport/grpc-call.js';
 
 const KEEP_ALIVE = SERVICES['etcdserverpb.Lease'].LeaseKeepAlive;
 /** A member cannot renew leases without a leader. This metadata asks the member to close the stream whenever there is no leader. */
-const WITH_LEADER = { hasleader: 'true' };
+const REQUIRE_LEADER = { hasleader: 'true' };
 
 /** Fraction of a renewal's timeout after which it is also sent over the spare connection. */
-const LATE_SHARE = 1 / 3;
+const HEDGE_AFTER_FRACTION = 1 / 3;
 
 interface Waiter {
   resolve(seconds: number): void;
@@ -27,7 +27,7 @@ interface Waiter {
 }
 
 /** One stream of renewals, from the attempt to open it until its end. */
-interface Line {
+interface RenewalStream {
   readonly ended: AbortController;
   /** The renewals of each lease, oldest first. The response to an old one must not confirm a newer one. */
   readonly waiters: Map<bigint, Waiter[]>;
@@ -35,51 +35,52 @@ interface Line {
   responses: number;
 }
 
-type LineKind = 'usual' | 'spare';
+type StreamKind = 'usual' | 'spare';
 
 export class Renewals {
   readonly #calls: Calls;
-  readonly #lines = new Map<LineKind, Line>();
+  readonly #streams = new Map<StreamKind, RenewalStream>();
 
   constructor(calls: Calls) {
     this.#calls = calls;
   }
 
   /** Renews a lease on the shared streams. */
-  shared(id: bigint, patienceMs: number): Promise<number> {
+  renewShared(id: bigint, timeoutMs: number): Promise<number> {
     return new Promise((resolve, reject) => {
       let isLate = false;
-      const stopTimer = systemClock.after(patienceMs * LATE_SHARE, () => {
+      const stopTimer = systemClock.after(timeoutMs * HEDGE_AFTER_FRACTION, () => {
         isLate = true;
         // Ignore a failure of the spare connection: a server at its connection limit may still respond on the usual one.
-        this.#renew('spare', id, patienceMs).then(resolve, () => {});
+        this.#renew('spare', id, timeoutMs).then(resolve, () => {});
       });
       const renewed = (seconds: number): void => {
         if (!isLate) this.#end('spare');
         resolve(seconds);
       };
-      this.#renew('usual', id, patienceMs).finally(stopTimer).then(renewed, reject);
+      this.#renew('usual', id, timeoutMs).finally(stopTimer).then(renewed, reject);
     });
   }
 
   /** Sends one renewal. Aborts the stream if it is open and receives no response at all for `timeoutMs`. */
-  async #renew(kind: LineKind, id: bigint, patienceMs: number): Promise<number> {
-    const line = this.#lines.get(kind) ?? this.#open(kind);
+  async #renew(kind: StreamKind, id: bigint, timeoutMs: number): Promise<number> {
+    const renewals = this.#streams.get(kind) ?? this.#open(kind);
     let stopTimer: (() => void) | undefined;
-    const watch = (responses: number | undefined): void => {
-      stopTimer = systemClock.after(patienceMs, () => {
-        if (line.stream === undefined || line.responses !== responses) return watch(line.stream && line.responses);
+    const armTimer = (responses: number | undefined): void => {
+      stopTimer = systemClock.after(timeoutMs, () => {
+        if (renewals.stream === undefined || renewals.responses !== responses)
+          return armTimer(renewals.stream && renewals.responses);
         // Fail over, because the member, or a proxy in front of it, may respond to pings and still renew nothing.
-        if (kind === 'usual') this.#calls.avoid(line.stream.endpoint);
-        line.ended.abort('no response to a renewal');
+        if (kind === 'usual') this.#calls.avoid(renewals.stream.endpoint);
+        renewals.ended.abort('no response to a renewal');
       });
     };
-    watch(line.responses);
+    armTimer(renewals.responses);
     try {
       return await new Promise((resolve, reject) => {
-        line.waiters.set(id, [...(line.waiters.get(id) ?? []), { resolve, reject }]);
+        renewals.waiters.set(id, [...(renewals.waiters.get(id) ?? []), { resolve, reject }]);
         // The stream's buffer stays bounded without backpressure, because each lease has few renewals in flight.
-        void line.stream?.send({ ID: id });
+        void renewals.stream?.send({ ID: id });
       });
     } finally {
       stopTimer?.();
@@ -88,17 +89,17 @@ export class Renewals {
 
   /** Closes the shared streams, which would otherwise keep the process alive. */
   end(): void {
-    for (const kind of this.#lines.keys()) this.#end(kind);
+    for (const kind of this.#streams.keys()) this.#end(kind);
   }
 
-  #end(kind: LineKind): void {
-    this.#lines.get(kind)?.ended.abort('no lease needs the stream');
-    this.#lines.delete(kind);
+  #end(kind: StreamKind): void {
+    this.#streams.get(kind)?.ended.abort('no lease needs the stream');
+    this.#streams.delete(kind);
   }
 
   /** Renews a lease on a stream of its own, because the options may name another endpoint. Retries until the deadline. */
-  async once(id: bigint, options: CallOptions): Promise<number> {
-    return await reopening(this.#calls, options, isPassing, (deadlineMs) =>
+  async renewOnce(id: bigint, options: CallOptions): Promise<number> {
+    return await retryStreamOpen(this.#calls, options, isTransient, (deadlineMs) =>
       this.#attempt(id, { ...options, deadlineMs }),
     );
   }
@@ -106,47 +107,47 @@ export class Renewals {
   async #attempt(id: bigint, options: CallOptions): Promise<number> {
     const stream = await this.#calls.stream(KEEP_ALIVE, {
       ...options,
-      onSilence: options.endpoint === undefined ? leave : undefined,
+      onUnresponsive: options.endpoint === undefined ? abandonCall : undefined,
     });
     try {
       await stream.send({ ID: id });
       const { value } = await stream.next();
-      if (value === undefined) throw unanswered();
-      this.#calls.hasMetVoter = true;
+      if (value === undefined) throw noResponseError();
+      this.#calls.hasReachedVoter = true;
       return value.TTL;
     } finally {
       stream.cancel();
     }
   }
 
-  #open(kind: LineKind): Line {
-    const line: Line = { ended: new AbortController(), waiters: new Map(), responses: 0 };
-    this.#lines.set(kind, line);
-    void this.#read(kind, line).catch((error: unknown) => {
-      if (this.#lines.get(kind) === line) this.#lines.delete(kind);
-      for (const waiter of [...line.waiters.values()].flat()) waiter.reject(error);
+  #open(kind: StreamKind): RenewalStream {
+    const renewals: RenewalStream = { ended: new AbortController(), waiters: new Map(), responses: 0 };
+    this.#streams.set(kind, renewals);
+    void this.#read(kind, renewals).catch((error: unknown) => {
+      if (this.#streams.get(kind) === renewals) this.#streams.delete(kind);
+      for (const waiter of [...renewals.waiters.values()].flat()) waiter.reject(error);
     });
-    return line;
+    return renewals;
   }
 
-  async #read(kind: LineKind, line: Line): Promise<never> {
-    const options = { metadata: WITH_LEADER, signal: line.ended.signal };
+  async #read(kind: StreamKind, renewals: RenewalStream): Promise<never> {
+    const options = { metadata: REQUIRE_LEADER, signal: renewals.ended.signal };
     const stream = await (kind === 'spare'
-      ? this.#calls.streamApart(KEEP_ALIVE, options)
-      : this.#calls.stream(KEEP_ALIVE, { ...options, onSilence: leave }));
-    line.stream = stream;
-    for (const [id, waiters] of line.waiters) for (const _ of waiters) void stream.send({ ID: id });
+      ? this.#calls.dedicatedStream(KEEP_ALIVE, options)
+      : this.#calls.stream(KEEP_ALIVE, { ...options, onUnresponsive: abandonCall }));
+    renewals.stream = stream;
+    for (const [id, waiters] of renewals.waiters) for (const _ of waiters) void stream.send({ ID: id });
     for await (const { ID: id, TTL: seconds } of stream) {
-      this.#calls.hasMetVoter = true;
-      line.responses += 1;
-      const waiters = line.waiters.get(id) ?? [];
+      this.#calls.hasReachedVoter = true;
+      renewals.responses += 1;
+      const waiters = renewals.waiters.get(id) ?? [];
       waiters.shift()?.resolve(seconds);
-      if (waiters.length === 0) line.waiters.delete(id);
+      if (waiters.length === 0) renewals.waiters.delete(id);
     }
-    throw unanswered();
+    throw noResponseError();
   }
 }
 
-function unanswered(): ClientError {
+function noResponseError(): ClientError {
   return new ClientError(GRPC_CODES.UNAVAILABLE, 'unknown', 'the server did not respond to the renewal');
 }

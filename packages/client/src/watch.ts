@@ -33,10 +33,10 @@ import type { Calls } from './calls/calls.js';
 import type { ClientStream } from './calls/stream.js';
 import { ClusterGuard } from './common/cluster-guard.js';
 import { explainDenial } from './common/denials.js';
-import { ClientError, isPassing } from './common/errors.js';
+import { ClientError, isTransient } from './common/errors.js';
 import { cancellationOf, createRequestOf, eventsOf } from './common/watch-messages.js';
 import { Cancellation } from './transport/cancellation.js';
-import { type GrpcCall, leave } from './transport/grpc-call.js';
+import { abandonCall, type GrpcCall } from './transport/grpc-call.js';
 
 /** The watch reports every key unless you set `key`, `prefix`, `from` or `to`. */
 export interface WatchOptions extends CommonWatchOptions {
@@ -93,9 +93,9 @@ export class WatchStreams {
   readonly #settings: WatchSettings & Pick<WatchOptions, 'requireLeader'>;
   /** First revision that has not been fully received, or 0 if not yet known. */
   #nextRevision: number;
-  readonly #cluster = new ClusterGuard();
+  readonly #clusterGuard = new ClusterGuard();
   /** Ids of the cluster's data directories when the watch was last created. etcd and releases up to 0.9.0 report none. */
-  #instances: readonly string[] = [];
+  #directoryIds: readonly string[] = [];
   /**
    * Returns the revision of the client's last write before the watch. A watch without a start revision must skip that write, even if its
    * member lags.
@@ -115,8 +115,8 @@ export class WatchStreams {
     const { signal, requireLeader = true } = this.#settings;
     const cancellation = new Cancellation(this.#calls.closing, signal);
     const backoff = this.#calls.backoff();
-    const onSilence = (silent: GrpcCall): void => void this.#leave(silent);
-    const call = { signal, metadata: requireLeader ? { hasleader: 'true' } : {}, onSilence };
+    const onUnresponsive = (unresponsive: GrpcCall): void => void this.#failOverIfResumable(unresponsive);
+    const call = { signal, metadata: requireLeader ? { hasleader: 'true' } : {}, onUnresponsive };
     while (!cancellation.isCanceled) {
       let stream: Stream | undefined;
       let wasCreated = false;
@@ -134,7 +134,7 @@ export class WatchStreams {
         }
       } catch (error) {
         if (cancellation.isCanceled) return;
-        if (!(error instanceof ClientError) || !this.#goesOnAfter(error, wasCreated))
+        if (!(error instanceof ClientError) || !this.#canResumeAfter(error, wasCreated))
           throw explainDenial(error, this.#calls.user(), this.#range);
       } finally {
         stream?.cancel();
@@ -149,7 +149,7 @@ export class WatchStreams {
    * Abandons an unresponsive connection if the watch can resume on another. If an idle watch's revision is compacted, a failover would end
    * the watch, although the connection may recover. Such a watch stays until the heartbeat closes the connection.
    */
-  async #leave(silent: GrpcCall): Promise<void> {
+  async #failOverIfResumable(unresponsive: GrpcCall): Promise<void> {
     if (this.#nextRevision > 0) {
       const request = { key: this.#range.key, revision: this.#nextRevision, countOnly: true, serializable: true };
       try {
@@ -158,17 +158,22 @@ export class WatchStreams {
         if (!(error instanceof ClientError) || error.code !== 'future-revision') return;
       }
     }
-    leave(silent);
+    abandonCall(unresponsive);
   }
 
-  #goesOnAfter(error: ClientError, wasCreated: boolean): boolean {
+  #canResumeAfter(error: ClientError, wasCreated: boolean): boolean {
     // The client itself refuses new calls once `callsMax` streams are open. If this happens while an established watch reconnects, the watch
     // retries instead of failing.
-    const isCrowdedOut = error.endpoint === undefined && error.grpcCode === GRPC_CODES.RESOURCE_EXHAUSTED;
-    const isDelayed = isCrowdedOut || REFUSALS[error.refusal].passes === 'later';
+    const isAtCallsMax = error.endpoint === undefined && error.grpcCode === GRPC_CODES.RESOURCE_EXHAUSTED;
+    const isDelayed = isAtCallsMax || REFUSALS[error.refusal].retry === 'later';
     // A client with a certificate has no token to renew, but needs a new stream if its stream began before authentication was enabled.
     const isOutdated = wasCreated && error.refusal === 'InvalidAuthToken';
-    return isPassing(error) || (isDelayed && this.#cluster.isKnown) || this.#calls.renewsToken(error) || isOutdated;
+    return (
+      isTransient(error) ||
+      (isDelayed && this.#clusterGuard.isKnown) ||
+      this.#calls.discardInvalidToken(error) ||
+      isOutdated
+    );
   }
 
   async *#read(stream: Stream): AsyncGenerator<WatchBatch, void, undefined> {
@@ -178,13 +183,13 @@ export class WatchStreams {
       this.#check(response, stream.endpoint);
       const { created, fragment, events, header } = response;
       const revision = header?.revision ?? 0;
-      this.#calls.highWater.see(header);
+      this.#calls.highWater.observe(header);
       if (created) {
-        const rewind = await this.#cluster.rewindOf(response, this.#calls, this.#range, this.#settings.signal);
+        const rewind = await this.#clusterGuard.checkRewind(response, this.#calls, this.#range, this.#settings.signal);
         if (rewind === 'unknown') return;
         if (rewind !== undefined) throw rewind;
-        this.#calls.hasMetVoter = true;
-        this.#arriveAt(response.instances);
+        this.#calls.hasReachedVoter = true;
+        this.#updateDirectoryIds(response.instances);
         if (this.#nextRevision === 0) this.#nextRevision = Math.max(revision, this.#lastWrite?.(header) ?? 0) + 1;
         yield { revision: this.#nextRevision - 1, events: [] };
         continue;
@@ -204,9 +209,9 @@ export class WatchStreams {
     }
   }
 
-  #arriveAt(instances: readonly string[]): void {
-    if (instances.some((one) => this.#instances.includes(one))) this.#settings.onDoubt?.(false);
-    this.#instances = instances;
+  #updateDirectoryIds(instances: readonly string[]): void {
+    if (instances.some((one) => this.#directoryIds.includes(one))) this.#settings.onDoubt?.(false);
+    this.#directoryIds = instances;
   }
 
   /** Throws if the server refused or ended the watch, or if the endpoint belongs to another cluster. */
@@ -216,7 +221,7 @@ export class WatchStreams {
       if (REFUSALS[cancellation.refusal].isLocal) this.#calls.avoid(endpoint);
       throw cancellation;
     }
-    const error = this.#cluster.errorOf(response, endpoint);
+    const error = this.#clusterGuard.errorOf(response, endpoint);
     if (error !== undefined) throw error;
   }
 }

@@ -7,7 +7,7 @@ import { METHODS_BY_PATH, type Method, SERVICES } from '@quorate/proto';
 import { waitUntil } from '@quorate/testkit';
 import { configOf } from '../src/arguments/client-options.js';
 import { PendingCall } from '../src/calls/pending.js';
-import { exchange } from '../src/calls/unary.js';
+import { sendUnary } from '../src/calls/unary.js';
 import { Client } from '../src/index.js';
 import { Endpoints } from '../src/transport/endpoints.js';
 import { frameOf, MessageReader } from '../src/transport/framing.js';
@@ -189,7 +189,7 @@ describe('requests', () => {
         token: undefined,
         limits: new PendingCall(1e4, undefined),
       };
-      await exchange(await endpoints.any(), request, EMPTY_MESSAGE, Put.response);
+      await sendUnary(await endpoints.any(), request, EMPTY_MESSAGE, Put.response);
     }
     assert.deepEqual(
       peers.map((peer) => peer.received(FrameType.headers).map(({ id }) => id)),

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import path from 'node:path';
 import { after, before, describe, type TestContext, test } from 'node:test';
-import { Numbering, systemClock } from '@quorate/api';
+import { RequestIdIssuer, systemClock } from '@quorate/api';
 import { withFallback } from '@quorate/api/common';
 import { waitUntil } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
@@ -32,7 +32,7 @@ async function startWithTickets(flags: Record<string, string> = {}): Promise<Ser
   await waitUntil(async () => {
     const { client } = await connect(servers.endpoints);
     await client.close();
-    return wireOf(client).calls.numbering.isSupported;
+    return wireOf(client).calls.requestIds.isSupported;
   }, 'the cluster takes tickets');
   return servers;
 }
@@ -195,7 +195,7 @@ describe('a write whose response is lost', () => {
     test(`is applied once by a client whose date is off by ${days} day`, async (t) => {
       const { relay, store, kv } = await relayed(t, servers, { auth: APP });
       const clock = { nowMs: () => systemClock.nowMs(), dateMs: () => Date.now() + days * DAY_MS };
-      Object.assign(wireOf(store.client).calls, { numbering: new Numbering(clock) });
+      Object.assign(wireOf(store.client).calls, { numbering: new RequestIdIssuer(clock) });
       // The member refuses the first session, and names a date that works.
       assert.deepEqual([await kv.increment(`app/date${days}`), relay.writes], [1, 2]);
       relay.loseNext();

@@ -5,7 +5,7 @@ import type { AddressInfo, Socket } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import type { TestContext } from 'node:test';
 import { GRPC_CODES } from '@quorate/proto';
-import { TICKET_PATHS } from '@quorate/proto/tickets';
+import { REQUEST_ID_PATHS } from '@quorate/proto/tickets';
 
 interface Response {
   readonly headers: IncomingHttpHeaders;
@@ -72,7 +72,7 @@ export class Relay {
     // A client that waits asks for the status, perhaps while the server restarts.
     if (response === undefined) return stream.close();
     const { headers, body, trailers } = response;
-    if (TICKET_PATHS.has(request[':path'] ?? '') && Number(headers['grpc-status']) !== GRPC_CODES.UNIMPLEMENTED) {
+    if (REQUEST_ID_PATHS.has(request[':path'] ?? '') && Number(headers['grpc-status']) !== GRPC_CODES.UNIMPLEMENTED) {
       this.writes += 1;
       const meanwhile = this.#meanwhile;
       this.#meanwhile = undefined;

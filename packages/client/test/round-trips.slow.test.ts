@@ -78,7 +78,7 @@ async function routed(t: TestContext): Promise<Roles & { readonly store: ClientS
   const store = new ClientStore(new Client({ endpoints: [toHome.endpoint, other, toLeader.endpoint] }));
   t.after(() => store.close());
   // A client takes another home for good if the first stalls for half a second, while it connects or later.
-  t.mock.getter(Endpoint.prototype, 'isSilent', () => false);
+  t.mock.getter(Endpoint.prototype, 'isUnresponsive', () => false);
   await store.client.maintenance.status({ endpoint: toHome.endpoint });
   await takes({ [leader]: 1 }, () => store.kv.put('a', '1'));
   return { home, other, leader, store, toLeader };

@@ -1,7 +1,7 @@
 /** Tests the rules by which a member counts as silent, tick by tick. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Silence, TICK_MS } from '../src/transport/silence.js';
+import { TICK_MS, UnresponsiveDetector } from '../src/transport/silence.js';
 
 class Scene {
   nowMs = 0;
@@ -9,18 +9,18 @@ class Scene {
   probes = 0;
   uploadBytes = 0;
   readonly reports: number[] = [];
-  readonly silence: Silence = new Silence({
+  readonly silence: UnresponsiveDetector = new UnresponsiveDetector({
     isWaiting: () => true,
     uploadBytes: () => this.uploadBytes,
     ping: () => (this.pings += 1),
     probe: () => (this.probes += 1),
-    silent: () => this.reports.push(this.nowMs),
+    onUnresponsive: () => this.reports.push(this.nowMs),
     nowMs: () => this.nowMs,
   });
 
   constructor(handshakeMs = 0) {
     this.pass(handshakeMs);
-    this.silence.opened();
+    this.silence.onOpen();
   }
 
   pass(durationMs: number, afterTick = (): void => {}): void {
@@ -32,20 +32,20 @@ class Scene {
   }
 
   readonly answerPing = (): void => {
-    if (!this.silence.isPinged) return;
-    this.silence.pingAnswered();
-    this.silence.heard();
+    if (!this.silence.isPingPending) return;
+    this.silence.onPingAck();
+    this.silence.onData();
   };
 
   respond(): void {
-    this.silence.responded();
-    this.silence.heard();
+    this.silence.onResponse();
+    this.silence.onData();
   }
 
   /** Sends a request, and returns the time after which a member that sends nothing is silent. */
   untilSilent(): number {
     const beginMs = this.nowMs;
-    while (!this.silence.isSilent && this.nowMs - beginMs < 60_000) this.pass(TICK_MS);
+    while (!this.silence.isUnresponsive && this.nowMs - beginMs < 60_000) this.pass(TICK_MS);
     return this.nowMs - beginMs;
   }
 }
@@ -56,7 +56,7 @@ test('a silence is reported after 350 ms and then every second, until a byte arr
   scene.pass(2_000);
   assert.deepEqual([scene.reports, scene.pings], [[350, 1_350, 2_350], 1]);
   scene.respond();
-  assert.equal(scene.silence.isSilent, false);
+  assert.equal(scene.silence.isUnresponsive, false);
 });
 
 test('a member that answers pings during a slow request is still watched', () => {

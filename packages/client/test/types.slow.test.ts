@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { compiled } from '@quorate/testkit';
+import { compileErrorsOf } from '@quorate/testkit';
 
 test('arguments that would be refused do not compile, with and without exact optional properties', () => {
-  assert.equal(compiled('packages/client/test/types.ts'), '');
+  assert.equal(compileErrorsOf('packages/client/test/types.ts'), '');
 });

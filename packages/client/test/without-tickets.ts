@@ -4,11 +4,11 @@ import { type Client, wireOf } from '../src/client.js';
 
 /** Keeps the client as it is just after a server has refused a ticket. */
 export function withoutTickets(t: TestContext, client: Client): void {
-  const { numbering } = wireOf(client).calls;
+  const { requestIds: numbering } = wireOf(client).calls;
   const begin = numbering.begin.bind(numbering);
   t.mock.method(numbering, 'begin', () => {
-    numbering.accepted();
-    numbering.unsupported();
+    numbering.markSupported();
+    numbering.markUnsupported();
     return begin();
   });
 }

@@ -29,13 +29,13 @@ export class Heap<Item extends HeapItem> {
   add(item: Item): void {
     item.heapIndex = this.#items.length;
     this.#items.push(item);
-    this.#rise(item);
+    this.#siftUp(item);
   }
 
   /** Restores the order after the item's priority has changed. */
   update(item: Item): void {
-    this.#rise(item);
-    this.#sink(item);
+    this.#siftUp(item);
+    this.#siftDown(item);
   }
 
   remove(item: Item): void {
@@ -46,7 +46,7 @@ export class Heap<Item extends HeapItem> {
     this.update(last);
   }
 
-  #rise(item: Item): void {
+  #siftUp(item: Item): void {
     const items = this.#items;
     let position = item.heapIndex;
     while (position > 0) {
@@ -61,7 +61,7 @@ export class Heap<Item extends HeapItem> {
     item.heapIndex = position;
   }
 
-  #sink(item: Item): void {
+  #siftDown(item: Item): void {
     const items = this.#items;
     let position = item.heapIndex;
     for (;;) {

@@ -7,11 +7,11 @@
 import type { Entry } from '@quorate/raft';
 import type { Raft } from '@quorate/raft/internal';
 import type { WatchHub } from '@quorate/store';
-import { carriesTime } from '@quorate/store';
-import { appliedInDoubt, type Failure, tooManyResults } from './common/failure.js';
-import { dateIn, isPublication } from './common/log-entries.js';
+import { hasTimestamp } from '@quorate/store';
+import { appliedInQuarantine, type Failure, tooManyResults } from './common/failure.js';
+import { decodeDateEntry, isPublication } from './common/log-entries.js';
 import type { Requests } from './requests/requests.js';
-import { count, type ReplicaCounters } from './state/counters.js';
+import { countCommand, type ReplicaCounters } from './state/counters.js';
 import type { AppliedCommand, StateMachine } from './state/state-machine.js';
 import type { WorkMeter } from './state/work-meter.js';
 import type { ClusterTime } from './time/cluster-time.js';
@@ -20,12 +20,12 @@ import type { ClusterTime } from './time/cluster-time.js';
  * Maximum number of watch events to buffer while applying entries. At this limit the events are delivered early, so that their memory can
  * be freed.
  */
-const GATHERED_EVENTS_MAX = 4_096;
+const BUFFERED_EVENTS_MAX = 4_096;
 
-export interface ApplierOwner {
+export interface ApplierDependencies {
   readonly raft: Raft;
   /** Whether this member's state is known to differ from the majority's. */
-  differs(): boolean;
+  isQuarantined(): boolean;
   readonly requests: Requests;
   readonly counters: ReplicaCounters;
   readonly time: ClusterTime;
@@ -40,29 +40,29 @@ export interface ApplierOwner {
   readonly workBytesMax: number;
   applyConfig(entry: Entry): void;
   /** Called when a member has published its name or addresses. */
-  published(): void;
+  onMemberPublished(): void;
   /** Called for any other entry that is not a store command, before the next entry is applied. */
-  appliedOther(entry: Entry): void;
+  onNonCommandApplied(entry: Entry): void;
 }
 
 export class Applier {
-  beforeDate: (() => void) | undefined;
-  readonly #owner: ApplierOwner;
+  beforeDateEntry: (() => void) | undefined;
+  readonly #deps: ApplierDependencies;
   readonly #tooManyResults: Failure;
   /** Number of watch events produced in this iteration of the replica's main loop. */
   #events = 0;
   /** Number of watch events in `#events` that have already been delivered. */
   #delivered = 0;
 
-  constructor(owner: ApplierOwner) {
-    this.#owner = owner;
-    this.#tooManyResults = tooManyResults(owner.resultsMax);
+  constructor(deps: ApplierDependencies) {
+    this.#deps = deps;
+    this.#tooManyResults = tooManyResults(deps.resultsMax);
   }
 
   /** Applies entries until the turn's budget of work is spent, and returns their number. Raft hands the others out again in the next turn. */
   apply(state: StateMachine, entries: readonly Entry[]): number {
     if (entries.length === 0) return 0;
-    const { raft, requests, watches, work, workBytesMax } = this.#owner;
+    const { raft, requests, watches, work, workBytesMax } = this.#deps;
     const endBytes = state.workBytes + workBytesMax;
     work.begin();
     watches.gather();
@@ -73,7 +73,7 @@ export class Applier {
     for (; at < entries.length && state.workBytes < endBytes; at += 1) {
       const entry = entries[at] as Entry;
       if (entry.type === 'config') {
-        this.#owner.applyConfig(entry);
+        this.#deps.applyConfig(entry);
       } else {
         this.#applyNormal(state, entry);
       }
@@ -90,48 +90,49 @@ export class Applier {
   }
 
   #applyNormal(state: StateMachine, entry: Entry): void {
-    const { requests, watches, work, resultsMax } = this.#owner;
-    if (dateIn(entry.data) !== undefined) this.beforeDate?.();
-    const need = requests.needOf(entry.index, entry.term);
+    const { requests, watches, work, resultsMax } = this.#deps;
+    if (decodeDateEntry(entry.data) !== undefined) this.beforeDateEntry?.();
+    const need = requests.neededResponseOf(entry.index, entry.term);
     const applied = state.apply(entry, work, need === 'nothing' ? 0 : resultsMax, need === 'long');
     if (applied !== undefined) {
-      this.#note(state, entry, applied);
+      this.#updateCountersAndTime(state, entry, applied);
     } else if (isPublication(entry.data)) {
-      this.#owner.published();
+      this.#deps.onMemberPublished();
     } else {
-      this.#owner.appliedOther(entry);
+      this.#deps.onNonCommandApplied(entry);
     }
-    if (applied?.hasTooManyResults === true) requests.appliedUnanswered(entry.index, entry.term, this.#tooManyResults);
-    else if (applied !== undefined && applied.kind !== 'alarm' && this.#owner.differs())
-      requests.appliedUnanswered(entry.index, entry.term, appliedInDoubt);
+    if (applied?.hasTooManyResults === true)
+      requests.appliedWithoutResponse(entry.index, entry.term, this.#tooManyResults);
+    else if (applied !== undefined && applied.kind !== 'alarm' && this.#deps.isQuarantined())
+      requests.appliedWithoutResponse(entry.index, entry.term, appliedInQuarantine);
     else if (applied?.walks !== undefined)
       requests.appliedLong(entry.index, { response: applied.response, walks: applied.walks }, resultsMax);
     else requests.applied(entry.index, entry.term, applied?.response);
     if (applied === undefined) return;
     const { events } = applied;
     // A `raise-revision` command skips revisions, so resynchronise the watchers as if a snapshot had been installed.
-    if (applied.kind === 'raise-revision') watches.replaced();
+    if (applied.kind === 'raise-revision') watches.onStoreReplaced();
     if (applied.hasTooManyEvents === true) {
       // The command produced too many events to publish directly, so make all watchers read them from the history instead. A watcher is
       // closed if its events do not fit into memory (catch-up.ts).
-      watches.replaced();
+      watches.onStoreReplaced();
       return;
     }
     if (events.length === 0 && applied.isPartial !== true) return;
     watches.publish(events, state.store.revision, applied.isPartial, applied.deferred);
     this.#events += events.length;
-    if (this.#events - this.#delivered < GATHERED_EVENTS_MAX) return;
+    if (this.#events - this.#delivered < BUFFERED_EVENTS_MAX) return;
     this.#delivered = this.#events;
     watches.deliver();
     watches.gather();
   }
 
-  #note(state: StateMachine, entry: Entry, applied: AppliedCommand): void {
-    const { raft, counters, time } = this.#owner;
+  #updateCountersAndTime(state: StateMachine, entry: Entry, applied: AppliedCommand): void {
+    const { raft, counters, time } = this.#deps;
     const isOwn = raft.role === 'leader' && entry.term === raft.term;
     // Only the leader counts lease renewals, as in etcd, so that summing the metric over all members gives the true total.
-    if (isOwn || applied.kind !== 'lease-renew') count(counters, applied, entry.data.length);
-    if (!carriesTime(entry.data)) return;
-    time.follow(state.store.timeMs, isOwn);
+    if (isOwn || applied.kind !== 'lease-renew') countCommand(counters, applied, entry.data.length);
+    if (!hasTimestamp(entry.data)) return;
+    time.syncTo(state.store.timeMs, isOwn);
   }
 }

@@ -4,16 +4,16 @@ import type { Raft } from '@quorate/raft/internal';
 import type { PeerMessage } from '@quorate/transport/wire';
 import type { MemberChecks } from './checks/checks.js';
 import type { Quarantine } from './checks/quarantine.js';
-import { refuseNonsense, refuseNoSnapshot } from './incoming.js';
-import type { Departure } from './members/departure.js';
-import type { DirectoryMarks } from './members/directory-marks.js';
+import { validateRaftMessage, validateSnapshotBegin } from './incoming.js';
+import type { GracefulStop } from './members/departure.js';
+import type { DirectoryIdTracker } from './members/directory-marks.js';
 import type { Peers } from './members/peers.js';
 import type { Priorities } from './members/priorities.js';
 import type { Outbox } from './outbox.js';
 import type { RequestRouter } from './requests/request-router.js';
 import type { Snapshots } from './snapshots/snapshots.js';
-import type { StoreDuties } from './store-tasks.js';
-import type { Leaderless } from './timing/leaderless.js';
+import type { StoreTasks } from './store-tasks.js';
+import type { LeaderlessTimer } from './timing/leaderless.js';
 
 export interface Recipients {
   readonly raft: Raft;
@@ -21,13 +21,13 @@ export interface Recipients {
   readonly outbox: Outbox;
   readonly router: RequestRouter;
   readonly snapshots: Snapshots;
-  readonly storeDuties: StoreDuties;
+  readonly storeTasks: StoreTasks;
   readonly checks: MemberChecks;
   readonly quarantine: Quarantine;
-  readonly directories: DirectoryMarks;
-  readonly departure: Departure;
+  readonly directoryIds: DirectoryIdTracker;
+  readonly departure: GracefulStop;
   readonly priorities: Priorities;
-  readonly leaderless: Leaderless;
+  readonly leaderless: LeaderlessTimer;
 }
 
 function isAcknowledgement(raft: Raft, { type, term }: Message): boolean {
@@ -38,26 +38,26 @@ function isAcknowledgement(raft: Raft, { type, term }: Message): boolean {
 export function deliver(to: Recipients, from: MemberId, message: PeerMessage): void {
   switch (message.kind) {
     case 'raft':
-      refuseNonsense(message.message);
+      validateRaftMessage(message.message);
       if (isAcknowledgement(to.raft, message.message)) to.peers.acknowledgedBy(from);
       to.departure.received(message.message);
-      if (to.storeDuties.overdue.holds(message.message) || to.snapshots.excludes(message.message)) break;
+      if (to.storeTasks.overdue.holdIfRead(message.message) || to.snapshots.mustDrop(message.message)) break;
       if (to.quarantine.ignores(message.message)) break;
-      to.directories.received(message.message);
+      to.directoryIds.received(message.message);
       if (!to.departure.ignores(message.message)) to.raft.step(message.message);
-      if (message.message.type === 'heartbeat-response') to.outbox.spares.answered();
+      if (message.message.type === 'heartbeat-response') to.outbox.spares.onResponse();
       break;
     case 'forward':
       to.router.receive(from, message);
       break;
     case 'forward-reply':
-      to.leaderless.deaf.responded();
+      to.leaderless.unreachableLeader.responded();
       to.router.receiveReply(from, message);
       break;
     case 'snapshot-begin':
     case 'snapshot-chunk':
     case 'snapshot-ack':
-      if (message.kind === 'snapshot-begin') refuseNoSnapshot(message);
+      if (message.kind === 'snapshot-begin') validateSnapshotBegin(message);
       to.snapshots.receive(from, message);
       break;
     case 'priority-request':
@@ -71,7 +71,7 @@ export function deliver(to: Recipients, from: MemberId, message: PeerMessage): v
       break;
     case 'date-request':
     case 'date':
-      to.storeDuties.dates.receive(from, message);
+      to.storeTasks.outages.receive(from, message);
       break;
   }
 }

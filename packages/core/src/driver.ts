@@ -40,7 +40,7 @@ import type { RecoveredState } from './boot/recovery.js';
 import type { Failure } from './common/failure.js';
 import { COMMIT_NOTICE_PAUSE_MS } from './common/limits.js';
 import type { ReplicaOptions } from './common/options.js';
-import type { ReplicaOwner, ReplicaSeams } from './owner.js';
+import type { ReplicaDependencies, ReplicaIo } from './owner.js';
 import { Replica } from './replica.js';
 
 /**
@@ -56,13 +56,14 @@ const GATHER_ROUNDS_MAX = 8;
  */
 const GATHER_MS_MAX = 1;
 
-export interface DriverSeams extends ReplicaSeams {
+export interface DriverIo extends ReplicaIo {
   readonly loop: EventLoop;
   /** The member's renewable lock on its data directory; undefined if no other process can take over the data directory. */
   readonly ownership?: Ownership | undefined;
 }
 
-export interface DriverOwner extends Pick<ReplicaOwner, 'faulted' | 'leaderChanged' | 'turnEnded' | 'work'> {
+export interface DriverDependencies
+  extends Pick<ReplicaDependencies, 'faulted' | 'leaderChanged' | 'turnEnded' | 'work'> {
   /** Called when the member cannot go on. The callee must call stop(), and release the network, the files and the data directory's lock. */
   halted(reason: HaltReason): void;
 }
@@ -80,19 +81,19 @@ export type HaltReason = Failure | DiskError | EscapedError;
 
 export class Driver implements NetworkInput {
   readonly replica: Replica;
-  readonly #owner: DriverOwner;
+  readonly #deps: DriverDependencies;
   readonly #loop: EventLoop;
   readonly #clock: Clock;
   readonly #ownership: Ownership | undefined;
   readonly #ticker: Timer;
-  readonly #postponed: Timer;
+  readonly #postponedTimer: Timer;
   readonly #tickMs: number;
   /** When the next tick is due, in the clock's milliseconds. */
-  #dueMs: number;
+  #nextTickMs: number;
   /**
    * Number of ticks that an idle member may postpone. Example: with a value of 3, the member skips three ticks and then runs four at once.
    */
-  #together = 0;
+  #deferrableTicks = 0;
   #turnRequested = false;
   #turnsAtOnce = 0;
   #requestedMs = 0;
@@ -100,27 +101,27 @@ export class Driver implements NetworkInput {
   /** True if another input arrived in this event loop iteration after the replica's main loop had been scheduled. */
   #hasNewInputs = false;
   #postponedRequested = false;
-  #isOver = false;
+  #isStopped = false;
 
   /** Schedules the first iteration of the replica's main loop. */
-  constructor(options: ReplicaOptions, seams: DriverSeams, recovered: RecoveredState, owner: DriverOwner) {
-    this.#owner = owner;
-    this.#loop = seams.loop;
-    this.#clock = seams.clock;
-    this.#ownership = seams.ownership;
+  constructor(options: ReplicaOptions, io: DriverIo, recovered: RecoveredState, deps: DriverDependencies) {
+    this.#deps = deps;
+    this.#loop = io.loop;
+    this.#clock = io.clock;
+    this.#ownership = io.ownership;
     this.#ticker = this.#loop.timer(this.#wake);
-    this.#postponed = this.#loop.timer(() => this.#sendPostponed());
+    this.#postponedTimer = this.#loop.timer(() => this.#sendPostponed());
     this.#tickMs = options.tickMs;
-    this.replica = new Replica(options, { ...seams, network: this.#guarded(seams.network) }, recovered, {
+    this.replica = new Replica(options, { ...io, network: this.#guardNetwork(io.network) }, recovered, {
       requestTurn: () => this.requestTurn(),
       requestPostponed: () => this.#requestPostponed(),
       halted: (reason) => this.#halt(reason),
-      faulted: (error) => owner.faulted(error),
-      turnEnded: (milliseconds) => owner.turnEnded?.(milliseconds),
-      work: owner.work,
-      leaderChanged: (leader) => owner.leaderChanged?.(leader),
+      faulted: (error) => deps.faulted(error),
+      turnEnded: (milliseconds) => deps.turnEnded?.(milliseconds),
+      work: deps.work,
+      leaderChanged: (leader) => deps.leaderChanged?.(leader),
     });
-    this.#dueMs = this.#clock.nowMs() + this.#tickMs;
+    this.#nextTickMs = this.#clock.nowMs() + this.#tickMs;
     this.#ticker.start(this.#tickMs);
   }
 
@@ -128,7 +129,7 @@ export class Driver implements NetworkInput {
    * True if the load is light and at most one request is pending. In that case batching gains nothing, and a blocking disk write delays no
    * other request (docs/internals/decisions/0004-one-request-at-a-time.md).
    */
-  get isCalm(): boolean {
+  get isLightlyLoaded(): boolean {
     const { turns, requests, reads } = this.replica;
     return turns.isQuiet && requests.pending + reads.pending <= 1;
   }
@@ -138,14 +139,14 @@ export class Driver implements NetworkInput {
   frame(from: MemberId, channel: Channel, frame: Uint8Array): void {
     // An idle member postpones its ticks, so run any overdue ticks (#wake) before handling the frame. #wake() also restarts the timer, so
     // calling it for every frame would slow down linearizable reads.
-    if (this.#together > 0 && this.#clock.nowMs() >= this.#dueMs) this.#wake();
-    if (this.#isOver) return;
+    if (this.#deferrableTicks > 0 && this.#clock.nowMs() >= this.#nextTickMs) this.#wake();
+    if (this.#isStopped) return;
     try {
       this.replica.frame(from, channel, frame);
     } catch (error) {
       // A WireError is the sender's fault. Rethrow it, so that the network closes the connection.
       if (error instanceof WireError) throw error;
-      this.escaped(error);
+      this.haltOnError(error);
     }
   }
 
@@ -155,10 +156,10 @@ export class Driver implements NetworkInput {
 
   gone(peer: MemberId): void {
     // An idle member first runs its overdue ticks. It then stops batching ticks, because it may have to start an early election.
-    if (this.#together > 0) this.#wake();
+    if (this.#deferrableTicks > 0) this.#wake();
     this.#run(() => this.replica.gone(peer));
-    if (this.#together === 0 || this.replica.ticksTogether > 0) return;
-    this.#together = 0;
+    if (this.#deferrableTicks === 0 || this.replica.deferrableTicks > 0) return;
+    this.#deferrableTicks = 0;
     this.#wake();
   }
 
@@ -167,8 +168,8 @@ export class Driver implements NetworkInput {
   }
 
   /** Updates peer addresses with those learned from other members. */
-  located(peers: readonly PeerAddress[]): void {
-    this.#run(() => this.replica.located(peers));
+  learnAddresses(peers: readonly PeerAddress[]): void {
+    this.#run(() => this.replica.learnAddresses(peers));
   }
 
   refused(peer: MemberId, reason: PeerRefusal, why?: string): void {
@@ -176,7 +177,7 @@ export class Driver implements NetworkInput {
   }
 
   /** Halts the member after an uncaught error in the replica's work, for example in a disk callback. */
-  escaped(error: unknown): void {
+  haltOnError(error: unknown): void {
     this.#halt(error instanceof DiskError ? error : new EscapedError(error));
   }
 
@@ -185,11 +186,11 @@ export class Driver implements NetworkInput {
   /** Schedules one iteration of the replica's main loop (a turn). Further calls before that iteration runs do not schedule another. */
   requestTurn(): void {
     this.#hasNewInputs = this.#turnRequested;
-    if (this.#turnRequested || this.#isOver) return;
+    if (this.#turnRequested || this.#isStopped) return;
     this.#turnRequested = true;
     // The replica calls this method from its constructor, when `this.replica` is still undefined.
     const isRunning = (this.replica as Replica | undefined)?.turns.isRunning ?? true;
-    if (this.#turnsAtOnce < TURNS_AT_ONCE_MAX && !isRunning && this.isCalm) {
+    if (this.#turnsAtOnce < TURNS_AT_ONCE_MAX && !isRunning && this.isLightlyLoaded) {
       this.#turnsAtOnce += 1;
       this.#loop.next(this.#turn);
       return;
@@ -212,35 +213,35 @@ export class Driver implements NetworkInput {
   };
 
   readonly #turn = (): void => {
-    if (this.#isOver) return;
-    if (this.#ownership?.isDoubtful === true) {
-      this.#confirm(this.#ownership);
+    if (this.#isStopped) return;
+    if (this.#ownership?.mayBeLost === true) {
+      this.#confirmOwnership(this.#ownership);
       return;
     }
     this.#turnRequested = false;
     try {
       this.replica.turn();
     } catch (error) {
-      this.escaped(error);
+      this.haltOnError(error);
     }
   };
 
   /** Renews the lock on the data directory, then runs the pending iteration of the replica's main loop. */
-  #confirm(ownership: Ownership): void {
+  #confirmOwnership(ownership: Ownership): void {
     ownership.confirm((error) => {
       if (error === undefined) this.#loop.soon(this.#turn);
-      else this.escaped(error);
+      else this.haltOnError(error);
     });
   }
 
   /** Wraps the network to drop outgoing frames while ownership of the data directory is unconfirmed. The protocol tolerates lost frames. */
-  #guarded(network: Network): Network {
+  #guardNetwork(network: Network): Network {
     const ownership = this.#ownership;
     if (ownership === undefined) return network;
     return {
       setPeers: (peers) => network.setPeers(peers),
       send: (to, channel, chunks) => {
-        if (!ownership.isDoubtful) network.send(to, channel, chunks);
+        if (!ownership.mayBeLost) network.send(to, channel, chunks);
       },
       flush: () => network.flush(),
     };
@@ -249,7 +250,7 @@ export class Driver implements NetworkInput {
   #requestPostponed(): void {
     if (this.#postponedRequested) return;
     this.#postponedRequested = true;
-    this.#postponed.start(COMMIT_NOTICE_PAUSE_MS);
+    this.#postponedTimer.start(COMMIT_NOTICE_PAUSE_MS);
   }
 
   #sendPostponed(): void {
@@ -260,22 +261,22 @@ export class Driver implements NetworkInput {
   // ---- time ------------------------------------------------------------------------------------------------------
 
   /** Runs the next tick now. */
-  hurry(): void {
-    this.#dueMs = Math.min(this.#dueMs, this.#clock.nowMs());
+  tickNow(): void {
+    this.#nextTickMs = Math.min(this.#nextTickMs, this.#clock.nowMs());
     this.#wake();
   }
 
   readonly #wake = (): void => {
-    if (this.#isOver) return;
-    const lateMs = this.#clock.nowMs() - this.#dueMs;
+    if (this.#isStopped) return;
+    const lateMs = this.#clock.nowMs() - this.#nextTickMs;
     if (lateMs >= 0) {
       const due = 1 + Math.floor(lateMs / this.#tickMs);
-      this.#dueMs += due * this.#tickMs;
-      for (let left = Math.min(due, 1 + this.#together); left > 0; left--) this.#run(() => this.replica.tick());
-      if (this.#isOver) return;
-      this.#together = this.replica.ticksTogether;
+      this.#nextTickMs += due * this.#tickMs;
+      for (let left = Math.min(due, 1 + this.#deferrableTicks); left > 0; left--) this.#run(() => this.replica.tick());
+      if (this.#isStopped) return;
+      this.#deferrableTicks = this.replica.deferrableTicks;
     }
-    this.#ticker.start(Math.max(0, this.#dueMs + this.#together * this.#tickMs - this.#clock.nowMs()));
+    this.#ticker.start(Math.max(0, this.#nextTickMs + this.#deferrableTicks * this.#tickMs - this.#clock.nowMs()));
   };
 
   // ---- the end ---------------------------------------------------------------------------------------------------
@@ -292,23 +293,23 @@ export class Driver implements NetworkInput {
   }
 
   #run(input: () => void): void {
-    if (this.#isOver) return;
+    if (this.#isStopped) return;
     try {
       input();
     } catch (error) {
-      this.escaped(error);
+      this.haltOnError(error);
     }
   }
 
   #halt(reason: HaltReason): void {
-    if (this.#isOver) return;
+    if (this.#isStopped) return;
     this.#end();
-    this.#owner.halted(reason);
+    this.#deps.halted(reason);
   }
 
   #end(): void {
-    this.#isOver = true;
+    this.#isStopped = true;
     this.#ticker.stop();
-    this.#postponed.stop();
+    this.#postponedTimer.stop();
   }
 }

@@ -4,16 +4,16 @@ import { checkInvariants } from '@quorate/raft/internal';
 import { type SnapshotBegin, WireError, type WireMessage } from '@quorate/transport/wire';
 
 /** Throws a WireError if the message is invalid. */
-export function refuseNonsense(message: WireMessage): void {
+export function validateRaftMessage(message: WireMessage): void {
   if (message.term === 0) throw new WireError(`a ${message.type} of term 0`);
   if (message.type !== 'append') return;
   const [first] = message.entries;
   if (first?.term === 0) throw new WireError('an entry of term 0');
-  for (const entry of message.entries) if (entry.type === 'config') refuseNoConfig(entry);
+  for (const entry of message.entries) if (entry.type === 'config') validateConfigEntry(entry);
 }
 
 /** Throws a WireError for invalid snapshot metadata. Saving such a snapshot would prevent this member from ever starting again. */
-export function refuseNoSnapshot({ term, metadata }: SnapshotBegin): void {
+export function validateSnapshotBegin({ term, metadata }: SnapshotBegin): void {
   if (term === 0 || metadata.term > term) throw new WireError(`a snapshot of term ${metadata.term} in term ${term}`);
   try {
     checkInvariants(metadata.config);
@@ -22,7 +22,7 @@ export function refuseNoSnapshot({ term, metadata }: SnapshotBegin): void {
   }
 }
 
-function refuseNoConfig({ index, data }: Entry): void {
+function validateConfigEntry({ index, data }: Entry): void {
   try {
     decodeConfigChange(data);
   } catch (error) {

@@ -1,34 +1,34 @@
 /** A member's main loop and its start, without I/O. */
 
-export { type Beginning, type Booted, type BootOptions, boot, FORCED_FILE, MEMBER_DATA } from './boot/boot.js';
+export { type BootOptions, type BootResult, type BootstrapMode, boot, FORCED_FILE, MEMBER_DATA } from './boot/boot.js';
 export {
-  type BackupAnswer,
-  type BootAnswer,
-  type Booting,
-  type BootQuestion,
+  AWAIT_PEER_CONNECTION_MS,
+  type BootPeerQuery,
+  type BootSequence,
   type BootStep,
+  type BootStepResult,
   type BootstrapList,
-  CALLER_MS,
-  type CallingPeer,
-  type Consulted,
-  type JoinAnswer,
+  type ConnectingPeer,
   type JoiningMember,
+  type JoinStepResult,
+  type PeerQueryResult,
+  type ReadBackupResult,
   StartRefused,
 } from './boot/boot-steps.js';
-export { bootstrapBatch, type FoundingMember, initialiseDirectory, recordOf } from './boot/bootstrap.js';
+export { bootstrapBatch, type InitialMember, initialiseDirectory, initialMemberRecord } from './boot/bootstrap.js';
 export {
+  type BootstrapPeer,
   type BootstrapPlan,
-  type Cofounder,
-  type Finding,
-  foundersToken,
+  bootstrapToken,
   mayBootstrap,
+  mergeProbeResults,
   mustWithdraw,
-  remembered,
+  type ProbeResult,
 } from './boot/may-bootstrap.js';
-export { type RecoveredState, ReplayGarbage } from './boot/recovery.js';
+export { type RecoveredState, ReplaySweeper } from './boot/recovery.js';
 export { RestoredDirectory, writeRestoredDirectory } from './boot/restored-directory.js';
-export { type WaitingStep, walkBoot } from './boot/walk-boot.js';
-export { loneCheck } from './checks/checks.js';
+export { type AsyncBootStep, runBoot } from './boot/walk-boot.js';
+export { singleMemberCheck } from './checks/checks.js';
 export { CHECK_INTERVAL_MS } from './checks/schedule.js';
 export {
   commandTooLarge,
@@ -37,14 +37,22 @@ export {
   type FailureOutcome,
   failure,
   failureToCatchUp,
-  inDoubt,
   outcomeUnknown,
+  quarantined,
   type Result,
   stopping,
   success,
   tooManyResults,
 } from './common/failure.js';
-export { hasShape, isFlag, isInteger, isText, type JsonCheck, type JsonShape, shaped } from './common/json-shape.js';
+export {
+  hasShape,
+  isFlag,
+  isInteger,
+  isText,
+  type JsonCheck,
+  type JsonShape,
+  parseWithShape,
+} from './common/json-shape.js';
 export {
   COMMAND_BYTES_MAX,
   EXPIRED_AT_ONCE_MAX,
@@ -55,11 +63,11 @@ export {
   SNAPSHOT_SLICE_BYTES,
   WATCH_SLICE,
 } from './common/limits.js';
-export { containsCommand, dateIn, encodeRaise, raisedTo } from './common/log-entries.js';
+export { containsCommand, decodeDateEntry, decodeVersionEntry, encodeVersionEntry } from './common/log-entries.js';
 export { memberIdText } from './common/member-id.js';
 export { type QuotaOptions, type ReplicaOptions, resultsMaxOf, type StoreLimits } from './common/options.js';
 export type { HistoryRoom } from './compaction/history.js';
-export { Driver, type DriverSeams, EscapedError, type HaltReason } from './driver.js';
+export { Driver, type DriverIo, EscapedError, type HaltReason } from './driver.js';
 export {
   CHECK_STATUS,
   type CheckedMember,
@@ -70,13 +78,13 @@ export {
   encodeCheckResult,
 } from './members/check-record.js';
 export {
-  DIRECTORY_FULL_BYTES,
-  Directory,
-  type DirectoryMember,
+  directoryIdOf,
   encodeMembers,
   encodePublication,
   type FirstVoter,
-  markOf,
+  type ListedMember,
+  MEMBER_LIST_FULL_BYTES,
+  MemberList,
   NAME_CHARS_MAX,
   type RecordedMember,
   removalContext,
@@ -90,23 +98,29 @@ export { ANY_CLUSTER, type ClusterReport, type SecondCluster, secondCluster } fr
 export type { Branch } from './members/timeline.js';
 export { Replica } from './replica.js';
 export {
-  type AdminAnswer,
   type AdminOperation,
-  decodeAnswer,
+  type AdminResponse,
+  decodeAdminResponse,
   decodeFailure,
   encodeJson,
   permissionDenied,
 } from './requests/admin.js';
-export { type Behind, behindOf, ClientGate, type ClientGateOptions, type Purpose } from './requests/client-gate.js';
+export {
+  type Behind,
+  type CallPurpose,
+  ClientGate,
+  type ClientGateOptions,
+  catchUpStateOf,
+} from './requests/client-gate.js';
 export type { ReadDone } from './requests/reads.js';
 export type { CommandWaiter, LongListener } from './requests/requests.js';
 export { isFormerState } from './snapshots/former-state.js';
 export type { ExchangedSnapshots } from './snapshots/snapshots.js';
-export { count, LEASE_DOUBLINGS, type ReplicaCounters, zeroCounters } from './state/counters.js';
+export { countCommand, LEASE_TTL_BUCKETS, type ReplicaCounters, zeroCounters } from './state/counters.js';
 export { framedState, type StateEncoder } from './state/framed-state.js';
 export { restoredPosition, restoredState } from './state/restore.js';
 export { FrozenState, StateMachine } from './state/state-machine.js';
 export { encodeHead, StateStream } from './state/state-stream.js';
 export type { CommandKind, Work, WorkListener } from './state/work-meter.js';
-export { AHEAD_MS_MAX } from './time/date-entries.js';
+export { CLOCK_AHEAD_MS_MAX } from './time/date-entries.js';
 export { peerChecks, wireDriver } from './wire-driver.js';

@@ -4,14 +4,14 @@ import { openRaft, type Raft } from '@quorate/raft/internal';
 import type { RecoveredState } from './boot/recovery.js';
 import type { ReplicaLimits } from './common/limits.js';
 import { type ReplicaOptions, raftOptions } from './common/options.js';
-import type { ReplicaSeams } from './owner.js';
+import type { ReplicaIo } from './owner.js';
 import type { StateMachine } from './state/state-machine.js';
 import { electionDelays } from './timing/election-delay.js';
 
 export function openMemberRaft(
   options: ReplicaOptions,
   limits: ReplicaLimits,
-  { clock, random }: ReplicaSeams,
+  { clock, random }: ReplicaIo,
   initial: RecoveredState['initial'],
   state: () => StateMachine,
 ): Raft {

@@ -7,13 +7,13 @@
  */
 import type { AppendMessage, HeartbeatMessage, MemberId, Message, Ready } from '@quorate/raft';
 import { PeerEncoder, type PeerMessage } from '@quorate/transport/wire';
-import type { ReplicaSeams } from './owner.js';
+import type { ReplicaIo } from './owner.js';
 import { channelOf } from './requests/channels.js';
 import { CommitNotices } from './timing/commit-notices.js';
 import { type HeartbeatRounds, SpareHeartbeats } from './timing/spare-heartbeats.js';
 import type { TurnMeter } from './turn-meter.js';
 
-export interface OutboxOwner extends Pick<ReplicaSeams, 'network' | 'platform'> {
+export interface OutboxDependencies extends Pick<ReplicaIo, 'network' | 'platform'> {
   readonly rounds: HeartbeatRounds;
   readonly turns: TurnMeter;
   readonly isEncrypted: boolean;
@@ -25,16 +25,16 @@ export interface OutboxOwner extends Pick<ReplicaSeams, 'network' | 'platform'> 
 export class Outbox {
   readonly notices: CommitNotices;
   readonly spares: SpareHeartbeats;
-  readonly #owner: OutboxOwner;
+  readonly #deps: OutboxDependencies;
   readonly #encoder: PeerEncoder;
 
-  constructor(owner: OutboxOwner) {
-    this.#owner = owner;
-    this.#encoder = new PeerEncoder(owner.platform);
+  constructor(deps: OutboxDependencies) {
+    this.#deps = deps;
+    this.#encoder = new PeerEncoder(deps.platform);
     const send = (message: AppendMessage | HeartbeatMessage): void =>
       this.sendPeer(message.to, { kind: 'raft', message });
     this.notices = new CommitNotices(send);
-    this.spares = new SpareHeartbeats(owner.rounds, send);
+    this.spares = new SpareHeartbeats(deps.rounds, send);
   }
 
   /**
@@ -46,7 +46,7 @@ export class Outbox {
     // Notify followers at once when a configuration change is committed. Any delay would hold up the next configuration change, which waits
     // until all members have seen the previous one.
     const mayWait = committedEntries.length > 0 && committedEntries.every(({ type }) => type === 'normal');
-    const asksAll = this.#owner.turns.isQuiet && !this.#owner.isEncrypted;
+    const asksAll = this.#deps.turns.isQuiet && !this.#deps.isEncrypted;
     let sent = 0;
     for (const message of messages) {
       if (mayWait && message.type === 'append' && message.entries.length === 0) this.notices.postpone(message);
@@ -56,13 +56,13 @@ export class Outbox {
       }
     }
     // Send the queued frames now, so that peers can work while this member writes its log or responds to clients.
-    if (sent > 0) this.#owner.network.flush();
-    if (sent < messages.length) this.#owner.requestPostponed();
+    if (sent > 0) this.#deps.network.flush();
+    if (sent < messages.length) this.#deps.requestPostponed();
   }
 
   sendPostponed(): void {
     const hasSpares = this.spares.sendOld();
-    if (this.notices.sendOld() || hasSpares) this.#owner.requestPostponed();
+    if (this.notices.sendOld() || hasSpares) this.#deps.requestPostponed();
   }
 
   leadershipLost(): void {
@@ -74,7 +74,7 @@ export class Outbox {
     const { type, to } = message;
     if (type === 'append' || type === 'install-snapshot') this.notices.supersede(to);
     else if (type === 'read-index-response') this.notices.sendTo(to);
-    if (message.type === 'install-snapshot') this.#owner.sendSnapshot(message);
+    if (message.type === 'install-snapshot') this.#deps.sendSnapshot(message);
     else this.sendPeer(to, { kind: 'raft', message });
   }
 
@@ -82,7 +82,7 @@ export class Outbox {
     // Before replying to a forwarded request, send any postponed commit index to the forwarding member. That member cannot respond to its
     // client until it has learned the commit index and applied the entry.
     if (message.kind === 'forward-reply') this.notices.sendTo(to);
-    this.#owner.turns.messagesSent += 1;
-    this.#owner.network.send(to, channelOf(message), this.#encoder.encode(message));
+    this.#deps.turns.messagesSent += 1;
+    this.#deps.network.send(to, channelOf(message), this.#encoder.encode(message));
   }
 }

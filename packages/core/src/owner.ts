@@ -1,13 +1,13 @@
 /** A replica's external dependencies: the I/O interfaces, and the object that drives it. */
 
-import type { Calendar, Clock, Disk, DiskError, Network, Platform, Random, Tracer } from '@quorate/io';
+import type { Clock, Disk, DiskError, Network, Platform, Random, Tracer, WallClock } from '@quorate/io';
 import type { MemberId } from '@quorate/raft';
 import type { Failure } from './common/failure.js';
 import type { WorkListener } from './state/work-meter.js';
 
-export interface ReplicaSeams {
+export interface ReplicaIo {
   readonly clock: Clock;
-  readonly calendar: Calendar;
+  readonly calendar: WallClock;
   readonly disk: Disk;
   readonly network: Network;
   readonly random: Random;
@@ -16,7 +16,7 @@ export interface ReplicaSeams {
 }
 
 /** The object that schedules a replica's work and receives its notifications. */
-export interface ReplicaOwner {
+export interface ReplicaDependencies {
   /** Schedules a call of Replica.turn(), which runs one iteration of the main loop. Repeated requests are coalesced. */
   requestTurn(): void;
   /** Schedules a call of sendPostponed() after COMMIT_NOTICE_PAUSE_MS. Repeated requests are coalesced. */

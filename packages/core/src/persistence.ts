@@ -10,7 +10,7 @@ import type { DiskError } from '@quorate/io';
 import type { Message, Raft, Ready } from '@quorate/raft';
 import type { Wal } from '@quorate/wal';
 
-export interface PersistenceOwner {
+export interface PersistenceDependencies {
   readonly raft: Raft;
   readonly wal: Wal;
   send(message: Message): void;
@@ -22,23 +22,23 @@ export interface PersistenceOwner {
 }
 
 /** A Ready that is being written, or that waits for an earlier write. */
-interface Unpersisted {
+interface PendingReady {
   readonly id: number;
   readonly messages: readonly Message[];
   durable: boolean;
 }
 
 export class Persistence {
-  readonly #owner: PersistenceOwner;
-  #unpersisted: Unpersisted[] = [];
+  readonly #deps: PersistenceDependencies;
+  #unpersisted: PendingReady[] = [];
   /**
    * A new commit index that is saved with the next log write. It needs no write of its own, because Raft did not require a sync for it
    * (Ready.mustSync was false).
    */
   #lazyHardState: Ready['hardState'];
 
-  constructor(owner: PersistenceOwner) {
-    this.#owner = owner;
+  constructor(deps: PersistenceDependencies) {
+    this.#deps = deps;
   }
 
   /**
@@ -46,8 +46,8 @@ export class Persistence {
    * waited for the write. If the batch needs no write, `durable` is not called.
    */
   write(ready: Ready, durable: () => void): void {
-    const { wal } = this.#owner;
-    const unpersisted: Unpersisted = { id: ready.id, messages: ready.messagesAfterPersist, durable: true };
+    const { wal } = this.#deps;
+    const unpersisted: PendingReady = { id: ready.id, messages: ready.messagesAfterPersist, durable: true };
     this.#unpersisted.push(unpersisted);
     if (!ready.mustSync && ready.entries.length === 0 && ready.snapshot === undefined) {
       this.#lazyHardState = ready.hardState ?? this.#lazyHardState;
@@ -59,15 +59,15 @@ export class Persistence {
     this.#lazyHardState = undefined;
     const reset = ready.snapshot && { index: ready.snapshot.index, term: ready.snapshot.term };
     wal.append({ hardState, entries: ready.entries, reset, mustSync: true }, (error) => {
-      if (this.#owner.hasHalted()) return;
+      if (this.#deps.hasHalted()) return;
       if (error !== undefined) {
-        this.#owner.failed(error);
+        this.#deps.failed(error);
         return;
       }
       unpersisted.durable = true;
       durable();
       this.#finish();
-      this.#owner.written();
+      this.#deps.written();
     });
   }
 
@@ -75,15 +75,15 @@ export class Persistence {
   end(): void {
     if (this.#lazyHardState === undefined) return;
     const batch = { hardState: this.#lazyHardState, entries: [], reset: undefined, mustSync: false };
-    this.#owner.wal.append(batch, () => {});
+    this.#deps.wal.append(batch, () => {});
   }
 
   #finish(): void {
     while (this.#unpersisted[0]?.durable === true) {
       const [first] = this.#unpersisted;
       this.#unpersisted.shift();
-      for (const message of first.messages) this.#owner.send(message);
-      this.#owner.raft.persisted(first.id);
+      for (const message of first.messages) this.#deps.send(message);
+      this.#deps.raft.persisted(first.id);
     }
   }
 }

@@ -32,19 +32,19 @@ import { type ReplicaOptions, resultsMaxOf, type StoreLimits } from './common/op
 import type { HistoryRoom } from './compaction/history.js';
 import { LogWindow } from './compaction/log-window.js';
 import { deliver, type Recipients } from './delivery.js';
-import { Halting } from './halting.js';
-import type { Departure } from './members/departure.js';
-import { DirectoryMarks } from './members/directory-marks.js';
-import { type PeerView, peerViewOf, tracesIn } from './members/peer-view.js';
+import { HaltCheck } from './halting.js';
+import type { GracefulStop } from './members/departure.js';
+import { DirectoryIdTracker } from './members/directory-marks.js';
+import { type PeerView, peerViewOf, startedMembersIn } from './members/peer-view.js';
 import { Peers } from './members/peers.js';
 import type { Priorities } from './members/priorities.js';
 import { openMemberRaft } from './open-raft.js';
 import { Outbox } from './outbox.js';
-import type { ReplicaOwner, ReplicaSeams } from './owner.js';
+import type { ReplicaDependencies, ReplicaIo } from './owner.js';
 import { Persistence } from './persistence.js';
-import { Publishing } from './requests/address-publisher.js';
-import type { AdminAnswer, AdminOperation } from './requests/admin.js';
-import type { LeaderDuties } from './requests/admin-handler.js';
+import { AddressPublisher } from './requests/address-publisher.js';
+import type { AdminOperation, AdminResponse } from './requests/admin.js';
+import type { AdminHandler } from './requests/admin-handler.js';
 import { type ReadDone, Reads } from './requests/reads.js';
 import type { RequestRouter } from './requests/request-router.js';
 import { type CommandWaiter, Requests } from './requests/requests.js';
@@ -53,44 +53,51 @@ import type { Snapshots } from './snapshots/snapshots.js';
 import { type ReplicaCounters, zeroCounters } from './state/counters.js';
 import type { FrozenState, StateMachine } from './state/state-machine.js';
 import { noWorkListener, WorkMeter } from './state/work-meter.js';
-import { isOnlyVoter, isStranger, removed } from './stop-conditions.js';
-import type { StoreDuties } from './store-tasks.js';
+import { isOnlyVoter, isUnknownPeer, removedFailure } from './stop-conditions.js';
+import type { StoreTasks } from './store-tasks.js';
 import { ClusterTime } from './time/cluster-time.js';
 import { FirstElection } from './timing/first-election.js';
 import { IdleDetector } from './timing/idle.js';
-import { heedSign } from './timing/leader-gone.js';
-import { Leaderless } from './timing/leaderless.js';
+import { handleFailureHint } from './timing/leader-gone.js';
+import { LeaderlessTimer } from './timing/leaderless.js';
 import { TurnMeter } from './turn-meter.js';
 import { EarlyCommands } from './versions/early-commands.js';
-import { makeChecks, makeQuarantine, makeRequestPath, makeSnapshots, makeSuccession, type Parts } from './wiring.js';
+import {
+  makeChecks,
+  makeLeadershipTransfer,
+  makeQuarantine,
+  makeRequestPath,
+  makeSnapshots,
+  type ReplicaComponents,
+} from './wiring.js';
 
 export class Replica implements NetworkInput {
   readonly #options: ReplicaOptions;
-  readonly #seams: ReplicaSeams;
-  readonly #owner: ReplicaOwner;
+  readonly #io: ReplicaIo;
+  readonly #deps: ReplicaDependencies;
   readonly #raft: Raft;
   readonly #wal: Wal;
   readonly #requests: Requests;
   readonly #reads: Reads;
   readonly window: LogWindow;
   readonly #snapshots: Snapshots;
-  readonly #duties: LeaderDuties;
-  readonly #storeDuties: StoreDuties;
+  readonly #adminHandler: AdminHandler;
+  readonly #storeTasks: StoreTasks;
   readonly #peers: Peers;
   readonly #router: RequestRouter;
-  readonly #publishing: Publishing;
+  readonly #addressPublisher: AddressPublisher;
   #state: StateMachine;
   readonly #persistence: Persistence;
   readonly #outbox: Outbox;
-  /** The leader that was most recently passed to ReplicaOwner.leaderChanged(). */
+  /** The leader that was most recently passed to ReplicaDependencies.leaderChanged(). */
   #leader: MemberId = NO_MEMBER;
   readonly #firstElection: FirstElection;
   #nowTick = 0;
-  readonly #leaderless: Leaderless;
-  readonly #departure: Departure;
+  readonly #leaderless: LeaderlessTimer;
+  readonly #gracefulStop: GracefulStop;
   readonly #priorities: Priorities;
   readonly #idle: IdleDetector;
-  readonly #early: EarlyCommands;
+  readonly #earlyCommands: EarlyCommands;
   #halted = false;
   readonly counters: ReplicaCounters = zeroCounters();
   /** Watchers of this member's store. */
@@ -100,28 +107,28 @@ export class Replica implements NetworkInput {
   readonly turns: TurnMeter;
   readonly checks: MemberChecks;
   readonly quarantine: Quarantine;
-  readonly directories: DirectoryMarks;
+  readonly directoryIds: DirectoryIdTracker;
   readonly #work: WorkMeter;
   readonly #applier: Applier;
   readonly #recipients: Recipients;
-  readonly #halting: Halting;
+  readonly #haltCheck: HaltCheck;
   readonly #isUnreachable = (id: MemberId): boolean => this.#peers.isUnreachable(id);
 
-  constructor(options: ReplicaOptions, seams: ReplicaSeams, recovered: RecoveredState, owner: ReplicaOwner) {
+  constructor(options: ReplicaOptions, io: ReplicaIo, recovered: RecoveredState, deps: ReplicaDependencies) {
     this.#options = options;
-    this.#seams = seams;
-    this.#owner = owner;
-    this.turns = new TurnMeter(seams.clock, seams.trace, (milliseconds) => owner.turnEnded?.(milliseconds));
-    this.#work = new WorkMeter(seams.clock, owner.work ?? noWorkListener);
+    this.#io = io;
+    this.#deps = deps;
+    this.turns = new TurnMeter(io.clock, io.trace, (milliseconds) => deps.turnEnded?.(milliseconds));
+    this.#work = new WorkMeter(io.clock, deps.work ?? noWorkListener);
     this.#state = recovered.state;
     this.#wal = recovered.wal;
-    this.#requests = new Requests(1 + seams.random.stream('forward-ids').integer(FORWARD_ID_BOUND));
-    this.#reads = new Reads(seams.random.stream('read-contexts').integer(READ_CONTEXT_BOUND), owner);
+    this.#requests = new Requests(1 + io.random.stream('forward-ids').integer(FORWARD_ID_BOUND));
+    this.#reads = new Reads(io.random.stream('read-contexts').integer(READ_CONTEXT_BOUND), deps);
     const limits = { ...REPLICA_LIMITS, ...options.limits };
     this.window = new LogWindow(limits.logMemoryStepBytes);
-    this.#raft = openMemberRaft(options, limits, seams, recovered.initial, () => this.#state);
-    this.directories = new DirectoryMarks(options, this);
-    this.#raft.core.firstEntry = () => this.directories.firstEntry(this.#peers.marks);
+    this.#raft = openMemberRaft(options, limits, io, recovered.initial, () => this.#state);
+    this.directoryIds = new DirectoryIdTracker(options, this);
+    this.#raft.core.firstEntry = () => this.directoryIds.firstEntry(this.#peers.directoryIds);
     this.window.appendedAll(recovered.initial.entries);
     this.#persistence = new Persistence({
       raft: this.#raft,
@@ -131,45 +138,45 @@ export class Replica implements NetworkInput {
       written: () => {
         // The leader is waiting for this member to acknowledge the write. Send the queued frames now instead of in the next iteration of
         // the main loop.
-        seams.network.flush();
+        io.network.flush();
         this.#requestTurnIfDue();
       },
       failed: (error) => this.#halt(error),
     });
     this.#outbox = new Outbox({
-      ...seams,
+      ...io,
       rounds: this.#raft.core.reads,
       turns: this.turns,
       isEncrypted: options.isPeerSecure === true,
       sendSnapshot: (message) => this.#snapshots.send(message),
-      requestPostponed: () => owner.requestPostponed(),
+      requestPostponed: () => deps.requestPostponed(),
     });
-    this.#peers = new Peers(options.memberId, seams, options.initialPeers, options.electionTicks);
-    this.#leaderless = new Leaderless(options);
+    this.#peers = new Peers(options.memberId, io, options.initialPeers, options.electionTicks);
+    this.#leaderless = new LeaderlessTimer(options);
     this.#idle = new IdleDetector(options);
-    this.#early = new EarlyCommands(options.requestTimeoutTicks, {
-      isEarly: (data) => this.#storeDuties.isEarly(data),
-      knowsAllVersions: () => this.#storeDuties.knowsAllVersions,
+    this.#earlyCommands = new EarlyCommands(options.requestTimeoutTicks, {
+      awaitsClusterVersion: (data) => this.#storeTasks.awaitsClusterVersion(data),
+      knowsAllVersions: () => this.#storeTasks.knowsAllVersions,
       release: (data, waiter) => this.#submitNow(data, waiter),
     });
-    this.#firstElection = new FirstElection(options, (id) => this.#peers.met.has(id), recovered.initial);
-    this.time = new ClusterTime(seams.clock, this.#state.store.timeMs);
+    this.#firstElection = new FirstElection(options, (id) => this.#peers.handshaken.has(id), recovered.initial);
+    this.time = new ClusterTime(io.clock, this.#state.store.timeMs);
     const resultsMax = resultsMaxOf(options);
-    this.watches = new WatchHub(() => this.#state.store, owner, { eventsPerRevisionMax: resultsMax });
+    this.watches = new WatchHub(() => this.#state.store, deps, { eventsPerRevisionMax: resultsMax });
     this.#applier = this.#makeApplier(resultsMax, limits.committedBytesPerTurnMax);
     const parts = this.#parts();
     this.#snapshots = makeSnapshots(parts, recovered.snapshot);
-    ({ priorities: this.#priorities, departure: this.#departure } = makeSuccession(parts));
-    ({ storeDuties: this.#storeDuties, duties: this.#duties, router: this.#router } = makeRequestPath(parts));
-    this.checks = makeChecks(parts, this.#storeDuties);
+    ({ priorities: this.#priorities, departure: this.#gracefulStop } = makeLeadershipTransfer(parts));
+    ({ storeTasks: this.#storeTasks, adminHandler: this.#adminHandler, router: this.#router } = makeRequestPath(parts));
+    this.checks = makeChecks(parts, this.#storeTasks);
     this.quarantine = makeQuarantine(parts, this.#snapshots);
-    this.#publishing = new Publishing(options, (operation, done) => this.administer(operation, done));
+    this.#addressPublisher = new AddressPublisher(options, (operation, done) => this.administer(operation, done));
     this.#recipients = this.#makeRecipients();
-    this.#halting = new Halting({ ...parts, ...this.#recipients });
+    this.#haltCheck = new HaltCheck({ ...parts, ...this.#recipients });
     this.#updatePeers();
     // A sole voter campaigns immediately, because no other member can be the leader.
     if (isOnlyVoter(this.#state.config, options.memberId)) this.#raft.campaign();
-    this.#owner.requestTurn();
+    this.#deps.requestTurn();
   }
 
   #makeApplier(resultsMax: number, workBytesMax: number): Applier {
@@ -178,12 +185,12 @@ export class Replica implements NetworkInput {
       counters: this.counters,
       resultsMax,
       workBytesMax,
-      differs: () => this.quarantine.isOn,
+      isQuarantined: () => this.quarantine.isActive,
       applyConfig: (entry) => this.#applyConfig(entry),
-      published: () => this.#updatePeers(),
-      appliedOther: (entry) => {
+      onMemberPublished: () => this.#updatePeers(),
+      onNonCommandApplied: (entry) => {
         this.checks.applied(entry);
-        this.quarantine.review();
+        this.quarantine.refresh();
       },
     });
   }
@@ -195,21 +202,21 @@ export class Replica implements NetworkInput {
       outbox: this.#outbox,
       router: this.#router,
       snapshots: this.#snapshots,
-      storeDuties: this.#storeDuties,
+      storeTasks: this.#storeTasks,
       checks: this.checks,
       quarantine: this.quarantine,
-      directories: this.directories,
-      departure: this.#departure,
+      directoryIds: this.directoryIds,
+      departure: this.#gracefulStop,
       priorities: this.#priorities,
       leaderless: this.#leaderless,
     };
   }
 
-  #parts(): Parts {
+  #parts(): ReplicaComponents {
     return {
       options: this.#options,
-      seams: this.#seams,
-      owner: this.#owner,
+      io: this.#io,
+      deps: this.#deps,
       raft: this.#raft,
       wal: this.#wal,
       window: this.window,
@@ -219,7 +226,7 @@ export class Replica implements NetworkInput {
       time: this.time,
       work: this.#work,
       watches: this.watches,
-      directories: this.directories,
+      directoryIds: this.directoryIds,
       state: () => this.#state,
       priorities: () => this.#priorities,
       checks: () => this.checks,
@@ -255,13 +262,13 @@ export class Replica implements NetworkInput {
 
   /** The current quota in bytes, or a negative number if there is no quota. */
   get quotaBytes(): number {
-    return this.#storeDuties.quotaBytes;
+    return this.#storeTasks.quotaBytes;
   }
 
-  readonly historyRoomOf = (revision: number): HistoryRoom => this.#storeDuties.historyRoomOf(revision);
+  readonly historyRoomOf = (revision: number): HistoryRoom => this.#storeTasks.historyRoomOf(revision);
 
   configure(limits: StoreLimits): void {
-    this.#storeDuties.configure(limits);
+    this.#storeTasks.configure(limits);
   }
 
   get requests(): Requests {
@@ -286,7 +293,7 @@ export class Replica implements NetworkInput {
    * second.
    */
   beforeDate(listener: () => void): void {
-    this.#applier.beforeDate = listener;
+    this.#applier.beforeDateEntry = listener;
   }
 
   /** Returns a point-in-time view of the state. Release the view after use, because it pins old versions in memory. */
@@ -306,16 +313,16 @@ export class Replica implements NetworkInput {
 
   /** Like execute(), but reports the result to a waiter object instead of a callback. */
   submit(data: Uint8Array, waiter: CommandWaiter): void {
-    if (this.#halted || !this.#early.hold(data, waiter, this.#nowTick)) this.#submitNow(data, waiter);
+    if (this.#halted || !this.#earlyCommands.hold(data, waiter, this.#nowTick)) this.#submitNow(data, waiter);
   }
 
   #submitNow(data: Uint8Array, waiter: CommandWaiter): void {
-    const refusal = this.quarantine.refusalOf(data) ?? this.#storeDuties.admission.refusalOf(data);
+    const refusal = this.quarantine.refusalOf(data) ?? this.#storeTasks.admission.refusalOf(data);
     if (refusal === undefined) this.#router.submitCommand(data, waiter, false);
     else waiter.done(refusal);
   }
 
-  administer(operation: AdminOperation, done: (result: Result<AdminAnswer>) => void): void {
+  administer(operation: AdminOperation, done: (result: Result<AdminResponse>) => void): void {
     this.#router.submit({ kind: 'admin', operation, done, deadlineTick: this.#deadline() });
   }
 
@@ -327,24 +334,24 @@ export class Replica implements NetworkInput {
       return;
     }
     this.#reads.add(done, this.#deadline());
-    this.#owner.requestTurn();
+    this.#deps.requestTurn();
   }
 
   // ---- inputs: network -------------------------------------------------------------------------------------------
 
   frame(from: MemberId, _channel: Channel, frame: Uint8Array): void {
-    if (this.#halted || isStranger(from, this.#options.memberId, this.#state)) return;
+    if (this.#halted || isUnknownPeer(from, this.#options.memberId, this.#state)) return;
     this.#peers.heardFrom(from);
     // A malformed frame throws a WireError here. The network layer then closes the connection to the sender.
-    const message = decodePeerMessage(this.#seams.platform, frame, { from, to: this.#options.memberId });
+    const message = decodePeerMessage(this.#io.platform, frame, { from, to: this.#options.memberId });
     deliver(this.#recipients, from, message);
     this.#requestTurnIfDue();
   }
 
   unreachable(peer: MemberId): void {
     if (this.#halted) return;
-    this.#peers.lost(peer);
-    if (peer === this.#raft.leader) this.#leaderless.deaf.disconnected(peer);
+    this.#peers.onDisconnected(peer);
+    if (peer === this.#raft.leader) this.#leaderless.unreachableLeader.disconnected(peer);
     this.#raft.reportUnreachable(peer);
     // A peer does not respond to a removed member. So if this member has been removed, fail the commands that it forwarded to the peer.
     // Otherwise keep them pending: this member will ask the peer for their status.
@@ -353,19 +360,23 @@ export class Replica implements NetworkInput {
   }
 
   gone(peer: MemberId): void {
-    if (!this.#halted) heedSign(this.#parts(), peer, this.#leaderless, this.#departure.hasBegun);
+    if (!this.#halted) handleFailureHint(this.#parts(), peer, this.#leaderless, this.#gracefulStop.hasBegun);
   }
 
   introduced(handshake: PeerHandshake): void {
     if (this.#halted) return;
     const isNew = this.#peers.introduced(handshake);
     this.#requests.reconnected(handshake.peer.id);
-    if (!this.#hasToStop() && isNew) this.#updatePeers();
+    if (!this.#haltIfRequired() && isNew) this.#updatePeers();
   }
 
   /** Responds to a membership query. `about` is the member id that the querying process intends to use. */
   peerView(about: MemberId): PeerView {
-    const heardOf = [...this.#peers.met, ...tracesIn(this.#raft), ...this.directories.marks.map(({ id }) => id)];
+    const heardOf = [
+      ...this.#peers.handshaken,
+      ...startedMembersIn(this.#raft),
+      ...this.directoryIds.marks.map(({ id }) => id),
+    ];
     return peerViewOf(this.#options, this.#state.directory, heardOf, about, this.reachedAt);
   }
 
@@ -375,14 +386,14 @@ export class Replica implements NetworkInput {
   }
 
   /** True if no leader has been heard from for an election timeout. One possible cause is that the peers' addresses have changed. */
-  get isLost(): boolean {
-    return this.#peers.isLost(this.#raft.leader, this.#options.electionTicks);
+  get hasLostLeader(): boolean {
+    return this.#peers.hasLostLeader(this.#raft.leader, this.#options.electionTicks);
   }
 
   /** Updates peer addresses with those learned from other members. */
-  located(peers: readonly PeerAddress[]): void {
-    if (this.#halted || this.#hasToStop()) return;
-    const moved = peers.filter((peer) => this.#peers.located(peer));
+  learnAddresses(peers: readonly PeerAddress[]): void {
+    if (this.#halted || this.#haltIfRequired()) return;
+    const moved = peers.filter((peer) => this.#peers.learnAddress(peer));
     if (moved.length > 0) this.#updatePeers();
   }
 
@@ -390,9 +401,9 @@ export class Replica implements NetworkInput {
     if (this.#halted) return;
     // A peer reports this member's removal on every connection attempt. Log only the first such report.
     const isNew = reason !== 'removed' || this.#peers.removalReportedBy(peer);
-    if (isNew) this.#seams.trace.event('refused-by-peer', { peer, reason, why });
-    if (reason === 'other-directory') this.#hasToStop(peer);
-    else this.#stopIfGivenUp();
+    if (isNew) this.#io.trace.event('refused-by-peer', { peer, reason, why });
+    if (reason === 'other-directory') this.#haltIfRequired(peer);
+    else this.#stopIfRemoved();
   }
 
   // ---- inputs: time ----------------------------------------------------------------------------------------------
@@ -407,52 +418,57 @@ export class Replica implements NetworkInput {
   #tick(): void {
     this.#nowTick += 1;
     this.#peers.tick(this.#nowTick);
-    this.#departure.tick(this.#nowTick);
+    this.#gracefulStop.tick(this.#nowTick);
     this.#raft.tick();
-    const isDue = !this.quarantine.isOn && this.#firstElection.isDue(this.#raft, this.#state, this.#nowTick);
+    const isDue = !this.quarantine.isActive && this.#firstElection.isDue(this.#raft, this.#state, this.#nowTick);
     if (isDue && this.#raft.campaign()) this.#firstElection.end();
     this.#leaderless.tick(this.#raft.leader, this.#requests, this.#reads);
     if (this.#raft.leader !== NO_MEMBER) this.#router.submitWaiting();
     this.#requests.expire(this.#nowTick);
-    this.#router.askAfterLost();
+    this.#router.queryLostReplies();
     this.#reads.expire(this.#nowTick);
     this.#reads.reissue(this.#nowTick - this.#options.electionTicks);
-    this.#duties.tick(this.#nowTick);
+    this.#adminHandler.tick(this.#nowTick);
     this.#priorities.tick(this.#nowTick);
-    this.#storeDuties.tick(this.#nowTick);
-    this.#early.tick(this.#nowTick);
+    this.#storeTasks.tick(this.#nowTick);
+    this.#earlyCommands.tick(this.#nowTick);
     this.checks.tick(this.#nowTick);
     this.quarantine.tick();
-    this.turns.keysSwept = this.#storeDuties.maintenance.tick();
+    this.turns.keysSwept = this.#storeTasks.sweeper.tick();
     this.window.compact(this.#raft, this.#snapshots.floorIndex, this.#state.appliedIndex);
     if (this.#peers.isUpdateDue(this.#nowTick)) this.#updatePeers();
-    if (this.#raft.leader !== NO_MEMBER) this.#publishing.tick(this.#state.directory);
+    if (this.#raft.leader !== NO_MEMBER) this.#addressPublisher.tick(this.#state.directory);
     this.#snapshots.tick();
-    this.#stopIfGivenUp();
+    this.#stopIfRemoved();
     this.#idle.tick(this.#raft.lastIndex, this.#awaitsTicks);
-    if (!this.#hasToStop()) this.#requestTurnIfDue();
+    if (!this.#haltIfRequired()) this.#requestTurnIfDue();
   }
 
   get #awaitsTicks(): boolean {
-    const pending = this.#early.pending + this.#requests.pending + this.#reads.pending + this.#duties.pending;
+    const pending =
+      this.#earlyCommands.pending + this.#requests.pending + this.#reads.pending + this.#adminHandler.pending;
     return (
-      pending > 0 || this.checks.isBusy || this.#work.isSweeping || this.#snapshots.isBusy || this.#departure.isAwaited
+      pending > 0 ||
+      this.checks.isBusy ||
+      this.#work.isSweeping ||
+      this.#snapshots.isBusy ||
+      this.#gracefulStop.isInProgress
     );
   }
 
   /** Number of ticks that the caller may postpone and then run together. Any postponed ticks must run before the next call to frame(). */
-  get ticksTogether(): number {
-    return this.#halted ? 0 : this.#idle.ticksTogether(this.#raft.idleTicks);
+  get deferrableTicks(): number {
+    return this.#halted ? 0 : this.#idle.deferrableTicks(this.#raft.idleTicks);
   }
 
-  #stopIfGivenUp(): void {
-    if (this.#halting.isGivenUp) this.#halt(removed);
+  #stopIfRemoved(): void {
+    if (this.#haltCheck.isRemovalConfirmed) this.#halt(removedFailure);
   }
 
   /** Halts the member if it must not keep running, for example after its removal. Returns true if the member is halted. */
-  #hasToStop(disputedBy?: MemberId): boolean {
+  #haltIfRequired(disputedBy?: MemberId): boolean {
     if (this.#halted) return true;
-    const reason = this.#halting.reason(disputedBy);
+    const reason = this.#haltCheck.reason(disputedBy);
     if (reason === undefined) return false;
     this.#halt(reason);
     return true;
@@ -467,7 +483,7 @@ export class Replica implements NetworkInput {
    */
   #requestTurnIfDue(): void {
     const isDue = this.#raft.hasReady() || this.#reads.hasWaiting || this.#snapshots.hasSlice || this.watches.hasWork;
-    if (isDue || this.checks.hasSlice || this.#departure.isAwaited) this.#owner.requestTurn();
+    if (isDue || this.checks.hasSlice || this.#gracefulStop.isInProgress) this.#deps.requestTurn();
   }
 
   turn(): void {
@@ -481,24 +497,24 @@ export class Replica implements NetworkInput {
   }
 
   #turn(): void {
-    if (!this.#storeDuties.overdue.isHolding) this.#reads.issue(this.#raft, this.#nowTick);
-    if (this.#raft.hasReady()) this.#carryOut(this.#raft.ready());
-    this.#storeDuties.deleteOverdue();
-    this.turns.keysSwept = this.#storeDuties.maintenance.turn();
+    if (!this.#storeTasks.overdue.isBlockingRequests) this.#reads.issue(this.#raft, this.#nowTick);
+    if (this.#raft.hasReady()) this.#processReady(this.#raft.ready());
+    this.#storeTasks.deleteOverdue();
+    this.turns.keysSwept = this.#storeTasks.sweeper.turn();
     this.turns.snapshotBytes += this.#snapshots.turn();
     this.checks.turn();
     // Let lagging watchers catch up by only one batch per iteration of the main loop, so that they do not delay other work.
-    if (this.watches.poll(WATCH_SLICE)) this.#owner.requestTurn();
-    if (this.#raft.hasReady()) this.#owner.requestTurn();
+    if (this.watches.poll(WATCH_SLICE)) this.#deps.requestTurn();
+    if (this.#raft.hasReady()) this.#deps.requestTurn();
     this.#checkDrained();
   }
 
-  /** See ReplicaOwner.requestPostponed. */
+  /** See ReplicaDependencies.requestPostponed. */
   sendPostponed(): void {
     if (!this.#halted) this.#outbox.sendPostponed();
   }
 
-  #carryOut(ready: Ready): void {
+  #processReady(ready: Ready): void {
     this.turns.entriesAppended += ready.entries.length;
     if (ready.softState !== undefined) this.#roleChanged(ready.softState.leader);
     this.#outbox.sendReady(ready, this.#nowTick);
@@ -509,7 +525,7 @@ export class Replica implements NetworkInput {
     });
     this.turns.entriesApplied += this.#applier.apply(this.#state, ready.committedEntries);
     for (const state of ready.readStates) this.#reads.confirm(state);
-    if (ready.readStates.length > 0) this.#leaderless.deaf.responded();
+    if (ready.readStates.length > 0) this.#leaderless.unreachableLeader.responded();
     const { pending } = this.#reads;
     this.#reads.release(this.#state.appliedIndex, this.quarantine.refusal);
     this.turns.readsServed += pending - this.#reads.pending;
@@ -524,9 +540,9 @@ export class Replica implements NetworkInput {
     this.#requests.skippedTo(index);
     this.#requests.reachedTerm(this.#state.appliedTerm);
     this.#requests.release(index);
-    this.time.follow(this.#state.store.timeMs, false);
-    this.watches.replaced();
-    this.quarantine.review();
+    this.time.syncTo(this.#state.store.timeMs, false);
+    this.watches.onStoreReplaced();
+    this.quarantine.refresh();
     this.#updatePeers();
     return arrived;
   }
@@ -534,7 +550,7 @@ export class Replica implements NetworkInput {
   #applyConfig(entry: Entry): void {
     const { learners } = this.#state.config;
     this.#state.applyConfig(entry, this.#raft.applyConfigChange(entry));
-    this.quarantine.review();
+    this.quarantine.refresh();
     const { voters } = this.#state.config;
     this.counters.learnersPromoted += learners.filter((id) => voters.includes(id)).length;
     this.#updatePeers();
@@ -542,7 +558,7 @@ export class Replica implements NetworkInput {
     this.#router.membersChanged(members);
     this.#outbox.spares.reset();
     this.#snapshots.membersChanged(members);
-    this.#seams.trace.event('configuration', { index: entry.index, config: this.#state.config });
+    this.#io.trace.event('configuration', { index: entry.index, config: this.#state.config });
     this.#requests.applied(entry.index, entry.term, undefined);
   }
 
@@ -550,7 +566,7 @@ export class Replica implements NetworkInput {
 
   #refusal(): Failure | undefined {
     if (this.#halted) return stopping;
-    return this.#raft.leader === NO_MEMBER && this.#leaderless.isLong ? noLeader : undefined;
+    return this.#raft.leader === NO_MEMBER && this.#leaderless.hasWaitTimedOut ? noLeader : undefined;
   }
 
   #deadline(): number {
@@ -560,19 +576,19 @@ export class Replica implements NetworkInput {
   // ---- leadership ------------------------------------------------------------------------------------------------
 
   #roleChanged(leader: MemberId): void {
-    this.#seams.trace.event('role', { role: this.#raft.role, term: this.#raft.term, leader });
+    this.#io.trace.event('role', { role: this.#raft.role, term: this.#raft.term, leader });
     if (this.#raft.role !== 'leader') {
       this.#snapshots.leadershipLost();
       this.#outbox.leadershipLost();
     }
-    this.#duties.leaderChanged(leader, this.#nowTick);
+    this.#adminHandler.leaderChanged(leader, this.#nowTick);
     this.#priorities.leaderChanged(leader);
-    this.#storeDuties.roleChanged();
-    if (leader !== this.#leader) this.#owner.leaderChanged?.(leader);
+    this.#storeTasks.roleChanged();
+    if (leader !== this.#leader) this.#deps.leaderChanged?.(leader);
     this.#leader = leader;
     if (leader === NO_MEMBER) return;
     this.counters.leaderChanges += 1;
-    this.#leaderless.ended();
+    this.#leaderless.onLeaderKnown();
     this.#requests.leaderChanged(leader, this.#nowTick, this.#options, this.#isUnreachable);
     this.#reads.reissue(this.#nowTick + 1);
     this.#router.submitWaiting();
@@ -581,7 +597,7 @@ export class Replica implements NetworkInput {
   // ---- maintenance -----------------------------------------------------------------------------------------------
 
   #updatePeers(): void {
-    this.directories.changed();
+    this.directoryIds.changed();
     this.#peers.update(this.#state.directory, this.#state.config, this.#nowTick);
   }
 
@@ -594,8 +610,8 @@ export class Replica implements NetworkInput {
       return;
     }
     this.#leaderless.endStartup();
-    this.#departure.begin(this.#nowTick, drained);
-    this.#owner.requestTurn();
+    this.#gracefulStop.begin(this.#nowTick, drained);
+    this.#deps.requestTurn();
   }
 
   /** Fails all pending work, writes the commit index and closes the log, then calls `closed`. */
@@ -608,19 +624,20 @@ export class Replica implements NetworkInput {
   }
 
   #failAll(): void {
-    for (const work of [this.#requests, this.#early, this.#duties, this.#reads, this.checks]) work.failAll(stopping);
+    for (const work of [this.#requests, this.#earlyCommands, this.#adminHandler, this.#reads, this.checks])
+      work.failAll(stopping);
   }
 
   #checkDrained(): void {
-    if (!this.#departure.isAwaited || !this.#departure.isFree(this.#nowTick)) return;
-    if (this.#requests.pending + this.#reads.pending + this.#duties.pending === 0) this.#departure.end();
+    if (!this.#gracefulStop.isInProgress || !this.#gracefulStop.mayStop(this.#nowTick)) return;
+    if (this.#requests.pending + this.#reads.pending + this.#adminHandler.pending === 0) this.#gracefulStop.end();
   }
 
   #halt(reason: Failure | DiskError): void {
     if (this.#halted) return;
     this.#halted = true;
     this.#failAll();
-    this.#owner.halted(reason);
-    this.#departure.end();
+    this.#deps.halted(reason);
+    this.#gracefulStop.end();
   }
 }

@@ -6,7 +6,7 @@
  * members removed, although they keep running. This member therefore trusts such reports only in these cases:
  * - This member knows no voters.
  * - No quorum is possible without the reporting peers.
- * - This member has had no leader for a long time (REMOVAL_PATIENCE_ELECTIONS). This case covers a member that was removed while offline,
+ * - This member has had no leader for a long time (REMOVAL_ELECTION_TIMEOUTS). This case covers a member that was removed while offline,
  *   and that can reach only one peer that knows of the removal.
  *
  * Unknown members [M6]: if the member that created a cluster loses its data directory, it can bootstrap the cluster again with the same ids
@@ -20,39 +20,39 @@ import { type ConfigState, configMembers, type MemberId, type Raft, voteResult }
 import { type Failure, failure } from './common/failure.js';
 import { memberIdText } from './common/member-id.js';
 import type { ReplicaOptions } from './common/options.js';
-import type { Directory } from './members/directory.js';
+import type { MemberList } from './members/directory.js';
 import { RESTORED_PREFIX } from './members/directory-marks.js';
 import type { StateMachine } from './state/state-machine.js';
 
-export const removed: Failure = failure('removed', 'rejected', 'this member was removed from the cluster');
+export const removedFailure: Failure = failure('removed', 'rejected', 'this member was removed from the cluster');
 
 /** Number of election timeouts without a leader after which this member believes a peer's report that it was removed. */
-export const REMOVAL_PATIENCE_ELECTIONS = 60;
+export const REMOVAL_ELECTION_TIMEOUTS = 60;
 
-type Self = Pick<ReplicaOptions, 'memberId' | 'directoryOfGivenId'>;
-type Applied = Pick<StateMachine, 'appliedIndex' | 'appliedTerm' | 'config' | 'directory'>;
-type Consensus = Pick<Raft, 'role' | 'term'> & { readonly core: Pick<Raft['core'], 'pendingConfigIndex'> };
+type OwnIdentity = Pick<ReplicaOptions, 'memberId' | 'directoryOfGivenId'>;
+type AppliedState = Pick<StateMachine, 'appliedIndex' | 'appliedTerm' | 'config' | 'directory'>;
+type RaftView = Pick<Raft, 'role' | 'term'> & { readonly core: Pick<Raft['core'], 'pendingConfigIndex'> };
 
 /**
  * Returns the reason why this member must stop, if any. `met` lists the peers that have connected since startup. `disputedBy` is a
  * refused peer that knows this member's id with another data directory.
  */
 export function reasonToStop(
-  self: Self,
-  state: Applied,
-  raft: Consensus,
+  self: OwnIdentity,
+  state: AppliedState,
+  raft: RaftView,
   met: Iterable<MemberId>,
   disputedBy?: MemberId,
 ): Failure | undefined {
   const { directory } = state;
   // A removed leader keeps running until it has replicated its own removal.
-  if (directory.isRemoved(self.memberId) && raft.role !== 'leader') return removed;
-  const disputed = disputedBy === undefined ? undefined : disputeOf(self, state, raft, disputedBy);
-  return disputed ?? impostorOf(self, directory) ?? strangerOf(self.memberId, state, raft, met);
+  if (directory.isRemoved(self.memberId) && raft.role !== 'leader') return removedFailure;
+  const disputed = disputedBy === undefined ? undefined : directoryMismatchFailure(self, state, raft, disputedBy);
+  return disputed ?? reusedIdFailure(self, directory) ?? unknownPeerFailure(self.memberId, state, raft, met);
 }
 
 /** Whether this member should stop, given that the peers in `reporters` say it was removed. */
-export function isGivenUp(
+export function isRemovalConfirmed(
   config: ConfigState,
   reporters: ReadonlySet<MemberId>,
   leaderlessTicks: number,
@@ -60,7 +60,7 @@ export function isGivenUp(
 ): boolean {
   if (reporters.size === 0) return false;
   // A member that knows no voters can safely stop, because such a member has never been part of a quorum.
-  if (config.voters.length === 0 || leaderlessTicks >= REMOVAL_PATIENCE_ELECTIONS * electionTicks) return true;
+  if (config.voters.length === 0 || leaderlessTicks >= REMOVAL_ELECTION_TIMEOUTS * electionTicks) return true;
   return voteResult(config, (id) => !reporters.has(id)) === 'lost';
 }
 
@@ -72,7 +72,10 @@ export function isOnlyVoter({ voters, votersOutgoing }: ConfigState, id: MemberI
  * Returns a failure if this member's id was first used with a different data directory. Only that data directory records the votes cast
  * under this id, so this member could vote twice in one term.
  */
-export function impostorOf({ memberId, directoryOfGivenId }: Self, directory: Directory): Failure | undefined {
+export function reusedIdFailure(
+  { memberId, directoryOfGivenId }: OwnIdentity,
+  directory: MemberList,
+): Failure | undefined {
   if (directoryOfGivenId === undefined) return undefined;
   const taken = directory.get(memberId)?.instance ?? '';
   return taken === '' || taken === directoryOfGivenId ? undefined : alreadyBootstrapped(memberId);
@@ -83,15 +86,15 @@ export function impostorOf({ memberId, directoryOfGivenId }: Self, directory: Di
  * directory keeps running, as does a restored one: the peer may be a leftover, which must not stop a working cluster. A sole voter confirms
  * itself, though, so it still stops for an unknown peer.
  */
-function disputeOf(
-  { memberId, directoryOfGivenId }: Self,
-  state: Applied,
-  raft: Consensus,
+function directoryMismatchFailure(
+  { memberId, directoryOfGivenId }: OwnIdentity,
+  state: AppliedState,
+  raft: RaftView,
   peer: MemberId,
 ): Failure | undefined {
   if (directoryOfGivenId === undefined || directoryOfGivenId.startsWith(RESTORED_PREFIX)) return undefined;
   const isConfirmed = state.directory.get(memberId)?.instance === directoryOfGivenId;
-  return isConfirmed ? strangerOf(memberId, state, raft, [peer]) : alreadyBootstrapped(memberId);
+  return isConfirmed ? unknownPeerFailure(memberId, state, raft, [peer]) : alreadyBootstrapped(memberId);
 }
 
 function alreadyBootstrapped(memberId: MemberId): Failure {
@@ -103,10 +106,10 @@ function alreadyBootstrapped(memberId: MemberId): Failure {
  * True if `id` belongs to no known member and the local member is the only voter. With several voters the result is always false, because
  * another voter could have become leader and added a member with that id.
  */
-export function isStranger(
+export function isUnknownPeer(
   id: MemberId,
   self: MemberId,
-  { config, directory }: Pick<Applied, 'config' | 'directory'>,
+  { config, directory }: Pick<AppliedState, 'config' | 'directory'>,
 ): boolean {
   return isOnlyVoter(config, self) && !configMembers(config).includes(id) && !directory.isRemoved(id);
 }
@@ -116,13 +119,18 @@ export function isStranger(
  *
  * After `--force-new-cluster` there is no failure, because the original cluster may legitimately have added members since then.
  */
-function strangerOf(self: MemberId, state: Applied, raft: Consensus, met: Iterable<MemberId>): Failure | undefined {
+function unknownPeerFailure(
+  self: MemberId,
+  state: AppliedState,
+  raft: RaftView,
+  met: Iterable<MemberId>,
+): Failure | undefined {
   const { appliedIndex, appliedTerm } = state;
-  if (state.directory.isSevered) return undefined;
+  if (state.directory.wasForced) return undefined;
   const isCertain = raft.role === 'leader' && appliedTerm === raft.term && raft.core.pendingConfigIndex <= appliedIndex;
   if (!isCertain) return undefined;
   for (const id of met) {
-    if (!isStranger(id, self, state)) continue;
+    if (!isUnknownPeer(id, self, state)) continue;
     return failure(
       'data-folder',
       'rejected',

@@ -5,7 +5,7 @@
  * Every member, leader or not, also samples the size of its history and reports to the leader which revisions its watchers need.
  */
 
-import type { Calendar, Clock, Platform, Tracer } from '@quorate/io';
+import type { Clock, Platform, Tracer, WallClock } from '@quorate/io';
 import { type MemberId, NO_MEMBER, type Raft } from '@quorate/raft';
 import { type Command, encodeCommand, putsWithTtl, type Store, SYSTEM } from '@quorate/store';
 import type { PeerMessage } from '@quorate/transport/wire';
@@ -13,8 +13,8 @@ import { Quota } from './admission/quota.js';
 import { WriteAdmission } from './admission/write-admission.js';
 import { type Failure } from './common/failure.js';
 import { type HistoryOptions, type QuotaOptions, type StoreLimits } from './common/options.js';
-import { HistoryKeeper, type HistoryRoom } from './compaction/history.js';
-import { MaintenanceTasks } from './compaction/sweep-scheduler.js';
+import { CompactionPolicy, type HistoryRoom } from './compaction/history.js';
+import { SweepScheduler } from './compaction/sweep-scheduler.js';
 import type { AdminOperation } from './requests/admin.js';
 import { type NeededRevisions } from './requests/admin.js';
 import type { Requests } from './requests/requests.js';
@@ -22,19 +22,19 @@ import type { WorkMeter } from './state/work-meter.js';
 import type { ClusterTime } from './time/cluster-time.js';
 import { DateEntries } from './time/date-entries.js';
 import { Lessor, type LessorOptions } from './time/lease-expiry.js';
-import { DateMarks } from './time/outage-tracker.js';
+import { OutageTracker } from './time/outage-tracker.js';
 import { OverdueKeys } from './time/overdue-keys.js';
 import { ClusterVersion, type ClusterVersionOptions } from './versions/cluster-version.js';
 
-export interface StoreDutiesOptions extends ClusterVersionOptions, HistoryOptions, LessorOptions, QuotaOptions {
+export interface StoreTasksOptions extends ClusterVersionOptions, HistoryOptions, LessorOptions, QuotaOptions {
   readonly requestTimeoutTicks: number;
 }
 
-export interface StoreDutiesOwner {
+export interface StoreTasksDependencies {
   readonly raft: Raft;
   readonly requests: Requests;
   readonly clock: Clock;
-  readonly calendar: Calendar;
+  readonly calendar: WallClock;
   readonly time: ClusterTime;
   readonly platform: Platform;
   readonly trace: Tracer;
@@ -57,150 +57,153 @@ export interface StoreDutiesOwner {
   requestTurn(): void;
 }
 
-interface Report extends NeededRevisions {
+interface RevisionsReport extends NeededRevisions {
   readonly untilTick: number;
 }
 
 /** Members report which revisions their watchers need. A report expires after this many reporting intervals. */
 const REPORT_INTERVALS = 4;
 
-export class StoreDuties {
+export class StoreTasks {
   /** The sweep, which every member runs. */
-  readonly maintenance: MaintenanceTasks;
+  readonly sweeper: SweepScheduler;
   readonly admission: WriteAdmission;
-  readonly dates: DateMarks;
+  readonly outages: OutageTracker;
   readonly dateEntries: DateEntries;
   readonly overdue: OverdueKeys;
-  readonly #options: StoreDutiesOptions;
-  readonly #owner: StoreDutiesOwner;
-  readonly #history: HistoryKeeper;
+  readonly #options: StoreTasksOptions;
+  readonly #deps: StoreTasksDependencies;
+  readonly #history: CompactionPolicy;
   readonly #lessor: Lessor;
   readonly #quota: Quota;
   readonly #version: ClusterVersion;
   /** Each peer's latest report of the revisions that its watchers need. */
-  readonly #reports = new Map<MemberId, Report>();
+  readonly #reports = new Map<MemberId, RevisionsReport>();
   #nowTick = 0;
   #leaderTerm: number | undefined;
   #leaderSinceTick = 0;
-  #marksUnderWay = 0;
+  #clockSyncsInFlight = 0;
   #isCompacting = false;
-  #isAlarming = false;
+  #isAlarmInFlight = false;
   #isReporting = false;
   #nextReportTick = 0;
 
-  constructor(options: StoreDutiesOptions, owner: StoreDutiesOwner) {
+  constructor(options: StoreTasksOptions, deps: StoreTasksDependencies) {
     this.#options = options;
-    this.#owner = owner;
-    this.#history = new HistoryKeeper(options);
-    this.#quota = new Quota(options, owner.store());
-    this.maintenance = new MaintenanceTasks(options, { ...owner, quotaBytes: () => this.quotaBytes });
-    this.#version = new ClusterVersion(options, owner);
+    this.#deps = deps;
+    this.#history = new CompactionPolicy(options);
+    this.#quota = new Quota(options, deps.store());
+    this.sweeper = new SweepScheduler(options, { ...deps, quotaBytes: () => this.quotaBytes });
+    this.#version = new ClusterVersion(options, deps);
     this.admission = new WriteAdmission(options, {
-      ...owner,
+      ...deps,
       quota: this.#quota,
       version: this.#version,
       isCurrent: (data) => this.#isCurrent(data),
-      raiseNoSpaceAlarm: () => this.#changeAlarm(owner.store(), 'activate', options.memberId),
+      raiseNoSpaceAlarm: () => this.#changeAlarm(deps.store(), 'activate', options.memberId),
     });
     this.#lessor = new Lessor(options, {
-      clock: owner.clock,
-      time: owner.time,
-      store: () => owner.store(),
-      leaderTerm: () => this.#term(),
-      isHolding: () => this.overdue.isHolding,
+      clock: deps.clock,
+      time: deps.time,
+      store: () => deps.store(),
+      leaderTerm: () => this.#establishedLeaderTerm(),
+      isBlockingRequests: () => this.overdue.isBlockingRequests,
       hasPeers: () => this.#hasPeers,
-      propose: (leases, over) => {
-        const timeMs = owner.time.nowMs;
-        return this.#propose({ kind: 'lease-expire', leases, timeMs }, over);
+      propose: (leases, onSettled) => {
+        const timeMs = deps.time.nowMs;
+        return this.#propose({ kind: 'lease-expire', leases, timeMs }, onSettled);
       },
     });
-    this.dates = new DateMarks({
-      ...owner,
+    this.outages = new OutageTracker({
+      ...deps,
       self: options.memberId,
-      config: () => owner.raft.config,
+      config: () => deps.raft.config,
       propose: (date) => {
-        const over = (): void => {
-          this.#marksUnderWay--;
+        const onSettled = (): void => {
+          this.#clockSyncsInFlight--;
         };
-        const isProposed = this.#propose({ kind: 'lease-expire', leases: [], timeMs: owner.time.nowMs, date }, over);
-        if (isProposed) this.#marksUnderWay++;
+        const isProposed = this.#propose(
+          { kind: 'lease-expire', leases: [], timeMs: deps.time.nowMs, date },
+          onSettled,
+        );
+        if (isProposed) this.#clockSyncsInFlight++;
         return isProposed;
       },
     });
-    this.dateEntries = new DateEntries(owner);
+    this.dateEntries = new DateEntries(deps);
     this.overdue = new OverdueKeys({
-      ...owner,
-      released: () => {
-        owner.submitWaiting();
-        owner.requestTurn();
+      ...deps,
+      onUnblocked: () => {
+        deps.submitWaiting();
+        deps.requestTurn();
       },
     });
   }
 
   configure(limits: StoreLimits): void {
-    this.#quota.configure(limits, this.#owner.store());
+    this.#quota.configure(limits, this.#deps.store());
     this.#history.limitTo(limits.historyBytesMax);
     this.admission.configure(limits);
   }
 
   historyRoomOf(revision: number): HistoryRoom {
-    const store = this.#owner.store();
-    const room = this.#history.roomOf(store, revision);
+    const store = this.#deps.store();
+    const headroom = this.#history.headroomOf(store, revision);
     // Deletions from a full store use up the reserve above the quota, and the leader then compacts all history.
-    return this.quotaBytes >= 0 && store.bytes > this.quotaBytes ? { ...room, bytes: 0 } : room;
+    return this.quotaBytes >= 0 && store.bytes > this.quotaBytes ? { ...headroom, bytes: 0 } : headroom;
   }
 
   /** Call this before the messages of the new role are sent. */
   roleChanged(): void {
-    if (this.#owner.raft.role !== 'candidate') return;
-    this.dates.forget();
-    if (this.overdue.mayExist) this.dates.ask();
+    if (this.#deps.raft.role !== 'candidate') return;
+    this.outages.forgetClocks();
+    if (this.overdue.mayHaveTtlKeys) this.outages.queryClocks();
   }
 
   /** Lets a new leader delete overdue keys without waiting for its ticks. Call this at the end of each turn. */
   deleteOverdue(): void {
-    if (!this.overdue.isHolding) return;
-    const term = this.#term();
-    if (term === undefined || !this.dates.mark(term)) return;
+    if (!this.overdue.isBlockingRequests) return;
+    const term = this.#establishedLeaderTerm();
+    if (term === undefined || !this.outages.syncIfDue(term)) return;
     this.#lessor.tick();
-    this.overdue.review();
+    this.overdue.unblockIfDone();
   }
 
   /** Returns the timestamp for a command, or undefined if the command must wait. */
   stampMs(data: Uint8Array): number | undefined {
-    const term = this.#term();
+    const term = this.#establishedLeaderTerm();
     if (term === undefined) return undefined;
-    const needsMark = putsWithTtl(data) || this.#hasKeysWithTtl;
-    return needsMark && !this.dates.mark(term) ? undefined : this.#owner.time.nowMs;
+    const needsClockSync = putsWithTtl(data) || this.#hasKeysWithTtl;
+    return needsClockSync && !this.outages.syncIfDue(term) ? undefined : this.#deps.time.nowMs;
   }
 
   get #hasKeysWithTtl(): boolean {
-    return this.#owner.store().nextKeyDeadlineMs !== Number.POSITIVE_INFINITY;
+    return this.#deps.store().nextKeyDeadlineMs !== Number.POSITIVE_INFINITY;
   }
 
   /** Runs the periodic store maintenance. Every member must call this at each tick. */
   tick(nowTick: number): void {
     this.#nowTick = nowTick;
-    const term = this.#term();
+    const term = this.#establishedLeaderTerm();
     const isNew = term !== undefined && term !== this.#leaderTerm;
     if (isNew) this.#leaderSinceTick = nowTick;
     this.#leaderTerm = term;
-    const store = this.#owner.store();
-    this.#history.sample(store, this.#owner.clock.nowMs());
+    const store = this.#deps.store();
+    this.#history.sample(store, this.#deps.clock.nowMs());
     this.dateEntries.checkClock();
     if (term !== undefined && this.#hasKeysWithTtl) {
-      this.dates.ask();
-      this.dates.mark(term);
+      this.outages.queryClocks();
+      this.outages.syncIfDue(term);
     }
     this.#lessor.tick();
     this.deleteOverdue();
     if (term === undefined) {
-      this.#report();
+      this.#reportNeededRevisions();
       return;
     }
     if (this.#version.raise(term)) {
       this.dateEntries.versionProposed();
-      this.#owner.requestTurn();
+      this.#deps.requestTurn();
     }
     // A restore and a revision bump leave no record of wall-clock times, so start one.
     if (store.dates.latestMs === undefined) this.dateEntries.propose();
@@ -209,8 +212,8 @@ export class StoreDuties {
   }
 
   /** True if the command needs a cluster version that may be reached in a moment. */
-  isEarly(data: Uint8Array): boolean {
-    return this.#version.isEarly(data);
+  awaitsClusterVersion(data: Uint8Array): boolean {
+    return this.#version.awaitsClusterVersion(data);
   }
 
   /** True if all members that must support a new cluster version are connected. */
@@ -232,8 +235,8 @@ export class StoreDuties {
    * Whether the store has applied every committed write, such as a rate limit's reset, and every correction of its time after an outage.
    */
   #isCurrent(data: Uint8Array): boolean {
-    const { commit, core } = this.#owner.raft;
-    return this.stampMs(data) !== undefined && core.log.applied >= commit && this.#marksUnderWay === 0;
+    const { commit, core } = this.#deps.raft;
+    return this.stampMs(data) !== undefined && core.log.applied >= commit && this.#clockSyncsInFlight === 0;
   }
 
   /** Leader only. Records which revisions the watchers on `member` need. */
@@ -246,13 +249,13 @@ export class StoreDuties {
    * Returns the current term if this member leads and has applied an entry of that term. All earlier entries are then applied too.
    * Otherwise returns undefined.
    */
-  #term(): number | undefined {
-    const { raft } = this.#owner;
-    return raft.role === 'leader' && this.#owner.appliedTerm() === raft.term ? raft.term : undefined;
+  #establishedLeaderTerm(): number | undefined {
+    const { raft } = this.#deps;
+    return raft.role === 'leader' && this.#deps.appliedTerm() === raft.term ? raft.term : undefined;
   }
 
   get #hasPeers(): boolean {
-    const { voters, votersOutgoing, learners } = this.#owner.raft.config;
+    const { voters, votersOutgoing, learners } = this.#deps.raft.config;
     return voters.length + votersOutgoing.length + learners.length > 1;
   }
 
@@ -260,22 +263,22 @@ export class StoreDuties {
     return this.#options.electionTicks;
   }
 
-  #report(): void {
-    if (this.#isReporting || this.#nowTick < this.#nextReportTick || this.#owner.raft.leader === NO_MEMBER) return;
-    const needed = this.#owner.neededRevisions();
+  #reportNeededRevisions(): void {
+    if (this.#isReporting || this.#nowTick < this.#nextReportTick || this.#deps.raft.leader === NO_MEMBER) return;
+    const needed = this.#deps.neededRevisions();
     if (needed.revision === undefined && needed.pausedRevision === undefined) return;
     this.#nextReportTick = this.#nowTick + this.#reportTicks;
     this.#isReporting = true;
-    this.#owner.administer({ kind: 'hold', member: this.#options.memberId, ...needed }, () => {
+    this.#deps.administer({ kind: 'hold', member: this.#options.memberId, ...needed }, () => {
       this.#isReporting = false;
     });
   }
 
   /** The oldest revisions that are still needed by any watcher in the cluster. */
-  #needed(): NeededRevisions {
+  #neededRevisions(): NeededRevisions {
     // A new leader keeps all revisions until the other members have had time to report what their watchers need.
     if (this.#nowTick - this.#leaderSinceTick < 2 * this.#reportTicks) return { revision: 0 };
-    let { revision, pausedRevision } = this.#owner.neededRevisions();
+    let { revision, pausedRevision } = this.#deps.neededRevisions();
     for (const [member, report] of this.#reports) {
       if (report.untilTick < this.#nowTick) this.#reports.delete(member);
       else {
@@ -293,21 +296,21 @@ export class StoreDuties {
     const mustSkip = store.compactRevision === store.revision && store.isSwept && this.#quota.isFullOfHistory(store);
     const revision = mustSkip
       ? store.revision
-      : this.#history.due(
+      : this.#history.revisionToCompact(
           store,
-          this.#owner.clock.nowMs(),
-          () => this.#needed(),
+          this.#deps.clock.nowMs(),
+          () => this.#neededRevisions(),
           this.quotaBytes,
           this.#quota.isReserveLow(store),
         );
     if (revision === undefined) return;
-    this.#quota.compacted();
-    const over = (): void => {
+    this.#quota.onCompactionProposed();
+    const onSettled = (): void => {
       this.#isCompacting = false;
     };
-    this.#isCompacting = this.#propose({ kind: mustSkip ? 'raise-revision' : 'compact', revision }, over);
+    this.#isCompacting = this.#propose({ kind: mustSkip ? 'raise-revision' : 'compact', revision }, onSettled);
     if (!this.#isCompacting) return;
-    this.#owner.trace.event('history-compacted', { revision: mustSkip ? revision + 1 : revision });
+    this.#deps.trace.event('history-compacted', { revision: mustSkip ? revision + 1 : revision });
   }
 
   #reviewAlarms(store: Store, isNew: boolean): void {
@@ -316,15 +319,15 @@ export class StoreDuties {
   }
 
   #changeAlarm(store: Store, action: 'activate' | 'deactivate', member: MemberId): void {
-    if (this.#isAlarming) return;
-    this.#isAlarming = this.#propose({ kind: 'alarm', action, alarm: 'no-space', member }, () => {
-      this.#isAlarming = false;
-      if (action === 'activate') this.#quota.raised(member);
+    if (this.#isAlarmInFlight) return;
+    this.#isAlarmInFlight = this.#propose({ kind: 'alarm', action, alarm: 'no-space', member }, () => {
+      this.#isAlarmInFlight = false;
+      if (action === 'activate') this.#quota.onAlarmRaised(member);
     });
-    if (!this.#isAlarming) return;
+    if (!this.#isAlarmInFlight) return;
     const { bytes, heapBytes } = store;
     const { bytesMax, heapBytesMax } = this.#quota;
-    this.#owner.trace.event('no-space', {
+    this.#deps.trace.event('no-space', {
       action,
       bytes,
       quotaBytes: bytesMax,
@@ -333,22 +336,22 @@ export class StoreDuties {
     });
   }
 
-  #propose(operation: Command['operation'], over: () => void): boolean {
-    const author = this.#owner.store().auth.isEnabled ? SYSTEM : undefined;
-    const data = encodeCommand(this.#owner.platform, { operation, limits: undefined, author });
+  #propose(operation: Command['operation'], onSettled: () => void): boolean {
+    const author = this.#deps.store().auth.isEnabled ? SYSTEM : undefined;
+    const data = encodeCommand(this.#deps.platform, { operation, limits: undefined, author });
     if (this.admission.refusalOf(data) !== undefined) return false;
     const mayDelete = operation.kind === 'lease-expire' && operation.leases.length > 0;
-    const result = (mayDelete ? this.dateEntries.propose() : undefined) ?? this.#owner.raft.propose(data);
+    const result = (mayDelete ? this.dateEntries.propose() : undefined) ?? this.#deps.raft.propose(data);
     if (!result.accepted) return false;
     const deadlineTick = this.#nowTick + this.#options.requestTimeoutTicks;
-    this.#owner.requests.propose(result.index, {
+    this.#deps.requests.propose(result.index, {
       term: result.term,
       deadlineTick,
-      applied: over,
-      overwritten: over,
-      fail: over,
+      applied: onSettled,
+      overwritten: onSettled,
+      fail: onSettled,
     });
-    this.#owner.requestTurn();
+    this.#deps.requestTurn();
     return true;
   }
 }

@@ -18,7 +18,7 @@ export class TurnMeter {
   readonly #clock: Clock;
   readonly #trace: Tracer;
   readonly #observe: (milliseconds: number) => void;
-  #begunMs = 0;
+  #startedMs = 0;
   // Counters for the work done in the current main loop turn.
   entriesAppended = 0;
   entriesApplied = 0;
@@ -51,8 +51,8 @@ export class TurnMeter {
   }
 
   /** The time at which the current or the last turn began. */
-  get begunMs(): number {
-    return this.#begunMs;
+  get startedMs(): number {
+    return this.#startedMs;
   }
 
   /** True under light load: the current main loop turn and the recent ones each handled at most one entry or read. */
@@ -66,8 +66,8 @@ export class TurnMeter {
 
   begin(): void {
     this.#isRunning = true;
-    this.#begunMs = this.#clock.nowMs();
-    if (this.#begunMs - this.#workedMs > QUIET_MS) this.#quietTurns = QUIET_TURNS;
+    this.#startedMs = this.#clock.nowMs();
+    if (this.#startedMs - this.#workedMs > QUIET_MS) this.#quietTurns = QUIET_TURNS;
     this.entriesAppended = 0;
     this.entriesApplied = 0;
     this.messagesSent = 0;
@@ -85,7 +85,7 @@ export class TurnMeter {
     else this.#quietTurns += work;
     const endedMs = this.#clock.nowMs();
     if (work > 0) this.#workedMs = endedMs;
-    const milliseconds = endedMs - this.#begunMs;
+    const milliseconds = endedMs - this.#startedMs;
     this.#observe(milliseconds);
     if (milliseconds <= SLOW_TURN_MS) return;
     this.slowTotal += 1;

@@ -5,12 +5,12 @@
 
 import type { NetworkInput } from '@quorate/io';
 import type { MemberId } from '@quorate/raft';
-import { type HistoryJudge, type ReportFrameKind, reportFrameKind } from '@quorate/transport/wire';
+import { type HistoryChecker, type ReportFrameKind, reportFrameKind } from '@quorate/transport/wire';
 import type { RecoveredState } from './boot/recovery.js';
 import type { ReplicaOptions } from './common/options.js';
-import { Driver, type DriverOwner, type DriverSeams } from './driver.js';
+import { Driver, type DriverDependencies, type DriverIo } from './driver.js';
 
-export interface DriverHost extends DriverOwner {
+export interface DriverHost extends DriverDependencies {
   /** Returns the member's continuous backup, which is created after the driver. */
   backup?(): { leaderChanged(leader: MemberId): void; receive(from: MemberId, frame: Uint8Array): void } | undefined;
   receiveReport?(from: MemberId, kind: ReportFrameKind, frame: Uint8Array): void;
@@ -19,7 +19,7 @@ export interface DriverHost extends DriverOwner {
 /** Creates a driver, and the input with which the caller must start `seams.network`. */
 export function wireDriver(
   options: ReplicaOptions,
-  seams: DriverSeams,
+  io: DriverIo,
   recovered: RecoveredState,
   host: DriverHost,
 ): { readonly driver: Driver; readonly input: Required<NetworkInput> } {
@@ -27,7 +27,7 @@ export function wireDriver(
     host.backup?.()?.leaderChanged(leader);
     host.leaderChanged?.(leader);
   };
-  const driver = new Driver(options, seams, recovered, { ...host, leaderChanged });
+  const driver = new Driver(options, io, recovered, { ...host, leaderChanged });
   const input: Required<NetworkInput> = {
     frame: (from, channel, frame) => {
       const kind = reportFrameKind(frame);
@@ -45,9 +45,9 @@ export function wireDriver(
 }
 
 /** Returns the options with which a network refuses peers. The network is created before its driver. */
-export function peerChecks(driver: () => Driver): { isRemoved(id: MemberId): boolean; history(): HistoryJudge } {
+export function peerChecks(driver: () => Driver): { isRemoved(id: MemberId): boolean; history(): HistoryChecker } {
   return {
     isRemoved: (id) => driver().replica.state.directory.isRemoved(id),
-    history: () => driver().replica.directories,
+    history: () => driver().replica.directoryIds,
   };
 }

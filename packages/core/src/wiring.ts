@@ -11,29 +11,29 @@ import type { Failure, Result } from './common/failure.js';
 import { LEARNERS_MAX } from './common/limits.js';
 import type { ReplicaOptions } from './common/options.js';
 import type { LogWindow } from './compaction/log-window.js';
-import { Departure } from './members/departure.js';
-import type { DirectoryMarks } from './members/directory-marks.js';
+import { GracefulStop } from './members/departure.js';
+import type { DirectoryIdTracker } from './members/directory-marks.js';
 import { provesStart } from './members/peer-view.js';
 import type { Peers } from './members/peers.js';
 import { Priorities } from './members/priorities.js';
 import type { Outbox } from './outbox.js';
-import type { ReplicaOwner, ReplicaSeams } from './owner.js';
-import type { AdminAnswer, AdminOperation } from './requests/admin.js';
-import { LeaderDuties } from './requests/admin-handler.js';
+import type { ReplicaDependencies, ReplicaIo } from './owner.js';
+import type { AdminOperation, AdminResponse } from './requests/admin.js';
+import { AdminHandler } from './requests/admin-handler.js';
 import type { ReadDone } from './requests/reads.js';
 import { RequestRouter } from './requests/request-router.js';
 import type { Requests } from './requests/requests.js';
 import { Snapshots } from './snapshots/snapshots.js';
 import type { StateMachine } from './state/state-machine.js';
 import type { WorkMeter } from './state/work-meter.js';
-import { StoreDuties } from './store-tasks.js';
+import { StoreTasks } from './store-tasks.js';
 import type { ClusterTime } from './time/cluster-time.js';
 
 /** The components that exist already, and the functions of the main loop. */
-export interface Parts {
+export interface ReplicaComponents {
   readonly options: ReplicaOptions;
-  readonly seams: ReplicaSeams;
-  readonly owner: ReplicaOwner;
+  readonly io: ReplicaIo;
+  readonly deps: ReplicaDependencies;
   readonly raft: Raft;
   readonly wal: Wal;
   readonly window: LogWindow;
@@ -43,7 +43,7 @@ export interface Parts {
   readonly time: ClusterTime;
   readonly work: WorkMeter;
   readonly watches: WatchHub;
-  readonly directories: DirectoryMarks;
+  readonly directoryIds: DirectoryIdTracker;
   /** A snapshot from the leader replaces the state, so the result must not be kept. */
   readonly state: () => StateMachine;
   readonly priorities: () => Priorities;
@@ -52,40 +52,43 @@ export interface Parts {
   readonly deadlineTick: () => number;
   readonly refusal: () => Failure | undefined;
   readonly read: (done: ReadDone) => void;
-  readonly administer: (operation: AdminOperation, done: (result: Result<AdminAnswer>) => void) => void;
+  readonly administer: (operation: AdminOperation, done: (result: Result<AdminResponse>) => void) => void;
   readonly halt: (reason: Failure | DiskError) => void;
 }
 
-export function makeSnapshots(parts: Parts, newest: SnapshotFile | undefined): Snapshots {
-  const { options, seams, owner, raft, wal, state, directories, outbox } = parts;
+export function makeSnapshots(parts: ReplicaComponents, newest: SnapshotFile | undefined): Snapshots {
+  const { options, io, deps, raft, wal, state, directoryIds: directories, outbox } = parts;
   return new Snapshots(options, newest, {
-    ...seams,
-    took: (work, milliseconds) => owner.work?.took(work, milliseconds),
+    ...io,
+    took: (work, milliseconds) => deps.work?.took(work, milliseconds),
     raft,
     wal,
     window: parts.window,
     state,
     isOtherHistory: (other) => directories.contradicts(other),
-    mayCopyTo: (to) => parts.checks().mayCopyTo(to),
+    maySendSnapshotTo: (to) => parts.checks().maySendSnapshotTo(to),
     sendPeer: (to, message) => outbox.sendPeer(to, message),
     failed: parts.halt,
-    requestTurn: () => owner.requestTurn(),
+    requestTurn: () => deps.requestTurn(),
   });
 }
 
 /** Builds the components that transfer the leadership. */
-export function makeSuccession(parts: Parts): { readonly priorities: Priorities; readonly departure: Departure } {
-  const { options, seams, raft, peers, outbox, state } = parts;
+export function makeLeadershipTransfer(parts: ReplicaComponents): {
+  readonly priorities: Priorities;
+  readonly departure: GracefulStop;
+} {
+  const { options, io, raft, peers, outbox, state } = parts;
   const differs = (member: MemberId): boolean => state().directory.differs(member);
   const priorities: Priorities = new Priorities(options, {
     raft,
-    trace: seams.trace,
+    trace: io.trace,
     state,
     isStopping: () => departure.hasBegun || differs(options.memberId),
     differs,
     send: (to, message) => outbox.sendPeer(to, message),
   });
-  const departure = new Departure({
+  const departure = new GracefulStop({
     ...options,
     raft,
     isUnreachable: (member) => peers.isCutOff(member),
@@ -95,45 +98,48 @@ export function makeSuccession(parts: Parts): { readonly priorities: Priorities;
   return { priorities, departure };
 }
 
-export function makeChecks(parts: Parts, storeDuties: StoreDuties): MemberChecks {
-  const { options, seams, owner, raft, peers, state, outbox, read } = parts;
+export function makeChecks(parts: ReplicaComponents, storeTasks: StoreTasks): MemberChecks {
+  const { options, io, deps, raft, peers, state, outbox, read } = parts;
   return new MemberChecks(options, {
-    ...seams,
+    ...io,
     raft,
     peers,
     state,
     read,
     send: (to, message) => outbox.sendPeer(to, message),
-    versionRefusal: (data) => ({ refusal: storeDuties.admission.refusalOf(data), isEarly: storeDuties.isEarly(data) }),
-    requestTurn: () => owner.requestTurn(),
+    versionRefusal: (data) => ({
+      refusal: storeTasks.admission.refusalOf(data),
+      awaitsClusterVersion: storeTasks.awaitsClusterVersion(data),
+    }),
+    requestTurn: () => deps.requestTurn(),
   });
 }
 
-export function makeQuarantine(parts: Parts, snapshots: Snapshots): Quarantine {
-  const { options, seams, owner, raft, watches, state } = parts;
+export function makeQuarantine(parts: ReplicaComponents, snapshots: Snapshots): Quarantine {
+  const { options, io, deps, raft, watches, state } = parts;
   return new Quarantine(options, {
     raft,
-    platform: seams.platform,
+    platform: io.platform,
     watches,
     state,
     successors: () => parts.priorities().successors(),
     failTransfers: () => snapshots.failTransfers(),
-    faulted: (error) => owner.faulted(error),
+    faulted: (error) => deps.faulted(error),
   });
 }
 
 /** The components that a request passes. They call each other, so they are built together. */
 export interface RequestPath {
-  readonly storeDuties: StoreDuties;
-  readonly duties: LeaderDuties;
+  readonly storeTasks: StoreTasks;
+  readonly adminHandler: AdminHandler;
   readonly router: RequestRouter;
 }
 
-export function makeRequestPath(parts: Parts): RequestPath {
-  const { options, seams, owner, raft, requests, peers, outbox, state } = parts;
-  const requestTurn = (): void => owner.requestTurn();
-  const storeDuties: StoreDuties = new StoreDuties(options, {
-    ...seams,
+export function makeRequestPath(parts: ReplicaComponents): RequestPath {
+  const { options, io, deps, raft, requests, peers, outbox, state } = parts;
+  const requestTurn = (): void => deps.requestTurn();
+  const storeTasks: StoreTasks = new StoreTasks(options, {
+    ...io,
     raft,
     requests,
     time: parts.time,
@@ -145,11 +151,11 @@ export function makeRequestPath(parts: Parts): RequestPath {
     neededRevisions: () => parts.watches.neededRevisions,
     administer: parts.administer,
     versionOf: (member) => peers.versionOf(member),
-    hasStarted: (member) => peers.met.has(member) || provesStart(state().directory.get(member) ?? {}),
+    hasStarted: (member) => peers.handshaken.has(member) || provesStart(state().directory.get(member) ?? {}),
     nameOf: (member) => state().directory.get(member)?.name ?? String(member),
     requestTurn,
   });
-  const duties: LeaderDuties = new LeaderDuties(
+  const adminHandler: AdminHandler = new AdminHandler(
     { ...options, learnersMax: options.learnersMax ?? LEARNERS_MAX },
     {
       raft,
@@ -157,9 +163,9 @@ export function makeRequestPath(parts: Parts): RequestPath {
       requests,
       peers,
       priorities: parts.priorities(),
-      identifiers: seams.random.stream('member-ids'),
-      trace: seams.trace,
-      keepRevisions: (member, needed) => storeDuties.keepRevisions(member, needed),
+      identifiers: io.random.stream('member-ids'),
+      trace: io.trace,
+      keepRevisions: (member, needed) => storeTasks.keepRevisions(member, needed),
       resubmit: (request) => router.submit(request),
       requestTurn,
     },
@@ -168,7 +174,7 @@ export function makeRequestPath(parts: Parts): RequestPath {
     raft,
     requests,
     peers,
-    platform: seams.platform,
+    platform: io.platform,
     electionTicks: options.electionTicks,
     refusal: parts.refusal,
     isRemoved: (member) => state().directory.isRemoved(member),
@@ -177,14 +183,14 @@ export function makeRequestPath(parts: Parts): RequestPath {
     deadlineTick: parts.deadlineTick,
     send: (to, message) => outbox.sendPeer(to, message),
     sendCommitNotice: (to) => outbox.notices.sendTo(to),
-    perform: (request) => duties.perform(request),
-    proposeDate: () => storeDuties.dateEntries.propose(),
-    stampMs: (data) => storeDuties.stampMs(data),
-    isHolding: () => storeDuties.overdue.isHolding,
-    checkQuota: (data) => storeDuties.admission.checkQuota(data),
+    perform: (request) => adminHandler.perform(request),
+    proposeDate: () => storeTasks.dateEntries.propose(),
+    stampMs: (data) => storeTasks.stampMs(data),
+    isBlockingRequests: () => storeTasks.overdue.isBlockingRequests,
+    checkQuota: (data) => storeTasks.admission.checkQuota(data),
     read: parts.read,
     requestTurn,
-    faulted: (error) => owner.faulted(error),
+    faulted: (error) => deps.faulted(error),
   });
-  return { storeDuties, duties, router };
+  return { storeTasks, adminHandler, router };
 }

@@ -91,7 +91,7 @@ describe('ticks', () => {
     cluster.run(4 * ELECTION_MS);
     const follower = cluster.followers[0] ?? assert.fail();
     const replica = follower.replica ?? assert.fail();
-    assert.ok(replica.ticksTogether > 0, 'the follower is idle');
+    assert.ok(replica.deferrableTicks > 0, 'the follower is idle');
     const frame = replica.frame.bind(replica);
     /** How far the follower's ticks lag behind the clock, in milliseconds. One sample is taken for each received frame. */
     const lagsMs: number[] = [];
@@ -104,7 +104,7 @@ describe('ticks', () => {
       cluster.theLeader.replica?.read(() => {});
       cluster.run(pauseMs);
     }
-    assert.ok(lagsMs.length > 20 && replica.ticksTogether > 0, 'the follower got frames, and is still idle');
+    assert.ok(lagsMs.length > 20 && replica.deferrableTicks > 0, 'the follower got frames, and is still idle');
     assert.ok(Math.max(...lagsMs) - Math.min(...lagsMs) < TICK_MS, `lags: ${lagsMs.join()}`);
   });
 

@@ -227,7 +227,7 @@ describe('a deletion that returns the previous key-values', () => {
         done: () => assert.fail('answered at once'),
         long: (answer) => {
           walks.push(...answer.walks.values());
-          for (const walk of walks) walk.keep();
+          for (const walk of walks) walk.retain();
         },
       });
       member.put(name(0), 'again');

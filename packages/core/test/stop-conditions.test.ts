@@ -4,9 +4,15 @@ import { describe, it } from 'node:test';
 import { nodePlatform } from '@quorate/io/node';
 import { type ConfigState, EMPTY_CONFIG } from '@quorate/raft';
 import { PeerEncoder } from '@quorate/transport/wire';
-import { Directory, encodeMembers, SEVERED_CONTEXT } from '../src/members/directory.js';
+import { encodeMembers, FORCED_REMOVAL_CONTEXT, MemberList } from '../src/members/directory.js';
 import type { Replica } from '../src/replica.js';
-import { impostorOf, isGivenUp, isOnlyVoter, isStranger, reasonToStop } from '../src/stop-conditions.js';
+import {
+  isOnlyVoter,
+  isRemovalConfirmed,
+  isUnknownPeer,
+  reasonToStop,
+  reusedIdFailure,
+} from '../src/stop-conditions.js';
 import { VirtualCluster, type VirtualMember } from './virtual-cluster.js';
 
 type State = Parameters<typeof reasonToStop>[1];
@@ -32,7 +38,7 @@ function stateOf(config: ConfigState, ids: readonly number[] = [1], instance = '
     instance: id === 1 ? instance : '',
     promoteWhenCaughtUp: false,
   }));
-  const directory = new Directory();
+  const directory = new MemberList();
   const all = configOf(ids);
   directory.applyConfigChange({ changes: [], transition: 'auto', context: encodeMembers(members) }, all);
   directory.applyConfigChange({ changes: [], transition: 'auto', context: new Uint8Array(0) }, config);
@@ -41,7 +47,7 @@ function stateOf(config: ConfigState, ids: readonly number[] = [1], instance = '
 
 /** True if a member decides to stop after the peers in `reporters` have told it that it was removed. The election timeout is ten ticks. */
 function isStopped(voters: readonly number[], reporters: readonly number[], leaderlessTicks = 0): boolean {
-  return isGivenUp(configOf(voters), new Set(reporters), leaderlessTicks, 10);
+  return isRemovalConfirmed(configOf(voters), new Set(reporters), leaderlessTicks, 10);
 }
 
 describe('a member that was removed', () => {
@@ -71,17 +77,17 @@ describe('a member that others refuse as removed', () => {
 
 describe('a member whose id existed before its directory', () => {
   it('[M4] stops if another directory has the id', () => {
-    assert.equal(impostorOf(self, stateOf(configOf([1])).directory), undefined);
-    assert.equal(impostorOf(self, stateOf(configOf([1]), [1], '').directory), undefined);
-    assert.equal(impostorOf(self, new Directory()), undefined);
-    const found = impostorOf(self, stateOf(configOf([1]), [1], 'another').directory);
+    assert.equal(reusedIdFailure(self, stateOf(configOf([1])).directory), undefined);
+    assert.equal(reusedIdFailure(self, stateOf(configOf([1]), [1], '').directory), undefined);
+    assert.equal(reusedIdFailure(self, new MemberList()), undefined);
+    const found = reusedIdFailure(self, stateOf(configOf([1]), [1], 'another').directory);
     assert.equal(found?.code, 'data-folder');
     assert.match(found?.message ?? '', /member 1 has already been bootstrapped/);
   });
 
   it('does not check the directory if it joined by its own call: then the directory existed before the id', () => {
     const state = stateOf(configOf([1]), [1], 'another');
-    assert.equal(impostorOf({ memberId: 1, directoryOfGivenId: undefined }, state.directory), undefined);
+    assert.equal(reusedIdFailure({ memberId: 1, directoryOfGivenId: undefined }, state.directory), undefined);
   });
 });
 
@@ -98,12 +104,12 @@ describe('a member that is alone in its cluster', () => {
 
   it('goes on when an unknown member connects, if it was made a cluster of its own', () => {
     const severed = stateOf(configOf([1]), [1, 2]);
-    const change = { changes: [], transition: 'auto', context: SEVERED_CONTEXT } as const;
+    const change = { changes: [], transition: 'auto', context: FORCED_REMOVAL_CONTEXT } as const;
     severed.directory.applyConfigChange(change, severed.config);
     assert.equal(reasonToStop(self, severed, leading, [3]), undefined);
-    const kept = { ...severed, directory: Directory.decode(severed.directory.encode()) };
+    const kept = { ...severed, directory: MemberList.decode(severed.directory.encode()) };
     assert.equal(reasonToStop(self, kept, leading, [3]), undefined);
-    assert.equal(isStranger(3, 1, kept), true);
+    assert.equal(isUnknownPeer(3, 1, kept), true);
   });
 
   it('goes on when known or removed members connect', () => {
@@ -151,9 +157,9 @@ describe('a member that is alone in its cluster', () => {
 
 it('with other voters, a later leader may have added an unknown member', () => {
   assert.equal(reasonToStop(self, stateOf(configOf([1, 2]), [1, 2]), leading, [3]), undefined);
-  assert.equal(isStranger(3, 1, stateOf(configOf([1, 2]), [1, 2])), false);
-  assert.equal(isStranger(3, 1, stateOf(configOf([1]))), true);
-  assert.equal(isStranger(2, 1, stateOf(configOf([1], [2]), [1, 2])), false);
+  assert.equal(isUnknownPeer(3, 1, stateOf(configOf([1, 2]), [1, 2])), false);
+  assert.equal(isUnknownPeer(3, 1, stateOf(configOf([1]))), true);
+  assert.equal(isUnknownPeer(2, 1, stateOf(configOf([1], [2]), [1, 2])), false);
   assert.equal(isOnlyVoter(configOf([1]), 1), true);
   assert.equal(isOnlyVoter(configOf([2]), 1), false);
   assert.equal(isOnlyVoter({ ...configOf([1]), votersOutgoing: [1, 2] }, 1), false);

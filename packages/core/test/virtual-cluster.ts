@@ -13,10 +13,10 @@ import { SnapshotWriter } from '@quorate/wal';
 import { boot } from '../src/boot/boot.js';
 import { initialiseDirectory } from '../src/boot/bootstrap.js';
 import type { RecoveredState } from '../src/boot/recovery.js';
-import { walkBoot } from '../src/boot/walk-boot.js';
+import { runBoot } from '../src/boot/walk-boot.js';
 import type { Result } from '../src/common/failure.js';
 import type { ReplicaOptions } from '../src/common/options.js';
-import type { Driver, DriverSeams, HaltReason } from '../src/driver.js';
+import type { Driver, DriverIo, HaltReason } from '../src/driver.js';
 import type { Replica } from '../src/replica.js';
 import { restoredBatch, restoredState } from '../src/state/restore.js';
 import { StateMachine } from '../src/state/state-machine.js';
@@ -152,7 +152,7 @@ export class VirtualMember {
   turns = 0;
   halted: (reason: HaltReason) => void = (reason) => assert.fail(`member ${this.id} halts: ${reason.message}`);
   driver: Driver | undefined;
-  seams: DriverSeams | undefined;
+  seams: DriverIo | undefined;
   /** A part of the member that runs beside its replica, and takes the frames that bypass the replica. */
   companion: { leaderChanged(leader: number): void; receive(from: number, frame: Uint8Array): void } | undefined;
   onStart: () => void = () => {};
@@ -221,10 +221,10 @@ export class VirtualMember {
     const { random } = this.#cluster;
     const about = { name: `n${this.id}`, peerAddress: '', clientAddress: '', segmentBytes: SEGMENT_BYTES };
     const booting = boot(
-      { ...about, forceNewCluster: this.isForced, beginning: { kind: 'found' }, versions: this.settings.versions },
+      { ...about, forceNewCluster: this.isForced, bootstrapMode: { kind: 'found' }, versions: this.settings.versions },
       { disk: this.#disk, platform: nodePlatform, clock: this.clock, random, trace: noTrace },
     );
-    walkBoot(
+    runBoot(
       booting,
       (step, next) => {
         assert.equal(step.kind, 'write');

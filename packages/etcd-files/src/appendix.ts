@@ -8,20 +8,20 @@
  */
 import { readVarint, VARINT_BYTES_MAX, varintBytes, writeVarint } from '@quorate/common/integers';
 import type { OrderedVersions } from '@quorate/store';
-import { type BoltMeta, damaged } from './bolt-reader.js';
-import { WRITTEN_TRANSACTION } from './bolt-writer.js';
+import { type BoltMeta, corruptionError } from './bolt-reader.js';
+import { INITIAL_TRANSACTION_ID } from './bolt-writer.js';
 import type { FileWindow } from './file-window.js';
 
-const MARK = 'QUORAPP1';
-const SLICE_ROWS = 8192;
+const APPENDIX_MAGIC = 'QUORAPP1';
+const ROWS_PER_CHUNK = 8192;
 const LENGTH_BYTES = 4;
 
 export function* writeAppendix(versions: OrderedVersions, backup: Iterable<Uint8Array>): Generator<Uint8Array, void> {
-  yield Buffer.from(MARK);
+  yield Buffer.from(APPENDIX_MAGIC);
   for (let at = 0; at < versions.count; ) {
-    const orders = Buffer.allocUnsafe(SLICE_ROWS * VARINT_BYTES_MAX);
+    const orders = Buffer.allocUnsafe(ROWS_PER_CHUNK * VARINT_BYTES_MAX);
     let end = 0;
-    for (const to = Math.min(versions.count, at + SLICE_ROWS); at < to; at++) {
+    for (const to = Math.min(versions.count, at + ROWS_PER_CHUNK); at < to; at++) {
       versions.read(at);
       end = writeVarint(orders, end, versions.record.order);
     }
@@ -47,9 +47,9 @@ export class AppendixReader {
   /** Returns undefined if etcd has written the file, or has changed it. */
   static find(file: FileWindow, { pages, pageBytes, transaction }: BoltMeta): AppendixReader | undefined {
     const position = pages * pageBytes;
-    if (transaction !== WRITTEN_TRANSACTION || position + MARK.length > file.bytes) return undefined;
-    const isMarked = file.read(position, MARK.length).toString('latin1') === MARK;
-    return isMarked ? new AppendixReader(file, position + MARK.length) : undefined;
+    if (transaction !== INITIAL_TRANSACTION_ID || position + APPENDIX_MAGIC.length > file.bytes) return undefined;
+    const hasMagic = file.read(position, APPENDIX_MAGIC.length).toString('latin1') === APPENDIX_MAGIC;
+    return hasMagic ? new AppendixReader(file, position + APPENDIX_MAGIC.length) : undefined;
   }
 
   /** Reads the next version's order within its revision. Call this once for each row, before backup(). */
@@ -59,7 +59,7 @@ export class AppendixReader {
       Math.max(1, Math.min(VARINT_BYTES_MAX, this.#file.bytes - this.#position)),
     );
     const order = readVarint(bytes, 0, bytes.length);
-    if (order < 0 || order >= 2 ** 32) throw damaged(this.#position, 'the appendix is malformed');
+    if (order < 0 || order >= 2 ** 32) throw corruptionError(this.#position, 'the appendix is malformed');
     this.#position += varintBytes(order);
     return order;
   }

@@ -15,9 +15,9 @@ import {
   type Role,
   type User,
 } from '@quorate/store';
-import { type BoltReader, damaged } from './bolt-reader.js';
-import { rowOf, type WrittenBucket, type WrittenRow } from './bolt-writer.js';
-import { Fields, messageOf } from './fields.js';
+import { type BoltReader, corruptionError } from './bolt-reader.js';
+import { type OutputBucket, type OutputRow, rowOf } from './bolt-writer.js';
+import { encodeFields, FieldReader } from './fields.js';
 
 const TYPES: readonly PermissionType[] = ['read', 'write', 'readwrite'];
 
@@ -27,30 +27,31 @@ export function readAuth(bolt: BoltReader, lockedHash: string): Omit<AuthState, 
   for (const row of bolt.rows('auth')) {
     const value = bolt.valueOf(row);
     if (row.key === 'authEnabled') {
-      if (value.length !== 1 || (value[0] as number) > 1) throw damaged(row.position, 'authEnabled is not 0 or 1');
+      if (value.length !== 1 || (value[0] as number) > 1)
+        throw corruptionError(row.position, 'authEnabled is not 0 or 1');
       isEnabled = value[0] === 1;
     } else if (row.key === 'authRevision') {
       revision = value.length === 8 ? Math.max(FIRST_AUTH_REVISION, Number(value.readBigUInt64BE())) : Number.NaN;
-      if (!Number.isSafeInteger(2 * revision)) throw damaged(row.position, 'authRevision is malformed');
+      if (!Number.isSafeInteger(2 * revision)) throw corruptionError(row.position, 'authRevision is malformed');
     }
   }
   const users = new Map<string, User>();
   for (const row of bolt.rows('authUsers')) {
-    users.set(row.key, userOf(row.key, bolt.valueOf(row), revision, lockedHash));
+    users.set(row.key, decodeUser(row.key, bolt.valueOf(row), revision, lockedHash));
   }
   const roles = new Map<string, Role>();
-  for (const row of bolt.rows('authRoles')) roles.set(row.key, roleOf(row.key, bolt.valueOf(row), row.position));
+  for (const row of bolt.rows('authRoles')) roles.set(row.key, decodeRole(row.key, bolt.valueOf(row), row.position));
   return { isEnabled, revision, users, roles };
 }
 
-function userOf(name: string, message: Buffer, passwordRevision: number, lockedHash: string): User {
+function decodeUser(name: string, message: Buffer, passwordRevision: number, lockedHash: string): User {
   const roles = new Set<string>();
   let [passwordHash, hasPassword] = ['', true];
-  for (const fields = new Fields(message); fields.next(); ) {
+  for (const fields = new FieldReader(message); fields.next(); ) {
     if (fields.field === 2) passwordHash = fields.text;
     if (fields.field === 3) roles.add(fields.text);
     if (fields.field !== 4) continue;
-    for (const options = new Fields(fields.bytes); options.next(); ) {
+    for (const options = new FieldReader(fields.bytes); options.next(); ) {
       if (options.field === 1) hasPassword = options.number === 0;
     }
   }
@@ -59,10 +60,10 @@ function userOf(name: string, message: Buffer, passwordRevision: number, lockedH
   return { name, passwordHash, passwordRevision, roles: [...roles].toSorted() };
 }
 
-function roleOf(name: string, message: Buffer, position: number): Role {
+function decodeRole(name: string, message: Buffer, position: number): Role {
   const all: Permission[] = [];
-  for (const fields = new Fields(message); fields.next(); ) {
-    if (fields.field === 2) all.push(permissionOf(fields.bytes, position));
+  for (const fields = new FieldReader(message); fields.next(); ) {
+    if (fields.field === 2) all.push(decodePermission(fields.bytes, position));
   }
   const permissions: Permission[] = [];
   // etcd may list a range twice, and then allows what either entry allows.
@@ -74,15 +75,15 @@ function roleOf(name: string, message: Buffer, position: number): Role {
   return { name, permissions };
 }
 
-function permissionOf(message: Buffer, position: number): Permission {
+function decodePermission(message: Buffer, position: number): Permission {
   let [code, key, rangeEnd] = [0, '', ''];
-  for (const fields = new Fields(message); fields.next(); ) {
+  for (const fields = new FieldReader(message); fields.next(); ) {
     if (fields.field === 1) code = fields.number;
     else if (fields.field === 2) key = fields.text;
     else if (fields.field === 3) rangeEnd = fields.text;
   }
   const type = TYPES[code];
-  if (type === undefined) throw damaged(position, `a permission has the unknown type ${code}`);
+  if (type === undefined) throw corruptionError(position, `a permission has the unknown type ${code}`);
   return { type, key, rangeEnd: rangeEnd === '' ? undefined : rangeEnd };
 }
 
@@ -99,7 +100,7 @@ export function coversKeys({ key, rangeEnd }: Permission): boolean {
 export function authBuckets(
   { isEnabled, revision, users, roles }: AuthState,
   lockedHash: string,
-): readonly WrittenBucket[] {
+): readonly OutputBucket[] {
   const revisionBytes = Buffer.alloc(8);
   revisionBytes.writeBigUInt64BE(BigInt(revision));
   const settings = [
@@ -113,23 +114,23 @@ export function authBuckets(
   ];
 }
 
-function* namedRows<T>(all: ReadonlyMap<string, T>, encode: (one: T) => Buffer): Generator<WrittenRow, void> {
+function* namedRows<T>(all: ReadonlyMap<string, T>, encode: (one: T) => Buffer): Generator<OutputRow, void> {
   for (const name of [...all.keys()].toSorted()) yield rowOf(Buffer.from(name, 'latin1'), encode(all.get(name) as T));
 }
 
 function encodeUser({ name, passwordHash, roles }: User, lockedHash: string): Buffer {
-  const options = messageOf(passwordHash === '' ? [[1, 1n]] : []);
+  const options = encodeFields(passwordHash === '' ? [[1, 1n]] : []);
   const hash = passwordHash === lockedHash ? '' : passwordHash;
-  return messageOf([[1, name], [2, hash], ...roles.map((role) => [3, role] as const), [4, options]]);
+  return encodeFields([[1, name], [2, hash], ...roles.map((role) => [3, role] as const), [4, options]]);
 }
 
 function encodeRole({ name, permissions }: Role): Buffer {
   const encoded = permissions.filter(coversKeys).map(({ type, key, rangeEnd = '' }) =>
-    messageOf([
+    encodeFields([
       [1, BigInt(TYPES.indexOf(type))],
       [2, key],
       [3, rangeEnd],
     ]),
   );
-  return messageOf([[1, name], ...encoded.map((permission) => [2, permission] as const)]);
+  return encodeFields([[1, name], ...encoded.map((permission) => [2, permission] as const)]);
 }

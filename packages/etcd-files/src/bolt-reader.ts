@@ -67,7 +67,7 @@ export class BoltReader {
     const found = this.#buckets.get(bucket);
     if (found === undefined) return;
     const { position, length } = found;
-    if (length < BUCKET_HEADER_BYTES) throw damaged(position, `the bucket ${bucket} has no header`);
+    if (length < BUCKET_HEADER_BYTES) throw corruptionError(position, `the bucket ${bucket} has no header`);
     const root = Number(this.#file.read(position, BUCKET_HEADER_BYTES).readBigUInt64LE(0));
     yield* this.#tree(
       root === 0 ? { start: position + BUCKET_HEADER_BYTES, end: position + length } : this.#node(root),
@@ -87,9 +87,10 @@ export class BoltReader {
       if (done === true) {
         path.pop();
       } else if (typeof item === 'number') {
-        if (path.push(this.#items(this.#node(item))) > DEPTH_MAX) throw damaged(root.start, 'its tree is too deep');
+        if (path.push(this.#items(this.#node(item))) > DEPTH_MAX)
+          throw corruptionError(root.start, 'its tree is too deep');
       } else {
-        if (item.key <= last) throw damaged(item.position, 'its keys are out of order');
+        if (item.key <= last) throw corruptionError(item.position, 'its keys are out of order');
         last = item.key;
         yield item;
       }
@@ -102,23 +103,25 @@ export class BoltReader {
     const start = page * pageBytes;
     const header = this.#file.read(start, NODE_HEADER_BYTES, pageBytes);
     const after = page + 1 + header.readUInt32LE(12);
-    if (header.readBigUInt64LE(0) !== BigInt(page)) throw damaged(start, `page ${page} has another page's number`);
-    if (after > pages) throw damaged(start, `page ${page} reaches beyond the last page`);
+    if (header.readBigUInt64LE(0) !== BigInt(page))
+      throw corruptionError(start, `page ${page} has another page's number`);
+    if (after > pages) throw corruptionError(start, `page ${page} reaches beyond the last page`);
     if (this.#visited.subarray(page, after).includes(1))
-      throw damaged(start, `its pages form a cycle or overlap at page ${page}`);
+      throw corruptionError(start, `its pages form a cycle or overlap at page ${page}`);
     this.#visited.fill(1, page, after);
     return { start, end: after * pageBytes };
   }
 
   /** Yields the rows of a leaf, or the child pages of a branch. */
   *#items({ start, end }: Extent): Generator<BoltRow | number> {
-    if (start + NODE_HEADER_BYTES > end) throw damaged(start, 'a node has no header');
+    if (start + NODE_HEADER_BYTES > end) throw corruptionError(start, 'a node has no header');
     const header = this.#file.read(start, NODE_HEADER_BYTES);
     const [kind, count] = [header.readUInt16LE(8), header.readUInt16LE(10)];
-    if (kind !== KIND.leaf && kind !== KIND.branch) throw damaged(start, `a node is of the unknown kind ${kind}`);
+    if (kind !== KIND.leaf && kind !== KIND.branch)
+      throw corruptionError(start, `a node is of the unknown kind ${kind}`);
     const first = start + NODE_HEADER_BYTES;
     let free = first + count * ELEMENT_BYTES;
-    if (free > end) throw damaged(start, `a node is too short for its ${count} elements`);
+    if (free > end) throw corruptionError(start, `a node is too short for its ${count} elements`);
     const elements = Buffer.from(this.#file.read(first, count * ELEMENT_BYTES));
     for (let at = 0; at < elements.length; at += ELEMENT_BYTES) {
       if (kind === KIND.branch) {
@@ -129,7 +132,7 @@ export class BoltReader {
       const [keyBytes, length] = [elements.readUInt32LE(at + 8), elements.readUInt32LE(at + 12)];
       const position = keyStart + keyBytes;
       if (keyStart < free || position + length > end || keyBytes > KEY_BYTES_MAX) {
-        throw damaged(first + at, 'a row lies outside its place');
+        throw corruptionError(first + at, 'a row lies outside its place');
       }
       free = position + length;
       const isBucket = (elements.readUInt32LE(at) & BUCKET_FLAG) !== 0;
@@ -138,7 +141,7 @@ export class BoltReader {
   }
 }
 
-export function damaged(position: number, what: string): EtcdFileError {
+export function corruptionError(position: number, what: string): EtcdFileError {
   return new EtcdFileError(`it is damaged at byte ${position}: ${what}`);
 }
 
@@ -149,19 +152,20 @@ export function damaged(position: number, what: string): EtcdFileError {
 function readMeta(file: FileWindow): BoltMeta {
   const first = metaAt(file, 0);
   const second = metaAt(file, first.pageBytes);
-  if (second.pageBytes !== first.pageBytes) throw damaged(first.pageBytes, 'its meta pages have different sizes');
+  if (second.pageBytes !== first.pageBytes)
+    throw corruptionError(first.pageBytes, 'its meta pages have different sizes');
   return second.transaction > first.transaction ? second : first;
 }
 
 function metaAt(file: FileWindow, position: number): BoltMeta {
   const page = file.read(position, META.end);
   if (page.readUInt32LE(META.magic) !== MAGIC || page.readBigUInt64LE(META.checksum) !== metaChecksum(page)) {
-    throw damaged(position, 'the checksum of a meta page is wrong');
+    throw corruptionError(position, 'the checksum of a meta page is wrong');
   }
   const [version, pageBytes] = [page.readUInt32LE(META.version), page.readUInt32LE(META.pageBytes)];
   if (version !== FORMAT_VERSION)
     throw new EtcdFileError(`it has bbolt's format ${version}; allowed is ${FORMAT_VERSION}`);
-  if (!PAGE_SIZES.includes(pageBytes)) throw damaged(position, `its pages have ${pageBytes} bytes`);
+  if (!PAGE_SIZES.includes(pageBytes)) throw corruptionError(position, `its pages have ${pageBytes} bytes`);
   const [pages, root] = [Number(page.readBigUInt64LE(META.pages)), Number(page.readBigUInt64LE(META.root))];
   return { pageBytes, pages, root, transaction: page.readBigUInt64LE(META.transaction) };
 }

@@ -20,85 +20,85 @@ const PAGE_BYTES = 4096;
 const LEAF_BYTES = 8 * PAGE_BYTES;
 const BRANCH_CHILDREN = 100;
 /** Number of rows to measure before yielding PAUSE. */
-const SLICE_ROWS = 8192;
+const ROWS_PER_PAUSE = 8192;
 /** The transaction id of a newly written file. Any later change by etcd raises the id. */
-export const WRITTEN_TRANSACTION = 1n;
+export const INITIAL_TRANSACTION_ID = 1n;
 
 export const PAUSE: Uint8Array = new Uint8Array(0);
 
 /** A key-value pair to write. It needs to stay valid only until the iterator advances. */
-export interface WrittenRow {
+export interface OutputRow {
   readonly key: Uint8Array;
   readonly valueBytes: number;
   writeValue(into: Buffer, offset: number): void;
 }
 
-export interface WrittenBucket {
+export interface OutputBucket {
   readonly name: string;
   /** Yields the same rows at each call, in the order of their keys. */
-  readonly rows: () => Iterator<WrittenRow, void>;
+  readonly rows: () => Iterator<OutputRow, void>;
 }
 
 /** A tree node whose pages have been allocated. */
-interface Placed {
+interface AllocatedNode {
   readonly page: number;
   readonly pages: number;
   readonly firstKey: Uint8Array;
   /** The number of a leaf's rows, or the children of a branch. */
-  readonly content: number | readonly Placed[];
+  readonly content: number | readonly AllocatedNode[];
 }
 
-export function rowOf(key: Uint8Array, value: Uint8Array): WrittenRow {
+export function rowOf(key: Uint8Array, value: Uint8Array): OutputRow {
   return { key, valueBytes: value.length, writeValue: (into, offset) => into.set(value, offset) };
 }
 
 /** Yields the file in chunks, and PAUSE (an empty chunk) after each batch of work without output. `buckets` must be sorted by name. */
-export function* writeBolt(buckets: readonly WrittenBucket[]): Generator<Uint8Array, void> {
-  const layout = new Layout();
-  const trees: (readonly Placed[])[] = [];
-  const roots: WrittenRow[] = [];
+export function* writeBolt(buckets: readonly OutputBucket[]): Generator<Uint8Array, void> {
+  const layout = new PageAllocator();
+  const trees: (readonly AllocatedNode[])[] = [];
+  const roots: OutputRow[] = [];
   for (const { name, rows } of buckets) {
     const tree = yield* layout.tree(rows());
     const header = Buffer.alloc(BUCKET_HEADER_BYTES);
-    writeU64(header, 0, (tree.at(-1) as Placed).page);
+    writeU64(header, 0, (tree.at(-1) as AllocatedNode).page);
     trees.push(tree);
     roots.push(rowOf(Buffer.from(name, 'latin1'), header));
   }
-  const [root] = (yield* layout.tree(roots.values())) as [Placed];
-  for (const transaction of [0n, WRITTEN_TRANSACTION]) yield metaPage(transaction, root.page, layout.pages);
+  const [root] = (yield* layout.tree(roots.values())) as [AllocatedNode];
+  for (const transaction of [0n, INITIAL_TRANSACTION_ID]) yield metaPage(transaction, root.page, layout.pages);
   for (const [at, tree] of trees.entries()) {
-    const rows = (buckets[at] as WrittenBucket).rows();
+    const rows = (buckets[at] as OutputBucket).rows();
     for (const node of tree) yield encodeNode(node, rows, 0);
   }
   yield encodeNode(root, roots.values(), BUCKET_FLAG);
 }
 
-class Layout {
+class PageAllocator {
   pages = 2;
 
   /** Allocates pages for the nodes of a tree, and returns them in the order of their pages. The last one is the root. */
-  *tree(rows: Iterator<WrittenRow, void>): Generator<Uint8Array, readonly Placed[]> {
-    const nodes: Placed[] = [];
+  *tree(rows: Iterator<OutputRow, void>): Generator<Uint8Array, readonly AllocatedNode[]> {
+    const nodes: AllocatedNode[] = [];
     let [count, bytes, firstKey] = [0, NODE_HEADER_BYTES, PAUSE];
     for (let next = rows.next(), taken = 1; next.done !== true; next = rows.next(), taken++) {
       const { key, valueBytes } = next.value;
       const rowBytes = ELEMENT_BYTES + key.length + valueBytes;
       if (count > 0 && bytes + rowBytes > LEAF_BYTES) {
-        nodes.push(this.#place(bytes, firstKey, count));
+        nodes.push(this.#allocate(bytes, firstKey, count));
         [count, bytes] = [0, NODE_HEADER_BYTES];
       }
       if (count++ === 0) firstKey = Uint8Array.from(key);
       bytes += rowBytes;
-      if (taken % SLICE_ROWS === 0) yield PAUSE;
+      if (taken % ROWS_PER_PAUSE === 0) yield PAUSE;
     }
-    nodes.push(this.#place(bytes, firstKey, count));
+    nodes.push(this.#allocate(bytes, firstKey, count));
     for (let [from, to] = [0, nodes.length]; to - from > 1; to = nodes.length) {
       while (from < to) {
         // bbolt panics when it rebalances below a branch with one child.
         const end = to - from <= BRANCH_CHILDREN + 1 ? to : from + BRANCH_CHILDREN;
         const children = nodes.slice(from, end);
         const size = children.reduce((sum, child) => sum + ELEMENT_BYTES + child.firstKey.length, NODE_HEADER_BYTES);
-        nodes.push(this.#place(size, (children[0] as Placed).firstKey, children));
+        nodes.push(this.#allocate(size, (children[0] as AllocatedNode).firstKey, children));
         from = end;
       }
       yield PAUSE;
@@ -106,23 +106,23 @@ class Layout {
     return nodes;
   }
 
-  #place(bytes: number, firstKey: Uint8Array, content: Placed['content']): Placed {
+  #allocate(bytes: number, firstKey: Uint8Array, content: AllocatedNode['content']): AllocatedNode {
     const node = { page: this.pages, pages: Math.ceil(bytes / PAGE_BYTES), firstKey, content };
     this.pages += node.pages;
     return node;
   }
 }
 
-function encodeNode({ page, pages, content }: Placed, rows: Iterator<WrittenRow, void>, flags: number): Buffer {
+function encodeNode({ page, pages, content }: AllocatedNode, rows: Iterator<OutputRow, void>, flags: number): Buffer {
   const isLeaf = typeof content === 'number';
   const count = isLeaf ? content : content.length;
-  const node = pageOf(page, isLeaf ? KIND.leaf : KIND.branch, pages);
+  const node = newPage(page, isLeaf ? KIND.leaf : KIND.branch, pages);
   node.writeUInt16LE(count, 10);
   let free = NODE_HEADER_BYTES + count * ELEMENT_BYTES;
   for (let at = 0; at < count; at++) {
     const element = NODE_HEADER_BYTES + at * ELEMENT_BYTES;
     if (isLeaf) {
-      const row = rows.next().value as WrittenRow;
+      const row = rows.next().value as OutputRow;
       node.writeUInt32LE(flags, element);
       node.writeUInt32LE(free - element, element + 4);
       node.writeUInt32LE(row.key.length, element + 8);
@@ -131,7 +131,7 @@ function encodeNode({ page, pages, content }: Placed, rows: Iterator<WrittenRow,
       row.writeValue(node, free + row.key.length);
       free += row.key.length + row.valueBytes;
     } else {
-      const child = content[at] as Placed;
+      const child = content[at] as AllocatedNode;
       node.writeUInt32LE(free - element, element);
       node.writeUInt32LE(child.firstKey.length, element + 4);
       writeU64(node, element + 8, child.page);
@@ -143,7 +143,7 @@ function encodeNode({ page, pages, content }: Placed, rows: Iterator<WrittenRow,
 }
 
 function metaPage(transaction: bigint, root: number, pages: number): Buffer {
-  const page = pageOf(Number(transaction), KIND.meta, 1);
+  const page = newPage(Number(transaction), KIND.meta, 1);
   page.writeUInt32LE(MAGIC, META.magic);
   page.writeUInt32LE(FORMAT_VERSION, META.version);
   page.writeUInt32LE(PAGE_BYTES, META.pageBytes);
@@ -155,7 +155,7 @@ function metaPage(transaction: bigint, root: number, pages: number): Buffer {
   return page;
 }
 
-function pageOf(page: number, kind: number, pages: number): Buffer {
+function newPage(page: number, kind: number, pages: number): Buffer {
   const bytes = Buffer.alloc(pages * PAGE_BYTES);
   writeU64(bytes, 0, page);
   bytes.writeUInt16LE(kind, 8);

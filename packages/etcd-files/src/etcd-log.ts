@@ -10,13 +10,13 @@
 import { closeSync, fstatSync, openSync, readdirSync } from 'node:fs';
 import path from 'node:path';
 import { EtcdFileError } from './bolt-format.js';
-import { Fields } from './fields.js';
+import { FieldReader } from './fields.js';
 import { FileWindow } from './file-window.js';
 
 const RECORD = { entry: 2, checksum: 4, snapshot: 5 } as const;
 const REQUEST = { compaction: 7, grant: 8, revoke: 9, enable: 1000, disable: 1011 } as const;
 /** Field numbers of the requests that do not affect restored data: id, v2, range, alarm, checkpoint, header, reads of users, versions. */
-const HARMLESS: ReadonlySet<number> = new Set([
+const IGNORED_REQUEST_FIELDS: ReadonlySet<number> = new Set([
   1, 2, 3, 10, 11, 100, 1012, 1013, 1102, 1106, 1107, 1202, 1300, 1301, 1302,
 ]);
 const FILE_NAME = /^[0-9a-f]{16}-([0-9a-f]{16})\.wal$/;
@@ -26,7 +26,7 @@ export const LOG_ADVICE: string =
   'start etcd on this directory again, run `etcdctl snapshot save`, and restore that file';
 
 /** The part of the database with which the log is compared. */
-export interface DatabasePosition {
+export interface AppliedState {
   readonly index: number;
   readonly compactRevision: number;
   readonly leases: ReadonlySet<bigint>;
@@ -34,14 +34,14 @@ export interface DatabasePosition {
 }
 
 /** The effect of a log entry after the database's applied index. etcd 3.4 does not raise that index for requests that change no key. */
-type Effect =
+type EntryEffect =
   | { readonly kind: 'none' | 'unknown' }
   | { readonly kind: 'compaction'; readonly revision: number }
   | { readonly kind: 'auth'; readonly isEnabled: boolean }
   | { readonly kind: 'lease'; readonly lease: bigint; readonly exists: boolean };
 
 /** Throws unless the database contains every change of the write-ahead log in `folder`. */
-export function requireApplied(folder: string, applied: DatabasePosition): void {
+export function requireApplied(folder: string, applied: AppliedState): void {
   const names = readdirSync(folder)
     .filter((name) => FILE_NAME.test(name))
     .toSorted();
@@ -50,17 +50,18 @@ export function requireApplied(folder: string, applied: DatabasePosition): void 
   );
   if (first === -1)
     throw new EtcdFileError(`${folder} lacks the log from index ${applied.index + 1} on: ${LOG_ADVICE}`);
-  const effects: Effect[] = [];
+  const effects: EntryEffect[] = [];
   for (const name of names.slice(first)) {
     for (const { type, data } of recordsOf(path.join(folder, name))) {
-      if (type === RECORD.entry) noteEntry(effects, data, applied.index);
-      else if (type === RECORD.snapshot && integerIn(data, 1) > applied.index) throw ahead(applied, integerIn(data, 1));
+      if (type === RECORD.entry) recordEffect(effects, data, applied.index);
+      else if (type === RECORD.snapshot && readIntegerField(data, 1) > applied.index)
+        throw logAheadError(applied, readIntegerField(data, 1));
     }
   }
-  if (!areIn(applied, effects)) throw ahead(applied, applied.index + effects.length);
+  if (!areEffectsApplied(applied, effects)) throw logAheadError(applied, applied.index + effects.length);
 }
 
-function areIn(applied: DatabasePosition, effects: readonly Effect[]): boolean {
+function areEffectsApplied(applied: AppliedState, effects: readonly EntryEffect[]): boolean {
   const leases = new Map<bigint, boolean>();
   let { isAuthEnabled } = applied;
   for (const effect of effects) {
@@ -77,15 +78,15 @@ function areIn(applied: DatabasePosition, effects: readonly Effect[]): boolean {
   );
 }
 
-function ahead({ index }: DatabasePosition, last: number | bigint): EtcdFileError {
+function logAheadError({ index }: AppliedState, last: number | bigint): EtcdFileError {
   return new EtcdFileError(
     `its log is ahead of its database (index ${last} and ${index}), so the database may lack acknowledged writes: ${LOG_ADVICE}`,
   );
 }
 
-function noteEntry(effects: Effect[], entry: Buffer, appliedIndex: number): void {
+function recordEffect(effects: EntryEffect[], entry: Buffer, appliedIndex: number): void {
   let [type, index, request]: [number, number, Buffer] = [0, 0, Buffer.alloc(0)];
-  for (const fields = new Fields(entry); fields.next(); ) {
+  for (const fields = new FieldReader(entry); fields.next(); ) {
     if (fields.field === 1) type = fields.number;
     else if (fields.field === 3) index = fields.number;
     else if (fields.field === 4) request = fields.bytes;
@@ -97,15 +98,16 @@ function noteEntry(effects: Effect[], entry: Buffer, appliedIndex: number): void
   if (at >= 0) effects.push(type === 0 ? effectOf(request) : { kind: 'none' });
 }
 
-function effectOf(request: Buffer): Effect {
-  for (const fields = new Fields(request); fields.next(); ) {
+function effectOf(request: Buffer): EntryEffect {
+  for (const fields = new FieldReader(request); fields.next(); ) {
     const { field } = fields;
     // Field 2 is a request of the v2 API, or the method of one that is not wrapped. Members publish their addresses with v2 requests.
     if (field === 2) break;
-    if (HARMLESS.has(field)) continue;
-    if (field === REQUEST.compaction) return { kind: 'compaction', revision: Number(integerIn(fields.bytes, 1)) };
-    if (field === REQUEST.grant) return { kind: 'lease', lease: integerIn(fields.bytes, 2), exists: true };
-    if (field === REQUEST.revoke) return { kind: 'lease', lease: integerIn(fields.bytes, 1), exists: false };
+    if (IGNORED_REQUEST_FIELDS.has(field)) continue;
+    if (field === REQUEST.compaction)
+      return { kind: 'compaction', revision: Number(readIntegerField(fields.bytes, 1)) };
+    if (field === REQUEST.grant) return { kind: 'lease', lease: readIntegerField(fields.bytes, 2), exists: true };
+    if (field === REQUEST.revoke) return { kind: 'lease', lease: readIntegerField(fields.bytes, 1), exists: false };
     if (field === REQUEST.enable || field === REQUEST.disable)
       return { kind: 'auth', isEnabled: field === REQUEST.enable };
     return { kind: 'unknown' };
@@ -113,8 +115,8 @@ function effectOf(request: Buffer): Effect {
   return { kind: 'none' };
 }
 
-function integerIn(message: Buffer, field: number): bigint {
-  for (const fields = new Fields(message); fields.next(); ) if (fields.field === field) return fields.int64;
+function readIntegerField(message: Buffer, field: number): bigint {
+  for (const fields = new FieldReader(message); fields.next(); ) if (fields.field === field) return fields.int64;
   return 0n;
 }
 
@@ -128,7 +130,7 @@ function* recordsOf(name: string): Generator<{ readonly type: number; readonly d
       const [length, last] = [head.readUIntLE(0, 6), head[7] as number];
       if (length === 0 && position > 0) return;
       let [type, expected, data]: [number, number, Buffer] = [0, -1, Buffer.alloc(0)];
-      for (const fields = new Fields(file.read(position + 8, length, READ_AHEAD_BYTES)); fields.next(); ) {
+      for (const fields = new FieldReader(file.read(position + 8, length, READ_AHEAD_BYTES)); fields.next(); ) {
         if (fields.field === 1) type = fields.number;
         else if (fields.field === 2) expected = fields.number;
         else if (fields.field === 3) data = fields.bytes;

@@ -6,7 +6,7 @@ const VARINT_BYTES_MAX = 10;
 const NO_BYTES = Buffer.alloc(0);
 
 /** Steps through the fields of a message. */
-export class Fields {
+export class FieldReader {
   /** The number of the current field. */
   field = 0;
   /** The value of an integer field, which is exact up to 2^53. */
@@ -30,7 +30,7 @@ export class Fields {
     this.#start = this.#end;
     if (length === undefined) this.number = this.#varint();
     else this.#end += length;
-    if (this.#end > this.#message.length) throw malformed();
+    if (this.#end > this.#message.length) throw malformedError();
     return true;
   }
 
@@ -56,7 +56,7 @@ export class Fields {
     if (this.#type === VARINT) return undefined;
     if (this.#type === BYTES) return this.#varint();
     if (this.#type === FIXED_64 || this.#type === FIXED_32) return this.#type === FIXED_64 ? 8 : 4;
-    throw malformed();
+    throw malformedError();
   }
 
   #varint(): number {
@@ -67,16 +67,16 @@ export class Fields {
       value += (byte & 0x7f) * unit;
       if (byte < 0x80) return value;
     }
-    throw malformed();
+    throw malformedError();
   }
 }
 
-function malformed(): EtcdFileError {
+function malformedError(): EtcdFileError {
   return new EtcdFileError('it is damaged: a record is not a protobuf message');
 }
 
 /** Encodes a small message. Field numbers are below 16. Text has one char for each byte. */
-export function messageOf(fields: readonly (readonly [field: number, value: bigint | string | Buffer])[]): Buffer {
+export function encodeFields(fields: readonly (readonly [field: number, value: bigint | string | Buffer])[]): Buffer {
   const parts = fields.flatMap(([field, value]) => {
     if (typeof value === 'bigint') return [Buffer.of(field * 8 + VARINT, ...int64Bytes(value))];
     const bytes = typeof value === 'string' ? Buffer.from(value, 'latin1') : value;

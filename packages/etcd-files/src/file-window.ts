@@ -4,7 +4,7 @@ import { EtcdFileError } from './bolt-format.js';
 
 const READ_AHEAD_BYTES = 16 * 1024;
 /** Maximum size of one read. etcd's requests have 1.5 MiB by default, and it warns of a limit above 10 MiB. */
-export const PART_BYTES_MAX: number = 64 * 1024 * 1024;
+export const READ_BYTES_MAX: number = 64 * 1024 * 1024;
 
 export class FileWindow {
   readonly bytes: number;
@@ -28,13 +28,13 @@ export class FileWindow {
     if (position + length > this.bytes) {
       throw new EtcdFileError(`it is cut off: it has ${this.bytes} bytes, and refers to byte ${position + length}`);
     }
-    if (length > PART_BYTES_MAX) {
+    if (length > READ_BYTES_MAX) {
       throw new EtcdFileError(
-        `it has a record of ${length} bytes at byte ${position}; at most ${PART_BYTES_MAX} are allowed`,
+        `it has a record of ${length} bytes at byte ${position}; at most ${READ_BYTES_MAX} are allowed`,
       );
     }
     const wanted = Math.min(Math.max(length, aheadBytes), this.bytes - position);
-    if (wanted > this.#buffer.length) this.#buffer = Buffer.allocUnsafeSlow(Math.min(2 * wanted, PART_BYTES_MAX));
+    if (wanted > this.#buffer.length) this.#buffer = Buffer.allocUnsafeSlow(Math.min(2 * wanted, READ_BYTES_MAX));
     this.#start = position;
     this.#end = position;
     while (this.#end < position + wanted) {

@@ -6,9 +6,9 @@
  */
 import { varintBytes, writeVarint } from '@quorate/common/integers';
 import { NO_LEASE, type OrderedVersions, REVISION_MAX, type WrittenVersion } from '@quorate/store';
-import { damaged } from './bolt-reader.js';
-import type { WrittenRow } from './bolt-writer.js';
-import { Fields, int64Bytes } from './fields.js';
+import { corruptionError } from './bolt-reader.js';
+import type { OutputRow } from './bolt-writer.js';
+import { FieldReader, int64Bytes } from './fields.js';
 
 const REVISION_BYTES = 17;
 const NO_VALUE = Buffer.alloc(0);
@@ -19,11 +19,12 @@ export function isDeletion(rowKey: string): boolean {
 }
 
 /** Parses the revision in a row's key, or in etcd's record of its last compaction. */
-export function revisionIn(text: string, position: number): number {
-  const isWhole = text[8] === '_' && text.length === REVISION_BYTES + (isDeletion(text) ? 1 : 0);
+export function decodeRevision(text: string, position: number): number {
+  const isWellFormed = text[8] === '_' && text.length === REVISION_BYTES + (isDeletion(text) ? 1 : 0);
   let revision = 0;
   for (let at = 0; at < 8; at++) revision = 256 * revision + text.charCodeAt(at);
-  if (!isWhole || revision > REVISION_MAX) throw damaged(position, `a revision is malformed or above ${REVISION_MAX}`);
+  if (!isWellFormed || revision > REVISION_MAX)
+    throw corruptionError(position, `a revision is malformed or above ${REVISION_MAX}`);
   return revision;
 }
 
@@ -43,7 +44,7 @@ export interface EtcdKeyRow extends Omit<WrittenVersion, 'order'> {
 export function decodeKeyRow(row: Buffer): EtcdKeyRow {
   let [key, value, lease]: [Buffer, Buffer, bigint] = [NO_VALUE, NO_VALUE, NO_LEASE];
   let [createRevision, modRevision, version] = [0, 0, 0];
-  for (const fields = new Fields(row); fields.next(); ) {
+  for (const fields = new FieldReader(row); fields.next(); ) {
     if (fields.field === 1) key = fields.bytes;
     else if (fields.field === 2) createRevision = fields.number;
     else if (fields.field === 3) modRevision = fields.number;
@@ -55,7 +56,7 @@ export function decodeKeyRow(row: Buffer): EtcdKeyRow {
 }
 
 /** Yields a row for each version in the store. The row object is reused. */
-export function* keyRowsOf(versions: OrderedVersions): Generator<WrittenRow, void> {
+export function* keyRowsOf(versions: OrderedVersions): Generator<OutputRow, void> {
   const { record } = versions;
   const deletionKey = Buffer.alloc(REVISION_BYTES + 1);
   deletionKey.write('t', REVISION_BYTES, 'latin1');
@@ -67,12 +68,12 @@ export function* keyRowsOf(versions: OrderedVersions): Generator<WrittenRow, voi
     revision = record.modRevision;
     encodeRevision(revision, change, putKey);
     row.key = versions.isDelete ? deletionKey : putKey;
-    row.valueBytes = bytesOf(versions);
+    row.valueBytes = encodedLength(versions);
     yield row;
   }
 }
 
-function bytesOf({ record, keyBytes, isDelete }: OrderedVersions): number {
+function encodedLength({ record, keyBytes, isDelete }: OrderedVersions): number {
   const key = 1 + varintBytes(keyBytes) + keyBytes;
   if (isDelete) return key;
   const { createRevision, modRevision, version, valueLength } = record;

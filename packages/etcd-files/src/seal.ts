@@ -13,7 +13,9 @@ export function paddingAfter(bytes: number): Uint8Array {
   return new Uint8Array((SECTOR_BYTES - (bytes % SECTOR_BYTES)) % SECTOR_BYTES);
 }
 
-export async function* sealed(pieces: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+export async function* withDigestTrailer(
+  pieces: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+): AsyncGenerator<Uint8Array> {
   const digest = createHash('sha256');
   let bytes = 0;
   for await (const piece of pieces) {

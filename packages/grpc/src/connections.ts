@@ -8,7 +8,7 @@ import type { Socket } from 'node:net';
 import { type GrpcServerOptions, resolveLimits, type ServerLimits } from './common/options.js';
 import { DeadlineWheel } from './grpc/deadline-wheel.js';
 import { MethodTable } from './grpc/method-table.js';
-import { Connection, type ConnectionOwner, type ServerCounters } from './http2/connection.js';
+import { Connection, type ConnectionDependencies, type ServerCounters } from './http2/connection.js';
 import type { HttpHandler } from './http2/http-stream.js';
 import { OutputPool } from './http2/output.js';
 import { QueuedMemory } from './http2/queued-memory.js';
@@ -24,12 +24,12 @@ export interface GrpcServerStats extends Readonly<ServerCounters> {
 }
 
 /** A resolved promise for scheduling microtasks. Saves an allocation and a call compared with queueMicrotask(). */
-const TURN_ENDED = Promise.resolve();
+const RESOLVED_PROMISE = Promise.resolve();
 
 const TICK_MS_MAX = 1000;
 const TICK_MS_MIN = 10;
 
-export class Connections implements ConnectionOwner {
+export class Connections implements ConnectionDependencies {
   readonly limits: ServerLimits;
   readonly accountantOf: GrpcServerOptions['accountantOf'];
   readonly methods: MethodTable = new MethodTable();
@@ -62,7 +62,7 @@ export class Connections implements ConnectionOwner {
     const shortest = Math.min(handshakeMs, keepAliveIntervalMs, keepAliveTimeoutMs, lingerMs, unreadMs);
     this.tickMs = Math.min(TICK_MS_MAX, Math.max(TICK_MS_MIN, Math.floor(shortest / 4)));
     this.deadlines = new DeadlineWheel(() => this.now());
-    this.#onHandlerError = options.onHandlerError ?? throwOutside;
+    this.#onHandlerError = options.onHandlerError ?? throwUncaught;
   }
 
   now(): number {
@@ -83,7 +83,7 @@ export class Connections implements ConnectionOwner {
   }
 
   scheduleFlush(connection: Connection): void {
-    if (this.#toFlush.length === 0) void TURN_ENDED.then(this.#flush);
+    if (this.#toFlush.length === 0) void RESOLVED_PROMISE.then(this.#flush);
     this.#toFlush.push(connection);
   }
 
@@ -92,7 +92,7 @@ export class Connections implements ConnectionOwner {
     if (this.#connections.size > 0) return;
     clearInterval(this.#ticker);
     this.#ticker = undefined;
-    if (this.#isClosing) this.#closed();
+    if (this.#isClosing) this.#finishClose();
   }
 
   handlerFailed(error: unknown): void {
@@ -107,7 +107,7 @@ export class Connections implements ConnectionOwner {
     return new Promise((resolve) => {
       this.#closeWaiters.push(resolve);
       if (!this.#isClosing) this.#beginClose(graceMs);
-      if (this.#connections.size === 0) this.#closed();
+      if (this.#connections.size === 0) this.#finishClose();
     });
   }
 
@@ -119,7 +119,7 @@ export class Connections implements ConnectionOwner {
     }, graceMs);
   }
 
-  #closed(): void {
+  #finishClose(): void {
     clearTimeout(this.#graceTimer);
     for (const resolve of this.#closeWaiters.splice(0)) resolve();
   }
@@ -145,24 +145,24 @@ export class Connections implements ConnectionOwner {
   #tick(): void {
     const nowMs = this.now();
     for (const connection of this.#connections) connection.tick(nowMs);
-    if (this.memory.bytes > this.limits.serverQueueBytesMax) this.#endUnread();
+    if (this.memory.bytes > this.limits.serverQueueBytesMax) this.#abortStalledCalls();
   }
 
   /** Ends stalled calls, the longest stalled first, until the queued responses fit in `serverQueueBytesMax`. */
-  #endUnread(): void {
+  #abortStalledCalls(): void {
     const stalled = [...this.#connections].flatMap((connection) =>
-      connection.sender.backpressure.stalled().map((call) => ({ call, connection })),
+      connection.sender.backpressure.stalledCalls().map((call) => ({ call, connection })),
     );
     stalled.sort((a, b) => b.call.stalledTicks - a.call.stalledTicks);
     for (const { call, connection } of stalled) {
       if (this.memory.bytes <= this.limits.serverQueueBytesMax) return;
-      connection.endUnread(call);
+      connection.abortStalledCall(call);
     }
   }
 }
 
 /** Rethrows the error as an uncaught exception, so that a bug in a handler ends the process. */
-function throwOutside(error: unknown): void {
+function throwUncaught(error: unknown): void {
   setImmediate(() => {
     throw error;
   });

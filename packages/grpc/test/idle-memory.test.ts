@@ -4,7 +4,7 @@ import { it } from 'node:test';
 import { FrameType } from '../src/common/protocol.js';
 import { HpackDecoder } from '../src/hpack/decoder.js';
 import { FrameReader } from '../src/http2/frame-reader.js';
-import { OpenBlock } from '../src/http2/open-block.js';
+import { PartialHeaderBlock } from '../src/http2/open-block.js';
 import { frame } from './support/raw-client.js';
 
 /** True if `work` takes memory from the pool. Two pooled buffers are neighbours unless something was allocated between them. */
@@ -20,5 +20,5 @@ it('the decoder of a connection, half a frame and half a header block are outsid
   assert.ok(usesPool(() => Buffer.from(half)));
   assert.ok(!usesPool(() => new HpackDecoder(8192)));
   assert.ok(!usesPool(() => new FrameReader({ frame: () => {} }, 16_384).push(half)));
-  assert.ok(!usesPool(() => new OpenBlock(1, 0, 8192).append(half, 0, 100)));
+  assert.ok(!usesPool(() => new PartialHeaderBlock(1, 0, 8192).append(half, 0, 100)));
 });

@@ -5,7 +5,7 @@ import { type DeadlineEntry, DeadlineWheel } from '../src/grpc/deadline-wheel.js
 import { encodeStatusMessage, Metadata, toHeaderFields } from '../src/grpc/metadata.js';
 import { MethodTable } from '../src/grpc/method-table.js';
 import { parseTimeoutMs } from '../src/grpc/timeout.js';
-import { PingRule, TokenBucket } from '../src/http2/budgets.js';
+import { PingPolicy, TokenBucket } from '../src/http2/budgets.js';
 import { ClosedStreams, StreamEnding } from '../src/http2/closed-streams.js';
 import { GrpcServer } from '../src/index.js';
 import { until } from './support/until.js';
@@ -169,12 +169,12 @@ describe('budgets', () => {
   });
 
   it('pings: three too early are too many; a response forgives', () => {
-    const rule = new PingRule(100);
+    const rule = new PingPolicy(100);
     assert.deepEqual(
       [0, 10, 20, 30].map((ms) => rule.ping(ms, true)),
       [true, true, true, false],
     );
-    rule.forgive();
+    rule.allowNextPing();
     assert.equal(rule.ping(31, true), true);
     assert.deepEqual(
       [200, 400].map((ms) => rule.ping(ms, true)),

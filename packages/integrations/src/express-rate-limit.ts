@@ -6,7 +6,7 @@
  */
 import { type Operation, type OperationResult, op, type Store, when } from '@quorate/api';
 import { checks } from '@quorate/api/arguments';
-import { ADAPTER, type AdapterOptions, Prefixed } from './prefixed.js';
+import { ADAPTER_CHECKS, type AdapterOptions, PrefixedStore } from './prefixed.js';
 
 export interface RateLimitStoreOptions extends AdapterOptions {
   /** The beginning of the limiter's keys. Each limiter needs its own. Default: `rate-limit/`. */
@@ -19,21 +19,21 @@ export interface ClientHits {
   readonly resetTime: Date;
 }
 
-const windowOf = checks.storedTime(1);
+const checkWindowMs = checks.ttlMs(1);
 
 /** Counts the requests of express-rate-limit across processes: `rateLimit({ store: new RateLimitStore(store), ... })`. */
 export class RateLimitStore {
   readonly prefix: string;
-  readonly #keys: Prefixed;
+  readonly #keys: PrefixedStore;
   #windowMs = 60_000;
 
   constructor(store: Store | PromiseLike<Store> | (() => Store | PromiseLike<Store>), options?: RateLimitStoreOptions) {
-    this.prefix = checks.optionsOf('RateLimitStore', options, ADAPTER).prefix ?? 'rate-limit/';
-    this.#keys = new Prefixed(store, this.prefix);
+    this.prefix = checks.optionsOf('RateLimitStore', options, ADAPTER_CHECKS).prefix ?? 'rate-limit/';
+    this.#keys = new PrefixedStore(store, this.prefix);
   }
 
   init({ windowMs }: { readonly windowMs: number }): void {
-    this.#windowMs = Math.ceil(windowOf('windowMs', windowMs));
+    this.#windowMs = Math.ceil(checkWindowMs('windowMs', windowMs));
   }
 
   async get(client: string): Promise<ClientHits | undefined> {

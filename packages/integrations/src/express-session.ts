@@ -1,7 +1,7 @@
 /** The entry point `quorate/express-session`. */
 import type { Store } from '@quorate/api';
 import session, { type SessionData } from 'express-session';
-import { report, type SessionStoreOptions, WebSessions } from './sessions.js';
+import { type SessionStoreOptions, toCallback, WebSessions } from './sessions.js';
 
 export type { SessionStoreOptions } from './sessions.js';
 
@@ -13,7 +13,7 @@ export class SessionStore extends Base {
   /**
    * The id under which each session object was loaded or saved. Saving it again must not recreate a session that a logout has destroyed.
    */
-  readonly #storedAs = new WeakMap<object, string>();
+  readonly #storedIds = new WeakMap<object, string>();
 
   constructor(store: Store | PromiseLike<Store> | (() => Store | PromiseLike<Store>), options?: SessionStoreOptions) {
     super();
@@ -21,51 +21,51 @@ export class SessionStore extends Base {
   }
 
   override get(id: string, callback: (error: unknown, data?: SessionData | null) => void): void {
-    report(this.#get(id), callback);
+    toCallback(this.#get(id), callback);
   }
 
   /** express-session calls this method for a session that it has loaded, and never for a new one. */
   override createSession(...given: Parameters<session.Store['createSession']>): session.Session & SessionData {
     const loaded = super.createSession(...given);
-    this.#storedAs.set(loaded, loaded.id);
+    this.#storedIds.set(loaded, loaded.id);
     return loaded;
   }
 
   override set(id: string, data: SessionData, callback?: (error?: unknown) => void): void {
-    report(this.#set(id, data), callback);
+    toCallback(this.#set(id, data), callback);
   }
 
   /** Prolongs a session. Only the cookie is replaced, because another request may have changed the rest. */
   override touch(id: string, { cookie }: SessionData, callback?: (error?: unknown) => void): void {
-    report(this.#sessions.touch(id, cookie), callback);
+    toCallback(this.#sessions.touch(id, cookie), callback);
   }
 
   override destroy(id: string, callback?: (error?: unknown) => void): void {
-    report(this.#sessions.keys.delete(id), callback);
+    toCallback(this.#sessions.keys.delete(id), callback);
   }
 
   override all(callback: (error: unknown, all?: Record<string, SessionData>) => void): void {
-    report(this.#sessions.all(), callback);
+    toCallback(this.#sessions.all(), callback);
   }
 
   override length(callback: (error: unknown, count?: number) => void): void {
-    report(this.#sessions.count(), callback);
+    toCallback(this.#sessions.count(), callback);
   }
 
   override clear(callback?: (error?: unknown) => void): void {
-    report(this.#sessions.keys.clear(''), callback);
+    toCallback(this.#sessions.keys.clear(''), callback);
   }
 
   async #get(id: string): Promise<SessionData | null> {
     const data = await this.#sessions.get(id);
-    if (typeof data === 'object' && data !== null) this.#storedAs.set(data, id);
+    if (typeof data === 'object' && data !== null) this.#storedIds.set(data, id);
     return data;
   }
 
   async #set(id: string, data: SessionData): Promise<void> {
-    if (this.#storedAs.get(data) === id) return await this.#sessions.replace(id, data);
+    if (this.#storedIds.get(data) === id) return await this.#sessions.replace(id, data);
     await this.#sessions.set(id, data);
     // A request may save its new session early, and again at its end. Only the session of a request has an `id`.
-    if ((data as Partial<session.Session>).id === id) this.#storedAs.set(data, id);
+    if ((data as Partial<session.Session>).id === id) this.#storedIds.set(data, id);
   }
 }

@@ -1,6 +1,6 @@
 /** The entry point `quorate/fastify-session`. */
 import type { Store } from '@quorate/api';
-import { report, type SessionStoreOptions, type StoredSession, WebSessions } from './sessions.js';
+import { type SessionStoreOptions, type StoredSession, toCallback, WebSessions } from './sessions.js';
 
 export type { SessionStoreOptions } from './sessions.js';
 
@@ -19,20 +19,20 @@ export class SessionStore {
 
   // oxlint-disable-next-line no-unnecessary-type-parameters -- each application declares its own type of session
   get<Session>(id: string, callback: (error: unknown, session?: Session | null) => void): void {
-    report(this.#sessions.get(id) as Promise<Session | null>, callback);
+    toCallback(this.#sessions.get(id) as Promise<Session | null>, callback);
   }
 
   set(id: string, session: StoredSession, callback: (error?: unknown) => void): void {
-    report(this.#sessions.set(id, session), callback);
+    toCallback(this.#sessions.set(id, session), callback);
   }
 
   /** Replaces a session. Fails with the code `ENOENT` if another request has destroyed or regenerated it. */
   compareAndSet(id: string, generation: string, session: StoredSession, callback: (error?: unknown) => void): void {
-    report(this.#replace(id, generation, session), callback);
+    toCallback(this.#replace(id, generation, session), callback);
   }
 
   destroy(id: string, callback: (error?: unknown) => void): void {
-    report(this.#sessions.keys.delete(id), callback);
+    toCallback(this.#sessions.keys.delete(id), callback);
   }
 
   async #replace(id: string, generation: string, session: StoredSession): Promise<void> {

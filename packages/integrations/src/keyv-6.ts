@@ -5,63 +5,67 @@
  * Keyv 6 at a *legacy* key, `/NAMESPACE::KEY` or `/KEY`. Such an entry is still read until it is written again.
  */
 import { type Operation, op } from '@quorate/api';
-import { expiry, type Prefixed } from './prefixed.js';
+import { type PrefixedStore, ttlOptions } from './prefixed.js';
 
 /** Keyv 5's default namespace. */
 const DEFAULT_NAMESPACE = 'keyv';
 
 export class Namespace {
-  readonly #keys: Prefixed;
-  readonly #folder: string;
-  readonly #present: string;
-  readonly #former: string;
+  readonly #keys: PrefixedStore;
+  readonly #namespacePrefix: string;
+  readonly #currentPrefix: string;
+  readonly #legacyPrefix: string;
 
-  constructor(keys: Prefixed, name: string | undefined) {
+  constructor(keys: PrefixedStore, name: string | undefined) {
     this.#keys = keys;
-    this.#folder = `${encodeURIComponent(name || DEFAULT_NAMESPACE)}/`;
-    this.#present = `${this.#folder}${name || DEFAULT_NAMESPACE}:`;
-    this.#former = name ? `/${name}::` : '/';
+    this.#namespacePrefix = `${encodeURIComponent(name || DEFAULT_NAMESPACE)}/`;
+    this.#currentPrefix = `${this.#namespacePrefix}${name || DEFAULT_NAMESPACE}:`;
+    this.#legacyPrefix = name ? `/${name}::` : '/';
   }
 
   async get(key: string): Promise<string | undefined> {
-    const [present, former] = await (await this.#keys.store).kv.getMany(this.#placesOf(key));
-    return (former ?? present)?.value.toString();
+    const [current, legacy] = await (await this.#keys.store).kv.getMany(this.#storeKeysOf(key));
+    return (legacy ?? current)?.value.toString();
   }
 
   async set(key: string, value: string, ttlMs: number = Infinity): Promise<void> {
-    const [present, ...former] = this.#placesOf(key);
-    const put = op.put(present, value, expiry(ttlMs));
-    await this.#write([put, ...former.map((place) => op.delete(place))]);
+    const [current, ...legacy] = this.#storeKeysOf(key);
+    const put = op.put(current, value, ttlOptions(ttlMs));
+    await this.#write([put, ...legacy.map((storeKey) => op.delete(storeKey))]);
   }
 
   delete(key: string): Promise<boolean> {
-    return this.#write(this.#placesOf(key).map((place) => op.delete(place)));
+    return this.#write(this.#storeKeysOf(key).map((storeKey) => op.delete(storeKey)));
   }
 
   async clear(): Promise<void> {
-    await this.#keys.clear(this.#folder);
-    for await (const [key] of this.#below(this.#former)) if (this.#ownsFormer(key)) await this.delete(key);
+    await this.#keys.clear(this.#namespacePrefix);
+    for await (const [key] of this.#scanPrefix(this.#legacyPrefix))
+      if (this.#ownsLegacyKey(key)) await this.delete(key);
   }
 
   async *entries(): AsyncGenerator<[string, string], void> {
-    yield* this.#below(this.#present);
-    for await (const entry of this.#below(this.#former)) if (this.#ownsFormer(entry[0])) yield entry;
+    yield* this.#scanPrefix(this.#currentPrefix);
+    for await (const entry of this.#scanPrefix(this.#legacyPrefix)) if (this.#ownsLegacyKey(entry[0])) yield entry;
   }
 
   /**
    * Returns whether the legacy key belongs to this namespace. Without a namespace, the legacy prefix `/` also matches others'
    * `/NAMESPACE::KEY`.
    */
-  #ownsFormer(key: string): boolean {
-    return this.#former !== '/' || !key.includes('::');
+  #ownsLegacyKey(key: string): boolean {
+    return this.#legacyPrefix !== '/' || !key.includes('::');
   }
 
-  #placesOf(key: string): readonly [string, ...string[]] {
+  #storeKeysOf(key: string): readonly [string, ...string[]] {
     const { prefix } = this.#keys;
-    return [prefix + this.#present + key, ...(this.#ownsFormer(key) ? [prefix + this.#former + key] : [])];
+    return [
+      prefix + this.#currentPrefix + key,
+      ...(this.#ownsLegacyKey(key) ? [prefix + this.#legacyPrefix + key] : []),
+    ];
   }
 
-  async *#below(start: string): AsyncGenerator<[string, string], void> {
+  async *#scanPrefix(start: string): AsyncGenerator<[string, string], void> {
     for await (const [key, value] of this.#keys.scan(start)) yield [key.slice(start.length), value.toString()];
   }
 

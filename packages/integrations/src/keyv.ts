@@ -3,7 +3,7 @@ import type { Store } from '@quorate/api';
 import { checks } from '@quorate/api/arguments';
 import { invalid } from '@quorate/api/common';
 import { Namespace } from './keyv-6.js';
-import { ADAPTER, type AdapterOptions, Prefixed } from './prefixed.js';
+import { ADAPTER_CHECKS, type AdapterOptions, PrefixedStore } from './prefixed.js';
 
 export interface KeyvStoreOptions extends AdapterOptions {
   /** The beginning of every key. Default: `keyv/`. */
@@ -24,27 +24,27 @@ export class KeyvStore {
   readonly opts: Record<string, unknown> = { dialect: 'etcd' };
   /** Set by Keyv. */
   declare namespace?: string | undefined;
-  readonly #keys: Prefixed;
+  readonly #keys: PrefixedStore;
   /** The namespace of each Keyv that uses this store. */
   readonly #namespaces: (string | undefined)[] = [];
   /** True while a Keyv 5 is attaching to this store: it has called on(), but has not set the namespace yet. */
-  #isBeingTaken = false;
+  #isAttaching = false;
   /** The number of Keyv 6 instances that use this store. */
   #keyv6Count = 0;
   /** Callback that on() runs after a Keyv 6 has checked which methods this store has. */
   #afterInspection: (() => void) | undefined;
 
   constructor(store: Store | PromiseLike<Store> | (() => Store | PromiseLike<Store>), options?: KeyvStoreOptions) {
-    this.#keys = new Prefixed(store, checks.optionsOf('KeyvStore', options, ADAPTER).prefix ?? 'keyv/');
+    this.#keys = new PrefixedStore(store, checks.optionsOf('KeyvStore', options, ADAPTER_CHECKS).prefix ?? 'keyv/');
     Object.defineProperty(this, 'namespace', {
       enumerable: true,
       configurable: true,
       get: () => this.#namespaces.at(-1),
       set: (namespace: string | undefined) => {
         // A single Keyv may change its namespace, as Cacheable makes it do.
-        if (!this.#isBeingTaken) this.#namespaces.pop();
+        if (!this.#isAttaching) this.#namespaces.pop();
         this.#namespaces.push(namespace);
-        this.#isBeingTaken = false;
+        this.#isAttaching = false;
       },
     });
     // Only Keyv 6 reads this property. It then looks for methods, and calls on().
@@ -55,32 +55,32 @@ export class KeyvStore {
   on(): this {
     this.#afterInspection?.();
     this.#afterInspection = undefined;
-    this.#isBeingTaken = this.#keyv6Count === 0;
+    this.#isAttaching = this.#keyv6Count === 0;
     return this;
   }
 
   async get<Value>(key: string): Promise<Value | undefined> {
-    const [keys, name] = this.#placeOf(key);
+    const [keys, name] = this.#locate(key);
     return (await keys.get(name))?.toString() as Value | undefined;
   }
 
   async set(key: string, value: string, ttlMs?: number): Promise<void> {
-    const [keys, name] = this.#placeOf(key);
+    const [keys, name] = this.#locate(key);
     await keys.set(name, checks.text('the serialized value', value), ttlMs ?? undefined);
   }
 
   async delete(key: string): Promise<boolean> {
-    const [keys, name] = this.#placeOf(key);
+    const [keys, name] = this.#locate(key);
     return await keys.delete(name);
   }
 
   async clear(): Promise<void> {
-    await (this.#keyv6Count === 0 ? this.#keys.clear(this.#folderOf('')) : this.#firstNamespace().clear());
+    await (this.#keyv6Count === 0 ? this.#keys.clear(this.#namespacePrefixOf('')) : this.#firstNamespace().clear());
   }
 
   async *iterator<Value>(namespace?: string): AsyncGenerator<(string | Awaited<Value> | undefined)[], void> {
     if (this.#keyv6Count === 0) {
-      const folder = this.#folderOf(`${namespace}:`);
+      const folder = this.#namespacePrefixOf(`${namespace}:`);
       for await (const [key, value] of this.#keys.scan(folder)) yield [key.slice(folder.length), value.toString()];
     } else if (namespace && namespace !== this.namespace) {
       for await (const [key, value] of new Namespace(this.#keys, namespace).entries())
@@ -118,8 +118,8 @@ export class KeyvStore {
   }
 
   /** Returns the key space that stores an entry, and the entry's key within it. */
-  #placeOf(key: string): readonly [Prefixed | Namespace, string] {
-    if (this.#keyv6Count === 0) return [this.#keys, this.#folderOf(key) + key];
+  #locate(key: string): readonly [PrefixedStore | Namespace, string] {
+    if (this.#keyv6Count === 0) return [this.#keys, this.#namespacePrefixOf(key) + key];
     const end = this.#keyv6Count > 1 ? key.indexOf('::') : -1;
     if (end <= 0) return [new Namespace(this.#keys, this.namespace), key];
     return [new Namespace(this.#keys, key.slice(0, end)), key.slice(end + 2)];
@@ -136,7 +136,7 @@ export class KeyvStore {
   }
 
   /** Returns the key prefix of the key's namespace. The name is escaped, so that no namespace's prefix contains another's. */
-  #folderOf(key: string): string {
+  #namespacePrefixOf(key: string): string {
     return `${encodeURIComponent(this.#namespaceOf(key) ?? '')}/`;
   }
 

@@ -1,6 +1,6 @@
 /** The base of all adapters: access to the keys under one prefix, in a store that may be opened lazily. */
 import type { Store } from '@quorate/api';
-import { checks, STORED_MS_MAX, type Table } from '@quorate/api/arguments';
+import { checks, type OptionChecks, TTL_MS_MAX } from '@quorate/api/arguments';
 import { withFallback } from '@quorate/api/common';
 
 export interface AdapterOptions {
@@ -9,16 +9,16 @@ export interface AdapterOptions {
 }
 
 /** An empty prefix is refused, because an adapter's `clear()` would then delete the whole store. */
-export const ADAPTER: Table<AdapterOptions> = { prefix: checks.name };
+export const ADAPTER_CHECKS: OptionChecks<AdapterOptions> = { prefix: checks.name };
 
-const storeOf = checks.kind<Store>(
+const checkStore = checks.kind<Store>(
   'what open() or connect() returns',
   (value) => typeof (value as Partial<Store> | undefined)?.txn === 'function',
 );
 
-type Send<Result> = (store: Store) => Promise<Result>;
+type WriteAttempt<Result> = (store: Store) => Promise<Result>;
 
-export class Prefixed {
+export class PrefixedStore {
   readonly prefix: string;
   readonly #open: () => Store | PromiseLike<Store>;
   #store: Promise<Store> | undefined;
@@ -30,14 +30,14 @@ export class Prefixed {
     const isPending = typeof (source as Partial<PromiseLike<Store>> | undefined)?.then === 'function';
     // The promise may reject before the first call, and an unhandled rejection would end the process.
     if (isPending) this.store.catch((error: unknown) => warnOfRejection(prefix, error));
-    else storeOf('store', source);
+    else checkStore('store', source);
   }
 
   /** The store. Calls share one attempt to get it, and the first call after a failure makes another. */
   get store(): Promise<Store> {
     this.#store ??= Promise.resolve()
       .then(() => this.#open())
-      .then((store) => storeOf('store', store))
+      .then((store) => checkStore('store', store))
       .catch((error: unknown) => {
         this.#store = undefined;
         throw error;
@@ -48,7 +48,7 @@ export class Prefixed {
   /**
    * Runs a write. The adapted libraries do not retry, so after a lost response this retries once if the store does not deduplicate writes.
    */
-  async write<Result>(send: Send<Result>, repeat: Send<Result> = send): Promise<Result> {
+  async write<Result>(send: WriteAttempt<Result>, repeat: WriteAttempt<Result> = send): Promise<Result> {
     const store = await this.store;
     return (await withFallback(store, {}, (_, isRepeated) => (isRepeated ? repeat : send)(store), 1)).result;
   }
@@ -62,9 +62,14 @@ export class Prefixed {
   }
 
   /** Writes a value, or deletes the key if `ttlMs` is not positive. After a lost response, `repeat` runs instead of a second put. */
-  async set(key: string, value: string | Uint8Array, ttlMs: number = Infinity, repeat?: Send<unknown>): Promise<void> {
+  async set(
+    key: string,
+    value: string | Uint8Array,
+    ttlMs: number = Infinity,
+    repeat?: WriteAttempt<unknown>,
+  ): Promise<void> {
     if (ttlMs <= 0) await this.delete(key);
-    else await this.write(({ kv }) => kv.put(this.prefix + key, value, expiry(ttlMs)), repeat);
+    else await this.write(({ kv }) => kv.put(this.prefix + key, value, ttlOptions(ttlMs)), repeat);
   }
 
   async delete(key: string): Promise<boolean> {
@@ -72,13 +77,13 @@ export class Prefixed {
   }
 
   /** Deletes the keys that begin with `subPrefix`. */
-  async clear(below: string): Promise<void> {
-    await this.write(({ kv }) => kv.deleteRange({ prefix: this.prefix + below }));
+  async clear(subPrefix: string): Promise<void> {
+    await this.write(({ kv }) => kv.deleteRange({ prefix: this.prefix + subPrefix }));
   }
 
   /** Yields the keys that begin with `subPrefix`, and their values. */
-  async *scan(below: string, keysOnly: boolean = false): AsyncGenerator<[string, Buffer], void, undefined> {
-    for await (const { key, value } of (await this.store).kv.scan({ prefix: this.prefix + below, keysOnly })) {
+  async *scan(subPrefix: string, keysOnly: boolean = false): AsyncGenerator<[string, Buffer], void, undefined> {
+    for await (const { key, value } of (await this.store).kv.scan({ prefix: this.prefix + subPrefix, keysOnly })) {
       yield [key.toString().slice(this.prefix.length), value];
     }
   }
@@ -92,6 +97,6 @@ function warnOfRejection(prefix: string, error: unknown): void {
 }
 
 /** Returns the options of a put whose key lives for `ttlMs`. A time beyond the longest lease, 285 years, means for ever. */
-export function expiry(ttlMs: number): { readonly ttlMs?: number } {
-  return ttlMs > STORED_MS_MAX ? {} : { ttlMs: Math.ceil(ttlMs) };
+export function ttlOptions(ttlMs: number): { readonly ttlMs?: number } {
+  return ttlMs > TTL_MS_MAX ? {} : { ttlMs: Math.ceil(ttlMs) };
 }

@@ -1,7 +1,7 @@
 /** Web sessions as JSON, one key each. A key expires with its session's cookie. */
 import { op, type Store, when } from '@quorate/api';
-import { checks, type Table } from '@quorate/api/arguments';
-import { ADAPTER, type AdapterOptions, expiry, Prefixed } from './prefixed.js';
+import { checks, type OptionChecks } from '@quorate/api/arguments';
+import { ADAPTER_CHECKS, type AdapterOptions, PrefixedStore, ttlOptions } from './prefixed.js';
 
 export interface SessionStoreOptions extends AdapterOptions {
   /** The beginning of every session's key. Default: `sessions/`. */
@@ -17,11 +17,11 @@ export interface StoredSession {
 
 type Change<Session> = (stored: Session) => Session | undefined;
 
-const OPTIONS: Table<SessionStoreOptions> = { ...ADAPTER, ttlMs: checks.storedTime(1) };
+const OPTIONS: OptionChecks<SessionStoreOptions> = { ...ADAPTER_CHECKS, ttlMs: checks.ttlMs(1) };
 const DAY_MS = 86_400_000;
 
 export class WebSessions<Session extends StoredSession> {
-  readonly keys: Prefixed;
+  readonly keys: PrefixedStore;
   readonly #ttlMs: number;
 
   constructor(
@@ -29,7 +29,7 @@ export class WebSessions<Session extends StoredSession> {
     options: SessionStoreOptions | undefined,
   ) {
     const { prefix = 'sessions/', ttlMs = DAY_MS } = checks.optionsOf('SessionStore', options, OPTIONS);
-    this.keys = new Prefixed(store, prefix);
+    this.keys = new PrefixedStore(store, prefix);
     this.#ttlMs = ttlMs;
   }
 
@@ -42,7 +42,7 @@ export class WebSessions<Session extends StoredSession> {
     // A retry may come seconds later, so it creates no session: the user may have logged out meanwhile.
     const repeat = async (store: Store): Promise<void> => {
       for (;;) {
-        const outcome = await this.#attempt(store, id, () => session);
+        const outcome = await this.#tryUpdate(store, id, () => session);
         if (outcome === 'declined') throw new Error('the session does not exist');
         // Retry after a conflict: the concurrent write may be a touch(), which stores the old data again.
         if (outcome === 'written') return;
@@ -57,7 +57,7 @@ export class WebSessions<Session extends StoredSession> {
   async replace(id: string, session: Session): Promise<void> {
     const key = this.keys.prefix + id;
     const ttlMs = this.#ttlMsOf(session);
-    const change = ttlMs <= 0 ? op.delete(key) : op.put(key, JSON.stringify(session), expiry(ttlMs));
+    const change = ttlMs <= 0 ? op.delete(key) : op.put(key, JSON.stringify(session), ttlOptions(ttlMs));
     await this.keys.write((store) => store.txn().when(when.exists(key)).do(change).commit());
   }
 
@@ -67,7 +67,7 @@ export class WebSessions<Session extends StoredSession> {
    */
   async update(id: string, change: Change<Session>): Promise<boolean> {
     for (;;) {
-      const outcome = await this.keys.write((store) => this.#attempt(store, id, change));
+      const outcome = await this.keys.write((store) => this.#tryUpdate(store, id, change));
       if (outcome !== 'overtaken') return outcome === 'written';
     }
   }
@@ -77,7 +77,7 @@ export class WebSessions<Session extends StoredSession> {
    * it, and a browser's parallel requests would otherwise retry against each other.
    */
   async touch(id: string, cookie: Session['cookie']): Promise<void> {
-    await this.keys.write((store) => this.#attempt(store, id, (stored) => ({ ...stored, cookie })));
+    await this.keys.write((store) => this.#tryUpdate(store, id, (stored) => ({ ...stored, cookie })));
   }
 
   async all(): Promise<Record<string, Session>> {
@@ -97,12 +97,12 @@ export class WebSessions<Session extends StoredSession> {
     return (await (await this.keys.store).kv.range({ prefix: this.keys.prefix, countOnly: true })).count;
   }
 
-  async #attempt({ kv }: Store, id: string, change: Change<Session>): Promise<'written' | 'declined' | 'overtaken'> {
+  async #tryUpdate({ kv }: Store, id: string, change: Change<Session>): Promise<'written' | 'declined' | 'overtaken'> {
     const key = this.keys.prefix + id;
     const found = await kv.get(key);
     const next = found && change(this.#parse(found.value));
     if (found === undefined || next === undefined) return 'declined';
-    const options = expiry(Math.max(1, this.#ttlMsOf(next)));
+    const options = ttlOptions(Math.max(1, this.#ttlMsOf(next)));
     const { succeeded } = await kv.compareAndSet(key, found.modRevision, JSON.stringify(next), options);
     return succeeded ? 'written' : 'overtaken';
   }
@@ -121,7 +121,7 @@ export class WebSessions<Session extends StoredSession> {
  * uncaught exception, as with any other session store. Without a callback, a failure is a process warning: applications often call
  * `request.session.destroy()` that way, and an outage must not end their process.
  */
-export function report<Result>(
+export function toCallback<Result>(
   work: Promise<Result>,
   callback: (error: unknown, result?: Result) => void = warn,
 ): void {

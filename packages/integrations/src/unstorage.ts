@@ -1,7 +1,7 @@
 /** The entry point `quorate/unstorage`. */
 import type { Store, StoreError, WatchBatch } from '@quorate/api';
-import { checks, type Table } from '@quorate/api/arguments';
-import { ADAPTER, type AdapterOptions, Prefixed } from './prefixed.js';
+import { checks, type OptionChecks } from '@quorate/api/arguments';
+import { ADAPTER_CHECKS, type AdapterOptions, PrefixedStore } from './prefixed.js';
 
 export interface DriverOptions extends AdapterOptions {
   /** The beginning of every key. Default: `unstorage/`. */
@@ -35,7 +35,7 @@ export interface StorageDriver {
   dispose(): void;
 }
 
-const OPTIONS: Table<DriverOptions> = { ...ADAPTER, ttlMs: checks.storedTime(1) };
+const OPTIONS: OptionChecks<DriverOptions> = { ...ADAPTER_CHECKS, ttlMs: checks.ttlMs(1) };
 
 /** Keeps the items of unstorage: `createStorage({ driver: storageDriver(store) })`. */
 export function storageDriver(
@@ -43,7 +43,7 @@ export function storageDriver(
   options?: DriverOptions,
 ): StorageDriver {
   const { prefix = 'unstorage/', ttlMs } = checks.optionsOf('storageDriver', options, OPTIONS);
-  const keys = new Prefixed(store, prefix);
+  const keys = new PrefixedStore(store, prefix);
   const watches = new Set<() => void>();
   const set: StorageDriver['setItemRaw'] = (key, value, given) =>
     keys.set(key, value instanceof ArrayBuffer ? new Uint8Array(value) : value, given?.ttl ? given.ttl * 1000 : ttlMs);
@@ -86,8 +86,8 @@ export function storageDriver(
 type Batches = AsyncIterable<WatchBatch>;
 
 /** Reports changes until the watch ends. After a compaction or a restore it opens a new watch, because unstorage has no event for a gap. */
-async function forward(first: Batches, anew: () => Batches, prefix: string, onChange: OnChange): Promise<void> {
-  for (let batches = first; ; batches = anew()) {
+async function forward(first: Batches, reopen: () => Batches, prefix: string, onChange: OnChange): Promise<void> {
+  for (let batches = first; ; batches = reopen()) {
     try {
       for await (const { events } of batches) {
         for (const { type, keyValue } of events) {

@@ -1,6 +1,6 @@
 /** The interfaces through which a member reaches its machine, and the rules for locking a data directory. Nothing here needs Node.js. */
 
-export type { Calendar, Clock } from './interfaces/clock.js';
+export type { Clock, WallClock } from './interfaces/clock.js';
 export { type Disk, type DiskDone, DiskError, type DiskErrorCode } from './interfaces/disk.js';
 export type { EventLoop, Timer } from './interfaces/event-loop.js';
 export type { Platform } from './interfaces/index.js';
@@ -16,5 +16,5 @@ export {
 export type { Random, RandomStream } from './interfaces/random.js';
 export type { TlsOptions } from './interfaces/tls-options.js';
 export { noTrace, type Trace, type TraceEventName, type TraceEvents, type Tracer } from './interfaces/trace.js';
-export { HeldDirectory, type Ownership } from './ownership/ownership.js';
-export { type ForeignClaims, Takeover } from './ownership/takeover.js';
+export { LockRenewer, type Ownership } from './ownership/ownership.js';
+export { type ForeignLockFiles, Takeover } from './ownership/takeover.js';

@@ -21,7 +21,7 @@
 const SKEW_MS_MAX = 5_000;
 
 /** Maximum time between the two checks of a call that has two rate limits. */
-const TOGETHER_MS_MAX = 1_000;
+const SAME_CALL_GAP_MS_MAX = 1_000;
 
 /** Whether two periods differ by less than a fifth, as the early steps of a countdown do. */
 export function arePeriodsNear(oneMs: number, otherMs: number): boolean {
@@ -32,9 +32,9 @@ export function arePeriodsNear(oneMs: number, otherMs: number): boolean {
  * Whether a check looks like the second of two fixed limits: its period differs from the earlier check's by a fifth or more, although
  * hardly any time has passed. A countdown can look so only at its last four steps.
  */
-export function isSecondLimit(periodMs: number, earlierMs: number, passedMs: number): boolean {
+export function isSecondLimit(periodMs: number, earlierMs: number, elapsedMs: number): boolean {
   const gapMs = Math.abs(earlierMs - periodMs);
-  return !arePeriodsNear(periodMs, earlierMs) && passedMs < Math.min(TOGETHER_MS_MAX, gapMs / 4);
+  return !arePeriodsNear(periodMs, earlierMs) && elapsedMs < Math.min(SAME_CALL_GAP_MS_MAX, gapMs / 4);
 }
 
 function commonDivisor(one: number, other: number): number {

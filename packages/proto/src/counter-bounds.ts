@@ -5,7 +5,7 @@
  * error identifies the put by its position among the request's bounded increments: a key may be too long for a gRPC trailer or a session's
  * cached result.
  */
-import { numberIn } from './updates.js';
+import { parseDecimal } from './updates.js';
 
 /** The lowest and the highest value that an increment may store. */
 export interface CounterBounds {
@@ -16,24 +16,24 @@ export interface CounterBounds {
 /** The bounds that every counter has. */
 export const WIDEST_BOUNDS: CounterBounds = { min: Number.MIN_SAFE_INTEGER, max: Number.MAX_SAFE_INTEGER };
 
-function boundIn(text: string | undefined, absent: number): number {
+function parseBound(text: string | undefined, absent: number): number {
   if (text === undefined || text === '') return absent;
   // Adding 0 turns -0 into 0.
   return /^-?\d{1,16}$/.test(text) ? Number(text) + 0 : Number.NaN;
 }
 
 /** Parses a put's `min` and `max`. Returns undefined if either is not a safe integer. */
-export function boundsIn(put: {
+export function parseBounds(put: {
   readonly min?: string | undefined;
   readonly max?: string | undefined;
 }): CounterBounds | undefined {
-  const [min, max] = [boundIn(put.min, WIDEST_BOUNDS.min), boundIn(put.max, WIDEST_BOUNDS.max)];
+  const [min, max] = [parseBound(put.min, WIDEST_BOUNDS.min), parseBound(put.max, WIDEST_BOUNDS.max)];
   return Number.isSafeInteger(min) && Number.isSafeInteger(max) ? { min, max } : undefined;
 }
 
 /** Whether an increment may store this value. */
 export function isWithin({ min, max }: CounterBounds, value: Uint8Array): boolean {
-  const number = numberIn(value);
+  const number = parseDecimal(value);
   return number >= min && number <= max;
 }
 
@@ -43,7 +43,7 @@ export function outOfBoundsMessage(position: number): string {
 }
 
 /** Returns the position in an outOfBoundsMessage(), or undefined for any other text. */
-export function positionIn(message: string): number | undefined {
+export function parseOutOfBoundsPosition(message: string): number | undefined {
   const [, position] = /bounded increment (\d+) would pass/.exec(message) ?? [];
   return position === undefined ? undefined : Number(position);
 }

@@ -15,9 +15,9 @@ export interface ErrorStatus {
 }
 
 /** Overload errors. Release 0.7.0 sends these messages with UNAVAILABLE if the request may have been executed. */
-const NO_ROOM = /^too many (requests and watches|requests under way|probes):/;
+const OVERLOAD_PATTERN = /^too many (requests and watches|requests under way|probes):/;
 
-const TEXTS: readonly (readonly [RegExp, RefusalCode])[] = [
+const MESSAGE_PATTERNS: readonly (readonly [RegExp, RefusalCode])[] = [
   [/^too many (connections:|calls under way)|^grpc: too (many incomplete messages|much metadata)/, 'NoRoom'],
   [/^etcdserver: too many password/, 'NoRoom'],
   [/^this member is starting/, 'Starting'],
@@ -28,13 +28,13 @@ const TEXTS: readonly (readonly [RegExp, RefusalCode])[] = [
 ];
 
 /** Message patterns that apply only if the gRPC status is INVALID_ARGUMENT. */
-const INVALID_TEXTS: typeof TEXTS = [
+const INVALID_ARGUMENT_PATTERNS: typeof MESSAGE_PATTERNS = [
   [/change is \d|invalid value for enum field|needs cluster version/, 'NeedsUpgrade'],
   [/^etcdserver: too many operations/, 'TooManyOps'],
   [/unknown field/, 'UnknownField'],
 ];
 
-const BY_STATUS: Readonly<Record<number, RefusalCode>> = {
+const CODES_BY_GRPC_STATUS: Readonly<Record<number, RefusalCode>> = {
   [GRPC_CODES.INVALID_ARGUMENT]: 'Invalid',
   [GRPC_CODES.OUT_OF_RANGE]: 'Invalid',
   [GRPC_CODES.UNIMPLEMENTED]: 'Unimplemented',
@@ -52,9 +52,9 @@ export function refusalOf({ grpcCode, message, refusal }: ErrorStatus): RefusalC
   if (refusal !== undefined && Object.hasOwn(REFUSALS, refusal)) return refusal as RefusalCode;
   const name = etcdErrorNameOf(message);
   if (name === 'TooManyRequests' && grpcCode === GRPC_CODES.RESOURCE_EXHAUSTED) return 'RateLimited';
-  if (NO_ROOM.test(message) && grpcCode !== GRPC_CODES.UNAVAILABLE) return 'NoRoom';
-  const texts = grpcCode === GRPC_CODES.INVALID_ARGUMENT ? INVALID_TEXTS : TEXTS;
-  return name ?? texts.find(([text]) => text.test(message))?.[1] ?? BY_STATUS[grpcCode] ?? 'Failed';
+  if (OVERLOAD_PATTERN.test(message) && grpcCode !== GRPC_CODES.UNAVAILABLE) return 'NoRoom';
+  const texts = grpcCode === GRPC_CODES.INVALID_ARGUMENT ? INVALID_ARGUMENT_PATTERNS : MESSAGE_PATTERNS;
+  return name ?? texts.find(([text]) => text.test(message))?.[1] ?? CODES_BY_GRPC_STATUS[grpcCode] ?? 'Failed';
 }
 
 /** Infers an invalid request's code. A leader sends followers only the message, for a missing feature as for an exceeded limit. */

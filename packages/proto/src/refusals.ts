@@ -7,23 +7,23 @@ import type { EtcdErrorName } from './etcd-errors.js';
 /** The gRPC trailer, and the header of the JSON gateway, that carries the code. */
 export const REFUSAL_TRAILER = 'quorate-refusal';
 
-export interface Refusal {
+export interface RefusalTraits {
   /** Whether the request was applied: `rejected` and `invalid` promise that it was not. */
   readonly outcome: 'rejected' | 'invalid' | 'unknown';
   /** When a retry may succeed. A client retries `soon` automatically, and `later` only if the server says how long to wait. */
-  readonly passes: 'soon' | 'later' | 'never';
+  readonly retry: 'soon' | 'later' | 'never';
   /** Whether the error is specific to this member, so that a retry at another member may succeed. */
   readonly isLocal: boolean;
 }
 
-const UNFIT: Refusal = { outcome: 'rejected', passes: 'soon', isLocal: true };
-const BUSY: Refusal = { outcome: 'rejected', passes: 'soon', isLocal: false };
-const THROTTLED: Refusal = { outcome: 'rejected', passes: 'later', isLocal: false };
-const MISDIRECTED: Refusal = { outcome: 'rejected', passes: 'never', isLocal: true };
-const INTERRUPTED: Refusal = { outcome: 'unknown', passes: 'soon', isLocal: true };
-const FAILED: Refusal = { outcome: 'unknown', passes: 'never', isLocal: false };
-const REJECTED: Refusal = { outcome: 'rejected', passes: 'never', isLocal: false };
-const INVALID: Refusal = { outcome: 'invalid', passes: 'never', isLocal: false };
+const MEMBER_UNAVAILABLE: RefusalTraits = { outcome: 'rejected', retry: 'soon', isLocal: true };
+const BUSY: RefusalTraits = { outcome: 'rejected', retry: 'soon', isLocal: false };
+const THROTTLED: RefusalTraits = { outcome: 'rejected', retry: 'later', isLocal: false };
+const MISDIRECTED: RefusalTraits = { outcome: 'rejected', retry: 'never', isLocal: true };
+const INTERRUPTED: RefusalTraits = { outcome: 'unknown', retry: 'soon', isLocal: true };
+const FAILED: RefusalTraits = { outcome: 'unknown', retry: 'never', isLocal: false };
+const REJECTED: RefusalTraits = { outcome: 'rejected', retry: 'never', isLocal: false };
+const INVALID: RefusalTraits = { outcome: 'invalid', retry: 'never', isLocal: false };
 
 export type RefusalCode =
   | EtcdErrorName
@@ -50,9 +50,9 @@ export type RefusalCode =
   | 'Rejected'
   | 'Invalid';
 
-export const REFUSALS: Readonly<Record<RefusalCode, Refusal>> = {
-  NoRoom: UNFIT,
-  Starting: UNFIT,
+export const REFUSALS: Readonly<Record<RefusalCode, RefusalTraits>> = {
+  NoRoom: MEMBER_UNAVAILABLE,
+  Starting: MEMBER_UNAVAILABLE,
   RateLimited: THROTTLED,
   LoginThrottled: THROTTLED,
   SessionLost: REJECTED,
@@ -67,7 +67,7 @@ export const REFUSALS: Readonly<Record<RefusalCode, Refusal>> = {
   Invalid: INVALID,
 
   // etcd's errors.
-  NoLeader: UNFIT,
+  NoLeader: MEMBER_UNAVAILABLE,
   TooManyRequests: BUSY,
   NotSupportedForLearner: MISDIRECTED,
   LeaderChanged: INTERRUPTED,

@@ -7,13 +7,13 @@
  *     session f64 | since f64 | number f64 | lowest f64 | nonce u32 | cluster id u64, or 0 | request
  */
 
-export const TICKET_ENCODING = 'quorate-ticket';
-export const TICKET_BYTES = 44;
+export const REQUEST_ID_ENCODING = 'quorate-ticket';
+export const REQUEST_ID_BYTES = 44;
 /** The gRPC trailer that marks an error as final: the store has cached the error under the request id, so no retry is applied. */
 export const FINAL_TRAILER = 'quorate-final';
 
 /** The paths of the methods that accept a request id. */
-export const TICKET_PATHS: ReadonlySet<string> = new Set([
+export const REQUEST_ID_PATHS: ReadonlySet<string> = new Set([
   '/etcdserverpb.KV/Put',
   '/etcdserverpb.KV/DeleteRange',
   '/etcdserverpb.KV/Txn',
@@ -27,7 +27,7 @@ export const NONCE_BOUND: number = 2 ** 28;
 const FIELD_MAX = 2 ** 52;
 
 /** Identifies a write by its client session and sequence number. The store applies each number once. Requires cluster version 7. */
-export interface Ticket {
+export interface RequestId {
   /** A random id. Together with `sinceMs`, it names the session. */
   readonly session: number;
   /** The session's start by the client's clock, in milliseconds since 1970. */
@@ -39,64 +39,64 @@ export interface Ticket {
   readonly nonce: number;
 }
 
-export interface SentTicket extends Ticket {
+export interface WireRequestId extends RequestId {
   /** The only cluster that may apply the write, or 0n for any. */
   readonly clusterId: bigint;
 }
 
-export function isTicket({ session, sinceMs, number, lowest, nonce }: Ticket): boolean {
+export function isValidRequestId({ session, sinceMs, number, lowest, nonce }: RequestId): boolean {
   return (
-    isField(session) &&
-    isField(sinceMs) &&
-    isField(number) &&
-    isField(lowest) &&
-    isField(nonce) &&
+    isValidField(session) &&
+    isValidField(sinceMs) &&
+    isValidField(number) &&
+    isValidField(lowest) &&
+    isValidField(nonce) &&
     lowest <= number &&
     nonce < NONCE_BOUND
   );
 }
 
-function isField(value: number): boolean {
+function isValidField(value: number): boolean {
   return Number.isInteger(value) && value >= 0 && value <= FIELD_MAX;
 }
 
-const BYTES = new Uint8Array(TICKET_BYTES);
+const SCRATCH_BYTES = new Uint8Array(REQUEST_ID_BYTES);
 /** One DataView for all request ids, because creating a view costs more than copying the bytes. */
-const FIELDS = new DataView(BYTES.buffer);
+const SCRATCH_VIEW = new DataView(SCRATCH_BYTES.buffer);
 
-export function writeTicket(into: Uint8Array, offset: number, ticket: Ticket, clusterId: bigint): void {
-  FIELDS.setFloat64(0, ticket.session);
-  FIELDS.setFloat64(8, ticket.sinceMs);
-  FIELDS.setFloat64(16, ticket.number);
-  FIELDS.setFloat64(24, ticket.lowest);
-  FIELDS.setUint32(32, ticket.nonce);
-  FIELDS.setBigUint64(36, clusterId);
-  into.set(BYTES, offset);
+export function writeRequestId(into: Uint8Array, offset: number, requestId: RequestId, clusterId: bigint): void {
+  SCRATCH_VIEW.setFloat64(0, requestId.session);
+  SCRATCH_VIEW.setFloat64(8, requestId.sinceMs);
+  SCRATCH_VIEW.setFloat64(16, requestId.number);
+  SCRATCH_VIEW.setFloat64(24, requestId.lowest);
+  SCRATCH_VIEW.setUint32(32, requestId.nonce);
+  SCRATCH_VIEW.setBigUint64(36, clusterId);
+  into.set(SCRATCH_BYTES, offset);
 }
 
 /** Returns the request id at the start of a message, or undefined if it is malformed. */
-export function readTicket(message: Uint8Array): SentTicket | undefined {
-  if (message.length < TICKET_BYTES) return undefined;
-  for (let at = 0; at < TICKET_BYTES; at++) BYTES[at] = message[at] as number;
-  const ticket = {
-    session: FIELDS.getFloat64(0),
-    sinceMs: FIELDS.getFloat64(8),
-    number: FIELDS.getFloat64(16),
-    lowest: FIELDS.getFloat64(24),
-    nonce: FIELDS.getUint32(32),
-    clusterId: FIELDS.getBigUint64(36),
+export function readRequestId(message: Uint8Array): WireRequestId | undefined {
+  if (message.length < REQUEST_ID_BYTES) return undefined;
+  for (let at = 0; at < REQUEST_ID_BYTES; at++) SCRATCH_BYTES[at] = message[at] as number;
+  const requestId = {
+    session: SCRATCH_VIEW.getFloat64(0),
+    sinceMs: SCRATCH_VIEW.getFloat64(8),
+    number: SCRATCH_VIEW.getFloat64(16),
+    lowest: SCRATCH_VIEW.getFloat64(24),
+    nonce: SCRATCH_VIEW.getUint32(32),
+    clusterId: SCRATCH_VIEW.getBigUint64(36),
   };
-  return isTicket(ticket) ? ticket : undefined;
+  return isValidRequestId(requestId) ? requestId : undefined;
 }
 
 const SESSION_LOST = "etcdserver: the cluster does not know this client's session; a new one may start at ";
 
-export function sessionLostMessage(openingMs: number): string {
-  return SESSION_LOST + openingMs;
+export function sessionLostMessage(newSessionStartMs: number): string {
+  return SESSION_LOST + newSessionStartMs;
 }
 
 /** Parses the start time for a new session from a sessionLostMessage(). Returns undefined for any other message. */
-export function openingIn(message: string): number | undefined {
-  const openingMs = message.startsWith(SESSION_LOST) ? Number(message.slice(SESSION_LOST.length)) : Number.NaN;
-  return isField(openingMs) ? openingMs : undefined;
+export function parseNewSessionStart(message: string): number | undefined {
+  const newSessionStartMs = message.startsWith(SESSION_LOST) ? Number(message.slice(SESSION_LOST.length)) : Number.NaN;
+  return isValidField(newSessionStartMs) ? newSessionStartMs : undefined;
 }

@@ -37,7 +37,7 @@ const MINUS = 0x2d;
 const ZERO = 0x30;
 
 /** Parses a value as a decimal integer. Returns NaN if the value is malformed. */
-export function numberIn(value: Uint8Array): number {
+export function parseDecimal(value: Uint8Array): number {
   const first = value[0] === MINUS ? 1 : 0;
   if (value.length > NUMBER_CHARS_MAX || value.length === first) return Number.NaN;
   let number = 0;
@@ -50,7 +50,7 @@ export function numberIn(value: Uint8Array): number {
 }
 
 function sumOf(present: Uint8Array | undefined, by: Uint8Array): Uint8Array | UpdateRefusal {
-  const [before, added] = [present === undefined ? 0 : numberIn(present), numberIn(by)];
+  const [before, added] = [present === undefined ? 0 : parseDecimal(present), parseDecimal(by)];
   const sum = before + added;
   if (![before, added, sum].every(Number.isSafeInteger)) return 'not-a-number';
   return Uint8Array.from(String(sum), (digit) => digit.charCodeAt(0));
@@ -90,7 +90,7 @@ const DAY_MS = 86_400_000;
 const UNITS_MS = [1, 10, 100, 1_000, 10_000, 60_000, 600_000, 3_600_000];
 const UNITS_MAX = 120;
 
-function isRound(periodMs: number): boolean {
+function isRoundPeriod(periodMs: number): boolean {
   return periodMs % DAY_MS === 0 || UNITS_MS.some((unit) => periodMs % unit === 0 && periodMs <= UNITS_MAX * unit);
 }
 
@@ -98,8 +98,8 @@ function isRound(periodMs: number): boolean {
  * Whether two periods with the same rate limit name count as separate limits, which requires both to be round numbers. A program may
  * compute its period for each call, such as the time until midnight, and a separate limit for each value would let every call pass.
  */
-export function arePeriodsApart(oneMs: number, otherMs: number): boolean {
-  return oneMs !== otherMs && isRound(oneMs) && isRound(otherMs);
+export function areSeparateLimits(oneMs: number, otherMs: number): boolean {
+  return oneMs !== otherMs && isRoundPeriod(oneMs) && isRoundPeriod(otherMs);
 }
 
 /** Returns the key range that covers every periodPrefix() of a rate limit. The range ends at ':', the character after '9'. */

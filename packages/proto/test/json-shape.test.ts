@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
-import { endsOf } from '../src/json/json-shape.js';
+import { matchBrackets } from '../src/json/json-shape.js';
 
 const CHARACTERS = '{}[],:"\\/ \n\r\t\0\f\x1f\x7f\xa0\u2028\ufeff019-+.eEubx'.split('');
 const pieces = fc.constantFrom(
@@ -29,7 +29,7 @@ function isJson(text: string): boolean {
 }
 
 const agrees = (text: string): void =>
-  assert.equal(endsOf(text, 100) !== undefined, isJson(text), JSON.stringify(text));
+  assert.equal(matchBrackets(text, 100) !== undefined, isJson(text), JSON.stringify(text));
 
 test('a text of any pieces is JSON exactly if JSON.parse takes it', () => {
   const property = fc.property(fc.array(pieces, { maxLength: 6 }), (some) => {

@@ -1,7 +1,7 @@
 /** Decoders reject malformed bytes quickly and with little memory, and throw a ProtoError that gives the reason. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { spoilt } from '@quorate/testkit';
+import { corruptedCopy } from '@quorate/testkit';
 import * as fc from 'fast-check';
 import {
   CODECS,
@@ -191,7 +191,7 @@ test('a message with any value in any field is refused, or is read as it was wri
       fc.property(message(name), fc.nat(), fc.nat(), (original, where, what) => {
         let bytes: Uint8Array;
         try {
-          bytes = codec.encode(spoilt(original, where, what));
+          bytes = codec.encode(corruptedCopy(original, where, what));
         } catch {
           return;
         }

@@ -1,5 +1,12 @@
 /** Public wrappers around the configuration functions. Each validates its arguments and throws a RangeError that names the invalid one. */
-import { checkBytes, checkConfig, checkConfigChange, checkInteger, checkVoters, refuse } from './checks.js';
+import {
+  checkBytes,
+  checkConfig,
+  checkConfigChange,
+  checkInteger,
+  checkVoters,
+  throwInvalidArgument,
+} from './checks.js';
 import type { ConfigChange, ConfigState, MemberId } from './common/types.js';
 import * as changes from './config/config-change.js';
 import * as codec from './config/config-change-codec.js';
@@ -63,6 +70,6 @@ export function voteResult(
   voteOf: (id: MemberId) => boolean | undefined,
 ): quorum.VoteResult {
   checkVoters('config', config);
-  if (typeof voteOf !== 'function') refuse('voteOf', voteOf, 'a function');
+  if (typeof voteOf !== 'function') throwInvalidArgument('voteOf', voteOf, 'a function');
   return quorum.voteResult(config, voteOf);
 }

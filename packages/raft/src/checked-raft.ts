@@ -13,7 +13,7 @@ import {
   checkOneOf,
   checkPosition,
   checkRecord,
-  refuse,
+  throwInvalidArgument,
 } from './checks.js';
 import type {
   ConfigChange,
@@ -108,7 +108,9 @@ function checkedConfig(config: RaftConfig, initial: InitialState): RaftConfig {
   checkRecord('config', config);
   checkInitial(initial);
   const { random } = config;
-  return typeof random === 'function' ? { ...config, random: (bound) => drawn(random(bound), bound) } : config;
+  return typeof random === 'function'
+    ? { ...config, random: (bound) => checkRandomResult(random(bound), bound) }
+    : config;
 }
 
 /** The integer and boolean fields to validate for each message type. The common fields `to`, `from` and `term` are not listed. */
@@ -140,7 +142,8 @@ function checkMessage(message: Message): void {
   checkInteger('message.from', message.from, 1);
   checkInteger('message.term', message.term, 1);
   for (const name of integers) checkInteger(name, fields[name]);
-  for (const name of flags) if (typeof fields[name] !== 'boolean') refuse(name, fields[name], 'true or false');
+  for (const name of flags)
+    if (typeof fields[name] !== 'boolean') throwInvalidArgument(name, fields[name], 'true or false');
   if (type === 'install-snapshot') checkPosition('snapshot', message.snapshot);
   else if (type === 'append') checkEntries('entries', message.entries, message.previousIndex, message.previousTerm);
 }
@@ -163,9 +166,9 @@ function checkInitial(initial: InitialState): void {
  * Validates a result of the caller's random() function, which is used to choose the election timeout. With a bad value, a member might
  * start an election immediately, or never start one.
  */
-function drawn(value: number, bound: number): number {
+function checkRandomResult(value: number, bound: number): number {
   if (!(Number.isSafeInteger(value) && value >= 0 && value < bound)) {
-    refuse('the result of random()', value, `an integer in [0, ${bound})`);
+    throwInvalidArgument('the result of random()', value, `an integer in [0, ${bound})`);
   }
   return value;
 }

@@ -17,7 +17,8 @@ export function checkConfig(name: string, config: ConfigState): void {
   checkVoters(name, config);
   checkMembers(`${name}.learners`, config.learners);
   checkMembers(`${name}.learnersNext`, config.learnersNext);
-  if (typeof config.autoLeave !== 'boolean') refuse(`${name}.autoLeave`, config.autoLeave, 'true or false');
+  if (typeof config.autoLeave !== 'boolean')
+    throwInvalidArgument(`${name}.autoLeave`, config.autoLeave, 'true or false');
 }
 
 export function checkVoters(name: string, config: Pick<ConfigState, 'voters' | 'votersOutgoing'>): void {
@@ -27,19 +28,23 @@ export function checkVoters(name: string, config: Pick<ConfigState, 'voters' | '
 }
 
 function checkMembers(name: string, members: readonly MemberId[]): void {
-  if (!Array.isArray(members)) refuse(name, members, 'a list of members');
+  if (!Array.isArray(members)) throwInvalidArgument(name, members, 'a list of members');
   // Use for...of, because forEach() would leave the holes of a sparse array unchecked.
   for (const member of members as readonly MemberId[]) checkInteger(name, member, 1);
 }
 
 /** Checks that the entries are consecutive and directly follow the log position given by `index` and `term`. */
 export function checkEntries(name: string, entries: readonly Entry[], index: number, term: number): void {
-  if (!Array.isArray(entries)) refuse(name, entries, 'a list of entries');
+  if (!Array.isArray(entries)) throwInvalidArgument(name, entries, 'a list of entries');
   let previous = { index, term };
   for (const entry of entries as readonly Entry[]) {
     checkEntry(name, entry);
     if (entry.index !== previous.index + 1 || entry.term < previous.term) {
-      refuse(name, `${entry.index}@${entry.term} after ${previous.index}@${previous.term}`, 'entries without a gap');
+      throwInvalidArgument(
+        name,
+        `${entry.index}@${entry.term} after ${previous.index}@${previous.term}`,
+        'entries without a gap',
+      );
     }
     previous = entry;
   }
@@ -60,7 +65,7 @@ export function checkConfigChange(change: ConfigChange): void {
   checkRecord('change', change);
   const { changes, transition, context } = change;
   if (!Array.isArray(changes) || changes.length > CONFIG_CHANGES_MAX) {
-    refuse('changes', changes, `a list of at most ${CONFIG_CHANGES_MAX} changes`);
+    throwInvalidArgument('changes', changes, `a list of at most ${CONFIG_CHANGES_MAX} changes`);
   }
   for (const single of changes) {
     checkRecord('changes', single);
@@ -72,19 +77,21 @@ export function checkConfigChange(change: ConfigChange): void {
 }
 
 export function checkInteger(name: string, value: unknown, min: 0 | 1 = 0): void {
-  if (!Number.isSafeInteger(value) || (value as number) < min) refuse(name, value, `a safe integer from ${min}`);
+  if (!Number.isSafeInteger(value) || (value as number) < min)
+    throwInvalidArgument(name, value, `a safe integer from ${min}`);
 }
 
 export function checkOneOf(name: string, value: string, allowed: readonly string[]): void {
-  if (!allowed.includes(value)) refuse(name, value, allowed.join(' or '));
+  if (!allowed.includes(value)) throwInvalidArgument(name, value, allowed.join(' or '));
 }
 
 /** Checks that `value` is a Uint8Array. Also accepts one from another JavaScript realm, such as a `vm` context. */
 export function checkBytes(name: string, value: Uint8Array): void {
   const isBytes = ArrayBuffer.isView(value) && value[Symbol.toStringTag] === 'Uint8Array';
-  if (!isBytes) refuse(name, value, 'a Uint8Array');
+  if (!isBytes) throwInvalidArgument(name, value, 'a Uint8Array');
   // A buffer that was transferred to another thread is detached and has length 0.
-  if (value.length === 0 && isDetached(value.buffer)) refuse(name, value, 'a Uint8Array whose memory is still there');
+  if (value.length === 0 && isDetached(value.buffer))
+    throwInvalidArgument(name, value, 'a Uint8Array whose memory is still there');
 }
 
 function isDetached(memory: ArrayBufferLike): boolean {
@@ -96,14 +103,14 @@ function isDetached(memory: ArrayBufferLike): boolean {
 }
 
 export function checkRecord(name: string, value: unknown): void {
-  if (typeof value !== 'object' || value === null) refuse(name, value, 'an object');
+  if (typeof value !== 'object' || value === null) throwInvalidArgument(name, value, 'an object');
 }
 
-export function refuse(name: string, value: unknown, allowed: string): never {
-  throw new RangeError(`${name} is ${shown(value)}; allowed: ${allowed}`);
+export function throwInvalidArgument(name: string, value: unknown, allowed: string): never {
+  throw new RangeError(`${name} is ${formatValue(value)}; allowed: ${allowed}`);
 }
 
 /** Formats a value for an error message. Objects are not stringified, because their toString() may be missing or throw. */
-export function shown(value: unknown): string {
+export function formatValue(value: unknown): string {
   return typeof value === 'object' && value !== null ? 'an object' : String(value);
 }

@@ -85,11 +85,11 @@ export class Core {
    * Time, as returned by now(), until which this member refuses to vote, so that the leader's read lease stays safe. Votes for a leadership
    * transfer are still allowed.
    */
-  promisedUntil: number = Number.NEGATIVE_INFINITY;
+  refuseVotesUntil: number = Number.NEGATIVE_INFINITY;
   /** Votes received in the current campaign. */
   readonly votes: Map<MemberId, boolean> = new Map();
   /** True if the leader has told this member to campaign, but the member must first apply its committed configuration entries. */
-  campaignOrdered = false;
+  isCampaignDeferred = false;
   /** The latest granted pre-vote whose response had to wait for a slow disk write: that write's id, and the recipient. */
   waitingPreVote: { readonly writeId: number; readonly to: MemberId } | undefined;
   suspicion: LeaderSuspicion | undefined;
@@ -107,7 +107,7 @@ export class Core {
    * Leader only: followers that must be sent an append even if there are no new entries. For example, an empty append probes a follower's
    * log after a heartbeat response.
    */
-  readonly appendOwed: Set<MemberId> = new Set();
+  readonly forceAppendTo: Set<MemberId> = new Set();
   /**
    * Leader only: true if there may be new entries or a new commit index to send to followers. The append messages are built in the next
    * ready() call.
@@ -133,9 +133,9 @@ export class Core {
    * Used only by a leader that has been removed from the cluster. For each member, holds the number of the first heartbeat round that
    * announced the committed removal to that member.
    */
-  readonly farewellRounds: Map<MemberId, number> = new Map();
+  readonly removalRounds: Map<MemberId, number> = new Map();
   /** Members that know that this leader's removal is committed, and have saved that fact to disk. */
-  readonly farewellKnown: Set<MemberId> = new Set();
+  readonly removalAcks: Set<MemberId> = new Set();
 
   /** Messages that can be sent without waiting for the disk. */
   messages: Message[] = [];
@@ -174,7 +174,7 @@ export class Core {
     this.config = applied.config;
     this.configCommit = this.log.configEntryBetween(this.log.applied, this.log.commit);
     // This member may have granted a lease to a leader just before the restart. Refuse votes until any such lease has expired.
-    if (options.reads === 'lease' && hardState.term > 0) this.promise();
+    if (options.reads === 'lease' && hardState.term > 0) this.grantLease();
     // Recovering the log may have raised the commit index above the value stored on disk. In that case, treat the stored value as the last
     // one reported, so that the next ready() call reports the increase.
     this.hardStateReported = { term: this.term, vote: this.vote, commit: Math.min(hardState.commit, this.log.commit) };
@@ -188,8 +188,8 @@ export class Core {
   }
 
   /** Records a promise to the leader: for one election timeout, this member will not vote for any other member. */
-  promise(): void {
-    this.promisedUntil = this.now() + this.options.electionTicks;
+  grantLease(): void {
+    this.refuseVotesUntil = this.now() + this.options.electionTicks;
   }
 
   send(message: Message): void {
@@ -228,7 +228,7 @@ export class Core {
   }
 
   /** Leader only: true if the member has responded within an election timeout, plus a heartbeat interval for the last response. */
-  hears(id: MemberId): boolean {
+  isResponsive(id: MemberId): boolean {
     const { electionTicks, heartbeatTicks } = this.options;
     return (this.progress.get(id)?.heardTick ?? 0) >= this.ticks - electionTicks - heartbeatTicks;
   }
@@ -239,7 +239,7 @@ export class Core {
   }
 
   /** True if a disk write has been in flight for longer than an election timeout. This member does not seek the leadership then. */
-  get diskHangs(): boolean {
+  get isDiskStalled(): boolean {
     return this.writingTicks > this.options.electionTicks;
   }
 }

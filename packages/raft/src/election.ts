@@ -32,7 +32,7 @@ import { applyConfigChange, configMembers, isLearner, isVoter } from './config/c
 import { decodeConfigChange } from './config/config-change-codec.js';
 import { voteResult } from './config/quorum.js';
 import type { Core } from './core.js';
-import { appendOwn } from './replication.js';
+import { appendAsLeader } from './replication.js';
 import { Progress } from './tracking/progress.js';
 
 const NO_DATA: Uint8Array = new Uint8Array(0);
@@ -68,11 +68,11 @@ function enterRole(core: Core, role: Role, term: number, leader: MemberId): void
   core.heartbeatElapsed = 0;
   drawElectionTimeout(core);
   core.votes.clear();
-  core.campaignOrdered = false;
+  core.isCampaignDeferred = false;
   core.suspicion = undefined;
   core.progress.clear();
   core.peers = [];
-  core.appendOwed.clear();
+  core.forceAppendTo.clear();
   core.appendsDue = false;
   core.removalInLog = false;
   core.uncommittedBytes = 0;
@@ -81,8 +81,8 @@ function enterRole(core: Core, role: Role, term: number, leader: MemberId): void
   core.transferee = NO_MEMBER;
   core.transferElapsed = 0;
   core.leaseBroken = false;
-  core.farewellRounds.clear();
-  core.farewellKnown.clear();
+  core.removalRounds.clear();
+  core.removalAcks.clear();
 }
 
 export function becomeFollower(core: Core, term: number, leader: MemberId): void {
@@ -112,13 +112,13 @@ function becomeLeader(core: Core): void {
   // Any uncommitted entry may be a configuration change, so allow no new change until all are applied.
   core.pendingConfigIndex = log.lastIndex;
   const inherited = log.configEntryBetween(log.applied, log.lastIndex);
-  if (inherited > 0) noteRemoval(core, decodeConfigChange(log.entry(inherited).data));
+  if (inherited > 0) recordOwnRemoval(core, decodeConfigChange(log.entry(inherited).data));
   // Append an entry of the new term. Committing it also commits all earlier entries (Raft paper 5.4.2, 8).
-  appendOwn(core, 'normal', core.firstEntry?.() ?? NO_DATA);
+  appendAsLeader(core, 'normal', core.firstEntry?.() ?? NO_DATA);
 }
 
 /** Records whether a configuration change in the leader's log removes the leader from the voters. */
-export function noteRemoval(core: Core, change: ConfigChange): void {
+export function recordOwnRemoval(core: Core, change: ConfigChange): void {
   core.removalInLog = !isVoter(applyConfigChange(core.config, change), core.id);
 }
 
@@ -129,7 +129,10 @@ export function mayCampaign(core: Core): boolean {
   // An unwritten snapshot could be lost in a crash after the election. A committed but unapplied configuration change may remove this
   // member from the voters, or change the other voters [B12].
   return (
-    core.isVoter && core.log.persistedIndex >= core.log.compactedIndex && !core.hasUnappliedConfig && !core.diskHangs
+    core.isVoter &&
+    core.log.persistedIndex >= core.log.compactedIndex &&
+    !core.hasUnappliedConfig &&
+    !core.isDiskStalled
   );
 }
 
@@ -186,7 +189,7 @@ export function countUnreachable(core: Core, id: MemberId): void {
 }
 
 /** Called when a write is durable. Counts the candidate's vote for itself if that write contains the vote. */
-export function persistedVote(core: Core, hardState: HardState): void {
+export function countOwnVote(core: Core, hardState: HardState): void {
   if (core.role !== 'candidate' || core.votes.has(core.id)) return;
   if (hardState.term !== core.term || hardState.vote !== core.id) return;
   core.votes.set(core.id, true);
@@ -222,12 +225,12 @@ export function handleVoteResponse(core: Core, message: VoteResponseMessage): vo
 export function inLease(core: Core): boolean {
   if (core.suspicion !== undefined) return false;
   if (core.leader !== NO_MEMBER && core.electionElapsed < core.options.electionTicks) return true;
-  return hasPromised(core);
+  return hasGrantedLease(core);
 }
 
 /** True while the leader's read lease may depend on this member, which must then vote for nobody, itself included. */
-export function hasPromised(core: Core): boolean {
-  return core.options.reads === 'lease' && core.now() < core.promisedUntil;
+export function hasGrantedLease(core: Core): boolean {
+  return core.options.reads === 'lease' && core.now() < core.refuseVotesUntil;
 }
 
 /**
@@ -239,9 +242,9 @@ export function handleVoteRequest(core: Core, message: VoteMessage): void {
   const preVote = type === 'pre-vote';
   // The member can vote if it repeats its vote, if it has neither a vote nor a leader in this term, or if this is a pre-vote for a later
   // term.
-  const free =
+  const canVote =
     core.vote === from || (core.vote === NO_MEMBER && core.leader === NO_MEMBER) || (preVote && term > core.term);
-  const granted = free && core.log.isUpToDate(message.lastIndex, message.lastTerm);
+  const granted = canVote && core.log.isUpToDate(message.lastIndex, message.lastTerm);
   if (granted && preVote && !reservePreVote(core, from)) return;
   // A granted pre-vote echoes the future term; a refusal carries the current term, or members of different terms would refuse each other
   // for ever [B45].

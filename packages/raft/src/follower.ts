@@ -22,7 +22,7 @@ export function heardFromLeader(core: Core, leader: MemberId): void {
     core.leader = leader;
     drawElectionTimeout(core);
   }
-  if (core.options.reads === 'lease') core.promise();
+  if (core.options.reads === 'lease') core.grantLease();
 }
 
 export function handleAppend(core: Core, message: AppendMessage): void {
@@ -34,17 +34,17 @@ export function handleAppend(core: Core, message: AppendMessage): void {
     entries.length === 0 || (entries[0]?.index === previousIndex + 1 && entries.at(-1)?.index === lastNewIndex),
     () => `append after ${previousIndex} does not hold the entries up to ${lastNewIndex}`,
   );
-  refuseOtherHistory(core, message);
+  checkCommittedEntriesMatch(core, message);
   // The append starts below the commit index, where this member may have compacted its log and cannot compare entries. Just acknowledge the
   // commit index, which is safe because committed entries always match the leader's log [B20].
   if (previousIndex < log.commit) {
-    accept(core, from, log.commit);
+    acknowledgeAppend(core, from, log.commit);
     return;
   }
   if (log.tryAppend(previousIndex, previousTerm, entries)) {
     // Commit only up to the last entry of this message, because later local entries may come from another leader [B43].
     raiseCommit(core, Math.min(message.commit, lastNewIndex));
-    accept(core, from, lastNewIndex);
+    acknowledgeAppend(core, from, lastNewIndex);
     return;
   }
   // Reject the append, with a hint that tells the leader where the logs may match. The hint skips back over local entries with a term above
@@ -69,7 +69,7 @@ export function handleAppend(core: Core, message: AppendMessage): void {
  * One comparison is enough: the last entry that is both committed here and covered by the message. Raft's log matching property then
  * guarantees that the earlier entries match.
  */
-function refuseOtherHistory({ log }: Core, { previousIndex, previousTerm, entries }: AppendMessage): void {
+function checkCommittedEntriesMatch({ log }: Core, { previousIndex, previousTerm, entries }: AppendMessage): void {
   const index = Math.min(previousIndex + entries.length, log.commit);
   if (index < previousIndex) return;
   const term = index === previousIndex ? previousTerm : entries[index - previousIndex - 1]?.term;
@@ -94,8 +94,8 @@ export function handleHeartbeat(core: Core, message: HeartbeatMessage): void {
   const confirmsConfig = core.configCommit > hardStatePersisted.commit;
   // If no term is on disk yet, persist the term before responding. After a restart, a stored term is what makes this member refuse votes
   // for a while (see inLease). The leader relies on that refusal, because this response renews the leader's lease.
-  const isForgetful = options.reads === 'lease' && hardStatePersisted.term === 0;
-  const waits = confirmsConfig || isForgetful;
+  const mustPersistTerm = options.reads === 'lease' && hardStatePersisted.term === 0;
+  const waits = confirmsConfig || mustPersistTerm;
   if (waits) core.sendAfterPersist(response);
   else core.send(response);
   // If the disk is slow, also respond at once, or the leader would hear from nobody and step down. With round 0, this response confirms
@@ -108,8 +108,8 @@ export function handleHeartbeat(core: Core, message: HeartbeatMessage): void {
  * entries that the snapshot covers.
  */
 export function handleInstallSnapshot(core: Core, message: InstallSnapshotMessage): void {
-  if (restore(core, message.snapshot)) accept(core, message.from, core.log.lastIndex);
-  else accept(core, message.from, core.log.commit);
+  if (restore(core, message.snapshot)) acknowledgeAppend(core, message.from, core.log.lastIndex);
+  else acknowledgeAppend(core, message.from, core.log.commit);
 }
 
 /** Returns true if the log and the configuration were replaced. */
@@ -140,7 +140,7 @@ function restore(core: Core, snapshot: SnapshotMetadata): boolean {
 /** Starts a campaign at the leader's request. If a committed configuration change is not applied yet, the campaign waits for that. */
 export function handleTimeoutNow(core: Core): void {
   if (!core.isVoter) return;
-  if (core.hasUnappliedConfig) core.campaignOrdered = true;
+  if (core.hasUnappliedConfig) core.isCampaignDeferred = true;
   else campaign(core, 'transfer');
 }
 
@@ -153,16 +153,16 @@ export function handleResignation(core: Core): void {
  * Starts a deferred campaign. The leader requested this campaign earlier, but this member first had to apply its committed configuration
  * entries.
  */
-export function resumeOrderedCampaign(core: Core): void {
-  if (!core.campaignOrdered || core.role !== 'follower' || core.hasUnappliedConfig) return;
-  core.campaignOrdered = false;
+export function resumeDeferredCampaign(core: Core): void {
+  if (!core.isCampaignDeferred || core.role !== 'follower' || core.hasUnappliedConfig) return;
+  core.isCampaignDeferred = false;
   campaign(core, 'transfer');
 }
 
 /**
  * Acknowledges all entries up to `index` once they are durable. Consecutive acknowledgements between two ready() calls become one message.
  */
-function accept(core: Core, to: MemberId, index: number): void {
+function acknowledgeAppend(core: Core, to: MemberId, index: number): void {
   const response: AppendResponseMessage = {
     type: 'append-response',
     from: core.id,

@@ -47,7 +47,7 @@ export function snapshotState(raft: Raft): RaftSnapshot {
 
 export function checkState(raft: Raft): void {
   const { core } = raft;
-  checkMarks(core);
+  checkIndexOrder(core);
   checkLog(core);
   checkRole(core);
   const members = checkConfig(core.config);
@@ -66,7 +66,7 @@ function checkConfig(config: ConfigState): readonly MemberId[] {
   return members;
 }
 
-function checkMarks(core: Core): void {
+function checkIndexOrder(core: Core): void {
   const { compactedIndex, applied, handedToApply, commit, lastIndex, persistedIndex, handedToWrite } = core.log;
   const text = (): string =>
     `S1 n${core.id}: compacted ${compactedIndex} <= applied ${applied} <= handed ${handedToApply} <= commit ${commit} ` +
@@ -107,7 +107,7 @@ function checkRole(core: Core): void {
   assert((role === 'leader') === (leader === id), () => `S3 n${id}: ${role} believes that ${leader} leads`);
   if (role === 'candidate' || role === 'leader') assert(vote === id, () => `S3 n${id}: ${role} voted for ${vote}`);
   if (role !== 'leader') {
-    const left = core.progress.size + core.peers.length + core.reads.waiting.length + core.reads.asked.length;
+    const left = core.progress.size + core.peers.length + core.reads.waiting.length + core.reads.inflightRounds.length;
     assert(left === 0 && core.transferee === NO_MEMBER, () => `S7 n${id}: ${role} keeps a leader's state`);
   }
   const { persistedIndex, compactedIndex } = core.log;
@@ -153,9 +153,9 @@ function checkLeader(core: Core, members: readonly MemberId[]): void {
 
 /** Checks the state change caused by one input since `before` was captured. Returns the `before` for the next input. */
 export function checkTransition(before: RaftSnapshot, raft: Raft): RaftSnapshot {
-  if (isAsBefore(before, raft)) return before;
+  if (isUnchanged(before, raft)) return before;
   const after = snapshotState(raft);
-  const broken = brokenBetween(before, after, raft);
+  const broken = violatedInvariant(before, after, raft);
   if (broken !== undefined) {
     assertionFailed(`${broken} n${after.id}: ${JSON.stringify(before)} -> ${JSON.stringify(after)}`);
   }
@@ -163,7 +163,7 @@ export function checkTransition(before: RaftSnapshot, raft: Raft): RaftSnapshot 
 }
 
 /** Returns the id of the first invariant that the transition violates, or undefined. */
-function brokenBetween(before: RaftSnapshot, after: RaftSnapshot, raft: Raft): string | undefined {
+function violatedInvariant(before: RaftSnapshot, after: RaftSnapshot, raft: Raft): string | undefined {
   const sameTerm = after.term === before.term;
   if (after.term < before.term) return 'T1';
   if (sameTerm && before.vote !== NO_MEMBER && after.vote !== before.vote) return 'T2';
@@ -182,7 +182,7 @@ function brokenBetween(before: RaftSnapshot, after: RaftSnapshot, raft: Raft): s
 }
 
 /** Returns true if no field that checkTransition() compares has changed, which is the case after most inputs. */
-function isAsBefore(before: RaftSnapshot, { core }: Raft): boolean {
+function isUnchanged(before: RaftSnapshot, { core }: Raft): boolean {
   const { log } = core;
   return (
     log.commit === before.commit &&

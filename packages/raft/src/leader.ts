@@ -7,25 +7,25 @@ import { becomeFollower } from './election.js';
 import { leaveJointIfDue } from './membership.js';
 import { acknowledgeRound, heartbeat } from './read-index.js';
 import { advanceCommit } from './replication.js';
-import { compareDisks } from './slow-disk.js';
+import { checkSlowDisk } from './slow-disk.js';
 import type { Progress } from './tracking/progress.js';
-import { abortTransfer, acknowledgeFarewell, continueTransfer, longestVoter, retire } from './transfer.js';
+import { abortTransfer, acknowledgeRemoval, continueTransfer, retire, voterWithLongestLog } from './transfer.js';
 
 /** Handles a follower's response to an append. Ignores responses from members outside the configuration. */
 export function handleAppendResponse(core: Core, message: AppendResponseMessage): void {
   const progress = core.progress.get(message.from);
   if (progress === undefined || message.from === core.id) return;
-  heardFrom(core, progress);
-  if (message.rejected) rejected(core, progress, message);
-  else accepted(core, progress, message);
+  markActive(core, progress);
+  if (message.rejected) handleAppendRejected(core, progress, message);
+  else handleAppendAccepted(core, progress, message);
 }
 
-function heardFrom(core: Core, progress: Progress): void {
+function markActive(core: Core, progress: Progress): void {
   progress.recentlyActive = true;
   progress.heardTick = core.ticks;
 }
 
-function rejected(core: Core, progress: Progress, message: AppendResponseMessage): void {
+function handleAppendRejected(core: Core, progress: Progress, message: AppendResponseMessage): void {
   // The follower's rejection says that its entries up to `hintIndex` have terms of at most `hintTerm`. Skip back over this leader's entries
   // with a higher term, because they cannot match.
   //
@@ -39,13 +39,13 @@ function rejected(core: Core, progress: Progress, message: AppendResponseMessage
   core.appendsDue = true;
 }
 
-function accepted(core: Core, progress: Progress, message: AppendResponseMessage): void {
+function handleAppendAccepted(core: Core, progress: Progress, message: AppendResponseMessage): void {
   const { from, index } = message;
   // Ignore an acknowledgement past the end of this leader's log [B21]. It means that the follower has committed entries that this leader
   // lacks, so some member's disk has lost data. The follower detects the loss and stops itself (follower.ts).
   if (index > core.log.lastIndex) return;
-  const news = progress.maybeUpdate(index);
-  if (!news && !(progress.match === index && progress.state === 'probe')) return;
+  const hasAdvanced = progress.maybeUpdate(index);
+  if (!hasAdvanced && !(progress.match === index && progress.state === 'probe')) return;
   switch (progress.state) {
     case 'probe':
       progress.becomeReplicate();
@@ -74,13 +74,13 @@ export function handleHeartbeatResponse(core: Core, message: HeartbeatResponseMe
   const { from, readContext } = message;
   const progress = core.progress.get(from);
   if (progress === undefined || from === core.id) return;
-  heardFrom(core, progress);
+  markActive(core, progress);
   // The follower is alive, but earlier appends to it may have been lost. Allow one more append, which will reveal any loss.
   progress.probeSent = false;
-  if (progress.match < core.log.lastIndex || progress.state === 'probe') core.appendOwed.add(from);
+  if (progress.match < core.log.lastIndex || progress.state === 'probe') core.forceAppendTo.add(from);
   core.appendsDue = true;
   acknowledgeRound(core, from, readContext);
-  acknowledgeFarewell(core, from, readContext);
+  acknowledgeRemoval(core, from, readContext);
 }
 
 /** Handles a report that the member is unreachable. In-flight appends are probably lost, so fall back to probing. */
@@ -103,7 +103,7 @@ export function handleSnapshotReport(core: Core, id: MemberId, outcome: 'finishe
 
 export function tickLeader(core: Core): void {
   const { electionTicks, heartbeatTicks } = core.options;
-  if (compareDisks(core)) {
+  if (checkSlowDisk(core)) {
     resign(core);
     return;
   }
@@ -134,7 +134,7 @@ export function tickLeader(core: Core): void {
 
 /** True if a quorum has responded to this leader recently (check-quorum, Raft thesis 6.2). A leader without one cannot commit. */
 function quorumIsActive(core: Core): boolean {
-  return voteResult(core.config, (id) => id === core.id || core.hears(id)) === 'won';
+  return voteResult(core.config, (id) => id === core.id || core.isResponsive(id)) === 'won';
 }
 
 /**
@@ -143,7 +143,7 @@ function quorumIsActive(core: Core): boolean {
  * The request uses `transfer-leader` instead of `timeout-now`, so that a voter with election priority 0 can decline.
  */
 function resign(core: Core): void {
-  const successor = longestVoter(core, () => true);
+  const successor = voterWithLongestLog(core, () => true);
   becomeFollower(core, core.term, NO_MEMBER);
   if (successor !== NO_MEMBER) {
     core.send({ type: 'transfer-leader', from: core.id, to: successor, term: core.term, transferee: successor });

@@ -26,9 +26,9 @@ import {
 } from './config/config-change.js';
 import { decodeConfigChange, encodeConfigChange } from './config/config-change-codec.js';
 import type { Core } from './core.js';
-import { noteRemoval } from './election.js';
-import { resumeOrderedCampaign } from './follower.js';
-import { advanceCommit, appendOwn, sendAppend } from './replication.js';
+import { recordOwnRemoval } from './election.js';
+import { resumeDeferredCampaign } from './follower.js';
+import { advanceCommit, appendAsLeader, sendAppend } from './replication.js';
 import { Progress } from './tracking/progress.js';
 import { abortTransfer } from './transfer.js';
 
@@ -48,9 +48,9 @@ export function configChangeRefusal(core: Core, change: ConfigChange): ProposeRe
 }
 
 export function appendConfigChange(core: Core, change: ConfigChange): Entry {
-  const entry = appendOwn(core, 'config', encodeConfigChange(change));
+  const entry = appendAsLeader(core, 'config', encodeConfigChange(change));
   core.pendingConfigIndex = entry.index;
-  noteRemoval(core, change);
+  recordOwnRemoval(core, change);
   return entry;
 }
 
@@ -93,14 +93,14 @@ export function applyNormalEntries(core: Core, index: number): void {
 
 function afterApply(core: Core): void {
   leaveJointIfDue(core);
-  resumeOrderedCampaign(core);
+  resumeDeferredCampaign(core);
 }
 
 function reconfigureLeader(core: Core): void {
   const { log, options, progress, config } = core;
   const members = configMembers(config);
   for (const id of progress.keys()) {
-    if (!members.includes(id)) dismiss(core, id);
+    if (!members.includes(id)) removePeer(core, id);
   }
   for (const id of members) {
     const known = progress.get(id);
@@ -121,12 +121,12 @@ function reconfigureLeader(core: Core): void {
         inflightBytesMax: options.inflightBytesMax,
       }),
     );
-    core.appendOwed.add(id);
+    core.forceAppendTo.add(id);
   }
   core.peers = members.filter((id) => id !== core.id);
   core.appendsDue = true;
-  core.farewellRounds.clear();
-  core.farewellKnown.clear();
+  core.removalRounds.clear();
+  core.removalAcks.clear();
   // Removing voters can shrink the quorum, which may allow more entries to commit.
   advanceCommit(core);
   if (core.transferee !== NO_MEMBER && !config.voters.includes(core.transferee)) abortTransfer(core);
@@ -135,10 +135,10 @@ function reconfigureLeader(core: Core): void {
 /**
  * Stops replicating to a removed member. If possible, first sends a final append to tell the member that its removal is committed [B12].
  */
-function dismiss(core: Core, id: MemberId): void {
+function removePeer(core: Core, id: MemberId): void {
   const progress = core.progress.get(id) as Progress;
   core.progress.delete(id);
-  core.appendOwed.delete(id);
+  core.forceAppendTo.delete(id);
   core.reads.acknowledged.delete(id);
   if (id === core.id || progress.state === 'snapshot') return;
   if (progress.next - 1 >= core.log.compactedIndex) sendAppend(core, id, progress);

@@ -1,5 +1,5 @@
 /** Validates the settings of the Raft core. */
-import { shown } from './checks.js';
+import { formatValue } from './checks.js';
 import type { RaftConfig } from './common/types.js';
 
 const PRIORITY_MAX = 255;
@@ -18,7 +18,10 @@ export function checkRaftConfig(config: RaftConfig): void {
   ] as const;
   for (const name of positive) {
     const value = config[name];
-    refuseUnless(Number.isSafeInteger(value) && value > 0, `${name} is ${shown(value)}, must be a positive integer`);
+    refuseUnless(
+      Number.isSafeInteger(value) && value > 0,
+      `${name} is ${formatValue(value)}, must be a positive integer`,
+    );
   }
   const {
     electionTicks,
@@ -31,7 +34,7 @@ export function checkRaftConfig(config: RaftConfig): void {
   } = config;
   refuseUnless(
     Number.isSafeInteger(entryBytesMin) && entryBytesMin >= 0,
-    `entryBytesMin is ${shown(entryBytesMin)}, must be 0 or a positive integer`,
+    `entryBytesMin is ${formatValue(entryBytesMin)}, must be 0 or a positive integer`,
   );
   refuseUnless(
     electionTicks > heartbeatTicks,
@@ -43,9 +46,9 @@ export function checkRaftConfig(config: RaftConfig): void {
   );
   refuseUnless(
     Number.isSafeInteger(priority) && priority >= 0 && priority <= PRIORITY_MAX,
-    `priority is ${shown(priority)}, must be an integer from 0 to ${PRIORITY_MAX}`,
+    `priority is ${formatValue(priority)}, must be an integer from 0 to ${PRIORITY_MAX}`,
   );
-  refuseUnless(reads === 'safe' || reads === 'lease', `reads is ${shown(reads)}, must be 'safe' or 'lease'`);
+  refuseUnless(reads === 'safe' || reads === 'lease', `reads is ${formatValue(reads)}, must be 'safe' or 'lease'`);
   refuseUnless(typeof config.random === 'function', 'random must be a function that draws an integer in [0, bound)');
 }
 

@@ -36,12 +36,12 @@ import { Core } from './core.js';
 import {
   becomeFollower,
   campaign,
+  countOwnVote,
   countUnreachable,
   handleVoteRequest,
   handleVoteResponse,
-  hasPromised,
+  hasGrantedLease,
   inLease,
-  persistedVote,
   tickCandidate,
 } from './election.js';
 import {
@@ -63,8 +63,8 @@ import { appendConfigChange, applyConfigEntry, applyNormalEntries, configChangeR
 import { checkRaftConfig } from './raft-config.js';
 import { requestRead } from './read-index.js';
 import { hasReady, takeReady } from './ready.js';
-import { advanceCommit, appendOwn } from './replication.js';
-import { backsRival, countPreVote, tickSuspicion } from './suspicion.js';
+import { advanceCommit, appendAsLeader } from './replication.js';
+import { acceptsRivalPreVote, countPreVote, tickSuspicion } from './suspicion.js';
 import { startTransfer } from './transfer.js';
 
 export class Raft {
@@ -91,7 +91,7 @@ export class Raft {
     if (core.suspicion !== undefined) tickSuspicion(core, core.suspicion);
     if (core.electionElapsed < core.electionTimeout || core.options.priority === 0 || !core.isVoter) return;
     if (core.electionElapsed < core.electionTimeout + core.campaignDelayTicks) return;
-    if (!hasPromised(core)) campaign(core, 'pre-vote');
+    if (!hasGrantedLease(core)) campaign(core, 'pre-vote');
   }
 
   /** Handles a message from another member. The message may be delayed, duplicated, or from a member outside the configuration. */
@@ -103,7 +103,7 @@ export class Raft {
     if (message.term > core.term) {
       if (!this.#acceptHigherTerm(message)) return;
     } else if (message.term < core.term) {
-      this.#answerLowerTerm(message);
+      this.#respondToLowerTerm(message);
       return;
     }
     this.#dispatch(message);
@@ -115,7 +115,7 @@ export class Raft {
   propose(data: Uint8Array): ProposeResult {
     const refusal = this.#proposeRefusal(data.length);
     if (refusal !== undefined) return { accepted: false, reason: refusal };
-    const { index, term } = appendOwn(this.core, 'normal', data);
+    const { index, term } = appendAsLeader(this.core, 'normal', data);
     return { accepted: true, index, term };
   }
 
@@ -211,7 +211,7 @@ export class Raft {
     const write = core.log.persisted(readyId);
     if (write === undefined) return;
     core.hardStatePersisted = write.hardState;
-    persistedVote(core, write.hardState);
+    countOwnVote(core, write.hardState);
     // The leader's own copy of an entry does not count towards the quorum until it is durable (Raft thesis 10.2.1).
     const own = core.role === 'leader' ? core.progress.get(core.id) : undefined;
     if (own?.maybeUpdate(core.log.persistedIndex) === true) advanceCommit(core);
@@ -382,7 +382,7 @@ export class Raft {
   }
 
   /** Replies with the current term to a stale leader or candidate, which might otherwise never learn of the new term [B46]. */
-  #answerLowerTerm(message: Message): void {
+  #respondToLowerTerm(message: Message): void {
     const { core } = this;
     const { from: to, type } = message;
     const { id: from, term } = core;
@@ -412,7 +412,11 @@ export class Raft {
         handleVoteRequest(core, message);
         return;
       case 'pre-vote':
-        if (core.suspicion === undefined || message.term === core.term || backsRival(core, core.suspicion, message))
+        if (
+          core.suspicion === undefined ||
+          message.term === core.term ||
+          acceptsRivalPreVote(core, core.suspicion, message)
+        )
           handleVoteRequest(core, message);
         return;
       case 'vote-response':

@@ -34,7 +34,7 @@ const LEASE_MARGIN_TICKS = 2;
 /** Handles a read request from the leader itself or from a follower. Returns false if the read queue is full. */
 export function requestRead(core: Core, from: MemberId, context: number): boolean {
   if (from !== core.id && core.hasCommittedInTerm && isQuorumWith(core, from)) {
-    answer(core, { from, context }, core.log.commit);
+    respondToRead(core, { from, context }, core.log.commit);
     return true;
   }
   if (core.reads.full) return false;
@@ -47,26 +47,26 @@ function isQuorumWith(core: Core, follower: MemberId): boolean {
   return voteResult(core.config, (id) => (id === core.id || id === follower ? true : undefined)) === 'won';
 }
 
-export function readsAskable(core: Core): boolean {
+export function canStartReadRound(core: Core): boolean {
   return core.reads.waiting.length > 0 && core.hasCommittedInTerm;
 }
 
 /** Confirms the leadership for all waiting reads with a single heartbeat round. While the leader's lease is valid, no round is needed. */
-export function askReads(core: Core): void {
-  if (!readsAskable(core)) return;
+export function startReadRound(core: Core): void {
+  if (!canStartReadRound(core)) return;
   const { reads, log } = core;
   const batch = reads.waiting;
   reads.waiting = [];
   if (hasLease(core)) {
-    for (const read of batch) answer(core, read, log.commit);
+    for (const read of batch) respondToRead(core, read, log.commit);
     return;
   }
   const round = nextRound(core);
-  reads.asked.push({ round, index: log.commit, reads: batch });
-  reads.askedCount += batch.length;
+  reads.inflightRounds.push({ round, index: log.commit, reads: batch });
+  reads.inflightReadCount += batch.length;
   // A single voter is its own quorum.
   confirmRounds(core);
-  if (reads.confirmed < round) broadcastHeartbeat(core, round);
+  if (reads.confirmedRound < round) broadcastHeartbeat(core, round);
 }
 
 /**
@@ -75,12 +75,12 @@ export function askReads(core: Core): void {
  */
 export function heartbeat(core: Core): void {
   const { reads, options } = core;
-  const asks = options.reads === 'lease' || core.isRetiring;
-  const round = asks ? nextRound(core) : reads.round;
+  const needsNewRound = options.reads === 'lease' || core.isRetiring;
+  const round = needsNewRound ? nextRound(core) : reads.round;
   // A heartbeat with round 0 shows followers that this leader has no read lease (suspicion.ts). Send it even while reads keep rounds
   // pending.
-  if (!asks) broadcastHeartbeat(core, 0);
-  if (asks || reads.confirmed < round) broadcastHeartbeat(core, round);
+  if (!needsNewRound) broadcastHeartbeat(core, 0);
+  if (needsNewRound || reads.confirmedRound < round) broadcastHeartbeat(core, round);
 }
 
 /** Records that a member has acknowledged a heartbeat round. The response proves that the member had not yet voted for another leader. */
@@ -106,12 +106,12 @@ function confirmRounds(core: Core): void {
   const confirmed = committedIndex(core.config, (id) =>
     id === core.id ? reads.round : (reads.acknowledged.get(id) ?? 0),
   );
-  if (confirmed <= reads.confirmed) return;
-  reads.confirmed = confirmed;
-  while (reads.asked[0] !== undefined && reads.asked[0].round <= confirmed) {
-    const { index, reads: batch } = reads.asked.shift() as (typeof reads.asked)[number];
-    reads.askedCount -= batch.length;
-    for (const read of batch) answer(core, read, index);
+  if (confirmed <= reads.confirmedRound) return;
+  reads.confirmedRound = confirmed;
+  while (reads.inflightRounds[0] !== undefined && reads.inflightRounds[0].round <= confirmed) {
+    const { index, reads: batch } = reads.inflightRounds.shift() as (typeof reads.inflightRounds)[number];
+    reads.inflightReadCount -= batch.length;
+    for (const read of batch) respondToRead(core, read, index);
   }
   while (reads.sentAt[0] !== undefined && reads.sentAt[0].round <= confirmed) {
     reads.leaseFrom = (reads.sentAt.shift() as (typeof reads.sentAt)[number]).time;
@@ -123,7 +123,7 @@ function hasLease(core: Core): boolean {
   return core.now() <= core.reads.leaseFrom + core.options.electionTicks - LEASE_MARGIN_TICKS;
 }
 
-function answer(core: Core, read: WaitingRead, index: number): void {
+function respondToRead(core: Core, read: WaitingRead, index: number): void {
   const { from, context } = read;
   if (from === core.id) core.readStates.push({ context, index });
   else core.send({ type: 'read-index-response', from: core.id, to: from, term: core.term, context, index });

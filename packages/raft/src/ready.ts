@@ -2,19 +2,19 @@
 
 import type { Entry, HardState, Message, ReadState, Ready, SoftState } from './common/types.js';
 import type { Core } from './core.js';
-import { askReads, readsAskable } from './read-index.js';
+import { canStartReadRound, startReadRound } from './read-index.js';
 import { appendsWanted, makeAppends } from './replication.js';
 
 const NO_ENTRIES: readonly Entry[] = Object.freeze([]);
 const NO_MESSAGES: readonly Message[] = Object.freeze([]);
 const NO_READ_STATES: readonly ReadState[] = Object.freeze([]);
 
-function softStateNews(core: Core): SoftState | undefined {
+function changedSoftState(core: Core): SoftState | undefined {
   const { role, leader, softStateReported } = core;
   return role === softStateReported.role && leader === softStateReported.leader ? undefined : { role, leader };
 }
 
-function hardStateNews(core: Core): HardState | undefined {
+function changedHardState(core: Core): HardState | undefined {
   const { term, vote, hardStateReported: reported } = core;
   const { commit } = core.log;
   return term === reported.term && vote === reported.vote && commit === reported.commit
@@ -38,22 +38,22 @@ export function hasReady(core: Core): boolean {
     core.unreportedSnapshot !== undefined ||
     core.log.hasEntriesToWrite ||
     hasEntriesToApply(core) ||
-    hardStateNews(core) !== undefined ||
-    softStateNews(core) !== undefined ||
-    readsAskable(core) ||
+    changedHardState(core) !== undefined ||
+    changedSoftState(core) !== undefined ||
+    canStartReadRound(core) ||
     appendsWanted(core)
   );
 }
 
 export function takeReady(core: Core): Ready {
-  askReads(core);
+  startReadRound(core);
   makeAppends(core);
   const { log, options, messages, messagesAfterPersist, readStates } = core;
   const id = core.lastReadyId + 1;
   core.lastReadyId = id;
-  const softState = softStateNews(core);
+  const softState = changedSoftState(core);
   if (softState !== undefined) core.softStateReported = softState;
-  const hardState = hardStateNews(core);
+  const hardState = changedHardState(core);
   const reported = core.hardStateReported;
   if (hardState !== undefined) core.hardStateReported = hardState;
   const snapshot = core.unreportedSnapshot;
@@ -62,7 +62,7 @@ export function takeReady(core: Core): Ready {
     snapshot === undefined ? log.takeEntriesToApply(options.committedBytesPerReadyMax) : NO_ENTRIES;
   const entries = log.hasEntriesToWrite ? log.takeEntriesToWrite() : NO_ENTRIES;
   if (entries.length > 0 || hardState !== undefined || snapshot !== undefined) {
-    log.handedOut(id, core.ticks, core.hardStateReported);
+    log.trackWrite(id, core.ticks, core.hardStateReported);
   }
   core.messages = messages.length > 0 ? [] : messages;
   core.messagesAfterPersist = messagesAfterPersist.length > 0 ? [] : messagesAfterPersist;

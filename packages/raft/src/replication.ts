@@ -11,7 +11,7 @@ import type { Core } from './core.js';
 import type { Progress } from './tracking/progress.js';
 
 /** Appends an entry to the leader's log. The leader's copy counts towards the quorum only once it is durable. */
-export function appendOwn(core: Core, type: EntryType, data: Uint8Array): Entry {
+export function appendAsLeader(core: Core, type: EntryType, data: Uint8Array): Entry {
   const entry: Entry = { index: core.log.lastIndex + 1, term: core.term, type, data };
   core.log.append(entry);
   core.uncommittedBytes += data.length;
@@ -53,7 +53,7 @@ function appendWanted(core: Core, id: MemberId, progress: Progress): boolean {
   const { log } = core;
   // Do not send a snapshot to an inactive member. Wait until it responds to a heartbeat.
   if (progress.next - 1 < log.compactedIndex) return progress.recentlyActive;
-  if (core.appendOwed.has(id)) return true;
+  if (core.forceAppendTo.has(id)) return true;
   if (progress.state !== 'replicate') return progress.next <= log.lastIndex;
   if (progress.next <= log.lastIndex && !progress.inflights.full()) return true;
   return progress.canBumpCommit(log.commit);
@@ -73,7 +73,7 @@ export function makeAppends(core: Core): void {
   for (const id of core.peers) {
     const progress = core.progress.get(id) as Progress;
     while (appendWanted(core, id, progress)) sendAppend(core, id, progress);
-    core.appendOwed.delete(id);
+    core.forceAppendTo.delete(id);
   }
   core.appendsDue = false;
 }
@@ -83,7 +83,7 @@ export function sendAppend(core: Core, to: MemberId, progress: Progress): void {
   const { log, options } = core;
   const previousIndex = progress.next - 1;
   const previousTerm = log.termAt(previousIndex);
-  core.appendOwed.delete(to);
+  core.forceAppendTo.delete(to);
   if (previousTerm === undefined) {
     sendSnapshot(core, to, progress);
     return;
@@ -132,8 +132,8 @@ export function broadcastHeartbeat(core: Core, readContext: number): void {
     const progress = core.progress.get(to) as Progress;
     // Cap the commit index at the follower's match index, because the follower's log may differ from the leader's beyond that point.
     const commit = Math.min(progress.match, core.log.commit);
-    if (core.isRetiring && commit >= core.configCommit && readContext > 0 && !core.farewellRounds.has(to)) {
-      core.farewellRounds.set(to, readContext);
+    if (core.isRetiring && commit >= core.configCommit && readContext > 0 && !core.removalRounds.has(to)) {
+      core.removalRounds.set(to, readContext);
     }
     core.send({ type: 'heartbeat', from: core.id, to, term: core.term, commit, readContext });
     progress.sentCommit(commit);

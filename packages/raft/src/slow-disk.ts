@@ -15,25 +15,25 @@ const SLOWER_FACTOR = 3;
  * Election timeouts after which a leader with a stuck write steps down without comparing. Voters that it cannot reach may form a majority
  * without it.
  */
-const DEAD_ELECTIONS = 32;
+const DEAD_DISK_TIMEOUTS = 32;
 
 /** Returns whether the leader should step down. Call it at each tick, because it also measures the other voters' write times. */
-export function compareDisks(core: Core): boolean {
+export function checkSlowDisk(core: Core): boolean {
   const { log, ticks, options } = core;
   if (log.writes.length === 0) return false;
-  const heard = core.peers.filter((id) => core.progress.get(id)?.learner === false && core.hears(id));
-  if (heard.length === 0) return false;
-  log.writes.storedByOthers(indexAtOthers(core, heard), ticks);
+  const responsive = core.peers.filter((id) => core.progress.get(id)?.learner === false && core.isResponsive(id));
+  if (responsive.length === 0) return false;
+  log.writes.storedByOthers(indexStoredByOthers(core, responsive), ticks);
   // A write without entries cannot be compared, because the others acknowledged its index before it began.
   const write = log.writes.firstBeyond(log.persistedIndex);
   if (write === undefined) return false;
   const ownTicks = ticks - write.tick;
-  if (ownTicks > DEAD_ELECTIONS * options.electionTicks) return true;
+  if (ownTicks > DEAD_DISK_TIMEOUTS * options.electionTicks) return true;
   return write.othersTicks !== undefined && ownTicks > SLOWER_FACTOR * write.othersTicks + options.electionTicks;
 }
 
 /** Returns the highest index stored either by a majority that excludes the leader, or by all responsive voters. */
-function indexAtOthers(core: Core, heard: readonly MemberId[]): number {
+function indexStoredByOthers(core: Core, responsive: readonly MemberId[]): number {
   const atMajority = committedIndex(core.config, (id) => (id === core.id ? 0 : core.matchOf(id)));
-  return Math.max(atMajority, Math.min(...heard.map(core.matchOf)));
+  return Math.max(atMajority, Math.min(...responsive.map(core.matchOf)));
 }

@@ -20,7 +20,7 @@ import { campaign, mayCampaign, requestVotes } from './election.js';
  * Ticks for which a member supports a competitor after its last pre-vote request. The competitor resends on each of its ticks, which may be
  * late.
  */
-const BACKING_TICKS = 3;
+const SUPPORT_TICKS = 3;
 
 /**
  * Begins to suspect `leader`, and returns whether it did. With `delayTicks` above 0, the member waits that long before it asks for
@@ -34,7 +34,7 @@ export function suspectLeader(core: Core, leader: MemberId, delayTicks: number):
   if (core.options.reads === 'lease' || core.termWithoutLease !== core.term) return false;
   const rank = delayTicks > 0 ? Number.POSITIVE_INFINITY : core.id;
   core.suspicion = { rank, waitTicks: delayTicks, rival: undefined, granted: new Set() };
-  ask(core, core.suspicion);
+  maybeRequestPreVotes(core, core.suspicion);
   return true;
 }
 
@@ -46,46 +46,46 @@ export function tickSuspicion(core: Core, suspicion: LeaderSuspicion): void {
   }
   suspicion.waitTicks -= 1;
   if (suspicion.rival !== undefined && suspicion.rival.untilTick <= core.ticks) suspicion.rival = undefined;
-  ask(core, suspicion);
+  maybeRequestPreVotes(core, suspicion);
 }
 
 /**
  * Returns whether to respond to a competing pre-vote request. If this member ranks higher, it resends its own request instead, because the
  * sender now suspects the leader too.
  */
-export function backsRival(core: Core, suspicion: LeaderSuspicion, message: VoteMessage): boolean {
+export function acceptsRivalPreVote(core: Core, suspicion: LeaderSuspicion, message: VoteMessage): boolean {
   const { lastTerm, lastIndex, from } = message;
-  const claim = { lastTerm, lastIndex, rank: from };
+  const candidate = { lastTerm, lastIndex, rank: from };
   const own = { lastTerm: core.log.lastTerm, lastIndex: core.log.lastIndex, rank: suspicion.rank };
-  const best = isAsking(core, suspicion) ? own : suspicion.rival;
-  if (best !== undefined && isBetter(best, claim)) {
-    ask(core, suspicion);
+  const best = isSeekingPreVotes(core, suspicion) ? own : suspicion.rival;
+  if (best !== undefined && outranks(best, candidate)) {
+    maybeRequestPreVotes(core, suspicion);
     return false;
   }
   if (!core.log.isUpToDate(lastIndex, lastTerm)) return true;
-  suspicion.rival = { ...claim, untilTick: core.ticks + BACKING_TICKS };
+  suspicion.rival = { ...candidate, untilTick: core.ticks + SUPPORT_TICKS };
   suspicion.granted.clear();
   return true;
 }
 
 export function countPreVote(core: Core, suspicion: LeaderSuspicion, message: VoteResponseMessage): void {
-  if (!message.granted || message.term !== core.term + 1 || !isAsking(core, suspicion)) return;
+  if (!message.granted || message.term !== core.term + 1 || !isSeekingPreVotes(core, suspicion)) return;
   const { granted } = suspicion;
   granted.add(message.from);
   const result = voteResult(core.config, (id) => (id === core.id || granted.has(id) ? true : undefined));
   if (result === 'won') campaign(core, 'election');
 }
 
-function ask(core: Core, suspicion: LeaderSuspicion): void {
-  if (isAsking(core, suspicion)) requestVotes(core, 'pre-vote');
+function maybeRequestPreVotes(core: Core, suspicion: LeaderSuspicion): void {
+  if (isSeekingPreVotes(core, suspicion)) requestVotes(core, 'pre-vote');
 }
 
-function isAsking(core: Core, suspicion: LeaderSuspicion): boolean {
+function isSeekingPreVotes(core: Core, suspicion: LeaderSuspicion): boolean {
   if (suspicion.waitTicks > 0 || suspicion.rival !== undefined) return false;
   return core.options.priority > 0 && core.campaignDelayTicks === 0 && mayCampaign(core);
 }
 
-function isBetter(one: CandidateRank, other: CandidateRank): boolean {
+function outranks(one: CandidateRank, other: CandidateRank): boolean {
   if (one.lastTerm !== other.lastTerm) return one.lastTerm > other.lastTerm;
   return one.lastIndex === other.lastIndex ? one.rank < other.rank : one.lastIndex > other.lastIndex;
 }

@@ -26,7 +26,7 @@ import type { Progress } from './tracking/progress.js';
  * Returns the voter with the longest log, or NO_MEMBER if none qualifies. Skips this member, and any voter for which `mayLead()` returns
  * false. Ties go to the lowest id.
  */
-export function longestVoter(core: Core, mayLead: (progress: Progress) => boolean): MemberId {
+export function voterWithLongestLog(core: Core, mayLead: (progress: Progress) => boolean): MemberId {
   let best = NO_MEMBER;
   let bestMatch = -1;
   for (const id of core.config.voters) {
@@ -39,7 +39,7 @@ export function longestVoter(core: Core, mayLead: (progress: Progress) => boolea
 }
 
 function bestTransferee(core: Core): MemberId {
-  return longestVoter(core, ({ isActive }) => isActive);
+  return voterWithLongestLog(core, ({ isActive }) => isActive);
 }
 
 /**
@@ -74,10 +74,10 @@ export function abortTransfer(core: Core): void {
 }
 
 /** Handles a heartbeat response at a leader that has been removed from the cluster. Records whether the sender knows of the removal. */
-export function acknowledgeFarewell(core: Core, from: MemberId, round: number): void {
+export function acknowledgeRemoval(core: Core, from: MemberId, round: number): void {
   if (!core.isRetiring) return;
-  const farewellRound = core.farewellRounds.get(from);
-  if (farewellRound !== undefined && round >= farewellRound) core.farewellKnown.add(from);
+  const farewellRound = core.removalRounds.get(from);
+  if (farewellRound !== undefined && round >= farewellRound) core.removalAcks.add(from);
   retire(core);
 }
 
@@ -87,7 +87,7 @@ export function acknowledgeFarewell(core: Core, from: MemberId, round: number): 
  */
 export function retire(core: Core): void {
   if (!core.isRetiring) return;
-  const result = voteResult(core.config, (id) => (core.farewellKnown.has(id) ? true : undefined));
+  const result = voteResult(core.config, (id) => (core.removalAcks.has(id) ? true : undefined));
   if (result !== 'won') return;
   const target = bestTransferee(core);
   if (target === NO_MEMBER) return;

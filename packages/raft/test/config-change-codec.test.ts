@@ -1,7 +1,7 @@
 /** Tests the encoding of configuration changes: every encoded change can be decoded again, and any other byte sequence is rejected. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { isOwnFailure, spoilt } from '@quorate/testkit';
+import { corruptedCopy, isUserCodeError } from '@quorate/testkit';
 import * as fc from 'fast-check';
 import type { ConfigChange } from '../src/common/types.js';
 import { CONFIG_CHANGES_MAX } from '../src/config/config-change.js';
@@ -76,9 +76,9 @@ describe('the codec of configuration changes', () => {
       fc.property(change, fc.nat(), fc.nat(), (change, where, what) => {
         let bytes: Uint8Array;
         try {
-          bytes = core.encodeConfigChange(spoilt(change, where, what));
+          bytes = core.encodeConfigChange(corruptedCopy(change, where, what));
         } catch (error) {
-          assert.ok(error instanceof RangeError || isOwnFailure(error), String(error));
+          assert.ok(error instanceof RangeError || isUserCodeError(error), String(error));
           return;
         }
         assert.deepEqual(core.encodeConfigChange(core.decodeConfigChange(bytes)), bytes);

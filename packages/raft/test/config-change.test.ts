@@ -8,6 +8,7 @@ import * as fc from 'fast-check';
 import type { ConfigChange, ConfigState, MemberId, SingleChange } from '../src/common/types.js';
 import {
   applyConfigChange,
+  applySimpleChange,
   CONFIG_CHANGES_MAX,
   ConfigChangeError,
   checkInvariants,
@@ -20,7 +21,6 @@ import {
   isVoter,
   leaveJoint,
   leavesJoint,
-  simple,
 } from '../src/config/config-change.js';
 import { isQuorum, subsetsOf } from './support/naive-quorum.js';
 
@@ -153,7 +153,7 @@ describe('configuration changes in random histories', () => {
           (member) => !(config.voters.includes(member) && target.voters.includes(member)),
         );
         const legal = target.voters.length > 0 && differing.length <= 1;
-        const direct = attempt(() => simple(config, list));
+        const direct = attempt(() => applySimpleChange(config, list));
         assert.deepEqual(direct, legal ? target : undefined);
       }),
     );
@@ -275,7 +275,7 @@ describe('checkInvariants', () => {
     ];
     for (const [parts, message] of broken) {
       assert.throws(() => checkInvariants(configOf(parts)), new ConfigChangeError(message));
-      assert.throws(() => simple(configOf(parts), []), ConfigChangeError);
+      assert.throws(() => applySimpleChange(configOf(parts), []), ConfigChangeError);
     }
     checkInvariants(EMPTY_CONFIG);
   });

@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { describe, it } from 'node:test';
 import type { ConfigState, MemberId, SingleChange } from '../src/common/types.js';
 import {
+  applySimpleChange,
   ConfigChangeError,
   configMembers,
   describeConfig,
@@ -15,7 +16,6 @@ import {
   enterJoint,
   isLearner,
   leaveJoint,
-  simple,
 } from '../src/config/config-change.js';
 import { committedIndex, type QuorumConfig, type VoteResult, voteResult } from '../src/config/quorum.js';
 import { Progress } from '../src/tracking/progress.js';
@@ -190,7 +190,7 @@ class ConfigChangeHarness {
     }
     switch (command) {
       case 'simple':
-        return simple(this.#config, changes);
+        return applySimpleChange(this.#config, changes);
       case 'enter-joint':
         return enterJoint(this.#config, args.get('autoleave')?.[0] === 'true', changes);
       case 'leave-joint':

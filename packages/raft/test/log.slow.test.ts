@@ -150,7 +150,7 @@ class Model {
   #write(entries: readonly Entry[]): void {
     this.lastId += 1;
     this.writes.push({ id: this.lastId, entries });
-    this.log.handedOut(this.lastId, 0, HARD_STATE);
+    this.log.trackWrite(this.lastId, 0, HARD_STATE);
   }
 
   #persist(): void {

@@ -2,17 +2,17 @@
 
 export { MemberBackend } from './embedded/backend.js';
 export { hasCreated, withoutPrevious } from './embedded/created.js';
-export { type LeaseIds, randomLeaseId, sharedLeaseIds, updateOf } from './embedded/put-updates.js';
+export { type LeaseIdGenerator, randomLeaseId, sharedLeaseIds, updateOf } from './embedded/put-updates.js';
 export * as requests from './embedded/requests.js';
 export { keyOf, rangeEndOf, safeInteger } from './embedded/requests.js';
 export { TestProcess } from './embedded/test-process.js';
 export { type TestWorld, testWorld } from './embedded/test-world.js';
-export { faultsTo } from './member/door.js';
-export { openError, settler, toError } from './member/interface/member-errors.js';
+export { deferredErrorHandler } from './member/door.js';
+export { openError, promiseCallback, toError } from './member/interface/member-errors.js';
 export { storeError } from './member/key-value.js';
-export { clusterThrough } from './member/member-cluster.js';
-export { ownerDoor, ownStoreOf, servedDoor } from './member/owner-door.js';
-export type { Kept } from './member/reports/journal.js';
+export { clusterForCaller } from './member/member-cluster.js';
+export { privilegedDoor, servedDoor, uncheckedStoreOf } from './member/owner-door.js';
+export type { JournalEventData } from './member/reports/journal.js';
 export type { RequestKind } from './member/reports/log-progress.js';
 export type {
   DiskHang,

@@ -3,10 +3,10 @@
 export { declareRoot } from './embedded/declared-auth.js';
 export { checks, invalidArgument } from './member/arguments/kinds.js';
 export { restoredToken, type StaticIds } from './member/arguments/member-ids.js';
-export { memoryThere } from './member/arguments/memory-quota.js';
+export { machineMemory } from './member/arguments/memory-quota.js';
 export { type MemberSettings, memberSettings, openOptions } from './member/arguments/options.js';
 export { backupReader } from './member/backup/backup-reader.js';
-export { unusable } from './member/interface/data-directory.js';
+export { unusableDirectoryError } from './member/interface/data-directory.js';
 export { open } from './member/member.js';
-export { absolute } from './member/start/open-directory.js';
+export { absolutePath } from './member/start/open-directory.js';
 export { checkRestore, restoreConverted, restoreState } from './member/start/restore.js';

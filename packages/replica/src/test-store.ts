@@ -60,7 +60,7 @@ export class TestStore extends Store {
 
   /** Shuts this simulated process down gracefully. The data remains available to the other processes. */
   override async close(options?: CloseOptions): Promise<void> {
-    await this.leave(STORE_CLOSED, options?.timeoutMs ?? LEAVING_MS);
+    await this.leave(STORE_CLOSED, options?.timeoutMs ?? CLOSE_TIMEOUT_MS);
     this.#process.end();
   }
 }
@@ -69,7 +69,7 @@ export class TestStore extends Store {
  * Maximum time that close() waits for background work, in milliseconds. A test need not advance the clock for this wait, because the test
  * clock skips such short waits automatically.
  */
-const LEAVING_MS = 100;
+const CLOSE_TIMEOUT_MS = 100;
 
 /** Returns a new, empty store in memory. */
 export function testStore(options?: TestStoreOptions): TestStore {

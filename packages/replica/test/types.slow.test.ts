@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { compiled } from '@quorate/testkit';
+import { compileErrorsOf } from '@quorate/testkit';
 
 test('calls that would be refused do not compile, with and without exactOptionalPropertyTypes', () => {
-  assert.equal(compiled('packages/replica/test/types.ts'), '');
+  assert.equal(compileErrorsOf('packages/replica/test/types.ts'), '');
 });

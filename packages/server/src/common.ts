@@ -4,13 +4,12 @@ export { backupProblems, backupSummary, isFirstStart } from './common/backup-pro
 export { checkProblems } from './common/check-problems.js';
 export { errorFields } from './common/error-fields.js';
 export { memberIdText } from './common/member-id.js';
-export { AHEAD_MS_MAX, momentAt } from './common/moments.js';
+export { CLOCK_AHEAD_MS_MAX, revisionAtTime } from './common/moments.js';
 export { printable } from './common/printable.js';
 export {
   alarmProblems,
   bestSurvivor,
   fileProblems,
-  givingWayProblems,
   lagOf,
   MEMBER_DIFFERS_PAGE,
   type MemberLogEnd,
@@ -19,8 +18,9 @@ export {
   QUOTA_REMEDY,
   quorumOf,
   slowDiskProblems,
-  survivorRemark,
+  splitBrainProblems,
+  survivorAdvice,
 } from './common/problems.js';
-export { isBelowRecipes, reasonToLeave } from './common/put-back.js';
+export { hasRecipePrefix, reasonToSkip } from './common/put-back.js';
 export { HOST_FOLDER, HOST_SOCKET, SOCKET_ENDPOINT, socketEndpoint, socketPathIn } from './common/shared-socket.js';
 export { TransactionPacker } from './common/transaction-packer.js';

@@ -7,14 +7,14 @@ export { formatDurationMs, parseDurationMs } from './config/duration.js';
 export { addressList, boolean, hostList, originList } from './config/kinds.js';
 export {
   type ConfigResult,
-  joinedVariables,
+  mergedVariableErrors,
   parseConfig,
   parseEtcdSettings,
   parseSettings,
   withSettingsFile,
 } from './config/parse.js';
 export { configJson, configTable } from './config/print.js';
-export { meaningOf, readingsOfPassword, withoutFileMarks } from './config/readings.js';
+export { interpretPassword, stripBomAndLineEnd, stripQuotesAndComment } from './config/readings.js';
 export { declaresRoot } from './config/root-relations.js';
 export {
   type Config,
@@ -29,10 +29,17 @@ export {
   VALUE_BYTES_CEILING,
   withDefaults,
 } from './config/settings.js';
-export { decodeLines, decodeSecret, decodeSettings, isDecoded, packingOf, TextFileError } from './config/text-file.js';
+export {
+  archiveProblemOf,
+  decodeLines,
+  decodeSecret,
+  decodeSettings,
+  isDecoded,
+  TextFileError,
+} from './config/text-file.js';
 export { checkTlsRelations } from './config/tls-relations.js';
 export { bindProblem, type ListedMember, parseInitialCluster, parseUrls, type Url } from './config/urls.js';
 export { VARIABLES } from './config/variables.js';
 export { ETCD_DEFAULTS, type EtcdSettings, TXN_OPERATIONS_CEILING } from './etcd/common/settings.js';
 export type { EtcdOptions } from './run/etcd-options.js';
-export { type AddressOffer, FOLDER_FILES, type TlsPlan, tlsPlan, USERS_CA } from './tls/plan.js';
+export { type AddressProtocols, TLS_DIR_FILES, type TlsPlan, tlsPlan, USERS_CA } from './tls/plan.js';

@@ -1,8 +1,8 @@
 /** Internal entry point: the parts from which tests build a server. */
 
 export type { Audit, AuditEntry } from './auth/audit.js';
-export { provenUsers } from './auth/budget-users.js';
-export { Callers, nameOf } from './auth/callers.js';
+export { budgetUserLookup } from './auth/budget-users.js';
+export { Callers, toStoredName } from './auth/callers.js';
 export { Jwt } from './auth/jwt.js';
 export { RequestLimits } from './auth/request-limits.js';
 export { Budget, type BudgetOptions } from './budget/budget.js';
@@ -11,7 +11,7 @@ export { EtcdEndpoint } from './etcd/transport/endpoint.js';
 export { Admission, JOIN_TOKEN_HEADER, statusTokenOf } from './http-api/admission.js';
 export { HttpApi } from './http-api/api.js';
 export { HealthChecks } from './http-api/health.js';
-export { statusAt } from './http-api/member-status.js';
+export { fetchMemberStatus } from './http-api/member-status.js';
 export { ROUTES } from './http-api/routes.js';
 export { HttpServer, type HttpServerOptions, type HttpTlsOptions } from './listen/server.js';
 export { ServerTls } from './tls/server-tls.js';

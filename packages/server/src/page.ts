@@ -1,7 +1,7 @@
 /** Internal entry point: the web page's server and calls. */
 
 export { checks } from './ui/common/arguments.js';
-export { type BareContext, type PageCallTable, stream, write } from './ui/common/call.js';
+export { type BaseCallContext, type PageCallTable, stream, write } from './ui/common/call.js';
 export { CallError, conflict } from './ui/common/errors.js';
 export { BODY_BYTES_MAX } from './ui/http/handler.js';
 export { expressPage, type PageOptions } from './ui/mount.js';

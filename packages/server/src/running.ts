@@ -1,17 +1,17 @@
 /** Internal entry point: the parts that start a server and monitor it. */
 
-export { DURATION_MARK, logBlockedThread } from './live/blocked-thread.js';
+export { DURATION_PLACEHOLDER, logBlockedThread } from './live/blocked-thread.js';
 export { LiveSettings } from './live/live-settings.js';
 export { METRIC_TABLES, Metrics } from './metrics/metrics.js';
 export { removeAbsentMembers } from './run/absent-members.js';
 export type { ServeModules } from './run/defaults.js';
 export { joinCluster } from './run/join.js';
 export { createLog, type Log, serverLog } from './run/log.js';
-export { watchOver } from './run/member-watch.js';
-export { completeSettingAside, type Ending, foundItselfDiffering, foundItselfRemoved, setAside } from './run/rejoin.js';
+export { startHealthMonitor } from './run/member-watch.js';
+export { completeSettingAside, haltedAsCorrupt, type RunOutcome, setAside, wasRemovedAtStartup } from './run/rejoin.js';
 export { secureStart } from './run/secure-start.js';
 export {
-  accessOf,
+  memberCredentialsOf,
   type OpenMember,
   type OpenStandalone,
   type RunningServer,

@@ -9,7 +9,7 @@ import { type TestContext, test } from 'node:test';
 import type { Member } from '@quorate/replica';
 import { runEtcd } from '@quorate/testkit/servers/server';
 import type { Log } from '../src/run/log.js';
-import { ForeignCallers, SecondClusterWatch } from '../src/run/second-cluster-watch.js';
+import { ForeignClusterTracker, SplitBrainDetector } from '../src/run/second-cluster-watch.js';
 
 /**
  * Watches a second cluster of three voters, which reports the next of `leaders` in each round, or no status for undefined. Resolves with
@@ -38,8 +38,8 @@ async function gaveWay(
   t.after(() => void server.close());
   const addresses = [`127.0.0.1:${(server.address() as AddressInfo).port}`];
   const log = { info: () => {}, error: () => {} } as unknown as Log;
-  const options = { member, dir, addresses, callers: new ForeignCallers(), access: {}, log, health };
-  const watch = new SecondClusterWatch({ ...options, isShutOut: () => false });
+  const options = { member, dir, addresses, callers: new ForeignClusterTracker(), access: {}, log, health };
+  const watch = new SplitBrainDetector({ ...options, isShutOut: () => false });
   watch.watch();
   await asked;
   watch.close();

@@ -19,14 +19,14 @@ export const rights: readonly Mutant[] = [
     bug: 'B78',
     name: 'users-sleep-after-a-snapshot',
     planted: 'store: after a restart or a snapshot, permissions count only from the next change of users or roles on',
-    edits: [inStore('auth/permissions', 'new Judge(this.#state,', 'new Judge({ ...NO_AUTH },')],
+    edits: [inStore('auth/permissions', 'new Authorizer(this.#state,', 'new Authorizer({ ...NO_AUTH },')],
   },
   {
     ...found,
     bug: 'own',
     name: 'judged-only-at-the-door',
     planted: 'store: a command that the asked member has let pass is not judged again when it is applied',
-    edits: [inStore('store', 'const denied = rights.refusalOf(author, operation);', 'const denied = undefined;')],
+    edits: [inStore('store', 'const denied = authStore.refusalOf(author, operation);', 'const denied = undefined;')],
   },
   {
     ...found,

@@ -13,8 +13,8 @@ export const elections: readonly Mutant[] = [
     edits: [
       inCore(
         'persistence',
-        'this.#owner = owner;',
-        'this.#owner = owner; this.voteWrittenIn = owner.raft.core.vote === 0 ? 0 : owner.raft.core.term;',
+        'this.#deps = deps;',
+        'this.#deps = deps; this.voteWrittenIn = deps.raft.core.vote === 0 ? 0 : deps.raft.core.term;',
       ),
       inCore(
         'persistence',
@@ -110,7 +110,7 @@ export const elections: readonly Mutant[] = [
     planted: 'election: whoever is no voter, or knows no cluster yet, campaigns like everybody',
     kind: 'safety',
     edits: [
-      inRaft('election', 'core.isVoter && core.log.persistedIndex', 'core.log.persistedIndex'),
+      inRaft('election', 'core.isVoter &&\n        core.log.persistedIndex', 'core.log.persistedIndex'),
       inRaft('raft', 'core.options.priority === 0 || !core.isVoter)', 'core.options.priority === 0)'),
     ],
   },
@@ -119,7 +119,7 @@ export const elections: readonly Mutant[] = [
     name: 'candidate-before-its-snapshot-is-written',
     planted: 'election: a member campaigns while the snapshot that its log begins after is still being written',
     kind: 'safety',
-    edits: [inRaft('election', 'core.log.persistedIndex >= core.log.compactedIndex && ', '')],
+    edits: [inRaft('election', 'core.log.persistedIndex >= core.log.compactedIndex &&', '')],
     test: raftTest('transcripts'),
   },
   {
@@ -274,8 +274,8 @@ export const elections: readonly Mutant[] = [
     edits: [
       inRaft(
         'follower',
-        "core.campaignOrdered = true;\n    else\n        campaign(core, 'transfer');",
-        "core.campaignOrdered = true;\n    else\n        campaign(core, 'pre-vote');",
+        "core.isCampaignDeferred = true;\n    else\n        campaign(core, 'transfer');",
+        "core.isCampaignDeferred = true;\n    else\n        campaign(core, 'pre-vote');",
       ),
     ],
     test: raftTest('transcripts'),

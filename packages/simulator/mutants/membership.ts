@@ -39,7 +39,7 @@ export const membership: readonly Mutant[] = [
     name: 'campaign-before-the-change-is-applied',
     planted: 'election: a member campaigns though a committed change, perhaps its own removal, is not applied yet',
     kind: 'safety',
-    edits: [inRaft('election', '!core.hasUnappliedConfig && !core.diskHangs', '!core.diskHangs')],
+    edits: [inRaft('election', '!core.hasUnappliedConfig &&\n        !core.isDiskStalled', '!core.isDiskStalled')],
     test: raftTest('transcripts'),
   },
   {

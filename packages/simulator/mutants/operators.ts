@@ -29,7 +29,7 @@ export const operators: readonly Mutant[] = [
     planted:
       'bootstrap: a member with an empty directory bootstraps the cluster on its list once nobody else has answered for a while',
     kind: 'safety',
-    edits: [inCore('boot/static-bootstrap', 'isLastCall && answered >= quorum', 'isLastCall')],
+    edits: [inCore('boot/static-bootstrap', 'isLastCall && responded >= quorum', 'isLastCall')],
     test: coreTest('boot/static-bootstrap'),
   },
   {
@@ -37,7 +37,13 @@ export const operators: readonly Mutant[] = [
     name: 'moved-members-not-found',
     planted: 'peers: what others say of the places of members counts for nothing',
     kind: 'liveness',
-    edits: [inCore('members/peers', 'located({ id, address }) {', 'located({ id, address }) {\n        return false;')],
+    edits: [
+      inCore(
+        'members/peers',
+        'learnAddress({ id, address }) {',
+        'learnAddress({ id, address }) {\n        return false;',
+      ),
+    ],
     test: coreTest('members/peers'),
   },
   {
@@ -53,7 +59,7 @@ export const operators: readonly Mutant[] = [
     name: 'lost-answer-founds',
     planted: 'boot: a member that was told nothing bootstraps a cluster, though one has just added it',
     kind: 'safety',
-    edits: [inCore('boot/boot', "if (answer.kind === 'nothing' && peerAddress !== '')", 'if (false)')],
+    edits: [inCore('boot/boot', "if (response.kind === 'nothing' && peerAddress !== '')", 'if (false)')],
   },
   {
     bug: 'own',
@@ -82,8 +88,8 @@ export const operators: readonly Mutant[] = [
     planted: 'driver: a process that stood still goes on at once, though another one may have taken its data directory',
     kind: 'safety',
     edits: [
-      inCore('driver', 'if (this.#ownership?.isDoubtful === true)', 'if (false)'),
-      inCore('driver', 'if (!ownership.isDoubtful)', 'if (true)'),
+      inCore('driver', 'if (this.#ownership?.mayBeLost === true)', 'if (false)'),
+      inCore('driver', 'if (!ownership.mayBeLost)', 'if (true)'),
     ],
   },
   {
@@ -92,8 +98,8 @@ export const operators: readonly Mutant[] = [
     planted: 'takeover: another machine takes a data directory at once, whether its holder shows signs of life or not',
     kind: 'safety',
     edits: [
-      inIo('ownership/takeover', 'nowMs + stillMs', 'nowMs'),
-      inIo('ownership/takeover', 'if (last === sign)', 'if (true)'),
+      inIo('ownership/takeover', 'nowMs + takeoverTimeoutMs', 'nowMs'),
+      inIo('ownership/takeover', 'if (last === fingerprint)', 'if (true)'),
     ],
     test: ioTest('ownership/ownership'),
   },
@@ -101,7 +107,7 @@ export const operators: readonly Mutant[] = [
     ...foundInDeployments,
     name: 'former-member-bootstraps',
     planted: 'boot: a removed member that has set its data aside counts as new',
-    edits: [inCore('boot/boot', 'readIdentity(seams.disk, seams.platform, FORMER_IDENTITY_FILE)', 'undefined')],
+    edits: [inCore('boot/boot', 'readIdentity(io.disk, io.platform, FORMER_IDENTITY_FILE)', 'undefined')],
   },
   {
     ...foundInDeployments,

@@ -31,7 +31,7 @@ export const reads: readonly Mutant[] = [
       inRaft(
         'read-index',
         'const round = nextRound(core);',
-        'const round = reads.confirmed < reads.round ? reads.round : nextRound(core);',
+        'const round = reads.confirmedRound < reads.round ? reads.round : nextRound(core);',
       ),
     ],
     test: raftTest('transcripts'),
@@ -101,7 +101,7 @@ export const reads: readonly Mutant[] = [
     name: 'lease-forgotten-at-restart',
     planted: 'lease: a voter that restarts votes at once, though it may have answered a leader just before',
     kind: 'safety',
-    edits: [inRaft('core', 'this.promise();', ';')],
+    edits: [inRaft('core', 'this.grantLease();', ';')],
     test: raftTest('transcripts'),
   },
   {

@@ -86,7 +86,7 @@ export const requests: readonly Mutant[] = [
     planted:
       'requests: what a removed member had forwarded is taken again when it comes a second time, for it is forgotten',
     kind: 'safety',
-    edits: [inCore('requests/request-router', 'this.#owner.isRemoved(from) || ', '')],
+    edits: [inCore('requests/request-router', 'this.#deps.isRemoved(from) || ', '')],
     test: coreTest('requests/requests'),
   },
   {
@@ -98,7 +98,7 @@ export const requests: readonly Mutant[] = [
     edits: [
       inCore(
         'replica',
-        "new Requests(1 + seams.random.stream('forward-ids').integer(FORWARD_ID_BOUND))",
+        "new Requests(1 + io.random.stream('forward-ids').integer(FORWARD_ID_BOUND))",
         'new Requests(1)',
       ),
     ],
@@ -128,11 +128,7 @@ export const requests: readonly Mutant[] = [
         '#store(key, modRevision, source, start, end) {',
         '#store(key, modRevision, source, start, end) {\n        this.seen = Math.max(this.seen ?? 1, modRevision);',
       ),
-      inStore(
-        'snapshot/loader',
-        '...this.#content.state });',
-        '...this.#content.state, revision: this.#content.seen ?? 1 });',
-      ),
+      inStore('snapshot/loader', '...this.#sink.state });', '...this.#sink.state, revision: this.#sink.seen ?? 1 });'),
     ],
     test: storeTest('store.property.slow'),
   },

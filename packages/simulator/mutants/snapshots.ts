@@ -38,7 +38,7 @@ export const snapshots: readonly Mutant[] = [
       inRaft('log/log', RESET_CHECK, 'assert(snapshot.index > 0,'),
       inCore(
         'snapshots/snapshots',
-        'if (begin.metadata.index > this.#owner.raft.commit) {',
+        'if (begin.metadata.index > this.#deps.raft.commit) {',
         'if (begin.metadata.index > 0) {',
       ),
     ],
@@ -122,8 +122,8 @@ export const snapshots: readonly Mutant[] = [
     edits: [
       inCore(
         'snapshots/snapshots',
-        'this.#owner.wal.release(snapshot.index, this.#tolerate);',
-        'this.#owner.wal.release(this.#owner.state().appliedIndex, this.#tolerate);',
+        'this.#deps.wal.release(snapshot.index, this.#logRemoveFailure);',
+        'this.#deps.wal.release(this.#deps.state().appliedIndex, this.#logRemoveFailure);',
       ),
     ],
   },
@@ -246,7 +246,7 @@ export const snapshots: readonly Mutant[] = [
     edits: [
       inCore(
         'snapshots/snapshots',
-        "firstTransferId: 1 + owner.random.stream('transfer-ids').integer(TRANSFER_ID_BOUND),",
+        "firstTransferId: 1 + deps.random.stream('transfer-ids').integer(TRANSFER_ID_BOUND),",
         'firstTransferId: 1,',
       ),
       inCore(
@@ -288,7 +288,7 @@ export const snapshots: readonly Mutant[] = [
     name: 'snapshot-in-place-before-it-is-synced',
     planted: 'snapshot files: renamed without having been synced',
     kind: 'safety',
-    edits: [inWal('snapshot-file', '(next) => this.#disk.sync(this.#temporary, next),', '')],
+    edits: [inWal('snapshot-file', '(next) => this.#disk.sync(this.#temporaryPath, next),', '')],
     test: walTest('snapshot-file'),
   },
   {

@@ -40,11 +40,7 @@ export const stateMachine: readonly Mutant[] = [
     planted: 'lessor: a leader that stood still ends leases before it has heard the renewals that wait at its door',
     kind: 'safety',
     edits: [
-      inCore(
-        'time/lease-expiry',
-        'nowMs - this.#lastTickMs > STANDSTILL_HEARTBEATS * heartbeatTicks * tickMs',
-        'nowMs < 0',
-      ),
+      inCore('time/lease-expiry', 'nowMs - this.#lastTickMs > PAUSE_HEARTBEATS * heartbeatTicks * tickMs', 'nowMs < 0'),
     ],
     test: coreTest('time/lease-expiry'),
   },
@@ -56,8 +52,8 @@ export const stateMachine: readonly Mutant[] = [
     edits: [
       inStore(
         'watch/watcher-set',
-        'return Math.min(this.position - 1, this.#owner.frontier());',
-        'return this.#owner.frontier();',
+        'return Math.min(this.position - 1, this.#deps.publishedRevision());',
+        'return this.#deps.publishedRevision();',
       ),
     ],
     test: storeTest('watch/hub.property.slow'),
@@ -87,8 +83,8 @@ export const stateMachine: readonly Mutant[] = [
     edits: [
       inStore(
         'watch/hub',
-        'if (this.#paused.delete(watcher)) {\n            this.#enter(watcher);',
-        'if (this.#paused.delete(watcher)) {\n            watcher.next = this.#frontier + 1;\n            this.#enter(watcher);',
+        'if (this.#paused.delete(watcher)) {\n            this.#assignToSet(watcher);',
+        'if (this.#paused.delete(watcher)) {\n            watcher.next = this.#publishedRevision + 1;\n            this.#assignToSet(watcher);',
       ),
     ],
     test: storeTest('watch/hub.property.slow'),
@@ -116,7 +112,7 @@ export const stateMachine: readonly Mutant[] = [
       inStore(
         'watch/hub',
         ': startRevision;\n',
-        ': Math.min(startRevision, Math.max(store.revision, this.#frontier) + 1);\n',
+        ': Math.min(startRevision, Math.max(store.revision, this.#publishedRevision) + 1);\n',
       ),
     ],
     test: storeTest('watch/hub.property.slow'),
@@ -129,10 +125,10 @@ export const stateMachine: readonly Mutant[] = [
     edits: [
       inServer(
         'etcd/concurrency/candidacy',
-        `!== ticket.createRevision)
-                this.#end(this.#options.lost);
+        `!== candidate.createRevision)
+                this.#end(this.#options.keyLostFailure);
             else if (`,
-        '!== ticket.createRevision || ',
+        '!== candidate.createRevision || ',
       ),
     ],
     test: serverTest('etcd/concurrency/locks'),

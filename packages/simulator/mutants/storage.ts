@@ -19,7 +19,7 @@ export const storage: readonly Mutant[] = [
     name: 'writes-after-a-standstill',
     planted: 'disk: a process that stood still writes on, though another one may have taken its directory meanwhile',
     kind: 'safety',
-    edits: [inIo('disk/file-disk', '!(lock.isDoubtful || BY_PATH.has(operation))', 'lock !== null')],
+    edits: [inIo('disk/file-disk', '!(lock.mayBeLost || PATH_OPERATIONS.has(operation))', 'lock !== null')],
     test: ioTest('disk/directory-lock.slow'),
     outOfReach: LOCKS,
   },
@@ -105,7 +105,7 @@ export const storage: readonly Mutant[] = [
     edits: [
       inCore(
         'replica',
-        'if (this.#halted || isStranger(from, this.#options.memberId, this.#state))',
+        'if (this.#halted || isUnknownPeer(from, this.#options.memberId, this.#state))',
         'if (this.#halted)',
       ),
     ],
@@ -117,7 +117,7 @@ export const storage: readonly Mutant[] = [
     planted:
       'stop conditions: whoever has bootstrapped a cluster alone, and again with an empty directory, goes on beside those added since',
     kind: 'liveness',
-    edits: [inCore('stop-conditions', 'if (!isStranger(id, self, state))', 'if (id !== self)')],
+    edits: [inCore('stop-conditions', 'if (!isUnknownPeer(id, self, state))', 'if (id !== self)')],
     test: coreTest('stop-conditions'),
   },
   {
@@ -188,7 +188,7 @@ export const storage: readonly Mutant[] = [
             if (hardState !== undefined) {
                 wal.append({ hardState, entries: [], reset: undefined, mustSync: false }, (error) => {
                     if (error !== undefined)
-                        this.#owner.failed(error);
+                        this.#deps.failed(error);
                 });
             }`,
       ),
@@ -219,7 +219,7 @@ export const storage: readonly Mutant[] = [
     edits: [
       inWal(
         'recovery',
-        'if (!isWholeHeader(this.#platform, first) && this.#endsWithin(path, SEGMENT_HEADER_BYTES))',
+        'if (!isHeaderIntact(this.#platform, first) && this.#isZeroFrom(path, SEGMENT_HEADER_BYTES))',
         'if (sequence < 0)',
       ),
     ],
@@ -262,8 +262,8 @@ export const storage: readonly Mutant[] = [
     edits: [
       inWal(
         'log',
-        'this.#failure ??= error;\n        this.#refuse(gathered, error);',
-        'this.#succeed(gathered);\n        return;',
+        'this.#failure ??= error;\n        this.#rejectBatches(batches, error);',
+        'this.#succeed(batches);\n        return;',
       ),
     ],
     test: walTest('wal.slow'),

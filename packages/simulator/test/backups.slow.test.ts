@@ -58,8 +58,8 @@ const BUGS: Readonly<Record<string, readonly [(archive: Archive) => void, RegExp
 /** Each leadership works with its own copy of the member's archive. */
 function inUploaders(plant: (archive: Archive) => void): (archive: Archive) => void {
   return (archive) => {
-    const retrying = archive.retrying.bind(archive);
-    archive.retrying = (policy, waiter) => {
+    const retrying = archive.withRetries.bind(archive);
+    archive.withRetries = (policy, waiter) => {
       const copy = retrying(policy, waiter);
       plant(copy);
       return copy;

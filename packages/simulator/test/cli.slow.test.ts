@@ -8,7 +8,7 @@ import { main } from '../src/cli/main.js';
 import type { Summary } from '../src/cli/totals.js';
 import { run } from '../src/index.js';
 import { scenarioOf } from '../src/swarm/run.js';
-import { checkParts, contradictionIn } from '../src/world/scenario-parts.js';
+import { contradictionIn, validateOverrides } from '../src/world/scenario-parts.js';
 
 interface Ran {
   readonly code: number;
@@ -125,7 +125,7 @@ test('a history in a file is judged; exit code 0, 1 if it is not linearizable, 2
 test('any scenario that a seed draws, or that was printed, may be given with --set', async () => {
   for (let seed = 1; seed <= 2_000; seed += 1) {
     const scenario = scenarioOf(seed);
-    checkParts(scenario);
+    validateOverrides(scenario);
     assert.equal(contradictionIn(scenario), undefined);
   }
   assert.equal((await simulate('--seed', '3', '--set', JSON.stringify(scenarioOf(3)))).code, 0);

@@ -14,7 +14,7 @@ test('frames pass, wait until they are let go, and come again in their order', (
   const delivered: number[] = [];
   const inbox = new FrameInbox((_from, _channel, frame) => void delivered.push(frame[0] ?? -1));
   inbox.frame(1, 'append', bytes(1));
-  inbox.remember();
+  inbox.startRecording();
   inbox.delay((_from, channel) => channel === 'append');
   const lent = bytes(2);
   inbox.frame(1, 'append', lent);
@@ -23,8 +23,8 @@ test('frames pass, wait until they are let go, and come again in their order', (
   assert.deepEqual(delivered, [1, 3]);
   inbox.release();
   assert.deepEqual(delivered, [1, 3, 2]);
-  inbox.repeat();
-  inbox.repeat();
+  inbox.replay();
+  inbox.replay();
   assert.deepEqual(delivered, [1, 3, 2, 2, 3]);
 });
 
@@ -76,7 +76,7 @@ test('a lost log leaves the identity; a lost segment is never the last one that 
 test('bits rot in what was written, and a sector is lost nowhere in the last segment', () => {
   const random = new SeededRandom(2).stream('damage');
   for (let i = 0; i < 50; i += 1) {
-    const what = damageDisk(diskOfAMember(), 'bit-rot', random)?.what ?? '';
+    const what = damageDisk(diskOfAMember(), 'bit-rot', random)?.description ?? '';
     assert.match(
       what,
       /^a bit of byte \d+ of (?:wal\/000000000000000[12]\.log|identity\.json)(?:, whose last byte is 599,)? has flipped$|^wal\/0000000000000001\.log reads as zeros/,

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Command, encodeCommand, putOf, type Store } from '@quorate/store';
-import type { Guests } from '../src/swarm/clients/guests.js';
+import type { AsyncWorkload } from '../src/swarm/clients/guests.js';
 import { plainScenarioOf, runInSteps } from '../src/swarm/run.js';
 import type { SimulatedMember } from '../src/world/member.js';
 import type { World } from '../src/world/world.js';
@@ -32,7 +32,7 @@ const FLIPS: Readonly<Record<string, (store: Store) => unknown>> = {
 };
 
 /** Plants the data, flips the bit, and replaces the data directory of a member that is stopped for repair. */
-function saboteur(world: World, flip: (store: Store) => unknown, isLeader: boolean, story: string[]): Guests {
+function saboteur(world: World, flip: (store: Store) => unknown, isLeader: boolean, story: string[]): AsyncWorkload {
   const { members, scenario, schedule } = world;
   let victim: SimulatedMember | undefined;
   const look = (): void => {
@@ -41,7 +41,7 @@ function saboteur(world: World, flip: (store: Store) => unknown, isLeader: boole
     if (victim === undefined && leader !== undefined && isFormed) {
       if (members.every(({ replica }) => replica?.state.store.auth.users.has('planted'))) {
         victim = members.find((member) => (member === leader) === isLeader) as SimulatedMember;
-        world.rules.mayDiffer = true;
+        world.rules.statesMayDiffer = true;
         flip(victim.replica?.state.store as Store);
         story.push('flipped');
       } else {
@@ -56,7 +56,7 @@ function saboteur(world: World, flip: (store: Store) => unknown, isLeader: boole
     schedule.after(scenario.tickMs, look);
   };
   return {
-    isAwake: false,
+    hasPendingMicrotasks: false,
     counts: { ok: 0, rejected: 0, unknown: 0 },
     begin: () => {
       for (const member of members) {
@@ -69,14 +69,14 @@ function saboteur(world: World, flip: (store: Store) => unknown, isLeader: boole
       }
       look();
     },
-    slept: () => {},
-    complaint: () => (story.length < 4 ? `only ${story.join(', ')}` : undefined),
-    judge: (store) => assert.equal(Buffer.from(store.get('planted')?.value ?? []).toString(), 'value'),
+    afterMicrotasks: () => {},
+    pendingReason: () => (story.length < 4 ? `only ${story.join(', ')}` : undefined),
+    verify: (store) => assert.equal(Buffer.from(store.get('planted')?.value ?? []).toString(), 'value'),
   };
 }
 
 function runWith(
-  invite: (world: World) => Guests,
+  invite: (world: World) => AsyncWorkload,
 ): ReturnType<typeof runInSteps> extends Generator<void, infer R> ? R : never {
   const drawn = plainScenarioOf(SEED);
   const electionMs = drawn.electionTicks * drawn.tickMs;
@@ -113,7 +113,7 @@ test('in any other run, a difference is a violation [V1]', () => {
   const { failure } = runWith((world) => {
     const flip = (store: Store): void => {
       FLIPS['value']?.(store);
-      world.rules.mayDiffer = false;
+      world.rules.statesMayDiffer = false;
     };
     return saboteur(world, flip, false, []);
   });

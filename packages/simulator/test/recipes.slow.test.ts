@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { lockWithoutFence } from '../src/recipes/holds.js';
-import { RECIPE_NAMES, runCrew, runRecipe } from '../src/recipes/run.js';
+import { RECIPE_NAMES, runRecipe, runWorkload } from '../src/recipes/run.js';
 
 for (const name of RECIPE_NAMES) {
   test(`${name}: seed 1 breaks no rule`, async () => {
@@ -20,7 +20,7 @@ const FIRST_UNFENCED_SEED = 10;
 
 test('a lock without a fence is found', async () => {
   for (let seed = FIRST_UNFENCED_SEED; seed < FIRST_UNFENCED_SEED + 20; seed += 1) {
-    const { failure } = await runCrew(lockWithoutFence, { seed });
+    const { failure } = await runWorkload(lockWithoutFence, { seed });
     if (failure === undefined) continue;
     assert.equal(failure.rule, 'lock');
     assert.match(failure.message, /of the holder from revision \d+ follows one of the holder from \d+/);

@@ -1,12 +1,12 @@
 /** Tests how written values are abbreviated in a recorded history. A value that no client wrote is shown in full. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Values } from '../src/checks/values.js';
+import { ValueGenerator } from '../src/checks/values.js';
 
 const encoder = new TextEncoder();
 
 test('a text stands for each written value', () => {
-  const values = new Values();
+  const values = new ValueGenerator();
   const texts = [values.make(1, 1, 0), values.make(1, 2, 40), values.make(12, 345, 200)];
   const written = ['1.1.', `1.2.${'x'.repeat(36)}`, `12.345.${'x'.repeat(193)}`];
   assert.deepEqual(texts, ['1.1.', '1.2.(36)', '12.345.(193)']);
@@ -17,7 +17,7 @@ test('a text stands for each written value', () => {
 });
 
 test('a value that nobody has written is shown as it is', () => {
-  const values = new Values();
+  const values = new ValueGenerator();
   const written = new TextDecoder().decode(values.bytesOf(values.make(3, 7, 30)));
   for (const other of [
     '',

@@ -1,19 +1,19 @@
 /** @quorate/store: the key-value state machine and its watches. Commands go in; responses and events come out. */
 
 export { comparePermissions, isSameRange } from './auth/changes.js';
-export type { Demand, OtherDemand } from './auth/judge.js';
+export type { AccessRequest, OtherAccessRequest } from './auth/judge.js';
 export { StoreCodecError, StoreVersionError } from './bytes/bytes.js';
 export {
   authChangeIn,
-  bytesWithoutTicket,
-  commandIn,
+  bytesWithoutRequestId,
   decodeCommand,
   encodeCommand,
-  hasTicket,
+  hasRequestId,
+  tryDecodeCommand,
   withAuthor,
-  withTicket,
+  withRequestId,
 } from './codec/command.js';
-export { carriesTime, isRenewal, putsWithTtl, stampTime, TIME_MS_MAX } from './codec/control.js';
+export { hasTimestamp, isRenewal, putsWithTtl, stampTime, TIME_MS_MAX } from './codec/control.js';
 export { PLAIN_PUT_HEAD, PlainPutReader } from './codec/plain-put.js';
 export { decodeResponse, encodeResponse } from './codec/response.js';
 export type { HeldHistory } from './history/held-history.js';
@@ -24,9 +24,9 @@ export * from './model/auth-types.js';
 export type { StoreOptions } from './model/options.js';
 export type { Platform } from './model/platform.js';
 export * from './model/types.js';
-export { isUnread, type LongAnswer, unreadRange } from './read/long-response.js';
-export { FEW_STEPS, nextSlice, type RangeInSlices, SLICE_STEPS, slicesThrough } from './read/range.js';
-export { AbortedRead, type RangeWalk, unlessUnder } from './read/range-walk.js';
+export { hasPostponedReads, type LongResponse, postponedRangeResponse } from './read/long-response.js';
+export { CHEAP_READ_STEPS_MAX, nextSlice, type RangeInSlices, SLICE_STEPS, wrapRangeInSlices } from './read/range.js';
+export { AbortedRead, type RangeWalk, withExclusionPrefixes } from './read/range-walk.js';
 export type { StoreLoader } from './snapshot/loader.js';
 export type { FrozenStore, SnapshotChunks, StateHeader, StoreHash } from './snapshot/snapshot.js';
 export { StateCopy, StateSummary } from './snapshot/state-copy.js';
@@ -40,13 +40,13 @@ export {
   WATCH_LIMITS,
   type WatchEvent,
   type Watcher,
-  type WatchHubOwner,
+  type WatchHubDependencies,
   type WatchLimits,
   type WatchOptions,
   type WatchSink,
   type WatchStats,
 } from './watch/types.js';
-export type { Applied } from './write/applied.js';
+export type { ApplyResult } from './write/applied.js';
 export { mayPut, RENEWAL_SLACK_MS_MAX, renewalSlackMs } from './write/control.js';
 export { Cost, costOf } from './write/cost.js';
 export { isReadOnly, TXN_OPERATIONS_MAX, validateOperation } from './write/txn.js';

@@ -17,14 +17,14 @@
  * A refused command changes nothing. Nearly all refusals are decided before the first write; for the rest, writer.ts rolls the writes back.
  */
 
-import type { Demand } from './auth/judge.js';
-import { Rights } from './auth/permissions.js';
+import type { AccessRequest } from './auth/judge.js';
+import { AuthStore } from './auth/permissions.js';
 import { BrowseView } from './browse/view.js';
 import { unreachable } from './bytes/bytes.js';
 import { type ControlOperation, isControl } from './codec/control.js';
 import { PlainPutReader } from './codec/plain-put.js';
 import { Sweeper } from './history/compaction.js';
-import { Debt } from './history/debt.js';
+import { SweepDebt } from './history/debt.js';
 import { HeldHistory } from './history/held-history.js';
 import { changesOf, type KeyChange } from './history/key-changes.js';
 import { checkKeyspace } from './keyspace/invariants.js';
@@ -60,24 +60,24 @@ import {
   usesReserve,
   type WriteLimits,
 } from './model/types.js';
-import { EarlierCounts } from './read/earlier-counts.js';
-import { isFewEnough, type LongAnswer, type WalkNow } from './read/long-response.js';
-import { checkRevision, nextSlice, type RangeInSlices, readRange, slicesThrough } from './read/range.js';
+import { PastRevisionCounts } from './read/earlier-counts.js';
+import { canPostponeReads, type LongResponse, type StartWalk } from './read/long-response.js';
+import { checkRevision, nextSlice, type RangeInSlices, readRange, wrapRangeInSlices } from './read/range.js';
 import { RangeWalk } from './read/range-walk.js';
 import type { ReadView } from './read/read-view.js';
 import type { FrozenStoreState } from './snapshot/frozen-state.js';
 import { EMPTY_STATE, type LoadedState, StoreLoader } from './snapshot/loader.js';
 import { FrozenStore, hashSnapshot, StateHasher, type StoreHash } from './snapshot/snapshot.js';
-import type { Applied } from './write/applied.js';
+import type { ApplyResult } from './write/applied.js';
 import { Control } from './write/control.js';
-import type { KeptReads } from './write/kept-results.js';
-import { MARKED_DELETION_KEYS_MIN } from './write/lazy-deletion.js';
+import type { CachedReads } from './write/kept-results.js';
+import { LAZY_DELETION_KEYS_MIN } from './write/lazy-deletion.js';
 import { LeaseQueries } from './write/lease-queries.js';
-import { NumberedCommands } from './write/numbered.js';
+import { Deduplicator } from './write/numbered.js';
 import { PendingDeletions } from './write/pending-deletions.js';
-import { isUnhindered, runPlainPut } from './write/plain-put.js';
+import { passesAllChecks, runPlainPut } from './write/plain-put.js';
 import type { RevisionDates } from './write/revision-dates.js';
-import { scansTooMuch } from './write/scans.js';
+import { exceedsScanLimit } from './write/scans.js';
 import { choosePath, isReadOnly, TXN_OPERATIONS_MAX, validateOperation } from './write/txn.js';
 import { KeyspaceWriter, NO_EVENTS, refusal, refused } from './write/writer.js';
 
@@ -89,18 +89,18 @@ export class Store extends LeaseQueries {
   /** Only history-scan.ts, the count of work (cost.ts), the leader's background tasks and tests read this field from outside. */
   readonly keyspace: Keyspace;
   readonly readers: Readers;
-  readonly debt: Debt;
+  readonly sweepDebt: SweepDebt;
   /** The wall-clock times of revisions. The state machine records the log's time entries here. */
   readonly dates: RevisionDates;
-  readonly numbered: NumberedCommands;
+  readonly deduplicator: Deduplicator;
   readonly #control: Control;
   /** Number of keys that the last sweep() worked on. */
   lastSweptKeys = 0;
   readonly #sweeper: Sweeper;
   readonly #txnOperationsMax: number;
   readonly #plainPut: PlainPutReader;
-  readonly #earlierCounts: EarlierCounts;
-  readonly #markedKeysMin: number;
+  readonly #pastRevisionCounts: PastRevisionCounts;
+  readonly #lazyDeletionKeysMin: number;
   readonly #deletions: PendingDeletions;
   #revision: number;
   #compactRevision: number;
@@ -120,31 +120,31 @@ export class Store extends LeaseQueries {
   constructor(platform: Platform, options: StoreOptions = {}, loaded?: LoadedState) {
     const keyspace = loaded?.keyspace ?? new Keyspace(platform, options.slabBytes ?? SLAB_BYTES_DEFAULT);
     const state = loaded ?? EMPTY_STATE;
-    const rights = new Rights(platform, keyspace.judgedLeases, () => this.clusterVersion, loaded?.rights);
-    const control = new Control(platform, keyspace.leases, state, rights);
+    const authStore = new AuthStore(platform, keyspace.leasesForAuth, () => this.clusterVersion, loaded?.auth);
+    const control = new Control(platform, keyspace.leases, state, authStore);
     super(control);
     this.#control = control;
     if (options.sharesKeyLeases === true) control.sharedKeyLeasesSince = 0;
     this.#platform = platform;
     this.#plainPut = new PlainPutReader(platform);
     this.keyspace = keyspace;
-    this.#earlierCounts = new EarlierCounts(keyspace);
+    this.#pastRevisionCounts = new PastRevisionCounts(keyspace);
     this.#deletions = new PendingDeletions(keyspace);
     this.#revision = state.revision;
     this.#compactRevision = state.compactRevision;
     this.dates = this.#control.revisionDates;
-    this.numbered = new NumberedCommands(platform, this.#control);
+    this.deduplicator = new Deduplicator(platform, this.#control);
     this.readers = new Readers(this.keyspace, options.slowReadersBytesMax, (from) => {
-      this.#sweeper.readerLeft(from < this.#compactRevision);
+      this.#sweeper.onReaderReleased(from < this.#compactRevision);
       if (from < this.#compactRevision) this.#trimChanges();
     });
-    this.debt = new Debt(this.keyspace);
+    this.sweepDebt = new SweepDebt(this.keyspace);
     // Tell the Sweeper, which frees old versions, that its work is done up to the compacted revision. A snapshot contains no compacted
     // versions.
     this.#sweeper = new Sweeper(this.keyspace, this.readers, this.#compactRevision);
     this.#txnOperationsMax = options.txnOperationsMax ?? TXN_OPERATIONS_MAX;
     this.collectEvents = options.collectEvents ?? true;
-    this.#markedKeysMin = options.markedKeysMin ?? MARKED_DELETION_KEYS_MIN;
+    this.#lazyDeletionKeysMin = options.markedKeysMin ?? LAZY_DELETION_KEYS_MIN;
   }
 
   /** Returns a loader that builds a store from the output of FrozenStore.chunks(). The loader accepts the bytes in pieces of any size. */
@@ -154,8 +154,8 @@ export class Store extends LeaseQueries {
   }
 
   /** Releases the memory that StoreLoader.preallocate() reserved and that no write has used. */
-  endExpecting(): void {
-    this.keyspace.slabs.endExpecting(0);
+  releasePreallocated(): void {
+    this.keyspace.slabs.releasePreallocated(0);
   }
 
   /** Revision of the last change; 1 in an empty store. */
@@ -231,17 +231,21 @@ export class Store extends LeaseQueries {
   }
 
   get auth(): AuthState {
-    return this.#control.rights.state;
+    return this.#control.authStore.state;
   }
 
   /** Returns an error code if the request is denied, otherwise undefined. Everything is allowed while authentication is disabled. */
-  refusalOf(author: Author | undefined, demand: Demand, ifCostly?: 'allowed' | 'denied'): AuthErrorCode | undefined {
-    return this.#control.rights.refusalOf(author, demand, ifCostly);
+  refusalOf(
+    author: Author | undefined,
+    demand: AccessRequest,
+    ifCostly?: 'allowed' | 'denied',
+  ): AuthErrorCode | undefined {
+    return this.#control.authStore.refusalOf(author, demand, ifCostly);
   }
 
   /** Returns the keys that the author may read, or undefined for all keys. */
   readableBy(author: Author | undefined): KeyRanges | undefined {
-    return this.#control.rights.readableBy(author);
+    return this.#control.authStore.readableBy(author);
   }
 
   /** Keeps the changes from `revision` on readable by historyScan(), whatever is compacted later. */
@@ -253,43 +257,50 @@ export class Store extends LeaseQueries {
    * Applies a command. If the command is rejected, returns an error response instead of throwing. `resultsMax` is the maximum number of
    * key-values that the command's range reads and deletions may return. With `mayPostpone`, large reads are left to Applied.walks.
    */
-  apply(command: Command, resultsMax: number = Number.POSITIVE_INFINITY, mayPostpone = false): Applied {
-    const { rights } = this.#control;
-    this.#control.advance(command);
-    if (!rights.state.isEnabled) return this.#applyOnce(command, resultsMax, mayPostpone);
+  apply(command: Command, resultsMax: number = Number.POSITIVE_INFINITY, mayPostpone = false): ApplyResult {
+    const { authStore } = this.#control;
+    this.#control.advanceTime(command);
+    if (!authStore.state.isEnabled) return this.#applyOnce(command, resultsMax, mayPostpone);
     const { operation, author } = command;
-    const denied = rights.refusalOf(author, operation);
+    const denied = authStore.refusalOf(author, operation);
     if (denied !== undefined) {
-      if (isControl(operation)) this.#control.advance(operation);
+      if (isControl(operation)) this.#control.advanceTime(operation);
       return refused(denied);
     }
     const before = this.#revision;
     const applied = this.#applyOnce(command, resultsMax, mayPostpone);
-    if (this.#revision > before) rights.authors.note(before + 1, author);
+    if (this.#revision > before) authStore.authors.record(before + 1, author);
     return applied;
   }
 
-  #applyOnce(command: Command, resultsMax: number, mayPostpone: boolean): Applied {
+  #applyOnce(command: Command, resultsMax: number, mayPostpone: boolean): ApplyResult {
     if (command.ticket === undefined) return this.#apply(command, resultsMax, mayPostpone);
-    return this.numbered.apply(command, command.ticket, (kept) => this.#apply(command, resultsMax, mayPostpone, kept));
+    return this.deduplicator.apply(command, command.ticket, (cachedReads) =>
+      this.#apply(command, resultsMax, mayPostpone, cachedReads),
+    );
   }
 
-  #apply({ operation, limits, author }: Command, resultsMax: number, mayPostpone: boolean, kept?: KeptReads): Applied {
+  #apply(
+    { operation, limits, author }: Command,
+    resultsMax: number,
+    mayPostpone: boolean,
+    cachedReads?: CachedReads,
+  ): ApplyResult {
     switch (operation.kind) {
       case 'put':
       case 'delete':
       case 'txn': {
-        const walkNow = mayPostpone && isFewEnough(operation) ? this.#walkNow : undefined;
-        return this.#write(operation, this.#writer(limits, resultsMax, walkNow, kept));
+        const startWalk = mayPostpone && canPostponeReads(operation) ? this.#startWalk : undefined;
+        return this.#write(operation, this.#writer(limits, resultsMax, startWalk, cachedReads));
       }
       case 'auth': {
-        const denied = this.#control.changeRights(operation, this.#revision);
+        const denied = this.#control.applyAuthChange(operation, this.#revision);
         return denied ? refused(denied) : { response: { kind: 'auth', revision: this.#revision }, events: NO_EVENTS };
       }
       case 'compact':
         return { response: this.#compact(operation), events: NO_EVENTS };
       case 'raise-revision':
-        return { response: this.#raise(operation), events: NO_EVENTS };
+        return { response: this.#applyRaiseRevision(operation), events: NO_EVENTS };
       case 'lease-grant':
       case 'lease-renew':
       case 'lease-revoke':
@@ -305,28 +316,29 @@ export class Store extends LeaseQueries {
    * Applies a plain put straight from its encoded bytes, with the result that apply() would have. Returns undefined, without changing
    * anything, if the caller must use apply() instead. If `isAwaited` is false, the response may lack the previous key-value.
    */
-  applyPlainPut(bytes: Uint8Array, start: number, end: number, isAwaited = true): Applied | undefined {
+  applyPlainPut(bytes: Uint8Array, start: number, end: number, isAwaited = true): ApplyResult | undefined {
     const put = this.#plainPut.read(bytes, start, end);
     const control = this.#control;
-    if (put === undefined || !isUnhindered(this.keyspace, control, put)) return undefined;
-    const { operation, ticket, author } = put;
-    const session = ticket && this.numbered.enterFirst(author, ticket);
-    if (ticket !== undefined && session === undefined) return undefined;
-    control.advance(put);
+    if (put === undefined || !passesAllChecks(this.keyspace, control, put)) return undefined;
+    const { operation, ticket: requestId, author } = put;
+    const session = requestId && this.deduplicator.beginFirstAttempt(author, requestId);
+    if (requestId !== undefined && session === undefined) return undefined;
+    control.advanceTime(put);
     const isRead = isAwaited || session !== undefined;
     const applied = runPlainPut(this.keyspace, control, operation, ++this.#revision, isRead, this.collectEvents);
-    if (control.rights.state.isEnabled) control.rights.authors.note(this.#revision, author);
-    if (ticket !== undefined && session !== undefined) this.numbered.keep(session, ticket, applied.response);
+    if (control.authStore.state.isEnabled) control.authStore.authors.record(this.#revision, author);
+    if (requestId !== undefined && session !== undefined)
+      this.deduplicator.cacheResult(session, requestId, applied.response);
     return applied;
   }
 
-  #write(operation: PutOperation | DeleteOperation | TxnOperation, writer: KeyspaceWriter): Applied {
-    const invalid = validateOperation(operation, this.#txnOperationsMax) ?? this.#control.alarmAgainst(operation);
+  #write(operation: PutOperation | DeleteOperation | TxnOperation, writer: KeyspaceWriter): ApplyResult {
+    const invalid = validateOperation(operation, this.#txnOperationsMax) ?? this.#control.blockingAlarm(operation);
     if (invalid !== undefined) return refused(invalid);
     let response: Response;
     switch (operation.kind) {
       case 'put':
-        response = this.#scanRefusal(operation) ?? writer.checkPut(operation) ?? writer.put(operation);
+        response = this.#checkScanLimit(operation) ?? writer.checkPut(operation) ?? writer.put(operation);
         break;
       case 'delete':
         response = writer.delete(operation);
@@ -336,7 +348,7 @@ export class Store extends LeaseQueries {
         break;
     }
     this.#revision = writer.revisionNow;
-    if (this.keyspace.leases.left.length > 0) this.keyspace.endLeft();
+    if (this.keyspace.leases.detachedFrom.length > 0) this.keyspace.endEmptyLeases();
     const { changedEvents: events, deletions, deferred, hasTooManyResults, hasTooManyEvents, walks } = writer;
     const isPartial = deletions.length > 0;
     if (!isPartial && !hasTooManyResults && !hasTooManyEvents && walks === undefined) return { response, events };
@@ -344,26 +356,39 @@ export class Store extends LeaseQueries {
     return { response, events, isPartial, deferred, hasTooManyResults, hasTooManyEvents, walks };
   }
 
-  #writer(limits: WriteLimits | undefined, resultsMax = Infinity, walkNow?: WalkNow, kept?: KeptReads): KeyspaceWriter {
+  #writer(
+    limits: WriteLimits | undefined,
+    resultsMax = Infinity,
+    startWalk?: StartWalk,
+    cachedReads?: CachedReads,
+  ): KeyspaceWriter {
     const watchedWithin = this.collectEvents ? this.watchedWithin : undefined;
     const { keyspace, eventsMax, deferredKeysMin, revision, compactRevision } = this;
-    const demand = { watchedWithin, eventsMax, deferredKeysMin, resultsMax, walkNow, kept };
-    return new KeyspaceWriter(keyspace, revision, compactRevision, limits, demand, this.#markedKeysMin, this.#control);
+    const demand = { watchedWithin, eventsMax, deferredKeysMin, resultsMax, startWalk, cachedReads };
+    return new KeyspaceWriter(
+      keyspace,
+      revision,
+      compactRevision,
+      limits,
+      demand,
+      this.#lazyDeletionKeysMin,
+      this.#control,
+    );
   }
 
   /**
    * Applies a lease or alarm operation. While the `corrupt` alarm is active, only alarm operations and lease renewals succeed. This matches
    * etcd, where renewals bypass the log and so are not blocked by the alarm.
    */
-  #applyControl(operation: ControlOperation, author: Author | undefined): Applied {
+  #applyControl(operation: ControlOperation, author: Author | undefined): ApplyResult {
     const control = this.#control;
-    control.advance(operation);
+    control.advanceTime(operation);
     if (operation.kind === 'alarm') {
       const alarms = control.setAlarm(operation);
       return { response: { kind: 'alarm', revision: this.#revision, alarms }, events: NO_EVENTS };
     }
     if (operation.kind === 'lease-renew') return this.#leaseResponse(control.renew(operation.lease));
-    if (operation.kind === 'lease-expire' && operation.date !== undefined) control.mark(operation.date);
+    if (operation.kind === 'lease-expire' && operation.date !== undefined) control.syncWallClock(operation.date);
     if (control.hasAlarm('corrupt')) return refused('corrupt');
     switch (operation.kind) {
       case 'lease-grant':
@@ -383,14 +408,14 @@ export class Store extends LeaseQueries {
     }
   }
 
-  #leaseResponse(outcome: LeaseInfo | StoreErrorCode): Applied {
+  #leaseResponse(outcome: LeaseInfo | StoreErrorCode): ApplyResult {
     if (typeof outcome === 'string') return refused(outcome);
     const { lease, ttlSeconds } = outcome;
     return { response: { kind: 'lease', revision: this.#revision, lease, ttlSeconds }, events: NO_EVENTS };
   }
 
   /** Removes the leases, which must exist. Each lease has its keys deleted in a revision of its own [E28]. */
-  #endLeases(leases: readonly LeaseId[]): Applied {
+  #endLeases(leases: readonly LeaseId[]): ApplyResult {
     const events: StoreEvent[] = [];
     const deferred: KeyRange[] = [];
     let isPartial = false;
@@ -406,17 +431,17 @@ export class Store extends LeaseQueries {
       hasTooManyEvents ||= writer.hasTooManyEvents;
       for (const event of writer.changedEvents) events.push(event);
     }
-    this.keyspace.endLeft();
+    this.keyspace.endEmptyLeases();
     const response = { kind: 'lease-end', revision: this.#revision, ended: leases } as const;
     return { response, events, isPartial, deferred, hasTooManyEvents };
   }
 
-  #scanRefusal(operation: Operation): Response | undefined {
-    return scansTooMuch(operation, this.keyspace, this.clusterVersion) ? refusal('too-many-operations') : undefined;
+  #checkScanLimit(operation: Operation): Response | undefined {
+    return exceedsScanLimit(operation, this.keyspace, this.clusterVersion) ? refusal('too-many-operations') : undefined;
   }
 
   #transaction(writer: KeyspaceWriter, operation: TxnOperation): Response {
-    const refused = this.#scanRefusal(operation);
+    const refused = this.#checkScanLimit(operation);
     if (refused !== undefined) return refused;
     const path = choosePath(operation, this.keyspace);
     return writer.checkTransaction(operation, path) ?? writer.transaction(operation, path);
@@ -434,7 +459,7 @@ export class Store extends LeaseQueries {
     return { kind: 'compact', revision: this.#revision };
   }
 
-  #raise({ revision }: RaiseRevisionOperation): Response {
+  #applyRaiseRevision({ revision }: RaiseRevisionOperation): Response {
     if (this.#control.hasAlarm('corrupt')) return refusal('corrupt');
     if (revision > REVISION_MAX) return refusal('future-revision');
     this.raiseRevision(Math.max(1, revision + 1 - this.#revision));
@@ -456,7 +481,7 @@ export class Store extends LeaseQueries {
     const { changes, pins } = this.keyspace;
     changes.trim(this.readers.firstIndexed(this.#compactRevision));
     pins.indexBytes = changes.bytesBelow(this.#compactRevision);
-    this.#earlierCounts.compacted(this.#compactRevision);
+    this.#pastRevisionCounts.compacted(this.#compactRevision);
   }
 
   /** Reads a range of keys, either at the latest revision or at an older one. */
@@ -485,15 +510,15 @@ export class Store extends LeaseQueries {
   }
 
   /** Starts a postponed read, which counts keys incrementally. PastRevisionCounts would block once for each range of the command. */
-  readonly #walkNow: WalkNow = (operation, revision) =>
+  readonly #startWalk: StartWalk = (operation, revision) =>
     this.#walk({ ...this.#view(), earlier: undefined, root: this.keyspace.tree.freeze(), revision }, operation);
 
   /** Like range(), but reads incrementally from a frozen view, so later commands do not affect the result. Call release() when done. */
   rangeInSlices(operation: RangeOperation): RangeInSlices | ErrorResponse {
     const walk = this.walkRange(operation);
     if ('kind' in walk) return walk;
-    walk.keep();
-    return slicesThrough(walk, { next: () => nextSlice(walk), release: () => walk.release() });
+    walk.retain();
+    return wrapRangeInSlices(walk, { next: () => nextSlice(walk), release: () => walk.release() });
   }
 
   /** A view of the current state, valid only during this event loop turn. */
@@ -504,7 +529,7 @@ export class Store extends LeaseQueries {
       revision: this.#revision,
       compactRevision: this.#compactRevision,
       compare: this.#platform.compare,
-      earlier: this.#earlierCounts,
+      earlier: this.#pastRevisionCounts,
     };
   }
 
@@ -514,8 +539,8 @@ export class Store extends LeaseQueries {
   }
 
   /** Like query(), but postpones large reads. */
-  longQuery(operation: TxnOperation): Response | LongAnswer {
-    const writer = this.#writer(undefined, Number.POSITIVE_INFINITY, this.#walkNow);
+  longQuery(operation: TxnOperation): Response | LongResponse {
+    const writer = this.#writer(undefined, Number.POSITIVE_INFINITY, this.#startWalk);
     const response = this.#query(operation, writer);
     return writer.walks === undefined ? response : { response, walks: writer.walks };
   }
@@ -534,12 +559,12 @@ export class Store extends LeaseQueries {
 
   /** Returns up to `changesMax` uncompacted changes of a key, newest first. */
   changesOf(key: Key, changesMax: number): readonly KeyChange[] {
-    return changesOf(this, this.#control.rights.authors, key, changesMax);
+    return changesOf(this, this.#control.authStore.authors, key, changesMax);
   }
 
   /** Returns a view for the functions in browse/. Call its release() when done. */
   browse(): BrowseView {
-    return new BrowseView(this.#platform, this, this.#control.rights);
+    return new BrowseView(this.#platform, this, this.#control.authStore);
   }
 
   #state(root: Node): FrozenStoreState {
@@ -578,12 +603,12 @@ export class Store extends LeaseQueries {
    * from a write, a compaction or the end of a reader.
    */
   sweep(keysMax: number): boolean {
-    const expanded = this.#deletions.expand(keysMax);
+    const expanded = this.#deletions.writeTombstones(keysMax);
     const isSweeping = this.#sweeper.sweep(keysMax, this.#compactRevision);
-    this.lastSweptKeys = expanded + keysMax - this.#sweeper.unusedKeys;
+    this.lastSweptKeys = expanded + keysMax - this.#sweeper.unusedBudget;
     const hasAborted = this.readers.enforceLimits(this.#compactRevision);
     const hasMore = isSweeping || hasAborted || this.#deletions.size > 0;
-    this.debt.paid(keysMax, hasMore);
+    this.sweepDebt.recordSweep(keysMax, hasMore);
     return hasMore;
   }
 
@@ -610,6 +635,12 @@ export class Store extends LeaseQueries {
   /** Checks the store's internal invariants and throws on a violation. Takes linear time; intended for tests. */
   checkInvariants(): void {
     const indexedRevision = this.readers.firstIndexed(this.#compactRevision);
-    checkKeyspace(this.keyspace, this.#revision, this.#compactRevision, indexedRevision, this.#sweeper.removed);
+    checkKeyspace(
+      this.keyspace,
+      this.#revision,
+      this.#compactRevision,
+      indexedRevision,
+      this.#sweeper.removedTombstones,
+    );
   }
 }

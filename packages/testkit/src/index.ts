@@ -1,7 +1,7 @@
 /** @quorate/testkit: clusters of processes, contract suites and ways to wait. Tests import servers/ by module, since it loads the server. */
 
-export { isOwnFailure, OWN_FAILURE, spoil, spoilt } from './common/any-value.js';
-export { compiled } from './common/compiled.js';
+export { corruptedCopy, corruptField, isUserCodeError, USER_CODE_ERROR } from './common/any-value.js';
+export { compileErrorsOf } from './common/compiled.js';
 export { installerEnvironment } from './common/installer.js';
 export { rounds } from './common/rounds.js';
 export { type IssuedFiles, TestCa } from './common/test-ca.js';

@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { lagMsOf, percentile, pointOf, windowOf } from '../src/pages/cluster/rates.js';
 import { healthSentence, quorumAfter } from '../src/pages/cluster/sentence.js';
-import type { Health, MemberFigures, MemberView, Overview } from '../src/protocol/cluster.js';
+import type { Health, MemberStats, MemberView, Overview } from '../src/protocol/cluster.js';
 
 const BOUNDS = [0.001, 0.002, 0.004];
 
-function figuresAt(second: number, changes: Partial<MemberFigures> = {}): MemberFigures {
+function figuresAt(second: number, changes: Partial<MemberStats> = {}): MemberStats {
   const times = { bounds: BOUNDS, cumulative: [0, 100 * second, 100 * second, 100 * second] };
   const counts = { revision: 100 * second, appliedIndex: 100 * second, commitIndex: 100 * second, reads: 10 * second };
   return {
@@ -17,10 +17,10 @@ function figuresAt(second: number, changes: Partial<MemberFigures> = {}): Member
     readSeconds: times,
     ...counts,
     ...changes,
-  } as MemberFigures;
+  } as MemberStats;
 }
 
-function sampleAt(second: number, other: MemberFigures = figuresAt(second)): { overview: Overview } {
+function sampleAt(second: number, other: MemberStats = figuresAt(second)): { overview: Overview } {
   const members = [
     { id: 'a', figures: figuresAt(second) },
     { id: 'b', figures: other },

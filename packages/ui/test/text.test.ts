@@ -1,7 +1,7 @@
 /** Tests how keys become text that cannot mislead. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { fromBase64, piecesOf, shellWord, toBase64, visibleText } from '../src/common/text.js';
+import { fromBase64, piecesOf, shellQuote, toBase64, visibleText } from '../src/common/text.js';
 
 test('ordinary text in any script stays as it is', () => {
   for (const text of ['config/a b', 'größe/日本語/שלום/🙂', '<b>&amp;</b>']) {
@@ -32,12 +32,12 @@ test('a megabyte survives base64', () => {
 });
 
 test('a word for a shell is quoted if a shell would act on it', () => {
-  assert.deepEqual(['a/b', '', '$(x)', "it's"].map(shellWord), ['a/b', "''", "'$(x)'", "'it'\\''s'"]);
+  assert.deepEqual(['a/b', '', '$(x)', "it's"].map(shellQuote), ['a/b', "''", "'$(x)'", "'it'\\''s'"]);
 });
 
 test('a word for a shell has no character that a terminal would act on', () => {
   // Ctrl-U erases the line so far, including the opening quote.
-  assert.equal(shellWord('a\x15id\n'), String.raw`'a'$'\x15''id'$'\x0a'''`);
-  assert.equal(shellWord('\u202e'), String.raw`''$'\xe2\x80\xae'''`);
-  assert.equal(shellWord('a\\'), String.raw`'a'\\''`);
+  assert.equal(shellQuote('a\x15id\n'), String.raw`'a'$'\x15''id'$'\x0a'''`);
+  assert.equal(shellQuote('\u202e'), String.raw`''$'\xe2\x80\xae'''`);
+  assert.equal(shellQuote('a\\'), String.raw`'a'\\''`);
 });

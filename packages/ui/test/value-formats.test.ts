@@ -1,7 +1,15 @@
 /** Showing a value as JSON or hex must never change it. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { bytesOfHex, compactJson, formatsOf, hexError, hexOf, indentJson, show } from '../src/pages/keys/formats.js';
+import {
+  bytesOfHex,
+  compactJson,
+  formatsOf,
+  formatValue,
+  hexError,
+  hexOf,
+  indentJson,
+} from '../src/pages/keys/formats.js';
 import { problemOf } from '../src/pages/work/job-value.js';
 
 test('JSON keeps its numbers, escapes, order and repeated members when it is indented and compacted', () => {
@@ -41,8 +49,9 @@ test('a value opens in the format that shows it best', () => {
 });
 
 test('JSON of several lines is shown with its own line ends and indentation', () => {
-  for (const text of ['{\r\n\t"a": 1\r\n}\r\n', '{"a":1}\n']) assert.equal(show({ base64: '', text }, 'json'), text);
-  assert.equal(show({ base64: '', text: '{"a":1}' }, 'json'), '{\n  "a": 1\n}');
+  for (const text of ['{\r\n\t"a": 1\r\n}\r\n', '{"a":1}\n'])
+    assert.equal(formatValue({ base64: '', text }, 'json'), text);
+  assert.equal(formatValue({ base64: '', text: '{"a":1}' }, 'json'), '{\n  "a": 1\n}');
 });
 
 test('a job may have no number that the queue would round', () => {

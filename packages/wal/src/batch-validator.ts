@@ -14,7 +14,7 @@ export interface WalBatch {
   readonly mustSync: boolean;
 }
 
-export interface Pending {
+export interface PendingBatch {
   readonly batch: WalBatch;
   /** Upper bound on the encoded size of the batch's records. */
   readonly recordBytes: number;
@@ -33,7 +33,7 @@ export class BatchValidator {
   }
 
   /** Checks that the batch continues the log, so that no broken history is written [B31] [B50] [B52]. */
-  accept(batch: WalBatch, done: DiskDone): Pending {
+  accept(batch: WalBatch, done: DiskDone): PendingBatch {
     let before = this.#acceptedHardState;
     let last = this.#acceptedLast;
     let recordBytes = 2 * HARD_STATE_BYTES;
@@ -52,7 +52,8 @@ export class BatchValidator {
       const follows = entry === entries[0] ? index <= lastIndex + 1 : index === lastIndex + 1;
       const ascends = index <= lastIndex || term >= lastTerm;
       const isSafe = Number.isSafeInteger(index) && Number.isSafeInteger(term) && data.length <= ENTRY_DATA_BYTES_MAX;
-      if (!(isSafe && follows && ascends && index > before.commit)) refuse(entry, before.commit, lastIndex, lastTerm);
+      if (!(isSafe && follows && ascends && index > before.commit))
+        throwInvalidEntry(entry, before.commit, lastIndex, lastTerm);
       lastIndex = index;
       lastTerm = term;
       recordBytes += ENTRY_OVERHEAD_BYTES + data.length;
@@ -77,7 +78,7 @@ export class BatchValidator {
 }
 
 /** Throws an error that explains why `entry` cannot be appended to the log. */
-function refuse({ index, term, data }: Entry, commit: number, lastIndex: number, lastTerm: number): never {
+function throwInvalidEntry({ index, term, data }: Entry, commit: number, lastIndex: number, lastTerm: number): never {
   assert(Number.isSafeInteger(index) && Number.isSafeInteger(term), `entry ${index} of term ${term}`);
   assert(data.length <= ENTRY_DATA_BYTES_MAX, `entry ${index} has ${data.length} bytes`);
   assert(index > commit, `entry ${index} would replace a committed one (commit ${commit})`);

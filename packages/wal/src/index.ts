@@ -6,7 +6,7 @@ export { WalError } from './format/errors.js';
 export { SECTOR_MARKER } from './format/sectors.js';
 export { decodeSegmentHeader, SEGMENT_HEADER_BYTES, type SegmentHeader, WAL_DIRECTORY } from './format/segment.js';
 export {
-  type DirectoryIds,
+  type ClusterAndMemberIds,
   readSnapshotHeader,
   type SnapshotHeader,
   snapshotHeaderBytes,
@@ -26,7 +26,7 @@ export { PayloadMemory } from './payload-memory.js';
 export { READ_WINDOW_BYTES } from './read-window.js';
 export { logBytes, type RecoveredWal, recoverWal } from './recovery.js';
 export type { WrittenSegment } from './segment-info.js';
-export { type FrameReading, SegmentReader } from './segment-reader.js';
+export { type FrameReadResult, SegmentReader } from './segment-reader.js';
 export {
   listSnapshots,
   readSnapshot,

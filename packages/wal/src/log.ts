@@ -17,15 +17,15 @@ import { assert } from '@quorate/common/assert';
 import type { Clock, Disk, DiskDone, DiskError, Platform } from '@quorate/io';
 import type { HardState } from '@quorate/raft';
 import type { LogPosition } from '@quorate/raft/internal';
-import { BatchValidator, type Pending, type WalBatch } from './batch-validator.js';
+import { BatchValidator, type PendingBatch, type WalBatch } from './batch-validator.js';
 import { FRAME_HEADER_BYTES } from './format/frame.js';
 import { FrameWriter } from './format/frame-writer.js';
 import { ENTRY_DATA_BYTES_MAX, ENTRY_OVERHEAD_BYTES, HARD_STATE_BYTES, RESET_BYTES } from './format/record.js';
 import { fileBytesMax } from './format/sectors.js';
 import { encodeSegmentHeader, SEGMENT_BYTES_MAX, SEGMENT_HEADER_BYTES, WAL_DIRECTORY } from './format/segment.js';
-import type { LogMarks } from './marks.js';
+import type { LogSizeEstimator } from './marks.js';
 import { type PreparedSegment, SegmentPreparer } from './preparer.js';
-import { type SegmentInfo, segmentInfo, type WrittenSegment, writtenOf } from './segment-info.js';
+import { type SegmentInfo, segmentInfo, type WrittenSegment, writtenSegmentsOf } from './segment-info.js';
 import { SegmentRemover } from './segment-remover.js';
 import { SNAPSHOT_DIRECTORY } from './snapshot-file.js';
 import { type DiskStep, inOrder } from './steps.js';
@@ -40,7 +40,7 @@ export const FIRST_SEGMENT_BYTES: number = 4 * 1024 * 1024;
  */
 const SEGMENT_GROWTH = 1.25;
 /** Queued batches are combined into one write until the write reaches this size. */
-export const GATHERED_BYTES: number = 4 * 1024 * 1024;
+export const GROUP_COMMIT_BYTES: number = 4 * 1024 * 1024;
 /**
  * Maximum number of written log bytes that may remain unsynced. A write may skip its sync only if it changes nothing but the commit index
  * and stays within this limit.
@@ -50,7 +50,7 @@ export const UNSYNCED_BYTES_MAX: number = 64 * 1024;
 assert(FIRST_SEGMENT_BYTES >= SEGMENT_BYTES_MIN && SEGMENT_BYTES_DEFAULT <= SEGMENT_BYTES_MAX, 'sizes of segments fit');
 assert(SEGMENT_HEADER_BYTES + FRAME_HEADER_BYTES < SEGMENT_BYTES_MIN, 'the smallest segment has room for a frame');
 // The frame header stores the payload length and the unsynced byte count in 32-bit fields.
-assert(ENTRY_DATA_BYTES_MAX + GATHERED_BYTES + UNSYNCED_BYTES_MAX < 2 ** 31, 'one write fits into 32 bits');
+assert(ENTRY_DATA_BYTES_MAX + GROUP_COMMIT_BYTES + UNSYNCED_BYTES_MAX < 2 ** 31, 'one write fits into 32 bits');
 
 export interface WalOptions {
   /** Size of a segment file, the unit in which the log grows and shrinks. Normally SEGMENT_BYTES_DEFAULT. */
@@ -77,7 +77,7 @@ export interface WalState {
   readonly chain: number;
   readonly last: LogPosition;
   readonly hardState: HardState;
-  readonly marks: LogMarks;
+  readonly sizeEstimator: LogSizeEstimator;
   /**
    * A write that repairs the last segment at startup. The write has two parts:
    * - the end of the log, unchanged, because those bytes may never have been synced
@@ -85,14 +85,14 @@ export interface WalState {
    */
   readonly rewrite: { readonly offset: number; readonly bytes: Uint8Array };
   /** Path of a segment that was created but never used. */
-  readonly unused: string | undefined;
+  readonly unusedSegment: string | undefined;
   /** The snapshot's position, at which the log must restart. Set only if the log ends before the snapshot or contradicts it. */
   readonly reset: LogPosition | undefined;
   /** Whether the state was loaded from a snapshot file. */
   readonly hasSnapshot: boolean;
 }
 
-const NOTHING: WalBatch = { hardState: undefined, entries: [], reset: undefined, mustSync: true };
+const EMPTY_BATCH: WalBatch = { hardState: undefined, entries: [], reset: undefined, mustSync: true };
 
 export class Wal {
   readonly #disk: Disk;
@@ -102,11 +102,11 @@ export class Wal {
   readonly #preparer: SegmentPreparer;
   readonly #validator: BatchValidator;
   readonly #remover: SegmentRemover;
-  readonly #marks: LogMarks;
+  readonly #sizeEstimator: LogSizeEstimator;
   readonly #segments: SegmentInfo[];
-  #start: WalState | undefined;
+  #recoveredState: WalState | undefined;
   /** Callbacks waiting for startup to finish. Undefined afterwards. */
-  #starting: DiskDone[] | undefined = [];
+  #startWaiters: DiskDone[] | undefined = [];
 
   // The next three fields describe the last segment: where the next frame goes, how many bytes are durable, and how large the file is.
   #offset: number;
@@ -120,16 +120,16 @@ export class Wal {
   #last: LogPosition;
   #hardState: HardState;
 
-  #queue: Pending[] = [];
+  #queue: PendingBatch[] = [];
   /** True while a write is in flight, and until startup has finished. */
   #busy = true;
   #failure: DiskError | undefined;
-  #closing: DiskDone | undefined;
+  #onClosed: DiskDone | undefined;
   #closed = false;
   /** True if the next write must go into a new segment. */
-  #isLeaving = false;
+  #mustRotate = false;
   /** True while the log syncs the current segment in order to move to the prepared one. */
-  #isChanging = false;
+  #isRotating = false;
   #bytesWritten = 0;
   #pendingBytes = 0;
 
@@ -144,9 +144,9 @@ export class Wal {
     this.#preparer = new SegmentPreparer(disk, (error) => {
       this.#failure ??= error;
     });
-    this.#marks = state.marks;
+    this.#sizeEstimator = state.sizeEstimator;
     this.#segments = state.segments;
-    this.#start = state;
+    this.#recoveredState = state;
     this.#offset = state.offset;
     this.#syncedBytes = state.offset;
     this.#capacityBytes = state.capacityBytes;
@@ -156,7 +156,7 @@ export class Wal {
     this.#hardState = state.hardState;
     this.#validator = new BatchValidator(state.reset ?? state.last, state.hardState);
     this.#remover = new SegmentRemover(disk, state.segments, {
-      isLastDurable: () => this.#starting === undefined && this.#hasDurableFrame(),
+      isLastDurable: () => this.#startWaiters === undefined && this.#hasDurableFrame(),
       released: () => this.#pump(),
     });
   }
@@ -177,18 +177,18 @@ export class Wal {
   }
 
   /** The completely written part of each segment, oldest first. */
-  get written(): readonly WrittenSegment[] {
-    return writtenOf(this.#segments, { endBytes: this.#offset, chain: this.#chain });
+  get writtenSegments(): readonly WrittenSegment[] {
+    return writtenSegmentsOf(this.#segments, { endBytes: this.#offset, chain: this.#chain });
   }
 
   /** The preallocated file that will become the next segment. */
-  get prepared(): PreparedSegment | undefined {
+  get preparedSegment(): PreparedSegment | undefined {
     return this.#preparer.ready;
   }
 
   /** Recreates the preallocated segment file, unless the log is switching to it right now. */
   prepareAgain(): void {
-    if (this.#preparer.state === 'ready' && !this.#isChanging) this.#prepare();
+    if (this.#preparer.state === 'ready' && !this.#isRotating) this.#prepare();
   }
 
   /** True while segments are being removed. */
@@ -197,7 +197,7 @@ export class Wal {
   }
 
   /** Whether a restart would read this segment. */
-  needs(sequence: number): boolean {
+  needsSegment(sequence: number): boolean {
     return sequence >= (this.#segments[0] as SegmentInfo).sequence;
   }
 
@@ -211,14 +211,14 @@ export class Wal {
    * Rotates to a new segment, so that release() can remove segment `sequence` before it is full. Call it until it returns true, which means
    * that a later segment is durable.
    */
-  leave(sequence: number): boolean {
+  rotatePast(sequence: number): boolean {
     if (this.#segment().sequence > sequence) return this.#hasDurableFrame();
-    if (this.#closing !== undefined || this.#closed || this.#offset <= SEGMENT_HEADER_BYTES) return false;
-    this.#isLeaving = true;
+    if (this.#onClosed !== undefined || this.#closed || this.#offset <= SEGMENT_HEADER_BYTES) return false;
+    this.#mustRotate = true;
     if (this.#preparer.state === 'none') this.#prepare();
     // An idle log has no write that could begin the next segment, so append an empty batch. It writes only the hard state, with which each
     // segment starts.
-    if (this.#preparer.state === 'ready' && !this.#busy) this.append(NOTHING, () => {});
+    if (this.#preparer.state === 'ready' && !this.#busy) this.append(EMPTY_BATCH, () => {});
     return false;
   }
 
@@ -229,20 +229,20 @@ export class Wal {
    * [B37].
    */
   whenStarted(done: DiskDone): void {
-    if (this.#starting !== undefined) this.#starting.push(done);
+    if (this.#startWaiters !== undefined) this.#startWaiters.push(done);
     else done(this.#failure);
   }
 
   /** Called exactly once, by recoverWal(). */
   start(): void {
-    const state = this.#start;
+    const state = this.#recoveredState;
     assert(state !== undefined, 'a log is started once');
-    this.#start = undefined;
+    this.#recoveredState = undefined;
     const logSteps = state.segments.length === 0 ? this.#firstSegmentSteps(state) : this.#repairSteps(state);
     const steps = state.hasSnapshot ? [this.#syncSnapshots, ...logSteps] : logSteps;
     if (state.reset !== undefined) {
       const batch: WalBatch = { hardState: state.hardState, entries: [], reset: state.reset, mustSync: true };
-      const done: DiskDone = (error) => this.#started(error);
+      const done: DiskDone = (error) => this.#finishStart(error);
       const recordBytes = RESET_BYTES + 3 * HARD_STATE_BYTES;
       this.#pendingBytes += recordBytes;
       this.#queue.push({ batch, recordBytes, mustSync: true, done });
@@ -250,7 +250,7 @@ export class Wal {
     inOrder(steps, (error) => {
       this.#busy = false;
       if (error !== undefined) this.#failure = error;
-      if (error !== undefined || state.reset === undefined) this.#started(error);
+      if (error !== undefined || state.reset === undefined) this.#finishStart(error);
       this.#pump();
     });
   }
@@ -261,7 +261,7 @@ export class Wal {
    * After a disk error, the member must stop. Every later append then calls `done` synchronously with the same error.
    */
   append(batch: WalBatch, done: DiskDone): void {
-    assert(this.#closing === undefined && !this.#closed, 'append to a closed log');
+    assert(this.#onClosed === undefined && !this.#closed, 'append to a closed log');
     if (this.#failure !== undefined) {
       done(this.#failure);
       return;
@@ -274,7 +274,7 @@ export class Wal {
 
   /** Returns how many bytes of log a restart would replay after a snapshot at `index`, accurate to 64 KiB. */
   bytesAfter(index: number): number {
-    return this.#marks.bytesAfter(index);
+    return this.#sizeEstimator.bytesAfter(index);
   }
 
   /**
@@ -282,61 +282,61 @@ export class Wal {
    * the log is still usable, and the segments remain.
    */
   release(index: number, done: DiskDone): void {
-    this.#marks.release(index);
+    this.#sizeEstimator.release(index);
     this.#remover.release(index, done);
   }
 
   /** Writes all queued batches, syncs, and stops using the disk. */
   close(done: DiskDone): void {
-    assert(this.#closing === undefined && !this.#closed, 'a log is closed once');
-    this.#closing = done;
+    assert(this.#onClosed === undefined && !this.#closed, 'a log is closed once');
+    this.#onClosed = done;
     this.#pump();
   }
 
-  #started(error: DiskError | undefined): void {
-    const waiting = this.#starting ?? [];
-    this.#starting = undefined;
+  #finishStart(error: DiskError | undefined): void {
+    const waiting = this.#startWaiters ?? [];
+    this.#startWaiters = undefined;
     for (const done of waiting) done(error);
   }
 
   /** Starts the next write if none is running and something is queued. */
   #pump(): void {
     if (this.#busy) return;
-    if (this.#failure !== undefined) this.#refuse(this.#queue.splice(0), this.#failure);
+    if (this.#failure !== undefined) this.#rejectBatches(this.#queue.splice(0), this.#failure);
     if (this.#queue.length === 0) {
-      if (this.#closing !== undefined) this.#finishClose(this.#closing);
+      if (this.#onClosed !== undefined) this.#finishClose(this.#onClosed);
       return;
     }
     this.#busy = true;
-    const gathered = this.#queue;
+    const batches = this.#queue;
     let count = 0;
     let recordBytes = 0;
-    while (count < gathered.length && recordBytes < GATHERED_BYTES) {
-      recordBytes += (gathered[count] as Pending).recordBytes;
+    while (count < batches.length && recordBytes < GROUP_COMMIT_BYTES) {
+      recordBytes += (batches[count] as PendingBatch).recordBytes;
       count += 1;
     }
-    this.#queue = gathered.splice(count);
+    this.#queue = batches.splice(count);
     const fits = this.#offset + fileBytesMax(recordBytes + FRAME_HEADER_BYTES) <= this.#capacityBytes;
-    if ((fits && !this.#isLeaving) || this.#preparer.state !== 'ready' || this.#offset <= SEGMENT_HEADER_BYTES) {
-      this.#write(gathered, recordBytes);
+    if ((fits && !this.#mustRotate) || this.#preparer.state !== 'ready' || this.#offset <= SEGMENT_HEADER_BYTES) {
+      this.#write(batches, recordBytes);
     } else {
-      this.#changeSegment(gathered, () => this.#write(gathered, recordBytes));
+      this.#rotate(batches, () => this.#write(batches, recordBytes));
     }
   }
 
   /** Switches to the prepared segment, because the queued batches do not fit into the current one. */
-  #changeSegment(gathered: readonly Pending[], then: () => void): void {
-    this.#isChanging = true;
+  #rotate(batches: readonly PendingBatch[], then: () => void): void {
+    this.#isRotating = true;
     // Sync the old segment first: a new segment's header implies that everything before it is durable.
     this.#syncUnsynced((error) => {
       if (error !== undefined) {
-        this.#fail(gathered, error);
+        this.#fail(batches, error);
         return;
       }
-      this.#isChanging = false;
+      this.#isRotating = false;
       this.#capacityBytes = this.#preparer.take();
       this.#prepareAtBytes = this.#capacityBytes / 4;
-      this.#isLeaving = false;
+      this.#mustRotate = false;
       this.#segment().end = { endBytes: this.#offset, chain: this.#chain };
       this.#segments.push(segmentInfo(this.#segment().sequence + 1, this.#last.index));
       this.#offset = 0;
@@ -355,7 +355,7 @@ export class Wal {
     return this.#segments[this.#segments.length - 1] as SegmentInfo;
   }
 
-  #write(gathered: readonly Pending[], recordBytes: number): void {
+  #write(batches: readonly PendingBatch[], recordBytes: number): void {
     const { path, sequence } = this.#segment();
     const offset = this.#offset;
     const at = { sequence, offset, syncedBytes: this.#syncedBytes, chain: this.#chain };
@@ -366,32 +366,32 @@ export class Wal {
     //
     // If the batch starts with a reset record, #encode() writes the hard state after that record instead. Before the reset, the hard
     // state's commit index would refer to entries that the log lacks.
-    const isReset = gathered[0]?.batch.reset !== undefined;
+    const isReset = batches[0]?.batch.reset !== undefined;
     if (offset <= SEGMENT_HEADER_BYTES && sequence > 1 && !isReset) this.#writer.hardState(this.#hardState);
-    for (const { batch } of gathered) this.#encode(batch);
+    for (const { batch } of batches) this.#encode(batch);
     const { bytes, end, chain } = this.#writer.finish();
     // Always sync a segment's first write, which contains the segment header. If a crash lost the header after the next segment file had
     // been created, recovery would refuse the log.
     const unsyncedBytes = end - this.#syncedBytes;
-    const mustSync = offset === 0 || unsyncedBytes > UNSYNCED_BYTES_MAX || gathered.some((one) => one.mustSync);
+    const mustSync = offset === 0 || unsyncedBytes > UNSYNCED_BYTES_MAX || batches.some((one) => one.mustSync);
     const { clock, onSync, onWrite } = this.#options;
-    const begunMs = clock?.nowMs() ?? 0;
+    const startedMs = clock?.nowMs() ?? 0;
     const written: DiskDone = (error) => {
       if (clock !== undefined) {
-        const durationMs = clock.nowMs() - begunMs;
+        const durationMs = clock.nowMs() - startedMs;
         onWrite?.(durationMs);
         if (mustSync) onSync?.(durationMs);
       }
       if (error !== undefined) {
-        this.#fail(gathered, error);
+        this.#fail(batches, error);
         return;
       }
       this.#offset = end;
       if (mustSync) this.#syncedBytes = end;
       this.#chain = chain;
       this.#bytesWritten += bytes.length;
-      this.#marks.add(this.#last.index, bytes.length);
-      this.#succeed(gathered);
+      this.#sizeEstimator.add(this.#last.index, bytes.length);
+      this.#succeed(batches);
     };
     if (mustSync) this.#disk.writeSynced(path, offset, [bytes], written);
     else this.#disk.write(path, offset, [bytes], written);
@@ -452,18 +452,18 @@ export class Wal {
       return;
     }
     const { clock, onSync } = this.#options;
-    const begunMs = clock?.nowMs() ?? 0;
+    const startedMs = clock?.nowMs() ?? 0;
     this.#disk.sync(this.#segment().path, (error) => {
-      if (clock !== undefined) onSync?.(clock.nowMs() - begunMs);
+      if (clock !== undefined) onSync?.(clock.nowMs() - startedMs);
       if (error === undefined) this.#syncedBytes = this.#offset;
       done(error);
     });
   }
 
-  #succeed(gathered: readonly Pending[]): void {
+  #succeed(batches: readonly PendingBatch[]): void {
     this.#prepareNext();
     // These callbacks may append new batches. Because #busy is still set, the new batches are combined into the next write.
-    for (const { done, recordBytes } of gathered) {
+    for (const { done, recordBytes } of batches) {
       this.#pendingBytes -= recordBytes;
       done(undefined);
     }
@@ -472,14 +472,14 @@ export class Wal {
   }
 
   /** Fails the log permanently. After a failed write or sync the file's content is unknown, even if a later sync succeeds. */
-  #fail(gathered: readonly Pending[], error: DiskError): void {
+  #fail(batches: readonly PendingBatch[], error: DiskError): void {
     this.#failure ??= error;
-    this.#refuse(gathered, error);
+    this.#rejectBatches(batches, error);
     this.#busy = false;
     this.#pump();
   }
 
-  #refuse(batches: readonly Pending[], error: DiskError): void {
+  #rejectBatches(batches: readonly PendingBatch[], error: DiskError): void {
     for (const { done, recordBytes } of batches) {
       this.#pendingBytes -= recordBytes;
       done(error);
@@ -487,7 +487,7 @@ export class Wal {
   }
 
   #prepareNext(): void {
-    if (this.#preparer.state !== 'none' || this.#offset < this.#prepareAtBytes || this.#closing !== undefined) return;
+    if (this.#preparer.state !== 'none' || this.#offset < this.#prepareAtBytes || this.#onClosed !== undefined) return;
     const step = Math.max(this.#capacityBytes / 4, 1);
     this.#prepareAtBytes = this.#offset + step;
     this.#prepare();
@@ -506,11 +506,11 @@ export class Wal {
     this.#prepareAtBytes = this.#capacityBytes / 4;
     this.#offset = SEGMENT_HEADER_BYTES;
     this.#syncedBytes = SEGMENT_HEADER_BYTES;
-    const { unused } = state;
+    const { unusedSegment } = state;
     return [
       (next) => this.#disk.makeDirectory(WAL_DIRECTORY, next),
       (next) => this.#disk.syncDirectory('', next),
-      ...(unused === undefined ? [] : [(next: DiskDone): void => this.#disk.remove(unused, next)]),
+      ...(unusedSegment === undefined ? [] : [(next: DiskDone): void => this.#disk.remove(unusedSegment, next)]),
       (next) => this.#disk.create(path, this.#capacityBytes, next),
       (next) => this.#disk.sync(path, next),
       (next) => this.#disk.write(path, 0, [this.#segmentHeader()], next),
@@ -521,13 +521,13 @@ export class Wal {
 
   #repairSteps(state: WalState): readonly DiskStep[] {
     const { path } = this.#segment();
-    const { rewrite, unused } = state;
+    const { rewrite, unusedSegment } = state;
     return [
       // Write the end of the log again before syncing. After a failed sync, the OS may treat the cached pages as already written, and
       // another sync would skip them. Rewriting the pages marks them dirty again.
       (next) => this.#disk.write(path, rewrite.offset, [rewrite.bytes], next),
       (next) => this.#disk.sync(path, next),
-      ...(unused === undefined ? [] : [(next: DiskDone): void => this.#disk.remove(unused, next)]),
+      ...(unusedSegment === undefined ? [] : [(next: DiskDone): void => this.#disk.remove(unusedSegment, next)]),
       (next) => this.#disk.syncDirectory(WAL_DIRECTORY, next),
       (next) => this.#disk.syncDirectory('', next),
     ];
@@ -535,7 +535,7 @@ export class Wal {
 
   #finishClose(done: DiskDone): void {
     if (this.#remover.isReleasing) return;
-    this.#closing = undefined;
+    this.#onClosed = undefined;
     this.#closed = true;
     this.#preparer.whenIdle(() => {
       if (this.#failure === undefined) this.#syncUnsynced(done);

@@ -16,8 +16,8 @@ interface Block {
 export class PayloadMemory {
   readonly #platform: Platform;
   /** Blocks in use, oldest first. The last block is still being filled. */
-  readonly #filled: Block[] = [];
-  readonly #free: Block[] = [];
+  readonly #usedBlocks: Block[] = [];
+  readonly #freeBlocks: Block[] = [];
   #usedBytes = 0;
   #blockBytes = FIRST_BLOCK_BYTES;
 
@@ -26,10 +26,10 @@ export class PayloadMemory {
   }
 
   take(length: number): Uint8Array {
-    let block = this.#filled.at(-1);
+    let block = this.#usedBlocks.at(-1);
     if (block === undefined || this.#usedBytes + length > block.bytes.length) {
       block = this.#next(length);
-      this.#filled.push(block);
+      this.#usedBlocks.push(block);
       this.#usedBytes = 0;
     }
     const start = this.#usedBytes;
@@ -39,23 +39,23 @@ export class PayloadMemory {
 
   /** Records the highest entry index in the buffer that take() returned last. */
   setLastIndex(lastIndex: number): void {
-    const block = this.#filled.at(-1);
+    const block = this.#usedBlocks.at(-1);
     if (block !== undefined && lastIndex > block.lastIndex) block.lastIndex = lastIndex;
   }
 
   /** Frees the memory of entries up to this index. */
   release(index: number): void {
-    while (this.#filled.length > 1 && (this.#filled[0] as Block).lastIndex <= index) {
-      const block = this.#filled.shift() as Block;
+    while (this.#usedBlocks.length > 1 && (this.#usedBlocks[0] as Block).lastIndex <= index) {
+      const block = this.#usedBlocks.shift() as Block;
       block.lastIndex = 0;
-      if (block.bytes.length <= BLOCK_BYTES_MAX) this.#free.push(block);
+      if (block.bytes.length <= BLOCK_BYTES_MAX) this.#freeBlocks.push(block);
     }
   }
 
   #next(length: number): Block {
     if (length > BLOCK_BYTES_MAX) return { bytes: this.#platform.allocate(length), lastIndex: 0 };
     // Reuse a free block if one is large enough. Free blocks that are too small are discarded along the way.
-    for (let free = this.#free.pop(); free !== undefined; free = this.#free.pop()) {
+    for (let free = this.#freeBlocks.pop(); free !== undefined; free = this.#freeBlocks.pop()) {
       if (free.bytes.length >= length) return free;
     }
     this.#blockBytes = Math.max(this.#blockBytes, length);

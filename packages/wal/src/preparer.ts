@@ -13,15 +13,15 @@ export interface PreparedSegment {
 
 export class SegmentPreparer {
   readonly #disk: Disk;
-  readonly #failed: (error: DiskError) => void;
+  readonly #onError: (error: DiskError) => void;
   #state: 'none' | 'preparing' | 'ready' = 'none';
   #file: PreparedSegment = { path: '', sizeBytes: 0 };
-  #idle: (() => void) | undefined;
+  #onIdle: (() => void) | undefined;
 
   /** `failed` is called for every disk error except a full disk and a missing directory. */
   constructor(disk: Disk, failed: (error: DiskError) => void) {
     this.#disk = disk;
-    this.#failed = failed;
+    this.#onError = failed;
   }
 
   get state(): 'none' | 'preparing' | 'ready' {
@@ -45,9 +45,9 @@ export class SegmentPreparer {
       ],
       (error) => {
         if (error === undefined) this.#end('ready');
-        else if (error.code === 'full' || error.code === 'not-found') this.#giveBack(path);
+        else if (error.code === 'full' || error.code === 'not-found') this.#discard(path);
         else {
-          this.#failed(error);
+          this.#onError(error);
           this.#end('none');
         }
       },
@@ -62,7 +62,7 @@ export class SegmentPreparer {
 
   /** Calls `done` as soon as no segment is being prepared. */
   whenIdle(done: () => void): void {
-    if (this.#state === 'preparing') this.#idle = done;
+    if (this.#state === 'preparing') this.#onIdle = done;
     else done();
   }
 
@@ -70,17 +70,17 @@ export class SegmentPreparer {
    * Removes the partly prepared next segment, and lets the current segment grow instead. On a full disk, it can use the freed space. If
    * another program has removed the log's directory, the member must stay up to write its files again.
    */
-  #giveBack(path: string): void {
+  #discard(path: string): void {
     this.#disk.remove(path, (error) => {
-      if (error !== undefined && error.code !== 'not-found') this.#failed(error);
+      if (error !== undefined && error.code !== 'not-found') this.#onError(error);
       this.#end('none');
     });
   }
 
   #end(state: 'none' | 'ready'): void {
     this.#state = state;
-    const idle = this.#idle;
-    this.#idle = undefined;
+    const idle = this.#onIdle;
+    this.#onIdle = undefined;
     idle?.();
   }
 }

@@ -23,7 +23,7 @@ import { decodeRecords, type RecordVisitor } from './format/record.js';
 import { SECTOR_BYTES } from './format/sectors.js';
 import {
   decodeSegmentHeader,
-  isWholeHeader,
+  isHeaderIntact,
   SEGMENT_HEADER_BYTES,
   type SegmentHeader,
   segmentPath,
@@ -32,7 +32,7 @@ import {
 } from './format/segment.js';
 import { firstNonZero } from './format/zeros.js';
 import { Wal, type WalOptions, type WalState } from './log.js';
-import { LogMarks } from './marks.js';
+import { LogSizeEstimator } from './marks.js';
 import { PayloadMemory } from './payload-memory.js';
 import { READ_WINDOW_BYTES } from './read-window.js';
 import { Replay, type ReplayRefusal } from './replay.js';
@@ -105,12 +105,12 @@ class Recovery {
   readonly #replay: Replay;
   readonly #snapshot: LogPosition;
   readonly #memory: PayloadMemory;
-  readonly #marks = new LogMarks();
+  readonly #sizeEstimator = new LogSizeEstimator();
   readonly #segments: SegmentInfo[] = [];
   readonly #visitor: RecordVisitor;
   /** The segment that is being read. */
   #path = '';
-  #unused: string | undefined;
+  #unusedSegment: string | undefined;
   #chain = 0;
   /** Two offsets in the last segment: where the next frame starts, and up to where the data is known to be synced. */
   #offset = 0;
@@ -149,9 +149,9 @@ class Recovery {
       chain: this.#chain,
       last: this.#replay.last,
       hardState,
-      marks: this.#marks,
+      sizeEstimator: this.#sizeEstimator,
       rewrite: this.#rewrite,
-      unused: this.#unused,
+      unusedSegment: this.#unusedSegment,
       reset: fresh ? undefined : reset,
       hasSnapshot: this.#snapshot.index > 0,
     };
@@ -174,11 +174,11 @@ class Recovery {
       const header = this.#readHeader(path, sequence);
       if (header !== undefined) headers.push(header);
       else if (position === sequences.length - 1) {
-        yield* this.#refuseIfBegun(path, sequence);
-        this.#unused = path;
+        yield* this.#checkNeverUsed(path, sequence);
+        this.#unusedSegment = path;
       } else throw new WalError('corrupt', path, 0, 'segment header lost: there is a later segment');
     }
-    this.#checkPresence(headers);
+    this.#checkLogExists(headers);
     return headers;
   }
 
@@ -187,7 +187,7 @@ class Recovery {
     const first = this.#disk.read(path, 0, SECTOR_BYTES);
     if (firstNonZero(first, 0, first.length) === first.length) return undefined;
     if (first.length < SEGMENT_HEADER_BYTES) throw new WalError('corrupt', path, 0, 'segment header cut off');
-    if (!isWholeHeader(this.#platform, first) && this.#endsWithin(path, SEGMENT_HEADER_BYTES)) return undefined;
+    if (!isHeaderIntact(this.#platform, first) && this.#isZeroFrom(path, SEGMENT_HEADER_BYTES)) return undefined;
     const expected = { clusterId: this.#options.clusterId, memberId: this.#options.memberId, sequence };
     return decodeSegmentHeader(this.#platform, first.subarray(0, SEGMENT_HEADER_BYTES), path, expected);
   }
@@ -196,10 +196,10 @@ class Recovery {
    * Checks that a segment without a header was never used. Throws if any frame in the segment shows that earlier bytes had been synced. The
    * missing header was then once durable, so the disk has lost acknowledged data.
    */
-  *#refuseIfBegun(path: string, sequence: number): Generator<RecoveredBatch, void, ReleasedIndex> {
+  *#checkNeverUsed(path: string, sequence: number): Generator<RecoveredBatch, void, ReleasedIndex> {
     const reader = new SegmentReader(this.#disk, this.#platform, path, sequence, this.#memory);
     const { proof } = yield* this.#search(reader, 0);
-    if (proof !== undefined) throw lost(path, 0, proof);
+    if (proof !== undefined) throw dataLossError(path, 0, proof);
   }
 
   /**
@@ -220,7 +220,7 @@ class Recovery {
    * Recovery calls this when a segment's header is incomplete. If only zeros follow the header, the segment has no complete frame, because
    * every frame ends with a nonzero byte. In that case the segment's first write failed, and nothing in the segment was acknowledged.
    */
-  #endsWithin(path: string, offset: number): boolean {
+  #isZeroFrom(path: string, offset: number): boolean {
     const sizeBytes = this.#disk.size(path);
     for (let at = offset; at < sizeBytes; at += READ_WINDOW_BYTES) {
       const bytes = this.#disk.read(path, at, Math.min(READ_WINDOW_BYTES, sizeBytes - at));
@@ -229,9 +229,9 @@ class Recovery {
     return true;
   }
 
-  #checkPresence(headers: readonly SegmentHeader[]): void {
+  #checkLogExists(headers: readonly SegmentHeader[]): void {
     if (headers.length > 0) return;
-    const path = this.#unused ?? segmentPath(1);
+    const path = this.#unusedSegment ?? segmentPath(1);
     if (path !== segmentPath(1)) throw new WalError('missing', path, 0, 'the segments before this one are missing');
     if (this.#options.mustExist === true || this.#snapshot.index > 0) {
       throw new WalError('missing', path, 0, 'the log is missing, but this member has had one');
@@ -273,24 +273,24 @@ class Recovery {
   }
 
   *#readFrames(reader: SegmentReader): Generator<RecoveredBatch, void, ReleasedIndex> {
-    let breathed = this.#offset;
+    let lastYieldOffset = this.#offset;
     for (;;) {
       const reading = reader.readFrame(this.#offset, this.#chain);
       if (reading.kind === 'unwritten') return;
       if (reading.kind === 'damaged') throw new WalError('corrupt', reader.path, this.#offset, reading.detail);
-      this.#takeRecords(reader.path, reading.payload);
+      this.#replayRecords(reader.path, reading.payload);
       this.#syncedBytes = Math.max(this.#syncedBytes, this.#offset - reading.header.unsyncedBytes);
-      this.#marks.add(this.#replay.lastIndex, reading.end - this.#offset);
+      this.#sizeEstimator.add(this.#replay.lastIndex, reading.end - this.#offset);
       this.#offset = reading.end;
       this.#chain = reading.header.chain;
       for (;;) {
-        const entries = this.#replay.takeFinal(READ_WINDOW_BYTES);
+        const entries = this.#replay.takeCommitted(READ_WINDOW_BYTES);
         if (entries.length === 0) break;
-        breathed = this.#offset;
+        lastYieldOffset = this.#offset;
         this.#release(yield entries);
       }
-      if (this.#offset - breathed >= READ_WINDOW_BYTES) {
-        breathed = this.#offset;
+      if (this.#offset - lastYieldOffset >= READ_WINDOW_BYTES) {
+        lastYieldOffset = this.#offset;
         this.#release(yield NO_ENTRIES);
       }
     }
@@ -305,7 +305,7 @@ class Recovery {
     this.#memory.release(Math.max(this.#snapshot.index, index ?? 0));
   }
 
-  #takeRecords(path: string, payload: Uint8Array): void {
+  #replayRecords(path: string, payload: Uint8Array): void {
     this.#path = path;
     const isWhole = decodeRecords(payload, payload.length, this.#visitor);
     this.#memory.setLastIndex(this.#replay.lastIndex);
@@ -315,16 +315,16 @@ class Recovery {
   /** Creates one visitor that is reused for every record, because recovery may read millions of records. */
   #recordVisitor(): RecordVisitor {
     const replay = this.#replay;
-    const taken = (refusal: ReplayRefusal | undefined): void => {
+    const afterRecord = (refusal: ReplayRefusal | undefined): void => {
       this.#refuseIf(refusal, this.#path, this.#offset);
       const segment = this.#segments.at(-1) as SegmentInfo;
       if (replay.lastIndex > segment.maxIndex) segment.maxIndex = replay.lastIndex;
     };
     return {
-      hardState: (state) => taken(replay.takeHardState(state)),
+      hardState: (state) => afterRecord(replay.replayHardState(state)),
       entry: (index, term, type, payload, start, end) =>
-        taken(replay.takeEntry(index, term, type, payload, start, end)),
-      reset: (index, term) => taken(replay.takeReset({ index, term })),
+        afterRecord(replay.replayEntry(index, term, type, payload, start, end)),
+      reset: (index, term) => afterRecord(replay.replayReset({ index, term })),
     };
   }
 
@@ -334,7 +334,7 @@ class Recovery {
    */
   *#finishLast(reader: SegmentReader): Generator<RecoveredBatch, void, ReleasedIndex> {
     const { proof, dirtyEnd } = yield* this.#search(reader, this.#offset);
-    if (proof !== undefined) throw lost(reader.path, this.#offset, proof);
+    if (proof !== undefined) throw dataLossError(reader.path, this.#offset, proof);
     if (dirtyEnd > this.#offset) {
       this.#tornTail = { file: reader.path, offset: this.#offset, bytes: dirtyEnd - this.#offset };
     }
@@ -350,7 +350,7 @@ class Recovery {
   }
 }
 
-function lost(path: string, offset: number, proof: number): WalError {
+function dataLossError(path: string, offset: number, proof: number): WalError {
   const detail = `data is lost here: the frame at byte ${proof} was written when it was durable`;
   return new WalError('corrupt', path, offset, detail);
 }

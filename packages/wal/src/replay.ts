@@ -32,10 +32,10 @@ export class Replay {
   /** Term of the log entry whose index equals the snapshot's index. Undefined until replay has reached that entry. */
   #termAtSnapshot: number | undefined;
   /**
-   * Contiguous entries from the snapshot to the end of the log. The first `#takenCount` entries have already been returned by takeFinal().
+   * Contiguous entries from the snapshot to the end of the log. The first `#takenCount` entries have already been returned by takeCommitted().
    */
   #entries = new EntryRun();
-  #taken = 0;
+  #takenCount = 0;
 
   constructor(snapshot: LogPosition) {
     this.#snapshot = snapshot;
@@ -59,7 +59,7 @@ export class Replay {
   }
 
   get entries(): EntryRun {
-    return this.#taken === 0 ? this.#entries : this.#entries.slice(this.#taken);
+    return this.#takenCount === 0 ? this.#entries : this.#entries.slice(this.#takenCount);
   }
 
   /**
@@ -77,19 +77,19 @@ export class Replay {
   }
 
   /** Returns the next committed entries, if any, up to `bytesMax` of data. The first entry is returned regardless of its size. */
-  takeFinal(bytesMax: number): EntryRun {
+  takeCommitted(bytesMax: number): EntryRun {
     const entries = this.#entries;
-    const begin = this.#taken;
+    const begin = this.#takenCount;
     const finalEnd = Math.min(entries.length, this.#hardState.commit + 1 - entries.firstIndex);
     if (begin >= finalEnd) return NONE;
     let bytes = 0;
-    while (this.#taken < finalEnd) {
-      bytes += entries.dataBytes(this.#taken);
-      if (bytes > bytesMax && this.#taken > begin) break;
-      this.#taken += 1;
+    while (this.#takenCount < finalEnd) {
+      bytes += entries.dataBytes(this.#takenCount);
+      if (bytes > bytesMax && this.#takenCount > begin) break;
+      this.#takenCount += 1;
     }
-    const final = entries.slice(begin, this.#taken);
-    if (this.#taken > entries.length / 2) this.#keepFrom(this.#taken);
+    const final = entries.slice(begin, this.#takenCount);
+    if (this.#takenCount > entries.length / 2) this.#keepFrom(this.#takenCount);
     return final;
   }
 
@@ -113,7 +113,7 @@ export class Replay {
   }
 
   /** Replays a hard state record. Returns an error if it contradicts earlier records. */
-  takeHardState(state: HardState): ReplayRefusal | undefined {
+  replayHardState(state: HardState): ReplayRefusal | undefined {
     const before = this.#hardState;
     if (state.term < before.term) return corrupt(`term ${state.term} after term ${before.term}`);
     if (!this.#isHardStateKnown && state.term < this.#lastTerm) {
@@ -132,7 +132,7 @@ export class Replay {
   }
 
   /** Replays an entry whose data is payload[start, end). Returns an error if the entry contradicts earlier records. */
-  takeEntry(
+  replayEntry(
     index: number,
     term: number,
     type: Entry['type'],
@@ -152,7 +152,7 @@ export class Replay {
     }
     this.#moveTo(index, term);
     if (index <= this.#snapshot.index) return undefined;
-    // The truncation below cannot remove an entry that takeFinal() has already returned. Returned entries are committed, and the check
+    // The truncation below cannot remove an entry that takeCommitted() has already returned. Returned entries are committed, and the check
     // above refuses to replace a committed entry.
     const entries = this.#entries;
     if (entries.length > 0 && index < entries.firstIndex + entries.length) entries.truncate(index - entries.firstIndex);
@@ -161,7 +161,7 @@ export class Replay {
   }
 
   /** Replays a reset record, which restarts the log after a snapshot. Returns an error if the reset contradicts earlier records. */
-  takeReset(position: LogPosition): ReplayRefusal | undefined {
+  replayReset(position: LogPosition): ReplayRefusal | undefined {
     const { index, term } = position;
     if (index < this.#hardState.commit)
       return corrupt(`begins anew at ${index}, committed was ${this.#hardState.commit}`);
@@ -184,12 +184,12 @@ export class Replay {
 
   #keepFrom(at: number): void {
     this.#entries = this.#entries.slice(at);
-    this.#taken = 0;
+    this.#takenCount = 0;
   }
 
   #dropEntries(): void {
     this.#entries = new EntryRun();
-    this.#taken = 0;
+    this.#takenCount = 0;
   }
 
   /**

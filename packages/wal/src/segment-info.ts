@@ -28,7 +28,7 @@ export function segmentInfo(sequence: number, maxIndex: number): SegmentInfo {
 /**
  * Returns the written part of each segment. `currentEnd` is the end of the last one, which is omitted until its first write has finished.
  */
-export function writtenOf(segments: readonly SegmentInfo[], present: SegmentEnd): readonly WrittenSegment[] {
-  const all = segments.map(({ sequence, path, end = present }) => ({ sequence, path, ...end }));
+export function writtenSegmentsOf(segments: readonly SegmentInfo[], currentEnd: SegmentEnd): readonly WrittenSegment[] {
+  const all = segments.map(({ sequence, path, end = currentEnd }) => ({ sequence, path, ...end }));
   return all.filter(({ endBytes }) => endBytes > 0);
 }

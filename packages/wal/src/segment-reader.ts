@@ -19,7 +19,7 @@ const PAYLOAD_BYTES_MAX: number =
   FRAME_PAYLOAD_BYTES + ENTRY_OVERHEAD_BYTES + ENTRY_DATA_BYTES_MAX + HARD_STATE_BYTES + 1;
 
 /** The result of reading a frame. */
-export type FrameReading =
+export type FrameReadResult =
   | { readonly kind: 'frame'; readonly header: FrameHeader; readonly payload: Uint8Array; readonly end: number }
   /** Part of the frame was never written. The log ends here, unless a later frame proves that more data was durable. */
   | { readonly kind: 'unwritten' }
@@ -71,7 +71,7 @@ export class SegmentReader {
     return padded;
   }
 
-  readFrame(position: number, chainBefore: number): FrameReading {
+  readFrame(position: number, chainBefore: number): FrameReadResult {
     const payloadStart = advance(position, FRAME_HEADER_BYTES);
     if (this.#isHeaderUnwritten(position, payloadStart)) return { kind: 'unwritten' };
     const header = this.#headerAt(position);
@@ -137,8 +137,8 @@ export class SegmentReader {
     if (sector > position && hasUnwrittenPortion(bytes, position, position, sector)) return true;
     // Look for a nonzero byte after the frame header. If the header ends exactly at the end of the sector's data, only the sector marker
     // follows it, so check the marker.
-    const behind = payloadStart === sectorEnd ? sectorEnd - 1 : payloadStart;
-    return firstNonZero(bytes, behind - position, bytes.length) === bytes.length;
+    const afterHeader = payloadStart === sectorEnd ? sectorEnd - 1 : payloadStart;
+    return firstNonZero(bytes, afterHeader - position, bytes.length) === bytes.length;
   }
 
   #headerAt(position: number): FrameHeader | undefined {

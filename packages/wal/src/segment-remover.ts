@@ -4,7 +4,7 @@ import { WAL_DIRECTORY } from './format/segment.js';
 import type { SegmentInfo } from './segment-info.js';
 import { type DiskStep, inOrder } from './steps.js';
 
-export interface RemoverOwner {
+export interface RemoverDependencies {
   /** Whether the last segment's header and hard state are durable. */
   isLastDurable(): boolean;
   /** Called after each release() request has ended. */
@@ -15,14 +15,14 @@ export class SegmentRemover {
   readonly #disk: Disk;
   /** The log's own list. The log appends to it, and this class removes from its front. */
   readonly #segments: SegmentInfo[];
-  readonly #owner: RemoverOwner;
+  readonly #deps: RemoverDependencies;
   readonly #releases: DiskStep[] = [];
   #releasing = false;
 
-  constructor(disk: Disk, segments: SegmentInfo[], owner: RemoverOwner) {
+  constructor(disk: Disk, segments: SegmentInfo[], deps: RemoverDependencies) {
     this.#disk = disk;
     this.#segments = segments;
-    this.#owner = owner;
+    this.#deps = deps;
   }
 
   get isReleasing(): boolean {
@@ -48,7 +48,7 @@ export class SegmentRemover {
     release(() => {
       this.#releasing = false;
       this.#nextRelease();
-      this.#owner.released();
+      this.#deps.released();
     });
   }
 
@@ -57,7 +57,7 @@ export class SegmentRemover {
     const oldest = this.#segments[0] as SegmentInfo;
     // Keep the second-to-last segment until the last segment's header and hard state are durable. Until then, the second-to-last segment
     // holds the only durable copy of the term and vote.
-    const removable = this.#segments.length - (this.#owner.isLastDurable() ? 1 : 2);
+    const removable = this.#segments.length - (this.#deps.isLastDurable() ? 1 : 2);
     if (removable < 1 || oldest.maxIndex > index) {
       done(undefined);
       return;

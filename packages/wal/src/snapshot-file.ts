@@ -24,7 +24,7 @@ import {
 } from './format/blocks.js';
 import { WalError } from './format/errors.js';
 import {
-  type DirectoryIds,
+  type ClusterAndMemberIds,
   decodeSnapshotHeader,
   SNAPSHOT_PREFIX_BYTES,
   snapshotHeaderBytes,
@@ -33,7 +33,7 @@ import { SnapshotFramer } from './format/snapshot-stream.js';
 import { ReadWindow } from './read-window.js';
 import { type DiskStep, inOrder } from './steps.js';
 
-export type { DirectoryIds } from './format/snapshot-header.js';
+export type { ClusterAndMemberIds } from './format/snapshot-header.js';
 
 export const SNAPSHOT_DIRECTORY = 'snapshots';
 const NAME = /^([0-9a-f]{16})-([0-9a-f]{16})\.snap$/;
@@ -48,13 +48,13 @@ export interface SnapshotFile {
 }
 
 /** Names of the temporary files being written on each disk. removeSnapshots() does not delete these files. */
-const underWay = new WeakMap<Disk, Set<string>>();
+const activeTemporaryFiles = new WeakMap<Disk, Set<string>>();
 
-function filesUnderWay(disk: Disk): Set<string> {
-  const present = underWay.get(disk);
+function activeTemporaryFilesOf(disk: Disk): Set<string> {
+  const present = activeTemporaryFiles.get(disk);
   if (present !== undefined) return present;
   const files = new Set<string>();
-  underWay.set(disk, files);
+  activeTemporaryFiles.set(disk, files);
   return files;
 }
 
@@ -67,7 +67,7 @@ function snapshotName(index: number, term: number): string {
 }
 
 function temporaryName(disk: Disk, name: string): string {
-  const files = filesUnderWay(disk);
+  const files = activeTemporaryFilesOf(disk);
   let attempt = 0;
   while (files.has(`${name}.${attempt}${TEMPORARY_SUFFIX}`)) attempt += 1;
   return `${name}.${attempt}${TEMPORARY_SUFFIX}`;
@@ -82,30 +82,30 @@ export class SnapshotWriter {
   readonly #framer: SnapshotFramer;
   readonly #metadata: SnapshotMetadata;
   readonly #name: string;
-  readonly #temporary: string;
+  readonly #temporaryPath: string;
   #offset = 0;
   #unsyncedBytes = 0;
   #failure: DiskError | undefined;
   /** Disk operations that are queued until the file has been created. */
-  #waiting: DiskStep[] | undefined = [];
+  #queuedSteps: DiskStep[] | undefined = [];
   #state: 'writing' | 'finishing' | 'over' = 'writing';
 
-  constructor(disk: Disk, platform: Platform, ids: DirectoryIds, metadata: SnapshotMetadata) {
+  constructor(disk: Disk, platform: Platform, ids: ClusterAndMemberIds, metadata: SnapshotMetadata) {
     this.#disk = disk;
     this.#framer = new SnapshotFramer(platform, ids, metadata);
     this.#metadata = metadata;
     this.#name = snapshotName(metadata.index, metadata.term);
     const temporary = temporaryName(disk, this.#name);
-    filesUnderWay(disk).add(temporary);
-    this.#temporary = `${SNAPSHOT_DIRECTORY}/${temporary}`;
+    activeTemporaryFilesOf(disk).add(temporary);
+    this.#temporaryPath = `${SNAPSHOT_DIRECTORY}/${temporary}`;
     const { header } = this.#framer;
     this.#offset = header.length;
     const steps: readonly DiskStep[] = [
       (next) => disk.makeDirectory(SNAPSHOT_DIRECTORY, next),
-      (next) => disk.create(this.#temporary, 0, next),
-      (next) => disk.write(this.#temporary, 0, [header], next),
+      (next) => disk.create(this.#temporaryPath, 0, next),
+      (next) => disk.write(this.#temporaryPath, 0, [header], next),
     ];
-    inOrder(steps, (error) => this.#opened(error));
+    inOrder(steps, (error) => this.#onCreated(error));
   }
 
   /** Length of the file so far, including headers. */
@@ -122,14 +122,14 @@ export class SnapshotWriter {
     const offset = this.#offset;
     const chunks = this.#framer.blocks(chunk);
     for (const part of chunks) this.#offset += part.length;
-    const written: DiskStep = (next) => this.#disk.write(this.#temporary, offset, chunks, next);
+    const written: DiskStep = (next) => this.#disk.write(this.#temporaryPath, offset, chunks, next);
     this.#unsyncedBytes += chunk.length;
     if (this.#unsyncedBytes < SYNC_BYTES) {
       this.#whenOpen(written, done);
       return;
     }
     this.#unsyncedBytes = 0;
-    const synced: DiskStep = (next) => this.#disk.sync(this.#temporary, next);
+    const synced: DiskStep = (next) => this.#disk.sync(this.#temporaryPath, next);
     this.#whenOpen((next) => inOrder([written, synced], next), done);
   }
 
@@ -142,11 +142,11 @@ export class SnapshotWriter {
     this.#offset += end.length;
     const path = `${SNAPSHOT_DIRECTORY}/${this.#name}`;
     const steps: readonly DiskStep[] = [
-      (next) => this.#disk.write(this.#temporary, offset, [end], next),
-      (next) => this.#disk.sync(this.#temporary, next),
+      (next) => this.#disk.write(this.#temporaryPath, offset, [end], next),
+      (next) => this.#disk.sync(this.#temporaryPath, next),
       (next) => this.#disk.syncDirectory('', next),
       // Rename only after the sync, so that a file with the final name is always complete.
-      (next) => this.#disk.rename(this.#temporary, path, next),
+      (next) => this.#disk.rename(this.#temporaryPath, path, next),
       (next) => this.#disk.syncDirectory(SNAPSHOT_DIRECTORY, next),
     ];
     this.#whenOpen(
@@ -157,7 +157,7 @@ export class SnapshotWriter {
           done(error, undefined);
           return;
         }
-        this.#over();
+        this.#markEnded();
         const { index, term } = this.#metadata;
         done(undefined, { file: path, index, term, bytes: this.#offset });
       },
@@ -172,28 +172,28 @@ export class SnapshotWriter {
     }
     this.#state = 'over';
     const remove = (): void => {
-      this.#disk.remove(this.#temporary, (error) => {
-        this.#over();
+      this.#disk.remove(this.#temporaryPath, (error) => {
+        this.#markEnded();
         done(error?.code === 'not-found' ? undefined : error);
       });
     };
-    if (this.#waiting === undefined) remove();
+    if (this.#queuedSteps === undefined) remove();
     else
-      this.#waiting.push((next) => {
+      this.#queuedSteps.push((next) => {
         next(undefined);
         remove();
       });
   }
 
-  #over(): void {
+  #markEnded(): void {
     this.#state = 'over';
-    filesUnderWay(this.#disk).delete(this.#temporary.slice(SNAPSHOT_DIRECTORY.length + 1));
+    activeTemporaryFilesOf(this.#disk).delete(this.#temporaryPath.slice(SNAPSHOT_DIRECTORY.length + 1));
   }
 
-  #opened(error: DiskError | undefined): void {
+  #onCreated(error: DiskError | undefined): void {
     this.#failure = error;
-    const waiting = this.#waiting ?? [];
-    this.#waiting = undefined;
+    const waiting = this.#queuedSteps ?? [];
+    this.#queuedSteps = undefined;
     for (const step of waiting) step(() => {});
   }
 
@@ -208,8 +208,8 @@ export class SnapshotWriter {
       if (this.#failure === undefined) step(ended);
       else done(this.#failure);
     };
-    if (this.#waiting === undefined) run();
-    else this.#waiting.push(run);
+    if (this.#queuedSteps === undefined) run();
+    else this.#queuedSteps.push(run);
   }
 }
 
@@ -226,7 +226,7 @@ export interface VerifiedBlock {
 export function* readSnapshot(
   disk: Disk,
   platform: Platform,
-  ids: DirectoryIds,
+  ids: ClusterAndMemberIds,
   snapshot: SnapshotFile,
 ): Generator<VerifiedBlock, SnapshotMetadata> {
   const { file } = snapshot;
@@ -298,7 +298,7 @@ export function listSnapshots(disk: Disk): readonly SnapshotFile[] {
  * The caller must be sure that `keep` is intact: either it has written that file, or it has read the whole file.
  */
 export function removeSnapshots(disk: Disk, keep: SnapshotFile | undefined, done: DiskDone = () => {}): void {
-  const files = filesUnderWay(disk);
+  const files = activeTemporaryFilesOf(disk);
   const steps: DiskStep[] = [];
   for (const name of disk.list(SNAPSHOT_DIRECTORY)) {
     const match = NAME.exec(name);

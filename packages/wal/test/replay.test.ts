@@ -13,10 +13,10 @@ type LogRecord =
   | { readonly type: 'reset'; readonly index: number; readonly term: number };
 
 function take(replay: Replay, record: LogRecord): ReplayRefusal | undefined {
-  if (record.type === 'hard-state') return replay.takeHardState(record.hardState);
-  if (record.type === 'reset') return replay.takeReset(record);
+  if (record.type === 'hard-state') return replay.replayHardState(record.hardState);
+  if (record.type === 'reset') return replay.replayReset(record);
   const { index, term, type, data } = record.entry;
-  return replay.takeEntry(index, term, type, data, 0, data.length);
+  return replay.replayEntry(index, term, type, data, 0, data.length);
 }
 
 function state(term: number, vote: number, commit: number): LogRecord {
@@ -65,11 +65,11 @@ describe('replay of a log', () => {
     const replay = new Replay(NOTHING);
     take(replay, state(1, 0, 0));
     for (let i = 1; i <= 10; i += 1) take(replay, put(i, 1));
-    assert.equal(replay.takeFinal(1000).length, 0);
+    assert.equal(replay.takeCommitted(1000).length, 0);
     take(replay, state(1, 0, 7));
     const pieces: number[][] = [];
     for (;;) {
-      const piece = replay.takeFinal(16);
+      const piece = replay.takeCommitted(16);
       if (piece.length === 0) break;
       pieces.push([...piece].map((one) => one.index));
     }
@@ -77,7 +77,7 @@ describe('replay of a log', () => {
     take(replay, put(8, 1));
     take(replay, state(1, 0, 8));
     assert.deepEqual(
-      [...replay.takeFinal(16)].map((one) => one.index),
+      [...replay.takeCommitted(16)].map((one) => one.index),
       [8],
     );
     assert.equal(replay.entries.length, 0);

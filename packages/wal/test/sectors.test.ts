@@ -31,7 +31,7 @@ test('bytes are in their sectors, for any start and any pieces', () => {
         const at = writer.position;
         assert.equal(at, advance(base, laid));
         for (const bytes of pieces) writer.put(bytes, bytes.length);
-        writer.lay();
+        writer.flush();
         const length = pieces.reduce((sum, bytes) => sum + bytes.length, 0);
         const patched = patch.subarray(0, length);
         writer.patch(at, patched, patched.length);

@@ -4,7 +4,7 @@ import { describe, test } from 'node:test';
 import { nodePlatform } from '@quorate/io/node';
 import type { SnapshotMetadata } from '@quorate/raft';
 import { WalError, type WalErrorCode } from '../src/format/errors.js';
-import type { DirectoryIds } from '../src/format/snapshot-header.js';
+import type { ClusterAndMemberIds } from '../src/format/snapshot-header.js';
 import {
   listSnapshots,
   readSnapshot,
@@ -14,7 +14,7 @@ import {
 } from '../src/snapshot-file.js';
 import { hardState, World } from './support.js';
 
-const IDS: DirectoryIds = { clusterId: 2 ** 50 + 3, memberId: 9 };
+const IDS: ClusterAndMemberIds = { clusterId: 2 ** 50 + 3, memberId: 9 };
 
 function metadata(index: number, term: number): SnapshotMetadata {
   return {

@@ -1,6 +1,6 @@
 /** The options that every call has. */
 
-import type { Table } from './checks.js';
+import type { OptionChecks } from './checks.js';
 import { checks } from './kinds.js';
 
 export interface CallOptions {
@@ -10,4 +10,7 @@ export interface CallOptions {
   readonly signal?: AbortSignal;
 }
 
-export const CALL: Table<CallOptions> = { deadlineMs: checks.milliseconds(0), signal: checks.signal };
+export const CALL_OPTION_CHECKS: OptionChecks<CallOptions> = {
+  deadlineMs: checks.milliseconds(0),
+  signal: checks.signal,
+};

@@ -3,19 +3,22 @@
  * The facades can thus use the same Kv, Txn, watch and leases as every other store.
  */
 import { StoreError } from '../common/errors.js';
-import type { Check, Table } from './checks.js';
+import type { Check, OptionChecks } from './checks.js';
 import { checks } from './kinds.js';
 
-type AnyTable = Readonly<Record<string, Check<unknown>>>;
+type AnyOptionChecks = Readonly<Record<string, Check<unknown>>>;
 
 export class Dialect {
   /** Converts the error of a check to the facade's class. */
   readonly errorOf: (error: StoreError) => StoreError;
-  readonly #tableOf: (owner: string, table: AnyTable) => AnyTable;
-  readonly #tables = new Map<string, AnyTable>();
+  readonly #tableOf: (owner: string, table: AnyOptionChecks) => AnyOptionChecks;
+  readonly #tables = new Map<string, AnyOptionChecks>();
 
   /** `tableOf` takes a method's name and common options, and returns the facade's options for it. It is called once for each method. */
-  constructor(errorOf: (error: StoreError) => StoreError, tableOf: (owner: string, table: AnyTable) => AnyTable) {
+  constructor(
+    errorOf: (error: StoreError) => StoreError,
+    tableOf: (owner: string, table: AnyOptionChecks) => AnyOptionChecks,
+  ) {
     this.errorOf = errorOf;
     this.#tableOf = tableOf;
   }
@@ -25,12 +28,12 @@ export class Dialect {
     try {
       return check(one, other);
     } catch (error) {
-      throw this.#own(error);
+      throw this.#toFacadeError(error);
     }
   }
 
   /** Checks options and returns a copy. The copy includes the facade's own options, which thus reach its backend. */
-  options<Options extends object>(owner: string, given: unknown, common: Table<Options>): Options {
+  options<Options extends object>(owner: string, given: unknown, common: OptionChecks<Options>): Options {
     if (given === undefined) return {} as Options;
     let table = this.#tables.get(owner);
     if (table === undefined) {
@@ -38,19 +41,19 @@ export class Dialect {
       this.#tables.set(owner, table);
     }
     try {
-      return checks.optionsOf(owner, given, table as Table<Options>);
+      return checks.optionsOf(owner, given, table as OptionChecks<Options>);
     } catch (error) {
-      throw this.#own(error);
+      throw this.#toFacadeError(error);
     }
   }
 
-  #own(error: unknown): unknown {
+  #toFacadeError(error: unknown): unknown {
     return error instanceof StoreError ? this.errorOf(error) : error;
   }
 }
 
 /** The dialect of the common Store API, which changes no error and no option. */
-export const COMMON: Dialect = new Dialect(
+export const DEFAULT_DIALECT: Dialect = new Dialect(
   (error) => error,
   (_, table) => table,
 );

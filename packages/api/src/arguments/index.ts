@@ -1,9 +1,9 @@
 /** The argument validation that the member and the client share. */
 
-export { CALL } from './call-options.js';
+export { CALL_OPTION_CHECKS } from './call-options.js';
 export * from './checks.js';
 export { Dialect } from './dialect.js';
-export { overlaps, type Span, spanOf } from './key-order.js';
+export { type KeySpan, overlaps, spanOf } from './key-order.js';
 export { checks } from './kinds.js';
 export * from './selection.js';
 export * from './values.js';

@@ -4,9 +4,9 @@
  * Reads and watches default to all keys. Deletes and conditions require an explicit selection; use `{ prefix: '' }` for all keys. A field
  * set to undefined is rejected. Otherwise a typo such as `{ prefix: config.prefx }` would select too many keys.
  */
-import { copied } from '../common/byte-pool.js';
+import { copyPooled } from '../common/byte-pool.js';
 import { invalid } from '../common/errors.js';
-import type { Table } from './checks.js';
+import type { OptionChecks } from './checks.js';
 import { checks } from './kinds.js';
 import { type Bytes, isBytes } from './values.js';
 
@@ -32,7 +32,7 @@ export interface SelectionOptions {
 type Field = keyof SelectionOptions;
 
 /** Maps each key selection field to the fields that cannot be combined with it. */
-interface Excluded {
+interface ConflictingFields {
   readonly key: 'prefix' | 'from' | 'to';
   readonly prefix: 'key' | 'from' | 'to';
   readonly from: 'key' | 'prefix';
@@ -40,15 +40,15 @@ interface Excluded {
 }
 
 /** The property names of a type. Evaluates to `never` if the type is `any` or has an index signature. */
-export type Known<Given> = string extends keyof Given ? never : keyof Given;
+export type KnownKeys<Given> = string extends keyof Given ? never : keyof Given;
 
 /**
  * The key selection fields (`key`, `prefix`, `from`, `to`) that the given type declares as required. Optional fields are left out, because
  * they are checked at run time.
  */
-type Present<Given> = {
-  [Name in Known<Given> & Field]-?: object extends Pick<Given, Name> ? never : Name;
-}[Known<Given> & Field];
+type RequiredFields<Given> = {
+  [Name in KnownKeys<Given> & Field]-?: object extends Pick<Given, Name> ? never : Name;
+}[KnownKeys<Given> & Field];
 
 /**
  * A type constraint for options that select keys. Usage: `<Given extends Selecting<Given, Options>>`.
@@ -58,9 +58,9 @@ type Present<Given> = {
  * - two fields that exclude each other, such as `key` and `prefix`;
  * - a selection field that may be undefined, even if exactOptionalPropertyTypes is off.
  */
-export type Selecting<Given, Options> = Options & { readonly [Name in Present<Given>]: Bytes } & {
-  readonly [Name in Excluded[Present<Given>]]?: undefined;
-} & { readonly [Name in Exclude<Known<Given>, keyof Options>]: never };
+export type Selecting<Given, Options> = Options & { readonly [Name in RequiredFields<Given>]: Bytes } & {
+  readonly [Name in ConflictingFields[RequiredFields<Given>]]?: undefined;
+} & { readonly [Name in Exclude<KnownKeys<Given>, keyof Options>]: never };
 
 /** The type of an argument that is either one key or a key selection, such as a prefix or a range. */
 export type SelectingKeys<Given> = Bytes | Selecting<Given, KeySelection>;
@@ -72,20 +72,20 @@ export interface KeyRange {
   readonly rangeEnd: Uint8Array;
 }
 
-const NOTHING = new Uint8Array(0);
+const EMPTY_BYTES = new Uint8Array(0);
 /** A single zero byte. As a range start it is the smallest key, and as a range end it means "no end". */
-const ZERO = new Uint8Array(1);
-const EVERY_KEY: KeyRange = { key: ZERO, rangeEnd: ZERO };
+const ZERO_BYTE = new Uint8Array(1);
+const EVERY_KEY: KeyRange = { key: ZERO_BYTE, rangeEnd: ZERO_BYTE };
 
 /** Validators for the key selection fields. */
-export const SELECTION: Table<SelectionOptions> = {
+export const SELECTION_CHECKS: OptionChecks<SelectionOptions> = {
   key: checks.bytes,
   prefix: checks.bytes,
   from: checks.bytes,
   to: checks.bytes,
 };
 
-const FIELDS = Object.keys(SELECTION) as readonly Field[];
+const FIELDS = Object.keys(SELECTION_CHECKS) as readonly Field[];
 
 /**
  * Converts validated options to a key range.
@@ -93,46 +93,46 @@ const FIELDS = Object.keys(SELECTION) as readonly Field[];
  * `withoutFields` applies if the options select no keys, that is, if they have no `key`, `prefix`, `from` or `to`. With 'every key', the
  * result covers all keys. With 'refused', the function throws.
  */
-export function rangeOf(owner: string, options: SelectionOptions, withoutFields: 'every key' | 'refused'): KeyRange {
+export function rangeOf(method: string, options: SelectionOptions, withoutFields: 'every key' | 'refused'): KeyRange {
   const given = FIELDS.filter((field) => field in options);
   const named = given.filter((field) => options[field] !== undefined);
   if (given.length === 0 && withoutFields === 'every key') return EVERY_KEY;
   if (given.length === 0) {
-    throw invalid(`${owner} needs a key, a prefix, or from and to; { prefix: '' } is every key`);
+    throw invalid(`${method} needs a key, a prefix, or from and to; { prefix: '' } is every key`);
   }
-  if (named.length === 0) throw invalid(`${owner}: ${given.join(', ')}: undefined, which names no key`);
+  if (named.length === 0) throw invalid(`${method}: ${given.join(', ')}: undefined, which names no key`);
   const { key, prefix, from, to } = options as { readonly [Name in Field]?: Uint8Array };
   if (key !== undefined || prefix !== undefined) {
-    if (named.length > 1) throw invalid(`${owner} takes either a key, a prefix, or from and to`);
+    if (named.length > 1) throw invalid(`${method} takes either a key, a prefix, or from and to`);
     return key === undefined
-      ? prefixRange(prefix ?? NOTHING)
-      : { key: checks.sharedKey('key', key), rangeEnd: NOTHING };
+      ? prefixRange(prefix ?? EMPTY_BYTES)
+      : { key: checks.sharedKey('key', key), rangeEnd: EMPTY_BYTES };
   }
   const missing = given.find((field) => (field === 'from' || field === 'to') && options[field] === undefined);
   if (missing !== undefined) {
     const meaning = missing === 'to' ? 'no end' : 'the first key';
-    throw invalid(`${owner}: ${missing} is undefined; leave it out for ${meaning}`);
+    throw invalid(`${method}: ${missing} is undefined; leave it out for ${meaning}`);
   }
-  if (to?.length === 0) throw invalid(`${owner}: to is empty; leave it out for no end`);
-  return { key: from === undefined || from.length === 0 ? ZERO : from, rangeEnd: to ?? ZERO };
+  if (to?.length === 0) throw invalid(`${method}: to is empty; leave it out for no end`);
+  return { key: from === undefined || from.length === 0 ? ZERO_BYTE : from, rangeEnd: to ?? ZERO_BYTE };
 }
 
 /** Converts the validated options of a read to a key range. No key sorts before an empty `to`, so that range is empty. */
-export function readRangeOf(owner: string, options: SelectionOptions): KeyRange {
-  if (options.to?.length !== 0) return rangeOf(owner, options, 'every key');
-  const { key } = rangeOf(owner, { ...options, to: ZERO }, 'every key');
+export function readRangeOf(method: string, options: SelectionOptions): KeyRange {
+  if (options.to?.length !== 0) return rangeOf(method, options, 'every key');
+  const { key } = rangeOf(method, { ...options, to: ZERO_BYTE }, 'every key');
   // A range that ends at its start is empty, except at the zero byte, which as an end means "no end".
   const bound = key.length === 1 && key[0] === 0 ? Uint8Array.of(1) : key;
   return { key: bound, rangeEnd: bound };
 }
 
 /** Converts a single key or a key selection to a key range. */
-export function rangeOfKeys(owner: string, keys: unknown): KeyRange {
-  if (isBytes(keys)) return { key: checks.key('key', keys), rangeEnd: NOTHING };
+export function rangeOfKeys(method: string, keys: unknown): KeyRange {
+  if (isBytes(keys)) return { key: checks.key('key', keys), rangeEnd: EMPTY_BYTES };
   if (typeof keys !== 'object' || keys === null) {
-    throw checks.wrong('key', keys, 'a string, a Uint8Array, or a selection such as { prefix }');
+    throw checks.invalidValue('key', keys, 'a string, a Uint8Array, or a selection such as { prefix }');
   }
-  return rangeOf(owner, checks.optionsOf(owner, keys, SELECTION), 'refused');
+  return rangeOf(method, checks.optionsOf(method, keys, SELECTION_CHECKS), 'refused');
 }
 
 /** Returns the range of all keys that start with the prefix. */
@@ -140,8 +140,8 @@ export function prefixRange(prefix: Uint8Array): KeyRange {
   // Compute the end of the range, which is the smallest key after all keys with this prefix. To do so, increment the last byte that is
   // below 0xff and drop the bytes after it.
   const last = prefix.findLastIndex((byte) => byte < 0xff);
-  if (last < 0) return prefix.length === 0 ? EVERY_KEY : { key: prefix, rangeEnd: ZERO };
-  const end = copied(prefix.subarray(0, last + 1));
+  if (last < 0) return prefix.length === 0 ? EVERY_KEY : { key: prefix, rangeEnd: ZERO_BYTE };
+  const end = copyPooled(prefix.subarray(0, last + 1));
   end[last] = (end[last] ?? 0) + 1;
   return { key: prefix, rangeEnd: end };
 }

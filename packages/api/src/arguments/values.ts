@@ -12,7 +12,7 @@ const SHOWN_CHARS_MAX = 60;
 const util: { readonly inspect: typeof inspect } | undefined = globalThis.process?.getBuiltinModule?.('node:util');
 
 /** Describes a value for an error's message. Objects are shown by their type alone, as they may contain secrets. */
-export function shown(value: unknown): string {
+export function describeValue(value: unknown): string {
   try {
     const options = { depth: -1, maxStringLength: SHOWN_CHARS_MAX, customInspect: false, breakLength: Infinity };
     if (util !== undefined) return util.inspect(value, options);
@@ -23,13 +23,13 @@ export function shown(value: unknown): string {
 }
 
 /** Returns a suggestion for a misspelt name, or an empty string if no known name is close. */
-export function hint(given: string, known: readonly string[]): string {
+export function spellingHint(given: string, known: readonly string[]): string {
   const near = nearest(given, known);
   return near === undefined ? '' : `; did you mean ${near}?`;
 }
 
 /** Describes a value by its type alone, for an argument that may hold a secret. */
-export function shownType(value: unknown): string {
+export function describeType(value: unknown): string {
   if (value === undefined) return 'missing';
   if (value === null) return 'null';
   if (isUint8Array(value) && isDetached(value)) return 'a Uint8Array whose memory was transferred';

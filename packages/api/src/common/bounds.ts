@@ -12,7 +12,7 @@ export interface Bounds {
 /**
  * Shares one deadline across several requests. Call the returned function before each request to get the remaining time and the signal.
  */
-export function budget(clock: Clock, { deadlineMs, signal }: Bounds): () => Bounds {
+export function shareDeadline(clock: Clock, { deadlineMs, signal }: Bounds): () => Bounds {
   const endMs = clock.nowMs() + (deadlineMs ?? Infinity);
   return () => ({
     ...(deadlineMs === undefined ? {} : { deadlineMs: Math.max(0, endMs - clock.nowMs()) }),
@@ -42,11 +42,12 @@ export function bounded<Result>(
   Failure: BoundsError = StoreError,
 ): Promise<Result> {
   if (deadlineMs === Infinity && signal === undefined) return work();
-  const late = (known: Outcome): StoreError => new Failure('timeout', known, `no response within ${deadlineMs} ms`);
-  const ended = (known: Outcome): StoreError =>
+  const timeoutError = (known: Outcome): StoreError =>
+    new Failure('timeout', known, `no response within ${deadlineMs} ms`);
+  const abortError = (known: Outcome): StoreError =>
     new Failure('cancelled', known, 'the caller aborted this call', { cause: signal?.reason });
-  if (signal?.aborted === true) return Promise.reject(ended('rejected'));
-  if (deadlineMs <= 0) return Promise.reject(late('rejected'));
+  if (signal?.aborted === true) return Promise.reject(abortError('rejected'));
+  if (deadlineMs <= 0) return Promise.reject(timeoutError('rejected'));
   return new Promise((resolve, reject) => {
     let stopTimer: (() => void) | undefined;
     let stopListening: (() => void) | undefined;
@@ -56,13 +57,13 @@ export function bounded<Result>(
       stopListening?.();
       settle(value);
     };
-    const expire = (): void => end(reject, late(outcome));
+    const expire = (): void => end(reject, timeoutError(outcome));
     const restart = (): void => {
       stopTimer?.();
       stopTimer &&= clock.after(deadlineMs, expire);
     };
     if (deadlineMs !== Infinity) stopTimer = clock.after(deadlineMs, expire);
-    if (signal !== undefined) stopListening = onAbort(signal, () => end(reject, ended(outcome)));
+    if (signal !== undefined) stopListening = onAbort(signal, () => end(reject, abortError(outcome)));
     work(restart).then(
       (result) => end(resolve, result),
       (error: unknown) => end(reject, error),

@@ -27,7 +27,7 @@ function take(bytes: number): Uint8Array {
 }
 
 /** Encodes a text as UTF-8. */
-export function encoded(text: string): Uint8Array {
+export function encodePooled(text: string): Uint8Array {
   const { length } = text;
   if (length * BYTES_PER_CHAR_MAX > POOLED_BYTES_MAX) return encoder.encode(text);
   reserve(length * BYTES_PER_CHAR_MAX);
@@ -39,7 +39,7 @@ export function encoded(text: string): Uint8Array {
   return take(encoder.encodeInto(text, slab.subarray(used)).written);
 }
 
-export function copied(bytes: Uint8Array): Uint8Array {
+export function copyPooled(bytes: Uint8Array): Uint8Array {
   if (bytes.length > POOLED_BYTES_MAX) return new Uint8Array(bytes);
   reserve(bytes.length);
   slab.set(bytes, used);

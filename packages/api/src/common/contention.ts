@@ -8,43 +8,43 @@
 import { type Bounds, bounded } from './bounds.js';
 import { type Clock, pause } from './clock.js';
 import { StoreError } from './errors.js';
-import { cancelled } from './signals.js';
-import { type Line, TurnOrder, type TurnTaker } from './turns.js';
+import { cancelledError } from './signals.js';
+import { LocalLocks, type LocalWaitQueue, type LockWaiter } from './turns.js';
 
 export const CONFLICT: unique symbol = Symbol('conflict');
 
 export interface OptimisticWrite<Result> {
-  readonly left: () => Bounds;
+  readonly remaining: () => Bounds;
   /**
    * Makes one attempt, which must fail on timeout or abort. Just before its commit, it gives `mayCommit` the keys that it has both read and
    * changed. If that returns false, the attempt ends as a conflict.
    */
   attempt(mayCommit: (names: readonly string[]) => boolean): Promise<Result | typeof CONFLICT>;
   /** Returns the error for a write that ran out of time because of conflicts. `hotKey` is the key for which it had to wait, if any. */
-  refusal(busy: string | undefined): Error;
+  contentionError(hotKey: string | undefined): Error;
 }
 
 /** Milliseconds after which a local lock is released by force. Its holder may hang, always conflict, or wait for the next caller. */
-const TURN_MS_MAX = 1_000;
+const LOCK_HOLD_MS_MAX = 1_000;
 const PAUSE_MS_MAX = 100;
 /** The longest pause after a conflict, as a multiple of the attempt's duration. */
-const PAUSE_ATTEMPTS = 2;
+const PAUSE_FACTOR = 2;
 /**
  * The probability of an idle gap after a commit, and the gap's length as a multiple of the attempt's duration. A process whose callers
  * commit without a gap would starve a slower process, and would never notice.
  */
 const GAP_CHANCE = 1 / 16;
-const GAP_ATTEMPTS = 4;
+const GAP_FACTOR = 4;
 
 /** Whether the error is the timeout of this deadline, and not of another call's. Timers may fire a moment early. */
 export function isOutOfTime(error: unknown, { deadlineMs = Infinity }: Bounds): boolean {
   return error instanceof StoreError && error.code === 'timeout' && deadlineMs <= 5;
 }
 
-export class Contention {
+export class ConflictRetrier {
   readonly #clock: Clock;
   readonly #random: () => number;
-  readonly #turns = new TurnOrder();
+  readonly #locks = new LocalLocks();
 
   constructor(clock: Clock, random: () => number) {
     this.#clock = clock;
@@ -56,67 +56,68 @@ export class Contention {
     let names: readonly string[] = [];
     const first = await write.attempt((contended) => {
       names = contended;
-      return !names.some((name) => this.#turns.isClaimed(name));
+      return !names.some((name) => this.#locks.isLocked(name));
     });
     if (first !== CONFLICT) return first;
-    const { deadlineMs: givenMs = Infinity, signal } = write.left();
-    const earlier = givenMs === Infinity ? this.#turns.earlierWithDeadline(names) : [];
-    if (earlier.length > 0) await bounded(this.#clock, write.left(), 'rejected', () => Promise.all(earlier));
-    let line = this.#turns.lineFor(names, givenMs);
-    const busy = line.name !== undefined && this.#turns.isClaimed(line.name) ? line.name : undefined;
-    if (!line.mayJoin(givenMs)) {
-      const delayMs = line.recheckDelayMs(givenMs);
+    const { deadlineMs: timeoutMs = Infinity, signal } = write.remaining();
+    const earlier = timeoutMs === Infinity ? this.#locks.earlierWithDeadline(names) : [];
+    if (earlier.length > 0) await bounded(this.#clock, write.remaining(), 'rejected', () => Promise.all(earlier));
+    let queue = this.#locks.queueFor(names, timeoutMs);
+    const hotKey = queue.name !== undefined && this.#locks.isLocked(queue.name) ? queue.name : undefined;
+    if (!queue.mayJoin(timeoutMs)) {
+      const delayMs = queue.recheckDelayMs(timeoutMs);
       await pause(this.#clock, delayMs, signal);
-      if (signal?.aborted === true) throw cancelled(signal);
-      line = this.#turns.lineFor(names, givenMs);
-      if (!line.mayJoin(givenMs - delayMs)) throw write.refusal(busy);
+      if (signal?.aborted === true) throw cancelledError(signal);
+      queue = this.#locks.queueFor(names, timeoutMs);
+      if (!queue.mayJoin(timeoutMs - delayMs)) throw write.contentionError(hotKey);
     }
-    const result = await this.#inTurn(write, line, names);
-    if (result === CONFLICT) throw write.refusal(busy);
+    const result = await this.#retryUnderLock(write, queue, names);
+    if (result === CONFLICT) throw write.contentionError(hotKey);
     return result;
   }
 
   /** Waits for the local locks, and makes attempts while holding them. Returns CONFLICT if too little time remains. */
-  async #inTurn<Result>(
+  async #retryUnderLock<Result>(
     write: OptimisticWrite<Result>,
-    line: Line<TurnTaker>,
+    queue: LocalWaitQueue<LockWaiter>,
     names: readonly string[],
   ): Promise<Result | typeof CONFLICT> {
     const clock = this.#clock;
-    const leftMs = (): number => write.left().deadlineMs ?? Infinity;
-    const givenMs = leftMs();
-    const turn = this.#turns.join(line, names, givenMs);
+    const leftMs = (): number => write.remaining().deadlineMs ?? Infinity;
+    const timeoutMs = leftMs();
+    const lock = this.#locks.join(queue, names, timeoutMs);
     let gapMs = 0;
-    let turnBegunMs: number | undefined;
+    let lockedAtMs: number | undefined;
     let stopTimer: (() => void) | undefined;
     try {
-      await bounded(clock, write.left(), 'rejected', () => turn.begun);
-      stopTimer = clock.after(TURN_MS_MAX, turn.end);
-      for (let hasTime = line.mayBegin(givenMs, leftMs()); hasTime; hasTime = line.mayCommit(givenMs, leftMs())) {
+      await bounded(clock, write.remaining(), 'rejected', () => lock.acquired);
+      stopTimer = clock.after(LOCK_HOLD_MS_MAX, lock.release);
+      for (let hasTime = queue.mayBegin(timeoutMs, leftMs()); hasTime; hasTime = queue.mayCommit(timeoutMs, leftMs())) {
         const begunMs = clock.nowMs();
-        turnBegunMs ??= begunMs;
+        lockedAtMs ??= begunMs;
         let sentMs: number | undefined;
         const result = await write.attempt(() => {
-          if (line.mayCommit(givenMs, leftMs())) sentMs = clock.nowMs();
+          if (queue.mayCommit(timeoutMs, leftMs())) sentMs = clock.nowMs();
           return sentMs !== undefined;
         });
-        if (sentMs !== undefined) line.noteCommit(Math.min(clock.nowMs() - sentMs, TURN_MS_MAX));
+        if (sentMs !== undefined) queue.recordCommitTime(Math.min(clock.nowMs() - sentMs, LOCK_HOLD_MS_MAX));
         const tookMs = clock.nowMs() - begunMs;
         if (result !== CONFLICT) {
-          if (this.#random() < GAP_CHANCE) gapMs = Math.min(GAP_ATTEMPTS * tookMs, PAUSE_MS_MAX);
+          if (this.#random() < GAP_CHANCE) gapMs = Math.min(GAP_FACTOR * tookMs, PAUSE_MS_MAX);
           return result;
         }
-        await this.#pause(Math.min(this.#random() * PAUSE_ATTEMPTS * tookMs, leftMs()), write.left().signal);
+        await this.#pause(Math.min(this.#random() * PAUSE_FACTOR * tookMs, leftMs()), write.remaining().signal);
       }
-      line.noteMiss(givenMs);
+      queue.recordTimeout(timeoutMs);
     } catch (error) {
-      if (!isOutOfTime(error, write.left())) throw error;
-      line.noteMiss(givenMs);
+      if (!isOutOfTime(error, write.remaining())) throw error;
+      queue.recordTimeout(timeoutMs);
       if ((error as StoreError).outcome === 'unknown') throw error;
     } finally {
       stopTimer?.();
-      if (turnBegunMs !== undefined) line.noteTurn(Math.min(clock.nowMs() - turnBegunMs + gapMs, TURN_MS_MAX));
-      void this.#pause(gapMs).then(turn.end);
+      if (lockedAtMs !== undefined)
+        queue.recordHoldTime(Math.min(clock.nowMs() - lockedAtMs + gapMs, LOCK_HOLD_MS_MAX));
+      void this.#pause(gapMs).then(lock.release);
     }
     return CONFLICT;
   }

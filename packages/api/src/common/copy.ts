@@ -9,7 +9,7 @@ export function isPlain(value: unknown): value is Record<string, unknown> {
 }
 
 /** Whether a copy would lose something: a getter, a hidden field such as `toJSON`, or the state of a subclass of Array. */
-function isCustom(value: object): boolean {
+function isUncopyable(value: object): boolean {
   // Array.prototype is itself an array, in every realm.
   if (Array.isArray(value)) return !Array.isArray(Object.getPrototypeOf(value));
   if (!isPlain(value)) return false;
@@ -20,7 +20,7 @@ function isCustom(value: object): boolean {
 }
 
 /** Returns a frozen value itself if no part of it can change, because programs compare constants with `===`. Otherwise freezes the copy. */
-function frozen(value: object, copy: object): object {
+function preserveFrozen(value: object, copy: object): object {
   const isConstant =
     (Array.isArray(value) || isPlain(value)) &&
     Object.entries(copy).every(([field, item]) => Object.is(item, Reflect.get(value, field)));
@@ -28,7 +28,7 @@ function frozen(value: object, copy: object): object {
 }
 
 /** The input from which a schema has made a value. */
-interface Origin {
+interface SchemaInput {
   /** The parsed JSON at the value's path, or undefined where the schema has filled in a default. */
   readonly stored: unknown;
 }
@@ -37,7 +37,7 @@ interface Origin {
  * Whether a transform has turned a stored string, number or boolean into the value, as in `(name) => PLANS[name]`. Such a value is a shared
  * constant, not a default.
  */
-function isLookedUp({ stored }: Origin): boolean {
+function isMappedFromPrimitive({ stored }: SchemaInput): boolean {
   return stored !== undefined && typeof stored !== 'object';
 }
 
@@ -45,8 +45,9 @@ function isLookedUp({ stored }: Origin): boolean {
  * Copies plain objects, arrays, maps, sets, dates and bytes. Instances of other classes are shared, as they may have private state. For a
  * schema's output, which has an `origin`, frozen objects stay frozen, and constants and custom objects are shared too.
  */
-export function copyOf<Type>(value: Type, origin?: Origin, copies: Map<unknown, unknown> = new Map()): Type {
-  if (typeof value !== 'object' || value === null || (origin && (isLookedUp(origin) || isCustom(value)))) return value;
+export function copyOf<Type>(value: Type, origin?: SchemaInput, copies: Map<unknown, unknown> = new Map()): Type {
+  if (typeof value !== 'object' || value === null || (origin && (isMappedFromPrimitive(origin) || isUncopyable(value))))
+    return value;
   if (copies.has(value)) return copies.get(value) as Type;
   const copy = shallowCopyOf(value);
   if (copy === undefined) return value;
@@ -66,7 +67,7 @@ export function copyOf<Type>(value: Type, origin?: Origin, copies: Map<unknown, 
   // Remove the finished copy from `copies`, because the map exists only to detect cycles. As a result, an object that two fields share is
   // copied twice.
   copies.delete(value);
-  return (origin && Object.isFrozen(value) ? frozen(value, copy) : copy) as Type;
+  return (origin && Object.isFrozen(value) ? preserveFrozen(value, copy) : copy) as Type;
 }
 
 function shallowCopyOf(value: object): object | undefined {

@@ -157,7 +157,7 @@ export function withDetail(error: StoreError, detail: string): StoreError {
 }
 
 /** Returns the error of a step that follows a write. The step's own error would say that nothing was written. */
-export function afterWrite(written: string, cause: unknown): StoreError {
+export function errorAfterWrite(written: string, cause: unknown): StoreError {
   const code = cause instanceof StoreError ? cause.code : 'outcome-unknown';
   return new StoreError(code, 'unknown', `${written}, but the next step failed: ${messageOf(cause)}`, { cause });
 }

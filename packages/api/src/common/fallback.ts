@@ -3,26 +3,26 @@
  * retries a deduplicated write, because a retry from a higher layer would get a new request id
  * (docs/internals/decisions/0041-client-sessions.md).
  */
-import { type Bounds, budget } from './bounds.js';
+import { type Bounds, shareDeadline } from './bounds.js';
 import type { Clock } from './clock.js';
 import { StoreError } from './errors.js';
 
 /** A global symbol, because a framework adapter and its store may come from different bundles. */
-const NUMBERED = Symbol.for('quorate.numbered');
+const DEDUPLICATED = Symbol.for('quorate.numbered');
 
 /** Tags the error of a deduplicated write, which the backend has already retried, so that withFallback() does not retry it. */
-export function numbered(error: unknown): unknown {
+export function tagAsDeduplicated(error: unknown): unknown {
   if (error instanceof StoreError && error.outcome === 'unknown')
-    Object.defineProperty(error, NUMBERED, { value: true });
+    Object.defineProperty(error, DEDUPLICATED, { value: true });
   return error;
 }
 
-export interface Written<Result> {
+export interface FallbackResult<Result> {
   readonly result: Result;
   /** The error of the first attempt, if that attempt may have been applied. */
-  readonly doubt: StoreError | undefined;
+  readonly unknownOutcome: StoreError | undefined;
   /** Returns the call's remaining time and its signal. */
-  readonly left: () => Bounds;
+  readonly remaining: () => Bounds;
 }
 
 /** Runs a write that is safe to repeat, and retries if its outcome is unknown. If no retry succeeds, throws the first attempt's error. */
@@ -31,19 +31,19 @@ export async function withFallback<Result>(
   call: Bounds,
   write: (bounds: Bounds, isRepeated: boolean) => Promise<Result>,
   repeatsMax: number = 3,
-): Promise<Written<Result>> {
+): Promise<FallbackResult<Result>> {
   const deadlineMs = call.deadlineMs ?? callTimeoutMs;
-  const left = budget(clock, deadlineMs === undefined ? call : { ...call, deadlineMs });
-  let doubt: StoreError | undefined;
+  const remaining = shareDeadline(clock, deadlineMs === undefined ? call : { ...call, deadlineMs });
+  let unknownOutcome: StoreError | undefined;
   for (let repeats = 0; ; repeats += 1) {
     try {
       // The first attempt leaves the default deadline to the backend, which needs no timer for it.
-      return { result: await write(repeats === 0 ? call : left(), repeats > 0), doubt, left };
+      return { result: await write(repeats === 0 ? call : remaining(), repeats > 0), unknownOutcome, remaining };
     } catch (error) {
-      if (!(error instanceof StoreError) || error.outcome !== 'unknown') throw doubt ?? error;
-      doubt ??= error;
+      if (!(error instanceof StoreError) || error.outcome !== 'unknown') throw unknownOutcome ?? error;
+      unknownOutcome ??= error;
       const isLate = deadlineMs === undefined && error.code === 'timeout';
-      if (NUMBERED in error || isLate || repeats === repeatsMax) throw doubt;
+      if (DEDUPLICATED in error || isLate || repeats === repeatsMax) throw unknownOutcome;
     }
   }
 }

@@ -5,79 +5,80 @@
 import type { Bounds } from './bounds.js';
 import { StoreError } from './errors.js';
 import { onAbort } from './signals.js';
-import { CALLS } from './tracing.js';
+import { CALL_TRACING } from './tracing.js';
 
 /** Sends writes in one transaction, and returns a result for each. */
-export type Send<Item, Answer> = (items: readonly Item[]) => Promise<readonly (Answer | Promise<Answer>)[]>;
+export type SendBatch<Item, Result> = (items: readonly Item[]) => Promise<readonly (Result | Promise<Result>)[]>;
 
-interface Gathered<Item, Answer> {
+interface PendingWrite<Item, Result> {
   readonly item: Item;
-  readonly resolve: (answer: Answer | Promise<Answer>) => void;
+  readonly resolve: (result: Result | Promise<Result>) => void;
   readonly reject: (error: unknown) => void;
 }
 
 /** The kinds of error with which a single write can fail its whole batch. The writes are then retried one by one. */
-const CONTAGIOUS: readonly string[] = ['no-space', 'denied', 'invalid'];
+const PER_WRITE_ERROR_KINDS: readonly string[] = ['no-space', 'denied', 'invalid'];
 
 /** Whether a call may be batched with others. A deadline, a signal and a trace belong to one call. */
-export function mayShare({ signal, deadlineMs }: Bounds): boolean {
-  return signal === undefined && deadlineMs === undefined && !CALLS.isOn;
+export function mayBatch({ signal, deadlineMs }: Bounds): boolean {
+  return signal === undefined && deadlineMs === undefined && !CALL_TRACING.isOn;
 }
 
-export class Gatherer<Item, Answer> {
-  readonly #send: Send<Item, Answer>;
+export class WriteBatcher<Item, Result> {
+  readonly #send: SendBatch<Item, Result>;
   readonly #itemsMax: number;
   readonly #draining: AbortSignal;
-  readonly #gathered = new Map<unknown, Gathered<Item, Answer>>();
+  readonly #pending = new Map<unknown, PendingWrite<Item, Result>>();
   #inFlight = 0;
-  #isFlushDue = false;
+  #isFlushScheduled = false;
 
   /** No write waits once `draining` is aborted, so each is sent before its store closes. */
-  constructor(send: Send<Item, Answer>, itemsMax: number, draining: AbortSignal) {
+  constructor(send: SendBatch<Item, Result>, itemsMax: number, draining: AbortSignal) {
     this.#send = send;
     this.#itemsMax = itemsMax;
     this.#draining = draining;
   }
 
   /** Writes with the same `key` never share a transaction. */
-  add(item: Item, key: unknown = item): Promise<Answer> {
-    if (this.#gathered.has(key)) this.flush();
+  add(item: Item, key: unknown = item): Promise<Result> {
+    if (this.#pending.has(key)) this.flush();
     return new Promise((resolve, reject) => {
-      this.#gathered.set(key, { item, resolve, reject });
-      if (this.#inFlight === 0 || this.#gathered.size === this.#itemsMax || this.#draining.aborted) this.flush();
+      this.#pending.set(key, { item, resolve, reject });
+      if (this.#inFlight === 0 || this.#pending.size === this.#itemsMax || this.#draining.aborted) this.flush();
       else this.#flushSoon();
     });
   }
 
   /** Sends the waiting writes. Call this before a write that must not overtake them. */
   flush(): void {
-    if (this.#gathered.size === 0) return;
-    const writes = [...this.#gathered.values()];
-    this.#gathered.clear();
-    void this.#together(writes);
+    if (this.#pending.size === 0) return;
+    const writes = [...this.#pending.values()];
+    this.#pending.clear();
+    void this.#sendBatch(writes);
   }
 
   /** Browsers lack setImmediate(), and a test may have replaced it. Each response flushes too, so no write depends on it. */
   #flushSoon(): void {
-    if (this.#isFlushDue) return;
-    this.#isFlushDue = true;
+    if (this.#isFlushScheduled) return;
+    this.#isFlushScheduled = true;
     const stopListening = onAbort(this.#draining, () => this.flush());
     (globalThis.setImmediate ?? queueMicrotask)(() => {
-      this.#isFlushDue = false;
+      this.#isFlushScheduled = false;
       stopListening();
       this.flush();
     });
   }
 
-  async #together(writes: readonly Gathered<Item, Answer>[]): Promise<void> {
+  async #sendBatch(writes: readonly PendingWrite<Item, Result>[]): Promise<void> {
     this.#inFlight++;
     try {
-      const answers = await this.#send(writes.map(({ item }) => item));
-      for (const [at, { resolve }] of writes.entries()) resolve(answers[at] as Answer | Promise<Answer>);
+      const results = await this.#send(writes.map(({ item }) => item));
+      for (const [at, { resolve }] of writes.entries()) resolve(results[at] as Result | Promise<Result>);
     } catch (error) {
-      const isOfOne = error instanceof StoreError && error.outcome !== 'unknown' && CONTAGIOUS.includes(error.kind);
+      const isPerWriteError =
+        error instanceof StoreError && error.outcome !== 'unknown' && PER_WRITE_ERROR_KINDS.includes(error.kind);
       for (const write of writes) {
-        if (isOfOne && writes.length > 1) void this.#together([write]);
+        if (isPerWriteError && writes.length > 1) void this.#sendBatch([write]);
         else write.reject(error);
       }
     }

@@ -4,7 +4,7 @@
  * Wraps a generator so that its return() first calls the given callback. The callback must interrupt any await in the generator. Otherwise
  * return() would block until the generator's next yield.
  */
-export function leaving<Item>(
+export function withReturnHook<Item>(
   generator: AsyncGenerator<Item, void, undefined>,
   left: () => void,
 ): AsyncGenerator<Item, void, undefined> {
@@ -18,9 +18,9 @@ export function leaving<Item>(
 }
 
 /** Creates a generator and passes it a signal that is aborted when the consumer stops iterating. */
-export function endable<Item>(
+export function abortableGenerator<Item>(
   make: (left: AbortSignal) => AsyncGenerator<Item, void, undefined>,
 ): AsyncGenerator<Item, void, undefined> {
   const left = new AbortController();
-  return leaving(make(left.signal), () => left.abort());
+  return withReturnHook(make(left.signal), () => left.abort());
 }

@@ -15,15 +15,15 @@ const SERIALIZABLE = new Set(['Object', 'Array', 'Number', 'String', 'Boolean'])
  * Describes a value that JSON cannot represent, for example as "an invalid Date". Returns undefined if JSON can represent the value.
  * `original` is the value before toJSON() was called.
  */
-function lossOf(original: unknown, value: unknown): string | undefined {
+function describeUnserializable(original: unknown, value: unknown): string | undefined {
   if (typeof value === 'number') return Number.isFinite(value) ? undefined : String(value);
   if (value === null) return tagOf(original) === 'Date' ? 'an invalid Date' : undefined;
   if (typeof value !== 'object' || SERIALIZABLE.has(tagOf(value))) return undefined;
   return Object.keys(value).length === 0 ? `of type ${tagOf(value)}` : undefined;
 }
 
-function refuseLoss(this: Readonly<Record<string, unknown>>, field: string, value: unknown): unknown {
-  const loss = lossOf(this[field], value);
+function strictReplacer(this: Readonly<Record<string, unknown>>, field: string, value: unknown): unknown {
+  const loss = describeUnserializable(this[field], value);
   if (loss !== undefined) throw new TypeError(`${field === '' ? 'it' : field} is ${loss}`);
   return value;
 }
@@ -32,7 +32,7 @@ function refuseLoss(this: Readonly<Record<string, unknown>>, field: string, valu
 export function jsonOf(name: string, value: unknown): string {
   let json: string | undefined;
   try {
-    json = JSON.stringify(value, refuseLoss);
+    json = JSON.stringify(value, strictReplacer);
   } catch (error) {
     throw invalid(`${name} cannot be serialized as JSON: ${messageOf(error)}`, error);
   }

@@ -8,7 +8,7 @@ export function textOfId(id: string): string {
   return new TextDecoder().decode(Uint8Array.from(id, (char) => char.charCodeAt(0)));
 }
 
-export function listed(names: readonly string[]): string {
+export function formatNameList(names: readonly string[]): string {
   const distinct = [...new Set(names)];
   const rest = distinct.length > LISTED_MAX ? ` and ${distinct.length - LISTED_MAX} more` : '';
   return distinct.slice(0, LISTED_MAX).join(', ') + rest;

@@ -24,11 +24,11 @@ const NAME_LENGTH_MAX = 64;
  */
 export function nearest(name: string, known: readonly string[]): string | undefined {
   if (name.length < NAME_LENGTH_MIN || name.length > NAME_LENGTH_MAX) return undefined;
-  const plain = plainOf(name);
+  const plain = normalizeName(name);
   let best: string | undefined;
   let bestDistance = Math.floor(plain.length / 3) + 1;
   for (const candidate of known) {
-    const distance = editDistance(plain, plainOf(candidate));
+    const distance = editDistance(plain, normalizeName(candidate));
     if (distance < bestDistance) {
       best = candidate;
       bestDistance = distance;
@@ -37,6 +37,6 @@ export function nearest(name: string, known: readonly string[]): string | undefi
   return best;
 }
 
-function plainOf(name: string): string {
+function normalizeName(name: string): string {
   return name.replaceAll('_', '').toLowerCase();
 }

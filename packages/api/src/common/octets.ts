@@ -16,20 +16,20 @@ export class TextBytes extends Uint8Array {
       case 'hex':
         return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
       case 'base64':
-        return btoa(characters(bytes));
+        return btoa(fromCharCodes(bytes));
       case 'base64url':
-        return btoa(characters(bytes)).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
+        return btoa(fromCharCodes(bytes)).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
       case 'latin1':
       case 'binary':
-        return characters(bytes);
+        return fromCharCodes(bytes);
       case 'ascii':
-        return characters(bytes.map((byte) => byte & 0x7f));
+        return fromCharCodes(bytes.map((byte) => byte & 0x7f));
       case 'utf16le':
       case 'utf-16le':
       case 'ucs2':
       case 'ucs-2': {
         const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-        return characters(Array.from({ length: bytes.length >> 1 }, (_, index) => view.getUint16(2 * index, true)));
+        return fromCharCodes(Array.from({ length: bytes.length >> 1 }, (_, index) => view.getUint16(2 * index, true)));
       }
       default:
         throw Object.assign(new TypeError(`Unknown encoding: ${encoding}`), { code: 'ERR_UNKNOWN_ENCODING' });
@@ -48,7 +48,7 @@ export class TextBytes extends Uint8Array {
   }
 }
 
-function characters(codes: Iterable<number>): string {
+function fromCharCodes(codes: Iterable<number>): string {
   let text = '';
   for (const code of codes) text += String.fromCharCode(code);
   return text;
@@ -64,6 +64,6 @@ export function octets(bytes: Uint8Array | string): Buffer {
 }
 
 /** Converts a key to a string with one character per byte, for use as a Map key. */
-export function idOf(key: Uint8Array): string {
-  return characters(key);
+export function keyIdOf(key: Uint8Array): string {
+  return fromCharCodes(key);
 }

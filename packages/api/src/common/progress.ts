@@ -11,7 +11,7 @@ export const ON_PROGRESS: unique symbol = Symbol.for('quorate.onProgress');
 export type OnProgress = (bytes: number) => void;
 
 /** Returns a copy of the options that asks for an idle timeout in place of the default deadline. */
-export function patient<Options extends object>(options: Options, onProgress: OnProgress = () => {}): Options {
+export function withIdleTimeout<Options extends object>(options: Options, onProgress: OnProgress = () => {}): Options {
   return { ...options, [ON_PROGRESS]: onProgress };
 }
 
@@ -27,7 +27,7 @@ export function onProgressOf(options: {
 const FREE_RETRIES = 2;
 
 /** Filters progress reports. After FREE_RETRIES, a retry must get further than before, because a proxy may cut each at the same byte. */
-export function whenFurther(listener: OnProgress): OnProgress {
+export function onlyNewProgress(listener: OnProgress): OnProgress {
   let [mostBytes, retries] = [0, 0];
   return (bytes) => {
     if (bytes <= mostBytes && ++retries > FREE_RETRIES) return;

@@ -19,7 +19,7 @@ type FieldType = 'string' | 'number' | 'boolean';
 export type FieldTypes<Value> = { readonly [Name in keyof Value]-?: FieldType };
 
 /** Returns undefined if the input exceeds `bytesMax` or is not JSON. */
-export function recordIn(bytes: Uint8Array, bytesMax: number = RECORD_BYTES_MAX): unknown {
+export function parseRecord(bytes: Uint8Array, bytesMax: number = RECORD_BYTES_MAX): unknown {
   try {
     return bytes.length > bytesMax ? undefined : JSON.parse(DECODER.decode(bytes));
   } catch {
@@ -28,7 +28,7 @@ export function recordIn(bytes: Uint8Array, bytesMax: number = RECORD_BYTES_MAX)
 }
 
 /** Returns undefined for invalid UTF-8, because lossy decoding would give two keys the same text. */
-export function wholeTextOf(key: Uint8Array): string | undefined {
+export function decodeStrictUtf8(key: Uint8Array): string | undefined {
   try {
     return STRICT_DECODER.decode(key);
   } catch {
@@ -40,7 +40,7 @@ export function isNumber(value: unknown): value is number {
   return typeof value === 'number' && Math.abs(value) <= NUMBER_MAX;
 }
 
-export function clipped(text: string, charsMax: number = TEXT_CHARS_MAX): string {
+export function truncateText(text: string, charsMax: number = TEXT_CHARS_MAX): string {
   // Force a copy: in V8, a sliced string keeps its whole source in memory, and even a short input may be such a string.
   return text.slice(0, charsMax).split('').join('');
 }
@@ -55,13 +55,13 @@ export function fieldsOf<Value>(
   for (const [name, type] of Object.entries(fields)) {
     const value = (record as Record<string, unknown> | null | undefined)?.[name];
     if (type === 'number' ? !isNumber(value) : typeof value !== type) continue;
-    copy[name] = typeof value === 'string' ? clipped(value) : value;
+    copy[name] = typeof value === 'string' ? truncateText(value) : value;
   }
   return needed.every((name) => name in copy) ? (copy as Value) : undefined;
 }
 
 /** The structure of a JSON text, found by a scan that builds no values. */
-export interface Outline {
+export interface JsonOutline {
   /** The deepest nesting of arrays and objects. */
   readonly depth: number;
   /** The offsets of the requested field's value in the text. */
@@ -73,10 +73,10 @@ export interface Outline {
 }
 
 /** Scans the text of an object, which need not be valid JSON, for one of its fields. */
-export function outlineOf(text: string, field: string): Outline {
+export function outlineOf(text: string, field: string): JsonOutline {
   const name = `"${field}"`;
   let [level, depth, parts, partsBefore, spanParts] = [0, 0, 0, 0, 0];
-  let span: Outline['span'];
+  let span: JsonOutline['span'];
   let from: number | undefined;
   let isWanted = false;
   for (let at = 0; at < text.length; at += 1) {

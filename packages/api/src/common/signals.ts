@@ -1,21 +1,21 @@
 /** Helpers for listening to and combining AbortSignals. Every recipe uses them, often several times for one call. */
 import { StoreError } from './errors.js';
 
-const nothing = (): void => {};
+const noop = (): void => {};
 
 /**
  * The listeners of each signal, which share one event listener. Thousands of calls may wait on one signal, and addEventListener() takes
  * time in proportion to the number of event listeners, and warns about more than 10.
  */
-const sharedOf = new WeakMap<AbortSignal, Shared>();
+const listenersBySignal = new WeakMap<AbortSignal, SharedListeners>();
 
-interface Shared {
+interface SharedListeners {
   readonly listeners: Set<() => void>;
   /** The event listener. It cannot find its signal in `this`, which is another object if the signal is a proxy or a wrapper. */
   readonly notify: () => void;
 }
 
-function share(signal: AbortSignal): Shared {
+function createSharedListeners(signal: AbortSignal): SharedListeners {
   const listeners = new Set<() => void>();
   const notify = (): void => {
     for (const listener of listeners) {
@@ -32,18 +32,18 @@ function share(signal: AbortSignal): Shared {
     signal.removeEventListener('abort', notify);
   };
   const shared = { listeners, notify };
-  sharedOf.set(signal, shared);
+  listenersBySignal.set(signal, shared);
   return shared;
 }
 
 /** Calls the listener once on abort, or immediately if the signal is already aborted. Returns a function that unsubscribes. */
 export function onAbort(signal: AbortSignal | undefined, listener: () => void): () => void {
-  if (signal === undefined) return nothing;
+  if (signal === undefined) return noop;
   if (signal.aborted) {
     listener();
-    return nothing;
+    return noop;
   }
-  const { listeners, notify } = sharedOf.get(signal) ?? share(signal);
+  const { listeners, notify } = listenersBySignal.get(signal) ?? createSharedListeners(signal);
   if (listeners.size === 0) signal.addEventListener('abort', notify);
   listeners.add(listener);
   return () => {
@@ -52,13 +52,13 @@ export function onAbort(signal: AbortSignal | undefined, listener: () => void): 
 }
 
 /** Creates the error for a call that was aborted before anything was written. */
-export function cancelled(signal: AbortSignal): StoreError {
+export function cancelledError(signal: AbortSignal): StoreError {
   return new StoreError('cancelled', 'rejected', 'the caller aborted this call', { cause: signal.reason });
 }
 
 const CHECK = Symbol('check');
 
-interface Punctual extends AbortSignal {
+interface CheckedSignal extends AbortSignal {
   [CHECK]: () => void;
 }
 
@@ -67,14 +67,14 @@ function wasAborted(signal: AbortSignal): boolean {
 }
 
 /** The prototype of the signals that checkOnRead() patches. Sharing it costs much less than defining two properties on each signal. */
-const PUNCTUAL: object = Object.create(AbortSignal.prototype, {
+const CHECKED_SIGNAL_PROTOTYPE: object = Object.create(AbortSignal.prototype, {
   aborted: {
     configurable: true,
-    get(this: Punctual): boolean {
+    get(this: CheckedSignal): boolean {
       if (wasAborted(this)) return true;
       // Deno's abort() reads `aborted`, so a check that aborts the signal would call itself for ever.
       const check = this[CHECK];
-      this[CHECK] = nothing;
+      this[CHECK] = noop;
       try {
         check();
       } finally {
@@ -86,19 +86,19 @@ const PUNCTUAL: object = Object.create(AbortSignal.prototype, {
   throwIfAborted: {
     configurable: true,
     writable: true,
-    value(this: Punctual): void {
+    value(this: CheckedSignal): void {
       if (this.aborted) throw this.reason;
     },
   },
 }) as object;
 
 /** Patches the signal so that reading its `aborted` property first calls `check`, which may abort the signal. */
-export function punctual(signal: AbortSignal, check: () => void): void {
-  (signal as Punctual)[CHECK] = check;
-  Object.setPrototypeOf(signal, PUNCTUAL);
+export function checkOnRead(signal: AbortSignal, check: () => void): void {
+  (signal as CheckedSignal)[CHECK] = check;
+  Object.setPrototypeOf(signal, CHECKED_SIGNAL_PROTOTYPE);
 }
 
-export interface Linked {
+export interface LinkedSignal {
   readonly signal: AbortSignal;
   /** Aborts the signal. */
   abort(reason?: unknown): void;
@@ -112,12 +112,12 @@ export interface Linked {
  * Each read of the `aborted` property checks the sources again, instead of waiting for their abort events. A lease's signal needs this
  * after a process pause: the lease may already have expired although its timer has not fired yet.
  */
-export function linked(...given: readonly (AbortSignal | undefined)[]): Linked {
+export function linkSignals(...given: readonly (AbortSignal | undefined)[]): LinkedSignal {
   const controller = new AbortController();
   const { signal } = controller;
   let sources = given.filter((source) => source !== undefined);
   const stops = sources.map((source) => onAbort(source, () => controller.abort(source.reason)));
-  punctual(signal, () => {
+  checkOnRead(signal, () => {
     for (const source of sources) if (source.aborted) controller.abort(source.reason);
   });
   return {

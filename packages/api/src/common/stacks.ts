@@ -8,16 +8,16 @@
 import { STORE_CLOSED, StoreError } from './errors.js';
 
 /** The errors already thrown to a caller. One error may fail many calls, such as those of a batch. */
-const handedOut = new WeakSet<StoreError>();
+const thrownErrors = new WeakSet<StoreError>();
 
 /**
  * Returns the error to throw to the caller, or a copy if another caller has it. Call this after an `await`, or in a promise's handler.
  * `mayBeFromCallback` says that the caller's own callback may have thrown the error, which must then come back as the same object.
  */
-export function withCaller(error: unknown, mayBeCallers: boolean = false): unknown {
-  if (!(error instanceof StoreError) || (mayBeCallers && error === STORE_CLOSED)) return error;
-  const isShared = error === STORE_CLOSED || (handedOut.has(error) && !mayBeCallers);
-  handedOut.add(error);
+export function withCallerStack(error: unknown, mayBeFromCallback: boolean = false): unknown {
+  if (!(error instanceof StoreError) || (mayBeFromCallback && error === STORE_CLOSED)) return error;
+  const isShared = error === STORE_CLOSED || (thrownErrors.has(error) && !mayBeFromCallback);
+  thrownErrors.add(error);
   const fresh = new Error(error.message);
   const callers = String(fresh.stack).match(/\n {4}at async .*/g);
   // A program may have replaced the format of stacks.
@@ -33,11 +33,11 @@ export function withCaller(error: unknown, mayBeCallers: boolean = false): unkno
 }
 
 function rethrow(error: unknown): never {
-  throw withCaller(error);
+  throw withCallerStack(error);
 }
 
-function rethrowCallers(error: unknown): never {
-  throw withCaller(error, true);
+function rethrowSameError(error: unknown): never {
+  throw withCallerStack(error, true);
 }
 
 function isCallback(value: unknown): boolean {
@@ -45,15 +45,15 @@ function isCallback(value: unknown): boolean {
 }
 
 /**
- * Makes the promises of a prototype's own methods reject through withCaller(). That costs one more promise for each call, so the
+ * Makes the promises of a prototype's own methods reject through withCallerStack(). That costs one more promise for each call, so the
  * `hot` methods catch their errors themselves.
  */
-export function showCallers<Methods extends object>(methods: Methods, ...hot: readonly (keyof Methods)[]): void {
+export function addCallerStacks<Methods extends object>(methods: Methods, ...hot: readonly (keyof Methods)[]): void {
   for (const [name, { value: method }] of Object.entries(Object.getOwnPropertyDescriptors(methods))) {
     if (typeof method !== 'function' || name === 'constructor' || hot.includes(name as keyof Methods)) continue;
     function traced(this: unknown, ...given: unknown[]): unknown {
       const result: unknown = method.apply(this, given);
-      return result instanceof Promise ? result.catch(given.some(isCallback) ? rethrowCallers : rethrow) : result;
+      return result instanceof Promise ? result.catch(given.some(isCallback) ? rethrowSameError : rethrow) : result;
     }
     Object.defineProperties(traced, { name: { value: name }, length: { value: method.length } });
     Object.defineProperty(methods, name, { value: traced });

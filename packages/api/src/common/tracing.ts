@@ -47,11 +47,9 @@ export interface CallEvent {
   readonly key?: string | undefined;
 }
 
-export const CALLS: Tracing<CallEvent> = new Tracing('quorate.call');
-export const WAITS: Tracing<{ readonly kind: 'lock' | 'semaphore' | 'barrier'; readonly name: string }> = new Tracing(
-  'quorate.lock',
-);
-export const JOBS: Tracing<{ readonly name: string; readonly id: string; readonly attempt: number }> = new Tracing(
-  'quorate.job',
-);
-export const RUNS: Tracing<{ readonly name: string }> = new Tracing('quorate.schedule');
+export const CALL_TRACING: Tracing<CallEvent> = new Tracing('quorate.call');
+export const WAIT_TRACING: Tracing<{ readonly kind: 'lock' | 'semaphore' | 'barrier'; readonly name: string }> =
+  new Tracing('quorate.lock');
+export const JOB_TRACING: Tracing<{ readonly name: string; readonly id: string; readonly attempt: number }> =
+  new Tracing('quorate.job');
+export const RUN_TRACING: Tracing<{ readonly name: string }> = new Tracing('quorate.schedule');

@@ -17,11 +17,11 @@ const WAIT_SHARE_MAX = 0.8;
  * The fraction of its timeout that a caller of an overloaded queue must have left to start. The margin keeps a process pause from causing
  * an unknown outcome.
  */
-const SPARE_SHARE = 0.05;
+const TIME_LEFT_SHARE_MIN = 0.05;
 /** The number of callers at the front of a queue among which the next one is chosen, and the number of times that one can be overtaken. */
 const OVERTAKES_MAX = 8;
 
-function meanWith(meanMs: number, tookMs: number): number {
+function movingAverage(meanMs: number, tookMs: number): number {
   return meanMs + WEIGHT * (tookMs - meanMs);
 }
 
@@ -29,161 +29,161 @@ function meanWith(meanMs: number, tookMs: number): number {
  * The callers that wait for one lock, with the timings for load shedding. If an overloaded queue served everybody, each caller would reach
  * the front just before its deadline, and none would see the response to its commit.
  */
-export class Line<Caller = unknown> {
+export class LocalWaitQueue<Caller = unknown> {
   /** The lock's name. Undefined for the private queue of a caller that locks nothing. */
   readonly name: string | undefined;
   /** The callers in the order of their arrival. */
   readonly callers: Set<Caller> = new Set();
-  #turnMs = 0;
+  #meanHoldMs = 0;
   /** The longest recent hold time. The holders of a semaphore may release together, and the mean then hides the long gaps. */
-  #peakTurnMs = 0;
-  #commitMs = 0;
+  #peakHoldMs = 0;
+  #meanCommitMs = 0;
   /** The longest timeout that has expired in this queue, in milliseconds. */
-  #missedMs = 0;
+  #longestExpiredMs = 0;
 
   constructor(name: string | undefined) {
     this.name = name;
   }
 
-  noteTurn(tookMs: number): void {
-    this.#turnMs = meanWith(this.#turnMs, tookMs);
-    this.#peakTurnMs = Math.max(tookMs, meanWith(this.#peakTurnMs, tookMs));
+  recordHoldTime(tookMs: number): void {
+    this.#meanHoldMs = movingAverage(this.#meanHoldMs, tookMs);
+    this.#peakHoldMs = Math.max(tookMs, movingAverage(this.#peakHoldMs, tookMs));
   }
 
-  noteCommit(tookMs: number): void {
-    this.#commitMs = meanWith(this.#commitMs, tookMs);
+  recordCommitTime(tookMs: number): void {
+    this.#meanCommitMs = movingAverage(this.#meanCommitMs, tookMs);
   }
 
-  noteMiss(givenMs: number): void {
-    this.#missedMs = Math.max(this.#missedMs, givenMs);
+  recordTimeout(timeoutMs: number): void {
+    this.#longestExpiredMs = Math.max(this.#longestExpiredMs, timeoutMs);
   }
 
   /** Forgets past timeouts, because one slow holder has caused them, and not overload. */
-  noteStall(): void {
-    this.#missedMs = 0;
+  resetTimeouts(): void {
+    this.#longestExpiredMs = 0;
   }
 
   /** Whether a caller with `timeoutMs` until its deadline should wait at all. */
-  mayJoin(givenMs: number): boolean {
-    return !this.#isOverloadedFor(givenMs) || this.callers.size * this.#turnMs <= WAIT_SHARE_MAX * givenMs;
+  mayJoin(timeoutMs: number): boolean {
+    return !this.#isOverloadedFor(timeoutMs) || this.callers.size * this.#meanHoldMs <= WAIT_SHARE_MAX * timeoutMs;
   }
 
   /**
    * Returns the delay after which a rejected caller tries to join a second and last time. The current holder may be the last slow one, so
    * the delay lets it finish, and later holders correct the estimate. The minimum makes a caller that retries at once yield.
    */
-  recheckDelayMs(givenMs: number): number {
-    return Math.max(1, Math.min(givenMs / 100, 100), Math.min(2 * this.#peakTurnMs, givenMs / 3));
+  recheckDelayMs(timeoutMs: number): number {
+    return Math.max(1, Math.min(timeoutMs / 100, 100), Math.min(2 * this.#peakHoldMs, timeoutMs / 3));
   }
 
   /** Whether a caller that got the lock has enough time left to start. If not, it passes the lock on. */
-  mayBegin(givenMs: number, leftMs: number): boolean {
-    if (this.callers.size === 1 || !this.#isOverloadedFor(givenMs)) return this.mayCommit(givenMs, leftMs);
-    return leftMs > Math.max(SPARE_SHARE * givenMs, 2 * this.#turnMs);
+  mayBegin(timeoutMs: number, leftMs: number): boolean {
+    if (this.callers.size === 1 || !this.#isOverloadedFor(timeoutMs)) return this.mayCommit(timeoutMs, leftMs);
+    return leftMs > Math.max(TIME_LEFT_SHARE_MIN * timeoutMs, 2 * this.#meanHoldMs);
   }
 
   /** Whether a commit can expect its response in time. Without overload, a small chance is enough, so that a burst is served whole. */
-  mayCommit(givenMs: number, leftMs: number): boolean {
-    return leftMs > (this.#isOverloadedFor(givenMs) ? 2 : 1 / 8) * this.#commitMs;
+  mayCommit(timeoutMs: number, leftMs: number): boolean {
+    return leftMs > (this.#isOverloadedFor(timeoutMs) ? 2 : 1 / 8) * this.#meanCommitMs;
   }
 
   /**
    * Estimates count only after a caller with a similar deadline has run out of time. The first holders of a burst are its slowest, so an
    * earlier estimate would refuse callers that the queue can serve.
    */
-  #isOverloadedFor(givenMs: number): boolean {
-    return this.#missedMs > WAIT_SHARE_MAX * givenMs;
+  #isOverloadedFor(timeoutMs: number): boolean {
+    return this.#longestExpiredMs > WAIT_SHARE_MAX * timeoutMs;
   }
 }
 
-export interface Turn {
-  readonly begun: Promise<unknown>;
+export interface LocalLock {
+  readonly acquired: Promise<unknown>;
   /** Releases the locks, or cancels the wait for them. Safe to call twice. */
-  readonly end: () => void;
+  readonly release: () => void;
 }
 
-export interface TurnTaker {
+export interface LockWaiter {
   readonly names: readonly string[];
-  readonly claim: () => void;
+  readonly requestLocks: () => void;
   /** The number of later callers that got the lock before this one. */
   overtakes: number;
 }
 
-export class TurnOrder {
+export class LocalLocks {
   /** The non-empty wait queues, by lock name. */
-  readonly #withDeadline = new Map<string | undefined, Line<TurnTaker>>();
-  readonly #withoutDeadline = new Map<string | undefined, Line<TurnTaker>>();
+  readonly #withDeadline = new Map<string | undefined, LocalWaitQueue<LockWaiter>>();
+  readonly #withoutDeadline = new Map<string | undefined, LocalWaitQueue<LockWaiter>>();
   /** For each name, a promise that resolves when all its current callers with a deadline have finished. */
-  readonly #ends = new Map<string, Promise<void>>();
+  readonly #completions = new Map<string, Promise<void>>();
   /** For each locked name, a promise that resolves when its latest requester releases it. */
-  readonly #claims = new Map<string, Promise<unknown>>();
+  readonly #releases = new Map<string, Promise<unknown>>();
 
   /** Whether a caller holds the name's lock, or is next to get it. */
-  isClaimed(name: string): boolean {
-    return this.#claims.has(name);
+  isLocked(name: string): boolean {
+    return this.#releases.has(name);
   }
 
   /** Returns promises for the completion of earlier callers with a deadline. A caller without one awaits them before it queues. */
   earlierWithDeadline(names: readonly string[]): readonly Promise<void>[] {
-    return names.flatMap((name) => this.#ends.get(name) ?? []);
+    return names.flatMap((name) => this.#completions.get(name) ?? []);
   }
 
   /** Returns the wait queue of the busiest name. */
-  lineFor(names: readonly string[], givenMs: number): Line<TurnTaker> {
+  queueFor(names: readonly string[], timeoutMs: number): LocalWaitQueue<LockWaiter> {
     const loadOf = (name: string): number =>
       (this.#withDeadline.get(name)?.callers.size ?? 0) +
       (this.#withoutDeadline.get(name)?.callers.size ?? 0) +
-      Number(this.isClaimed(name));
-    if (names.length === 0) return new Line(undefined);
+      Number(this.isLocked(name));
+    if (names.length === 0) return new LocalWaitQueue(undefined);
     const busiest = names.reduce((best, name) => (loadOf(name) > loadOf(best) ? name : best));
-    return this.#linesFor(givenMs).get(busiest) ?? new Line(busiest);
+    return this.#queuesFor(timeoutMs).get(busiest) ?? new LocalWaitQueue(busiest);
   }
 
-  #linesFor(givenMs: number): Map<string | undefined, Line<TurnTaker>> {
-    return givenMs === Infinity ? this.#withoutDeadline : this.#withDeadline;
+  #queuesFor(timeoutMs: number): Map<string | undefined, LocalWaitQueue<LockWaiter>> {
+    return timeoutMs === Infinity ? this.#withoutDeadline : this.#withDeadline;
   }
 
-  join(line: Line<TurnTaker>, names: readonly string[], givenMs: number): Turn {
-    const lines = this.#linesFor(givenMs);
-    let claimed: Turn | undefined;
-    let claim!: () => void;
-    const begun = new Promise((resolve) => {
-      claim = () => resolve((claimed ??= this.#claim(names)).begun);
+  join(queue: LocalWaitQueue<LockWaiter>, names: readonly string[], timeoutMs: number): LocalLock {
+    const queues = this.#queuesFor(timeoutMs);
+    let lock: LocalLock | undefined;
+    let requestLocks!: () => void;
+    const acquired = new Promise((resolve) => {
+      requestLocks = () => resolve((lock ??= this.#lockAll(names)).acquired);
     });
-    const caller = { names, claim, overtakes: 0 };
-    if (line.callers.add(caller).size === 1) {
-      if (line.name !== undefined) lines.set(line.name, line);
-      claim();
+    const caller = { names, requestLocks, overtakes: 0 };
+    if (queue.callers.add(caller).size === 1) {
+      if (queue.name !== undefined) queues.set(queue.name, queue);
+      requestLocks();
     }
-    const leave = givenMs === Infinity || line.name === undefined ? undefined : this.#noteEnd(line.name);
-    const end = (): void => {
+    const leave = timeoutMs === Infinity || queue.name === undefined ? undefined : this.#trackCompletion(queue.name);
+    const release = (): void => {
       leave?.();
-      if (!line.callers.delete(caller) || claimed === undefined) return;
-      claimed.end();
-      const next = this.#nextOf(line);
-      if (next === undefined) lines.delete(line.name);
-      else next.claim();
+      if (!queue.callers.delete(caller) || lock === undefined) return;
+      lock.release();
+      const next = this.#pickNextWaiter(queue);
+      if (next === undefined) queues.delete(queue.name);
+      else next.requestLocks();
     };
-    return { begun, end };
+    return { acquired, release };
   }
 
   /** Tracks a caller with a deadline. Returns the function to call when that caller has finished. */
-  #noteEnd(name: string): () => void {
+  #trackCompletion(name: string): () => void {
     let leave!: () => void;
     const own = new Promise<void>((resolve) => (leave = resolve));
     // Wait for the earlier callers too: the newest may leave first, by an abort or a short deadline.
-    const all: Promise<void> = Promise.all([this.#ends.get(name), own]).then(() => {
-      if (this.#ends.get(name) === all) this.#ends.delete(name);
+    const all: Promise<void> = Promise.all([this.#completions.get(name), own]).then(() => {
+      if (this.#completions.get(name) === all) this.#completions.delete(name);
     });
-    this.#ends.set(name, all);
+    this.#completions.set(name, all);
     return leave;
   }
 
   /** Prefers a caller whose other locks are free. Otherwise this queue's lock would be idle while the first caller waits for another. */
-  #nextOf(line: Line<TurnTaker>): TurnTaker | undefined {
-    const blocked: TurnTaker[] = [];
-    for (const caller of line.callers) {
-      if (caller.names.every((name) => name === line.name || !this.isClaimed(name))) {
+  #pickNextWaiter(queue: LocalWaitQueue<LockWaiter>): LockWaiter | undefined {
+    const blocked: LockWaiter[] = [];
+    for (const caller of queue.callers) {
+      if (caller.names.every((name) => name === queue.name || !this.isLocked(name))) {
         for (const earlier of blocked) earlier.overtakes += 1;
         return caller;
       }
@@ -194,13 +194,15 @@ export class TurnOrder {
   }
 
   /** A caller requests all its locks at once, which rules out deadlocks. */
-  #claim(names: readonly string[]): Turn {
-    const begun = Promise.all(names.flatMap((name) => this.#claims.get(name) ?? []));
-    let end!: () => void;
-    const ended: Promise<void> = Promise.all([begun, new Promise<void>((resolve) => (end = resolve))]).then(() => {
-      for (const name of names) if (this.#claims.get(name) === ended) this.#claims.delete(name);
-    });
-    for (const name of names) this.#claims.set(name, ended);
-    return { begun, end };
+  #lockAll(names: readonly string[]): LocalLock {
+    const acquired = Promise.all(names.flatMap((name) => this.#releases.get(name) ?? []));
+    let release!: () => void;
+    const ended: Promise<void> = Promise.all([acquired, new Promise<void>((resolve) => (release = resolve))]).then(
+      () => {
+        for (const name of names) if (this.#releases.get(name) === ended) this.#releases.delete(name);
+      },
+    );
+    for (const name of names) this.#releases.set(name, ended);
+    return { acquired, release };
   }
 }

@@ -4,7 +4,7 @@
  * Threshold for detecting that the machine was suspended, in milliseconds. Between two readings, the wall clock must have advanced this
  * much further than the monotonic clock. Smaller differences may be drift or clock adjustments.
  */
-const LEAP_MS = 1_000;
+const JUMP_MS_MIN = 1_000;
 /** The real wall clock. An application's tests may fake Date.now(), which must not look like a suspend. */
 const wallMs = Date.now.bind(Date);
 
@@ -24,9 +24,9 @@ export function machineUptimeMs(): number {
  * wall clock counts only as far as `uptimeMs` has jumped too, because NTP moves the wall clock alone. Without an uptime, the whole jump
  * counts.
  */
-export function wakeful(
+export function suspendAwareNow(
   clock: { nowMs(): number },
-  counts: () => boolean = () => true,
+  shouldCount: () => boolean = () => true,
   uptimeMs: () => number = () => Number.NaN,
 ): () => number {
   let offsetMs = wallMs() - clock.nowMs();
@@ -35,12 +35,12 @@ export function wakeful(
   return () => {
     // Read the monotonic clock before and after the wall clock, so that a process pause between two readings does not look like a jump.
     const [beforeMs, dateMs, nowMs] = [clock.nowMs(), wallMs(), clock.nowMs()];
-    const leapMs = dateMs - nowMs - offsetMs;
-    if (leapMs > LEAP_MS) {
+    const jumpMs = dateMs - nowMs - offsetMs;
+    if (jumpMs > JUMP_MS_MIN) {
       const formerMs = uptimeOffsetMs;
       uptimeOffsetMs = uptimeMs() - clock.nowMs();
-      const sleepMs = Number.isNaN(uptimeOffsetMs - formerMs) ? leapMs : Math.min(leapMs, uptimeOffsetMs - formerMs);
-      if (sleepMs > LEAP_MS && counts()) sleptMs += sleepMs;
+      const sleepMs = Number.isNaN(uptimeOffsetMs - formerMs) ? jumpMs : Math.min(jumpMs, uptimeOffsetMs - formerMs);
+      if (sleepMs > JUMP_MS_MIN && shouldCount()) sleptMs += sleepMs;
     }
     offsetMs = dateMs - beforeMs;
     return nowMs + sleptMs;

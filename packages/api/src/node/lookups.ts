@@ -9,15 +9,15 @@ import type { LookupFunction } from 'node:net';
 
 type Callback = Parameters<LookupFunction>[2];
 
-const waiting = new Map<string, Callback[]>();
+const pendingLookups = new Map<string, Callback[]>();
 
 export const sharedLookup: LookupFunction = (name, options, callback) => {
   const key = JSON.stringify([name, options]);
-  const callbacks = waiting.get(key) ?? [];
+  const callbacks = pendingLookups.get(key) ?? [];
   if (callbacks.push(callback) > 1) return;
-  waiting.set(key, callbacks);
+  pendingLookups.set(key, callbacks);
   dns.lookup(name, options, (...result) => {
-    waiting.delete(key);
+    pendingLookups.delete(key);
     for (const one of callbacks) one(...result);
   });
 };

@@ -23,36 +23,38 @@ const PURPOSES: Readonly<Record<CertificatePurpose, { readonly id: string; reado
 };
 
 /** Returns the certificates of a PEM file, at least one. Throws if one is damaged, because Node.js would skip it silently. */
-export function certificatesIn(file: TlsFile): readonly [X509Certificate, ...X509Certificate[]] {
+export function parseCertificates(file: TlsFile): readonly [X509Certificate, ...X509Certificate[]] {
   const text = file.content.toString('latin1');
   const blocks = text.match(CERTIFICATE) ?? [];
   if (blocks.length !== text.split('-----BEGIN CERTIFICATE-----').length - 1) {
-    throw unusable(file, 'a certificate in it is truncated');
+    throw unusableFileError(file, 'a certificate in it is truncated');
   }
   const [first, ...others] = blocks.map((block) => {
     try {
       return new X509Certificate(block);
     } catch (cause) {
-      throw unusable(file, 'a certificate in it is damaged', cause);
+      throw unusableFileError(file, 'a certificate in it is damaged', cause);
     }
   });
   if (first !== undefined) return [first, ...others];
-  if (text.includes('PRIVATE KEY-----')) throw unusable(file, 'it holds a private key in place of a certificate');
-  throw unusable(file, otherEncoding(text, 'x509') ?? 'it holds no certificate in PEM');
+  if (text.includes('PRIVATE KEY-----'))
+    throw unusableFileError(file, 'it holds a private key in place of a certificate');
+  throw unusableFileError(file, describeWrongEncoding(text, 'x509') ?? 'it holds no certificate in PEM');
 }
 
-export function privateKeyIn(file: TlsFile, passphrase?: string): KeyObject {
+export function parsePrivateKey(file: TlsFile, passphrase?: string): KeyObject {
   const text = file.content.toString('latin1');
   try {
     return createPrivateKey({ key: file.content, ...(passphrase !== undefined && { passphrase }) });
   } catch (cause) {
     if (ENCRYPTED_KEY.test(text)) {
       const advice = `the key has a passphrase: remove it with "openssl pkey -in ${file.name} -out NEW.key"`;
-      throw unusable(file, passphrase === undefined ? advice : 'the passphrase is wrong', cause);
+      throw unusableFileError(file, passphrase === undefined ? advice : 'the passphrase is wrong', cause);
     }
-    if (text.includes('PRIVATE KEY-----')) throw unusable(file, 'the key is truncated or damaged', cause);
-    if (text.includes('CERTIFICATE-----')) throw unusable(file, 'it holds a certificate in place of a key', cause);
-    throw unusable(file, otherEncoding(text, 'pkey') ?? 'it holds no private key in PEM', cause);
+    if (text.includes('PRIVATE KEY-----')) throw unusableFileError(file, 'the key is truncated or damaged', cause);
+    if (text.includes('CERTIFICATE-----'))
+      throw unusableFileError(file, 'it holds a certificate in place of a key', cause);
+    throw unusableFileError(file, describeWrongEncoding(text, 'pkey') ?? 'it holds no private key in PEM', cause);
   }
 }
 
@@ -60,13 +62,13 @@ export function privateKeyIn(file: TlsFile, passphrase?: string): KeyObject {
  * Returns the certificates of `cert`, and throws unless `key` belongs to the first. OpenSSL accepts a key of another algorithm, and then
  * fails every handshake.
  */
-export function checkPair(cert: TlsFile, key: TlsFile, passphrase?: string): ReturnType<typeof certificatesIn> {
-  const chain = certificatesIn(cert);
-  if (chain[0].checkPrivateKey(privateKeyIn(key, passphrase))) return chain;
+export function checkKeyPair(cert: TlsFile, key: TlsFile, passphrase?: string): ReturnType<typeof parseCertificates> {
+  const chain = parseCertificates(cert);
+  if (chain[0].checkPrivateKey(parsePrivateKey(key, passphrase))) return chain;
   throw new Error(`${cert.name} with ${key.name} cannot be used: the key does not belong to the certificate`);
 }
 
-export function isFitFor(certificate: X509Certificate, purpose: CertificatePurpose): boolean {
+export function allowsPurpose(certificate: X509Certificate, purpose: CertificatePurpose): boolean {
   // Node.js calls the extended key usage `keyUsage`. A certificate without that extension is valid for any purpose.
   return (certificate.keyUsage as readonly string[] | undefined)?.includes(PURPOSES[purpose].id) ?? true;
 }
@@ -75,8 +77,12 @@ export function isFitFor(certificate: X509Certificate, purpose: CertificatePurpo
  * Explains why the other side will refuse the certificate in the file `name`. Returns undefined if the certificate is valid for the
  * purpose.
  */
-export function unfitness(name: string, certificate: X509Certificate, purpose: CertificatePurpose): string | undefined {
-  if (isFitFor(certificate, purpose)) return undefined;
+export function describeWrongPurpose(
+  name: string,
+  certificate: X509Certificate,
+  purpose: CertificatePurpose,
+): string | undefined {
+  if (allowsPurpose(certificate, purpose)) return undefined;
   return `${name} is not for ${purpose === 'serverAuth' ? 'servers' : 'clients'}: its extended key usage lacks ${purpose}`;
 }
 
@@ -86,9 +92,9 @@ export function unfitness(name: string, certificate: X509Certificate, purpose: C
  * OpenSSL ends a chain only at a root, or at a certificate with trust settings. The option `allowPartialTrustChain` is not enough:
  * tls.createServer() drops it, and Node.js 22 has it only from 22.9 on.
  */
-export function anchorOf(authority: X509Certificate): string {
+export function trustAnchorOf(authority: X509Certificate): string {
   if (authority.subject === authority.issuer) return authority.toString();
-  const purposes = (['serverAuth', 'clientAuth'] as const).filter((purpose) => isFitFor(authority, purpose));
+  const purposes = (['serverAuth', 'clientAuth'] as const).filter((purpose) => allowsPurpose(authority, purpose));
   const ids = Buffer.from(purposes.map((purpose) => PURPOSES[purpose].der).join(''), 'hex');
   const trusted = Buffer.concat([authority.raw, Buffer.from([SEQUENCE, ids.length + 2, SEQUENCE, ids.length]), ids]);
   const lines = trusted.toString('base64').match(/.{1,64}/g) ?? [];
@@ -96,21 +102,21 @@ export function anchorOf(authority: X509Certificate): string {
 }
 
 /** Returns a file's CAs as trust anchors (see trustAnchorOf), for the `ca` option of node:tls. */
-export function anchorsIn(file: TlsFile): string {
+export function parseTrustAnchors(file: TlsFile): string {
   const text = file.content.toString('latin1');
   // A file with these PEM labels has trust settings of its own.
   if (/-----BEGIN (?:TRUSTED|X509) CERTIFICATE-----/.test(text)) return text;
-  return certificatesIn(file).map(anchorOf).join('');
+  return parseCertificates(file).map(trustAnchorOf).join('');
 }
 
 /** Returns conversion advice for a file in UTF-16, DER or PKCS #12. `command` is the `openssl` subcommand that converts the file. */
-function otherEncoding(text: string, command: string): string | undefined {
+function describeWrongEncoding(text: string, command: string): string | undefined {
   if (text.includes('-\0-\0-\0')) return 'it is in UTF-16: save the file as UTF-8';
   // DER begins with a SEQUENCE, and the version number is an INTEGER of one byte.
   if (text.charCodeAt(0) !== SEQUENCE || !text.includes('\u0002\u0001')) return undefined;
   return `it is in DER or PKCS #12, not in PEM: convert it with "openssl ${command} -inform DER" or "openssl pkcs12 -nodes"`;
 }
 
-function unusable({ name }: TlsFile, reason: string, cause?: unknown): Error {
+function unusableFileError({ name }: TlsFile, reason: string, cause?: unknown): Error {
   return new Error(`${name} cannot be used: ${reason}`, { cause });
 }

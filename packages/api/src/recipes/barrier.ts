@@ -8,48 +8,48 @@
  * iteration.
  */
 
-import type { Table } from '../arguments/checks.js';
+import type { OptionChecks } from '../arguments/checks.js';
 import { checks } from '../arguments/kinds.js';
 import { StoreError } from '../common/errors.js';
-import { idOf, octets } from '../common/octets.js';
+import { keyIdOf, octets } from '../common/octets.js';
 import type { BasicStore } from '../store/basic-store.js';
 import { follow } from './follow.js';
-import { participantOf } from './participant.js';
-import type { WaitQueuePlace } from './place.js';
-import { abandon, acquire, HOLD, type HoldOptions, patiently, queueOf } from './wait-queue.js';
+import { encodeParticipant } from './participant.js';
+import type { WaitQueueEntry } from './place.js';
+import { abandon, acquire, HOLD_CHECKS, type HoldOptions, queueOf, withWaitTimeout } from './wait-queue.js';
 
 export interface BarrierOptions extends HoldOptions {
   /** Number of processes that must have arrived. */
   readonly count: number;
 }
 
-const BARRIER: Table<BarrierOptions> = { ...HOLD, count: checks.integer(1) };
-const MISSING = 'others have not arrived';
+const BARRIER_CHECKS: OptionChecks<BarrierOptions> = { ...HOLD_CHECKS, count: checks.integer(1) };
+const NOT_ARRIVED_MESSAGE = 'others have not arrived';
 
 /** Resolves when `count` processes are at the barrier. To leave the barrier, call release() on the result. */
-export async function barrier(store: BasicStore, name: string, options: BarrierOptions): Promise<WaitQueuePlace> {
-  const { count, ...holdOptions } = checks.optionsOf('barrier', options, BARRIER);
-  const round = {
-    count: BARRIER.count('count', count),
-    isPatient: holdOptions.waitMs !== 0,
+export async function barrier(store: BasicStore, name: string, options: BarrierOptions): Promise<WaitQueueEntry> {
+  const { count, ...holdOptions } = checks.optionsOf('barrier', options, BARRIER_CHECKS);
+  const settings = {
+    count: BARRIER_CHECKS.count('count', count),
+    mayWait: holdOptions.waitMs !== 0,
   };
-  return await patiently(store, checks.name('name', name), holdOptions, async (signal, waits) => {
+  return await withWaitTimeout(store, checks.name('name', name), holdOptions, async (signal, onWaiting) => {
     // Mark this process as waiting before its first request. If `waitMs` runs out, the error is then `conflict` even if the store has not
     // responded yet.
-    if (holdOptions.deadlineMs === undefined) waits(MISSING);
+    if (holdOptions.deadlineMs === undefined) onWaiting(NOT_ARRIVED_MESSAGE);
     for (;;) {
-      const arrival = { ...holdOptions, waitMs: round.isPatient ? Infinity : 0, signal };
-      const value = participantOf(store, 'barrier', round.count);
+      const arrival = { ...holdOptions, waitMs: settings.mayWait ? Infinity : 0, signal };
+      const value = encodeParticipant(store, 'barrier', settings.count);
       const arrived = await acquire(store, name, arrival, { holdersMax: Infinity, value });
-      waits(MISSING);
-      if (await pass(store, arrived, round, signal)) return arrived;
+      onWaiting(NOT_ARRIVED_MESSAGE);
+      if (await waitUntilOpen(store, arrived, settings, signal)) return arrived;
     }
   });
 }
 
-interface Round {
+interface BarrierSettings {
   readonly count: number;
-  readonly isPatient: boolean;
+  readonly mayWait: boolean;
 }
 
 /**
@@ -57,18 +57,23 @@ interface Round {
  *
  * Returns false if that key has disappeared in the meantime. The process must then rejoin the barrier.
  */
-async function pass(store: BasicStore, arrived: WaitQueuePlace, round: Round, signal: AbortSignal): Promise<boolean> {
+async function waitUntilOpen(
+  store: BasicStore,
+  arrived: WaitQueueEntry,
+  settings: BarrierSettings,
+  signal: AbortSignal,
+): Promise<boolean> {
   const { name } = arrived;
-  const own = idOf(octets(arrived.key));
+  const own = keyIdOf(octets(arrived.key));
   let isOpen = false;
   try {
     // Follow the barrier's keys from the revision at which this process arrived. The current keys are not enough: the barrier may have
     // opened meanwhile, and some processes may already have left.
     for await (const { state } of follow(store, { prefix: `${name}/` }, { signal, revision: arrived.revision })) {
       if (state.get(own)?.createRevision !== arrived.revision) return false;
-      isOpen = state.size >= round.count && queueOf(name, state.values()).length >= round.count;
+      isOpen = state.size >= settings.count && queueOf(name, state.values()).length >= settings.count;
       if (isOpen) return true;
-      if (!round.isPatient) throw new StoreError('conflict', 'rejected', `${name}: ${MISSING}`);
+      if (!settings.mayWait) throw new StoreError('conflict', 'rejected', `${name}: ${NOT_ARRIVED_MESSAGE}`);
     }
     throw signal.reason;
   } finally {

@@ -1,17 +1,17 @@
 /** Caches: an in-memory Map of the keys under a prefix, kept up to date by a watch. */
 
-import { CALL, type CallOptions } from '../arguments/call-options.js';
-import type { Table } from '../arguments/checks.js';
+import { CALL_OPTION_CHECKS, type CallOptions } from '../arguments/call-options.js';
+import type { OptionChecks } from '../arguments/checks.js';
 import { checks } from '../arguments/kinds.js';
 import { type Bytes, textOf } from '../arguments/values.js';
 import { pause } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';
-import { type OnProgress, whenFurther } from '../common/progress.js';
-import { cancelled, linked, onAbort } from '../common/signals.js';
-import { withCaller } from '../common/stacks.js';
+import { type OnProgress, onlyNewProgress } from '../common/progress.js';
+import { cancelledError, linkSignals, onAbort } from '../common/signals.js';
+import { withCallerStack } from '../common/stacks.js';
 import type { BasicStore } from '../store/basic-store.js';
 import type { Codec } from './codecs.js';
-import { deadlineOf } from './deadline.js';
+import { startDeadline } from './deadline.js';
 import { type FollowedChange, follow } from './follow.js';
 import { warn } from './retry.js';
 
@@ -27,7 +27,7 @@ export interface CacheOptions {
   readonly signal?: AbortSignal;
 }
 
-const CACHE: Table<CacheOptions> = { prefix: checks.bytes, ...CALL };
+const CACHE_CHECKS: OptionChecks<CacheOptions> = { prefix: checks.bytes, ...CALL_OPTION_CHECKS };
 
 /** Default timeout in milliseconds for the initial read and for current(). */
 const DEADLINE_MS = 10_000;
@@ -43,15 +43,15 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
   #refused = new Map<string, StoreError>();
   readonly #closed = new AbortController();
   /** Callbacks that wake pending current() calls when the cache changes. */
-  #waiting: (() => void)[] = [];
+  #waiters: (() => void)[] = [];
   /** Store revision that the cache reflects. */
   #revision = 0;
-  #keys = 0;
+  #keyCount = 0;
   /** Number of times that all keys were read. */
-  #reads = 0;
+  #fullReadCount = 0;
   /** True from the start of an outage until the cached keys are confirmed to match the store. */
-  #isInDoubt = false;
-  #problem: unknown;
+  #mayBeStale = false;
+  #error: unknown;
 
   private constructor(store: BasicStore, prefix: Uint8Array, codec: Codec<never, Value>) {
     this.#store = store;
@@ -65,11 +65,11 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
     options: CacheOptions,
     codec: Codec<never, Value>,
   ): Promise<Cache<Value>> {
-    const { prefix, signal, deadlineMs } = checks.optionsOf('cache', options, CACHE);
-    const cache = new Cache(store, CACHE.prefix('prefix', prefix) as Uint8Array, codec);
+    const { prefix, signal, deadlineMs } = checks.optionsOf('cache', options, CACHE_CHECKS);
+    const cache = new Cache(store, CACHE_CHECKS.prefix('prefix', prefix) as Uint8Array, codec);
     await new Promise<void>((resolve, reject) => {
       void cache.#run(signal, deadlineMs, resolve).then(() => {
-        reject(signal?.aborted === true ? cancelled(signal) : cache.#ended());
+        reject(signal?.aborted === true ? cancelledError(signal) : cache.#closedError());
       });
     });
     return cache;
@@ -117,22 +117,22 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
    * applies to the whole wait.
    */
   async current(options?: CallOptions): Promise<void> {
-    const call = checks.optionsOf('current', options, CALL);
-    const ends = linked(call.signal);
-    const deadline = deadlineOf(this.#store, 'current', ends, call.deadlineMs ?? DEADLINE_MS);
+    const call = checks.optionsOf('current', options, CALL_OPTION_CHECKS);
+    const controller = linkSignals(call.signal);
+    const deadline = startDeadline(this.#store, 'current', controller, call.deadlineMs ?? DEADLINE_MS);
     try {
-      await this.#catchUp({ ...call, signal: ends.signal });
+      await this.#catchUp({ ...call, signal: controller.signal });
     } catch (error) {
       deadline.throwIfMissed();
-      throw withCaller(error);
+      throw withCallerStack(error);
     } finally {
       deadline.clear();
-      ends.end();
+      controller.end();
     }
   }
 
   async #catchUp(call: CallOptions): Promise<void> {
-    const [knownRevision, reads] = [this.#revision, this.#reads];
+    const [knownRevision, reads] = [this.#revision, this.#fullReadCount];
     const { keyValues, count, revision } = await this.#store.kv.range({
       prefix: this.#prefix,
       sort: { by: 'mod', descending: true },
@@ -144,15 +144,15 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
     // The cache is up to date if it has reached the store's revision. It is also up to date if it has seen the latest put and has as many
     // keys as the store. Any later change would be a deletion, and a cache that missed a deletion would have more keys than the store.
     const isCurrent = (): boolean =>
-      this.#revision >= revision || (this.#revision >= lastPut && this.#keys === count && this.#revision > 0);
+      this.#revision >= revision || (this.#revision >= lastPut && this.#keyCount === count && this.#revision > 0);
     // Revisions go back only in a restore, after which the cache must read all keys again.
-    const isFromFormerCluster = (): boolean => knownRevision > revision && this.#reads === reads;
-    while (this.#isInDoubt || isFromFormerCluster() || !isCurrent()) {
-      if (this.#closed.signal.aborted) throw this.#ended();
-      if (call.signal?.aborted === true) throw cancelled(call.signal);
+    const isFromFormerCluster = (): boolean => knownRevision > revision && this.#fullReadCount === reads;
+    while (this.#mayBeStale || isFromFormerCluster() || !isCurrent()) {
+      if (this.#closed.signal.aborted) throw this.#closedError();
+      if (call.signal?.aborted === true) throw cancelledError(call.signal);
       await new Promise<void>((resolve) => {
         const stop = onAbort(call.signal, resolve);
-        this.#waiting.push(() => {
+        this.#waiters.push(() => {
           stop();
           resolve();
         });
@@ -170,25 +170,25 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
     return this.close();
   }
 
-  async #run(signal: AbortSignal | undefined, deadlineMs: number | undefined, filled: () => void): Promise<void> {
-    const ends = linked(signal, this.#closed.signal);
-    const deadline = deadlineOf(this.#store, 'cache', ends, deadlineMs ?? DEADLINE_MS);
-    const onProgress = deadlineMs === undefined ? whenFurther(deadline.restart) : undefined;
+  async #run(signal: AbortSignal | undefined, deadlineMs: number | undefined, onFilled: () => void): Promise<void> {
+    const controller = linkSignals(signal, this.#closed.signal);
+    const deadline = startDeadline(this.#store, 'cache', controller, deadlineMs ?? DEADLINE_MS);
+    const onProgress = deadlineMs === undefined ? onlyNewProgress(deadline.restart) : undefined;
     try {
-      for await (const change of this.#changes(ends.signal, onProgress)) {
+      for await (const change of this.#changes(controller.signal, onProgress)) {
         deadline.clear();
         deadline.throwIfMissed();
         await this.#apply(change);
-        filled();
+        onFilled();
         this.#wake();
       }
       deadline.throwIfMissed();
     } catch (error) {
-      this.#problem = error;
+      this.#error = error;
       this.#warn('has ended', error);
     } finally {
       deadline.clear();
-      ends.end();
+      controller.end();
       this.#closed.abort();
       this.#wake();
     }
@@ -196,8 +196,8 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
 
   /** Yields the keys' changes. A permission that is lost after the first read may be granted again, so the cache keeps retrying. */
   async *#changes(signal: AbortSignal, onProgress?: OnProgress): AsyncGenerator<FollowedChange, void, undefined> {
-    const onDoubt = (isInDoubt: boolean): void => {
-      this.#isInDoubt = isInDoubt;
+    const onDoubt = (mayBeStale: boolean): void => {
+      this.#mayBeStale = mayBeStale;
       this.#wake();
     };
     for (let warnedAt = 0; !signal.aborted; await pause(this.#store.clock, DENIED_PAUSE_MS, signal)) {
@@ -205,37 +205,37 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
         yield* follow(this.#store, { prefix: this.#prefix }, { signal, onDoubt, onProgress });
         return;
       } catch (error) {
-        if (this.#reads === 0 || !(error instanceof StoreError) || error.kind !== 'denied') throw error;
-        if (warnedAt !== this.#reads) this.#warn('waits for its permission', error);
-        warnedAt = this.#reads;
+        if (this.#fullReadCount === 0 || !(error instanceof StoreError) || error.kind !== 'denied') throw error;
+        if (warnedAt !== this.#fullReadCount) this.#warn('waits for its permission', error);
+        warnedAt = this.#fullReadCount;
       }
     }
   }
 
   /** Warns that the values are going stale, because get() cannot. A failure of the first read is reported by open(). */
   #warn(what: string, error: unknown): void {
-    if (this.#reads === 0 || this.#store.closing.aborted) return;
+    if (this.#fullReadCount === 0 || this.#store.closing.aborted) return;
     warn(`the cache of ${JSON.stringify(textOf(this.#prefix))} keeps its old values, and ${what}`, error);
   }
 
   async #apply({ state, revision, events }: FollowedChange): Promise<void> {
     if (events === undefined) {
       const [values, refused] = [new Map<string, Value>(), new Map<string, StoreError>()];
-      for (const { key, value } of state.values()) await this.#read(key, value, values, refused);
+      for (const { key, value } of state.values()) await this.#decodeInto(key, value, values, refused);
       // Swap in the complete maps, so that readers never see a partial reload.
       [this.#values, this.#refused] = [values, refused];
-      this.#reads += 1;
+      this.#fullReadCount += 1;
     } else {
       for (const { type, keyValue } of events) {
-        if (type === 'put') await this.#read(keyValue.key, keyValue.value, this.#values, this.#refused);
+        if (type === 'put') await this.#decodeInto(keyValue.key, keyValue.value, this.#values, this.#refused);
         else for (const names of [this.#values, this.#refused]) names.delete(this.#nameOf(keyValue.key));
       }
     }
     this.#revision = revision;
-    this.#keys = state.size;
+    this.#keyCount = state.size;
   }
 
-  async #read(
+  async #decodeInto(
     key: Uint8Array,
     bytes: Uint8Array,
     values: Map<string, Value>,
@@ -257,12 +257,12 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
   }
 
   #wake(): void {
-    const waiting = this.#waiting;
-    this.#waiting = [];
+    const waiting = this.#waiters;
+    this.#waiters = [];
     for (const resolve of waiting) resolve();
   }
 
-  #ended(): unknown {
-    return this.#problem ?? new StoreError('stopped', 'rejected', 'the cache has ended');
+  #closedError(): unknown {
+    return this.#error ?? new StoreError('stopped', 'rejected', 'the cache has ended');
   }
 }

@@ -3,7 +3,7 @@ import { type Bytes, textOf } from '../arguments/values.js';
 import { copyOf } from '../common/copy.js';
 import { invalid, StoreError } from '../common/errors.js';
 import { jsonOf } from '../common/json.js';
-import { transformedTwice } from './double-transform.js';
+import { findDoubleTransform } from './double-transform.js';
 
 /** Turns values into bytes and back. */
 export interface Codec<Input, Output> {
@@ -53,7 +53,7 @@ export const asText: Codec<string, string> = {
 };
 
 export function asJson<Type>(): Codec<Type, Type> {
-  return { encode: (value) => jsonOf('the value', value), decode: (bytes) => parsed(bytes) as Type };
+  return { encode: (value) => jsonOf('the value', value), decode: (bytes) => parseJson(bytes) as Type };
 }
 
 /**
@@ -63,13 +63,13 @@ export function asJson<Type>(): Codec<Type, Type> {
  * A write validates the value after a round trip through JSON, because serialization can change a value. For example, a Date becomes a
  * string.
  */
-export function checkedBy<Input, Output>(schema: Schema<Input, Output>): Codec<Input, Output> {
+export function schemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec<Input, Output> {
   if (typeof (schema as Partial<Schema> | null)?.['~standard']?.validate !== 'function') {
     throw new StoreError('invalid', 'invalid', 'schema is not a Standard Schema, such as z.object({ … }) of Zod');
   }
   const check = async (value: unknown): Promise<Output> => {
     const result = await schema['~standard'].validate(value);
-    if (result.issues !== undefined) throw invalid(result.issues.map(described).join('; '));
+    if (result.issues !== undefined) throw invalid(result.issues.map(describeIssue).join('; '));
     return result.value;
   };
   return {
@@ -80,7 +80,7 @@ export function checkedBy<Input, Output>(schema: Schema<Input, Output>): Codec<I
     },
     // A schema puts the same default object into every value. A reader who changed that object would change all other records.
     decode: async (bytes) => {
-      const stored = parsed(bytes);
+      const stored = parseJson(bytes);
       return copyOf(await check(stored), { stored });
     },
     checkOutput: async (value) => {
@@ -91,7 +91,7 @@ export function checkedBy<Input, Output>(schema: Schema<Input, Output>): Codec<I
       }
     },
     checkUpdate: async (old, next) => {
-      const path = await transformedTwice(old, String(next), (json) => check(JSON.parse(json)));
+      const path = await findDoubleTransform(old, String(next), (json) => check(JSON.parse(json)));
       if (path === undefined) return;
       throw invalid(
         `the schema would transform ${path.join('.') || 'the value'} a second time: return it as put() takes it`,
@@ -115,7 +115,10 @@ function acceptsItsOutput(schema: Schema<unknown, unknown>): boolean {
   if (jsonSchema === undefined) return false;
   try {
     const options = { target: 'draft-2020-12' };
-    return JSON.stringify(jsonSchema.input(options), widened) === JSON.stringify(jsonSchema.output(options), widened);
+    return (
+      JSON.stringify(jsonSchema.input(options), dropStrictKeywords) ===
+      JSON.stringify(jsonSchema.output(options), dropStrictKeywords)
+    );
   } catch {
     // The conversion to JSON Schema throws for a schema with a transform. A transform may change the type, so report the input and output
     // types as different.
@@ -129,12 +132,12 @@ function acceptsItsOutput(schema: Schema<unknown, unknown>): boolean {
  * Use it when comparing a schema's input and output types. These two keywords can differ even without a transform, because parsing adds
  * defaults and strips unknown fields.
  */
-function widened(keyword: string, value: unknown): unknown {
+function dropStrictKeywords(keyword: string, value: unknown): unknown {
   if (keyword === 'required' && Array.isArray(value)) return undefined;
   return keyword === 'additionalProperties' && value === false ? undefined : value;
 }
 
-function parsed(bytes: Uint8Array): unknown {
+function parseJson(bytes: Uint8Array): unknown {
   try {
     return JSON.parse(textOf(bytes));
   } catch (error) {
@@ -144,7 +147,7 @@ function parsed(bytes: Uint8Array): unknown {
 
 type Issue = Extract<SchemaResult<unknown>, { readonly issues: readonly unknown[] }>['issues'][number];
 
-function described({ message, path = [] }: Issue): string {
+function describeIssue({ message, path = [] }: Issue): string {
   const names = path.map((part) => String(typeof part === 'object' ? part.key : part));
   return names.length === 0 ? message : `${names.join('.')}: ${message}`;
 }

@@ -1,6 +1,6 @@
 /** Deadlines for recipes that would otherwise wait or retry indefinitely. */
 import { StoreError } from '../common/errors.js';
-import type { Linked } from '../common/signals.js';
+import type { LinkedSignal } from '../common/signals.js';
 import type { BasicStore } from '../store/basic-store.js';
 
 export interface Deadline {
@@ -18,12 +18,17 @@ export interface Deadline {
  * Starts a timer that aborts `controller` after `deadlineMs`. The result's clear() method cancels the timer. The `callName` argument is the
  * name of the call, for the error message.
  */
-export function deadlineOf(store: BasicStore, what: string, ends: Linked, deadlineMs: number = Infinity): Deadline {
+export function startDeadline(
+  store: BasicStore,
+  callName: string,
+  controller: LinkedSignal,
+  deadlineMs: number = Infinity,
+): Deadline {
   let timeout: StoreError | undefined;
   const expire = (): void => {
-    if (ends.signal.aborted) return;
-    timeout = new StoreError('timeout', 'rejected', `${what}: no response from the store within ${deadlineMs} ms`);
-    ends.abort(timeout);
+    if (controller.signal.aborted) return;
+    timeout = new StoreError('timeout', 'rejected', `${callName}: no response from the store within ${deadlineMs} ms`);
+    controller.abort(timeout);
   };
   if (deadlineMs === 0) expire();
   let stop = deadlineMs === 0 || deadlineMs === Infinity ? undefined : store.clock.after(deadlineMs, expire);

@@ -11,7 +11,7 @@ type Path = readonly string[];
  * Returns the path of a field that the schema would transform twice, or undefined if there is none. This happens when an update copies an
  * already transformed field from the old value into the new JSON.
  */
-export async function transformedTwice(
+export async function findDoubleTransform(
   old: unknown,
   json: string,
   parse: (json: string) => Promise<unknown>,
@@ -24,7 +24,9 @@ export async function transformedTwice(
     // - A second parse of the input (`again`) gives the field the same value as in `output`. This rules out randomly generated values.
     // - A parse of the output (`further`) changes the field once more. This rules out transforms that are safe to repeat, such as trimming.
     const [again, further] = [await parse(json), await parse(JSON.stringify(output))];
-    return suspects.find((path) => at(again, path) === at(output, path) && at(further, path) !== at(output, path));
+    return suspects.find(
+      (path) => valueAt(again, path) === valueAt(output, path) && valueAt(further, path) !== valueAt(output, path),
+    );
   } catch {
     // The schema rejects its own output as input, so there is nothing to report. Ordinary validation already catches a field that is copied
     // from the output.
@@ -43,7 +45,7 @@ function* copiedAndChanged(old: unknown, input: unknown, output: unknown, path: 
   }
 }
 
-function at(value: unknown, path: Path): unknown {
+function valueAt(value: unknown, path: Path): unknown {
   return path.reduce(fieldOf, value);
 }
 

@@ -4,22 +4,22 @@
  * Candidates queue up as they do for a lock, and each key's value is the candidate's name. The key layout matches etcd's
  * `concurrency.Election`.
  */
-import { CALL } from '../arguments/call-options.js';
-import type { Table } from '../arguments/checks.js';
+import { CALL_OPTION_CHECKS } from '../arguments/call-options.js';
+import type { OptionChecks } from '../arguments/checks.js';
 import { checks } from '../arguments/kinds.js';
 import { textOf } from '../arguments/values.js';
 import { StoreError } from '../common/errors.js';
-import { endable } from '../common/generators.js';
-import { linked } from '../common/signals.js';
+import { abortableGenerator } from '../common/generators.js';
+import { linkSignals } from '../common/signals.js';
 import type { KeyValue } from '../store/backend.js';
 import type { BasicStore } from '../store/basic-store.js';
-import { deadlineOf } from './deadline.js';
+import { startDeadline } from './deadline.js';
 import { follow, isSameWrite } from './follow.js';
-import { isRetryable, persist } from './retry.js';
-import { acquire, HOLD, type Hold, type HoldOptions, queueOf } from './wait-queue.js';
+import { isRetryable, retryUntilAborted } from './retry.js';
+import { acquire, HOLD_CHECKS, type Hold, type HoldOptions, queueOf } from './wait-queue.js';
 
 /** The held leadership of an election. */
-type Turn = Hold;
+type Leadership = Hold;
 
 export interface LeadOptions extends Omit<HoldOptions, 'waitMs'> {
   /** Name by which others see this process. Default: its host and process ID. */
@@ -36,7 +36,7 @@ export interface LeaderOptions {
 }
 
 /** Callback that runs while this process is the leader. It must return soon after `leadership.signal` is aborted. */
-export type LeaderWork = (leadership: Turn) => unknown;
+export type LeaderWork = (leadership: Leadership) => unknown;
 
 /** The process that leads. */
 export interface Leader {
@@ -47,8 +47,8 @@ export interface Leader {
   readonly revision: number;
 }
 
-const LEAD: Table<LeadOptions> = { ttlMs: HOLD.ttlMs, ...CALL, as: checks.text };
-const LEADER: Table<LeaderOptions> = CALL;
+const LEAD_CHECKS: OptionChecks<LeadOptions> = { ttlMs: HOLD_CHECKS.ttlMs, ...CALL_OPTION_CHECKS, as: checks.text };
+const LEADER_CHECKS: OptionChecks<LeaderOptions> = CALL_OPTION_CHECKS;
 
 /** Maximum number of `cause` links to follow when inspecting an error. */
 const CAUSES_MAX = 8;
@@ -60,46 +60,46 @@ const CAUSES_MAX = 8;
  * If `work` throws, the call rejects with that error. Errors after an abort or a loss of leadership are ignored.
  */
 export async function lead(store: BasicStore, name: string, work: LeaderWork, options?: LeadOptions): Promise<void> {
-  const { signal, deadlineMs, as = store.processName, ...holdOptions } = checks.optionsOf('lead', options, LEAD);
+  const { signal, deadlineMs, as = store.processName, ...holdOptions } = checks.optionsOf('lead', options, LEAD_CHECKS);
   const run = checks.callback<LeaderWork>()('work', work);
   checks.name('name', name);
-  const ends = linked(signal, store.closing);
-  const deadline = deadlineOf(store, name, ends, deadlineMs);
+  const controller = linkSignals(signal, store.closing);
+  const deadline = startDeadline(store, name, controller, deadlineMs);
   try {
     for (;;) {
-      const candidacy = { ...holdOptions, signal: ends.signal };
+      const candidacy = { ...holdOptions, signal: controller.signal };
       const campaign = async (): Promise<Hold> =>
-        (await acquire(store, name, candidacy, { value: as, joined: deadline.clear })).hold();
-      const leadership = await persist(store, ends.signal, campaign, isRetryable);
-      if (leadership === undefined || (await leadOnce(store, leadership, run, ends.signal))) break;
+        (await acquire(store, name, candidacy, { value: as, onJoined: deadline.clear })).toHandle();
+      const leadership = await retryUntilAborted(store, controller.signal, campaign, isRetryable);
+      if (leadership === undefined || (await leadOnce(store, leadership, run, controller.signal))) break;
     }
   } catch (error) {
-    if (!ends.signal.aborted || !(error instanceof StoreError)) throw error;
+    if (!controller.signal.aborted || !(error instanceof StoreError)) throw error;
   } finally {
     deadline.clear();
-    ends.end();
+    controller.end();
   }
   deadline.throwIfMissed();
 }
 
 /** Runs `work` for one period of leadership. Returns false if leadership was lost and the caller should campaign again. */
 async function leadOnce(store: BasicStore, leadership: Hold, work: LeaderWork, signal: AbortSignal): Promise<boolean> {
-  const ends = linked(leadership.signal, signal);
+  const controller = linkSignals(leadership.signal, signal);
   try {
     // Do not start `work` if the signal is already aborted. The signal would fire no further `abort` event, so `work` could wait forever
     // for one.
-    if (ends.signal.aborted) return signal.aborted;
-    await work({ ...leadership, signal: ends.signal });
+    if (controller.signal.aborted) return signal.aborted;
+    await work({ ...leadership, signal: controller.signal });
     return signal.aborted || !leadership.signal.aborted;
   } catch (error) {
     // A `lock-lost` error can mean that leadership was lost, or that `work` lost an unrelated lock. To tell which, check whether this
     // leader's key still exists.
-    if (isLockLost(error) && !(await isHeld(store, leadership, ends.signal))) ends.abort(error);
+    if (isLockLost(error) && !(await isHeld(store, leadership, controller.signal))) controller.abort(error);
     // Ignore errors after an abort: callbacks often throw when their signal fires.
-    if (!ends.signal.aborted) throw error;
+    if (!controller.signal.aborted) throw error;
     return signal.aborted;
   } finally {
-    ends.end();
+    controller.end();
     await leadership.release();
   }
 }
@@ -112,7 +112,7 @@ function isLockLost(error: unknown, depth = 0): boolean {
 
 /** Asks the store whether the leader's key still exists. Returns false once the signal is aborted. */
 async function isHeld(store: BasicStore, { key, revision }: Hold, signal: AbortSignal): Promise<boolean> {
-  const found = await persist(store, signal, () => store.kv.get(key, { signal }));
+  const found = await retryUntilAborted(store, signal, () => store.kv.get(key, { signal }));
   return found?.createRevision === revision;
 }
 
@@ -122,23 +122,23 @@ export function leader(
   name: string,
   options?: LeaderOptions,
 ): AsyncGenerator<Leader | undefined, void, undefined> {
-  return endable((left) => leaders(store, name, options, left));
+  return abortableGenerator((consumerDone) => observeLeaders(store, name, options, consumerDone));
 }
 
-async function* leaders(
+async function* observeLeaders(
   store: BasicStore,
   name: string,
   options: LeaderOptions | undefined,
-  left: AbortSignal,
+  consumerDone: AbortSignal,
 ): AsyncGenerator<Leader | undefined, void, undefined> {
-  const { signal, deadlineMs } = checks.optionsOf('leader', options, LEADER);
+  const { signal, deadlineMs } = checks.optionsOf('leader', options, LEADER_CHECKS);
   let last: KeyValue | undefined;
   let isFirst = true;
   const prefix = `${checks.name('name', name)}/`;
-  const ends = linked(signal);
-  const deadline = deadlineOf(store, name, ends, deadlineMs);
+  const controller = linkSignals(signal);
+  const deadline = startDeadline(store, name, controller, deadlineMs);
   try {
-    for await (const { state } of follow(store, { prefix }, { signal: ends.signal, left })) {
+    for await (const { state } of follow(store, { prefix }, { signal: controller.signal, consumerDone })) {
       deadline.clear();
       const [first] = queueOf(name, state.values());
       if (!isFirst && isSameWrite(first, last)) continue;
@@ -149,6 +149,6 @@ async function* leaders(
     deadline.throwIfMissed();
   } finally {
     deadline.clear();
-    ends.end();
+    controller.end();
   }
 }

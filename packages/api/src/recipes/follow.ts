@@ -8,15 +8,15 @@
 
 import type { Selecting, SelectionOptions } from '../arguments/selection.js';
 import { bounded } from '../common/bounds.js';
-import { idOf, octets } from '../common/octets.js';
-import { type OnProgress, patient } from '../common/progress.js';
-import { linked } from '../common/signals.js';
+import { keyIdOf, octets } from '../common/octets.js';
+import { type OnProgress, withIdleTimeout } from '../common/progress.js';
+import { linkSignals } from '../common/signals.js';
 import type { KeyValue, RangeResult, WatchEvent } from '../store/backend.js';
 import type { BasicStore } from '../store/basic-store.js';
 import { StoreWatch } from '../store/watches.js';
-import { isGap, persist } from './retry.js';
+import { isHistoryGap, retryUntilAborted } from './retry.js';
 
-/** Key-value pairs, indexed by idOf(key). */
+/** Key-value pairs, indexed by keyIdOf(key). */
 export type FollowedKeys = ReadonlyMap<string, KeyValue>;
 
 export interface FollowedChange {
@@ -33,20 +33,20 @@ export interface FollowedChange {
 
 const NO_VALUE = octets('');
 
-export { idOf };
+export { keyIdOf };
 
 export interface FollowOptions {
   readonly signal?: AbortSignal | undefined;
   /** Timeout in milliseconds for the initial read of the keys. Default: none. */
   readonly deadlineMs?: number | undefined;
   /** Aborted when the consumer stops iterating. */
-  readonly left?: AbortSignal;
+  readonly consumerDone?: AbortSignal;
   /** Revision at which to do the initial read. Default: the newest. */
   readonly revision?: number;
   /** Whether to yield only the keys, without their values. Default: false. */
   readonly keysOnly?: boolean;
   /** Called with true when an outage begins, and with false once the yielded state is confirmed to match the store. */
-  readonly onDoubt?: (isInDoubt: boolean) => void;
+  readonly onDoubt?: (mayBeStale: boolean) => void;
   /** Called when a part of a full read arrives. */
   readonly onProgress?: OnProgress | undefined;
 }
@@ -61,7 +61,7 @@ export async function* follow<Given extends Selecting<Given, SelectionOptions>>(
   {
     signal,
     deadlineMs = Infinity,
-    left,
+    consumerDone,
     revision: startRevision = 0,
     keysOnly = false,
     onDoubt,
@@ -69,53 +69,53 @@ export async function* follow<Given extends Selecting<Given, SelectionOptions>>(
   }: FollowOptions = {},
 ): AsyncGenerator<FollowedChange, void, undefined> {
   const selection = keys as SelectionOptions;
-  const ends = linked(signal, left, store.closing);
+  const controller = linkSignals(signal, consumerDone, store.closing);
   let readAt = startRevision;
   let limit = { deadlineMs };
-  let isInDoubt = false;
-  const setDoubt = (value: boolean): void => {
-    isInDoubt = value;
+  let mayBeStale = false;
+  const setMayBeStale = (value: boolean): void => {
+    mayBeStale = value;
     onDoubt?.(value);
   };
   const keysAt = (revision: number): Promise<RangeResult | undefined> =>
-    persist(store, ends.signal, () =>
-      store.kv.range(patient({ ...selection, revision, keysOnly, signal: ends.signal }, onProgress)),
+    retryUntilAborted(store, controller.signal, () =>
+      store.kv.range(withIdleTimeout({ ...selection, revision, keysOnly, signal: controller.signal }, onProgress)),
     );
   try {
-    while (!ends.signal.aborted) {
+    while (!controller.signal.aborted) {
       try {
         const read = await bounded(store.clock, limit, 'rejected', () => keysAt(readAt));
         if (read === undefined) return;
         limit = { deadlineMs: Infinity };
         const revision = readAt === 0 ? read.revision : readAt;
-        const state = new Map(read.keyValues.map((found) => [idOf(found.key), found]));
+        const state = new Map(read.keyValues.map((found) => [keyIdOf(found.key), found]));
         yield { state, revision, events: undefined };
         readAt = 0;
-        setDoubt(false);
-        const watch = store.watch({ ...selection, startRevision: revision + 1, signal: ends.signal });
-        StoreWatch.onDoubt(watch, setDoubt);
+        setMayBeStale(false);
+        const watch = store.watch({ ...selection, startRevision: revision + 1, signal: controller.signal });
+        StoreWatch.onDoubt(watch, setMayBeStale);
         for await (const batch of watch.batches()) {
-          yield* changes(state, batch.events, keysOnly);
-          if (!isInDoubt) continue;
-          if (!isSame(state, await keysAt(batch.revision).catch(() => undefined))) break;
-          setDoubt(false);
+          yield* applyEvents(state, batch.events, keysOnly);
+          if (!mayBeStale) continue;
+          if (!matchesStore(state, await keysAt(batch.revision).catch(() => undefined))) break;
+          setMayBeStale(false);
         }
       } catch (error) {
-        if (!isGap(error)) throw error;
+        if (!isHistoryGap(error)) throw error;
         readAt = 0;
       }
     }
   } finally {
     // Abort the signal to stop any read that is still retrying after its deadline.
-    ends.abort();
-    ends.end();
+    controller.abort();
+    controller.end();
   }
 }
 
-function isSame(state: FollowedKeys, read: RangeResult | undefined): boolean {
+function matchesStore(state: FollowedKeys, read: RangeResult | undefined): boolean {
   return (
     read?.keyValues.length === state.size &&
-    read.keyValues.every((found) => isSameWrite(found, state.get(idOf(found.key))))
+    read.keyValues.every((found) => isSameWrite(found, state.get(keyIdOf(found.key))))
   );
 }
 
@@ -129,7 +129,7 @@ export function isSameWrite(one: KeyValue | undefined, other: KeyValue | undefin
 }
 
 /** Applies events to the state, one revision at a time. */
-function* changes(
+function* applyEvents(
   state: Map<string, KeyValue>,
   events: readonly WatchEvent[],
   keysOnly: boolean,
@@ -139,8 +139,8 @@ function* changes(
     let end = begin;
     for (; events[end]?.keyValue.modRevision === revision; end += 1) {
       const { type, keyValue } = events[end] as WatchEvent;
-      if (type === 'put') state.set(idOf(keyValue.key), keysOnly ? { ...keyValue, value: NO_VALUE } : keyValue);
-      else state.delete(idOf(keyValue.key));
+      if (type === 'put') state.set(keyIdOf(keyValue.key), keysOnly ? { ...keyValue, value: NO_VALUE } : keyValue);
+      else state.delete(keyIdOf(keyValue.key));
     }
     yield { state, revision, events: events.slice(begin, end) };
     begin = end;

@@ -7,9 +7,9 @@
 import { checks } from '../arguments/kinds.js';
 import { StoreError } from '../common/errors.js';
 import type { BasicStore } from '../store/basic-store.js';
-import { participantOf } from './participant.js';
-import type { WaitQueuePlace } from './place.js';
-import { acquire, HOLD, type Hold, type HoldOptions } from './wait-queue.js';
+import { encodeParticipant } from './participant.js';
+import type { WaitQueueEntry } from './place.js';
+import { acquire, HOLD_CHECKS, type Hold, type HoldOptions } from './wait-queue.js';
 
 /** A lock held by this process. `signal` is aborted before another process can acquire the lock. Call `release()` to unlock. */
 export type Lock = Hold;
@@ -19,24 +19,24 @@ export type LockOptions = HoldOptions;
 /** Callback that runs while the lock is held. Pass `lock.signal` to anything that must stop if the lock is lost. */
 export type LockedWork<Result> = (lock: Lock) => Result | PromiseLike<Result>;
 
-export function lock(store: BasicStore, name: string, options?: LockOptions): Promise<WaitQueuePlace> {
-  return acquire(store, checks.name('name', name), checks.optionsOf('lock', options, HOLD), {
-    value: participantOf(store, 'lock'),
+export function lock(store: BasicStore, name: string, options?: LockOptions): Promise<WaitQueueEntry> {
+  return acquire(store, checks.name('name', name), checks.optionsOf('lock', options, HOLD_CHECKS), {
+    value: encodeParticipant(store, 'lock'),
   });
 }
 
 /** Runs `work`, then releases the lock. Rejects with `lock-lost` if the lock was lost before the work finished. */
-export async function during<Result>(place: WaitQueuePlace, work: LockedWork<Result>): Promise<Result> {
+export async function runWithLock<Result>(entry: WaitQueueEntry, work: LockedWork<Result>): Promise<Result> {
   let cause: unknown;
   let result: Result;
   try {
-    result = await work(place.hold());
-    cause = place.loss;
+    result = await work(entry.toHandle());
+    cause = entry.lossReason;
   } finally {
-    await place.release();
+    await entry.release();
   }
-  cause ??= place.deletion;
+  cause ??= entry.deletionError;
   if (cause === undefined) return result;
-  const message = `${place.name} was lost while its callback was running; another holder may have run at the same time`;
+  const message = `${entry.name} was lost while its callback was running; another holder may have run at the same time`;
   throw new StoreError('lock-lost', 'rejected', message, { cause });
 }

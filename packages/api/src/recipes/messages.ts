@@ -9,15 +9,15 @@ export function messageWithCauses(error: unknown): string {
   const errors = [error];
   const texts: string[] = [];
   for (const each of errors) {
-    const { text, causes } = partsOf(each);
+    const { text, causes } = textAndCausesOf(each);
     // Many errors repeat the message of their cause.
     if (text !== '' && !texts.some((earlier) => earlier.includes(text))) texts.push(text);
     for (const cause of causes) if (errors.length < ERRORS_MAX && !errors.includes(cause)) errors.push(cause);
   }
-  return fitted(texts, '; caused by ');
+  return joinTruncated(texts, '; caused by ');
 }
 
-function partsOf(error: unknown): { readonly text: string; readonly causes: readonly unknown[] } {
+function textAndCausesOf(error: unknown): { readonly text: string; readonly causes: readonly unknown[] } {
   try {
     if (typeof error !== 'object' || error === null) return { text: String(error), causes: [] };
     const { cause, errors } = error as Partial<AggregateError>;
@@ -37,16 +37,16 @@ function ownTextOf(error: { readonly name?: unknown; readonly message?: unknown;
 }
 
 /** Joins texts within the limit. The longest are cut, so that a long message does not push its cause out. */
-function fitted(texts: readonly string[], separator: string): string {
-  let room = ERROR_CHARS_MAX - separator.length * (texts.length - 1);
-  let share = room;
+function joinTruncated(texts: readonly string[], separator: string): string {
+  let charsLeft = ERROR_CHARS_MAX - separator.length * (texts.length - 1);
+  let share = charsLeft;
   for (const [index, length] of texts
     .map((text) => text.length)
     .toSorted((one, other) => one - other)
     .entries()) {
-    share = Math.floor(room / (texts.length - index));
+    share = Math.floor(charsLeft / (texts.length - index));
     if (length > share) break;
-    room -= length;
+    charsLeft -= length;
   }
   return texts.map((text) => text.slice(0, share)).join(separator);
 }

@@ -19,12 +19,12 @@ export interface Participant {
 const VALUE_BYTES_MAX = 1024;
 const KINDS: readonly unknown[] = ['lock', 'semaphore', 'barrier'];
 
-export function participantOf(store: BasicStore, kind: Participant['kind'], count?: number): string {
+export function encodeParticipant(store: BasicStore, kind: Participant['kind'], count?: number): string {
   return JSON.stringify({ kind, count, process: store.processName, askedAt: store.clock.dateMs() });
 }
 
-/** Returns undefined for a value that participantOf() has not made. */
-export function participantIn(value: Uint8Array): Participant | undefined {
+/** Returns undefined for a value that encodeParticipant() has not made. */
+export function parseParticipant(value: Uint8Array): Participant | undefined {
   if (value.length === 0 || value.length > VALUE_BYTES_MAX) return undefined;
   try {
     const { kind, count, process, askedAt } = JSON.parse(textOf(value)) as Participant;

@@ -6,12 +6,12 @@
  */
 import { textOf } from '../arguments/values.js';
 import { StoreError } from '../common/errors.js';
-import { type Linked, linked } from '../common/signals.js';
+import { type LinkedSignal, linkSignals } from '../common/signals.js';
 import { BasicStore } from '../store/basic-store.js';
 import { LeasePool, type PooledLease } from '../store/lease-pool.js';
 import { when } from '../store/operations.js';
 import { OWN_FENCE } from '../store/writes.js';
-import { isGap, persist } from './retry.js';
+import { isHistoryGap, retryUntilAborted } from './retry.js';
 
 /** A lock, leadership or semaphore permit. Held until it is released or its lease expires. */
 export interface Hold extends AsyncDisposable {
@@ -33,9 +33,9 @@ export interface Hold extends AsyncDisposable {
   release(): Promise<void>;
 }
 
-const RELEASED = new StoreError('lock-lost', 'rejected', 'the lock was released');
+const RELEASED_ERROR = new StoreError('lock-lost', 'rejected', 'the lock was released');
 /** Delay before a lock holder starts watching for the deletion of its key. Most locks are released sooner and never need the watch. */
-const GUARDED_AFTER_MS = 1_000;
+const WATCH_DELAY_MS = 1_000;
 const NO_LIMIT = {};
 
 export interface WaitingKey extends Pick<Hold, 'name' | 'key' | 'revision'> {
@@ -43,22 +43,22 @@ export interface WaitingKey extends Pick<Hold, 'name' | 'key' | 'revision'> {
   readonly lease: PooledLease;
 }
 
-export class WaitQueuePlace {
+export class WaitQueueEntry {
   readonly name: string;
   readonly key: string;
   readonly revision: number;
-  readonly release = (): Promise<void> => (this.#released ??= this.#leave());
+  readonly release = (): Promise<void> => (this.#released ??= this.#doRelease());
   readonly #store: BasicStore;
   readonly #keyBytes: Uint8Array;
   readonly #lease: PooledLease;
-  #holding: Linked | undefined;
-  #stopGuard: (() => void) | undefined;
-  #forget: (() => void) | undefined;
+  #controller: LinkedSignal | undefined;
+  #cancelWatchTimer: (() => void) | undefined;
+  #removeCloseHook: (() => void) | undefined;
   #released: Promise<void> | undefined;
   /** The signal's abort reason, set on release. The pooled lease may then belong to another lock. */
-  #endedBy: unknown;
+  #abortReason: unknown;
   /** The error that says that somebody else has deleted the key. */
-  #deletion: StoreError | undefined;
+  #deletionError: StoreError | undefined;
 
   constructor(store: BasicStore, { name, key, revision, keyBytes, lease }: WaitingKey) {
     this.name = name;
@@ -70,14 +70,14 @@ export class WaitQueuePlace {
   }
 
   /** The reason why the lock may be lost, or undefined. Closing the store does not count, because the lease lasts for a while. */
-  get loss(): unknown {
-    if (this.#deletion !== undefined) return this.#deletion;
-    return this.#endedBy === undefined ? reasonOf(this.leaseSignal) : RELEASED;
+  get lossReason(): unknown {
+    if (this.#deletionError !== undefined) return this.#deletionError;
+    return this.#abortReason === undefined ? reasonOf(this.leaseSignal) : RELEASED_ERROR;
   }
 
   /** Defined if somebody else has deleted the key. A release finds that out, if the watch has not. */
-  get deletion(): StoreError | undefined {
-    return this.#deletion;
+  get deletionError(): StoreError | undefined {
+    return this.#deletionError;
   }
 
   /** Aborted when the lease is lost. Unlike `signal`, this signal costs no allocation. */
@@ -86,19 +86,19 @@ export class WaitQueuePlace {
   }
 
   /** Starts to watch for the key's deletion after WATCH_DELAY_MS. */
-  guard(): void {
+  watchForDeletion(): void {
     // Ignore a failed watch: the lease and fencing still protect the lock.
-    this.#stopGuard ??= this.#store.clock.after(GUARDED_AFTER_MS, () => void this.#watch().catch(() => {}), true);
+    this.#cancelWatchTimer ??= this.#store.clock.after(WATCH_DELAY_MS, () => void this.#watch().catch(() => {}), true);
   }
 
   /** Returns the application's handle, and makes the store's close() release the lock if it is still held. */
-  keep(): Hold {
-    this.#forget = this.#store.hold(this.release);
-    return this.hold();
+  toHandleReleasedOnClose(): Hold {
+    this.#removeCloseHook = this.#store.hold(this.release);
+    return this.toHandle();
   }
 
   /** Returns the application's handle to the lock. All properties are the object's own and need no `this`, so copies and proxies work. */
-  hold(): Hold {
+  toHandle(): Hold {
     const { name, key, revision, release } = this;
     const lease = this.#lease;
     const signalOf = (): AbortSignal => this.signal;
@@ -106,7 +106,7 @@ export class WaitQueuePlace {
     const firstKey = (): string => {
       // After the release, the real key may belong to the next holder, which a late write of the application must not hit.
       if (this.#released !== undefined) return `${key}.released`;
-      lease.isKnown = true;
+      lease.isExposed = true;
       return key;
     };
     const hold = {
@@ -125,57 +125,57 @@ export class WaitQueuePlace {
   }
 
   get signal(): AbortSignal {
-    if (this.#holding === undefined) {
-      const isEnded = this.#endedBy !== undefined;
-      this.#holding = isEnded ? linked() : linked(this.leaseSignal, this.#store.closing);
-      if (isEnded) this.#holding.abort(this.#endedBy);
+    if (this.#controller === undefined) {
+      const isEnded = this.#abortReason !== undefined;
+      this.#controller = isEnded ? linkSignals() : linkSignals(this.leaseSignal, this.#store.closing);
+      if (isEnded) this.#controller.abort(this.#abortReason);
     }
-    return this.#holding.signal;
+    return this.#controller.signal;
   }
 
   async #watch(): Promise<void> {
     const { key, signal } = this;
     for (let seen = this.revision; !signal.aborted; ) {
-      if (await deletion(this.#store, key, [key], seen, signal)) break;
+      if (await waitForDeletion(this.#store, key, [key], seen, signal)) break;
       // The history is compacted, so only a read shows whether the key still exists.
-      const read = await persist(this.#store, signal, () => this.#store.kv.range({ key, signal }));
+      const read = await retryUntilAborted(this.#store, signal, () => this.#store.kv.range({ key, signal }));
       if (read?.keyValues[0]?.createRevision !== this.revision) break;
       seen = read.revision;
     }
-    if (!signal.aborted) this.#deleted();
+    if (!signal.aborted) this.#onKeyDeleted();
   }
 
-  #deleted(): void {
-    this.#deletion ??= new StoreError('lock-lost', 'rejected', `${this.key} was deleted`);
-    this.#holding?.abort(this.#deletion);
+  #onKeyDeleted(): void {
+    this.#deletionError ??= new StoreError('lock-lost', 'rejected', `${this.key} was deleted`);
+    this.#controller?.abort(this.#deletionError);
   }
 
-  async #leave(): Promise<void> {
+  async #doRelease(): Promise<void> {
     const store = this.#store;
     const lease = this.#lease;
     const lost = reasonOf(lease.granted.signal);
-    this.#endedBy = lost ?? reasonOf(store.closing) ?? RELEASED;
-    this.#stopGuard?.();
-    this.#forget?.();
+    this.#abortReason = lost ?? reasonOf(store.closing) ?? RELEASED_ERROR;
+    this.#cancelWatchTimer?.();
+    this.#removeCloseHook?.();
     lease.granted.stopKeepAlive();
     // A listener of the signal may call release() again, before this call has returned its promise.
     this.#released = Promise.resolve();
-    this.#holding?.abort(this.#endedBy);
-    this.#holding?.end();
+    this.#controller?.abort(this.#abortReason);
+    this.#controller?.end();
     if (lost !== undefined) return;
     try {
       // If the application has seen the lease id, it may have attached other keys. Revoking the lease then deletes them together with the
       // lock key, so that the next holder finds none of them.
-      const { isKnown } = lease;
+      const { isExposed } = lease;
       const compare = [when.createRevision(this.#keyBytes, '=', this.revision)];
-      const success = isKnown ? [] : [{ requestDeleteRange: { key: this.#keyBytes } }];
+      const success = isExposed ? [] : [{ requestDeleteRange: { key: this.#keyBytes } }];
       const { succeeded } = await lease.unlessLost(BasicStore.backendOf(store).txn({ compare, success }, NO_LIMIT));
-      if (succeeded && !isKnown && LeasePool.of(store).giveBack(lease)) return;
-      if (!succeeded && !lease.granted.signal.aborted) this.#deleted();
+      if (succeeded && !isExposed && LeasePool.of(store).giveBack(lease)) return;
+      if (!succeeded && !lease.granted.signal.aborted) this.#onKeyDeleted();
     } catch {
       // The deletion may still be in flight, so the key must not be used again.
     }
-    await discard(store, lease);
+    await discardLease(store, lease);
   }
 }
 
@@ -184,15 +184,17 @@ function reasonOf(signal: AbortSignal): unknown {
 }
 
 /** Revokes a lease that may have a key. Tries until the lease has expired or the store is closed, and never rejects. */
-export async function discard(store: BasicStore, { granted }: PooledLease): Promise<void> {
+export async function discardLease(store: BasicStore, { granted }: PooledLease): Promise<void> {
   granted.stopKeepAlive();
-  const ends = linked(granted.signal, store.closed);
+  const controller = linkSignals(granted.signal, store.closed);
   try {
-    await persist(store, ends.signal, () => store.leases.revoke(granted.id, { signal: ends.signal }));
+    await retryUntilAborted(store, controller.signal, () =>
+      store.leases.revoke(granted.id, { signal: controller.signal }),
+    );
   } catch {
     // The lease has already ended, so there is nothing to revoke.
   } finally {
-    ends.end();
+    controller.end();
   }
 }
 
@@ -200,7 +202,7 @@ export async function discard(store: BasicStore, { granted }: PooledLease): Prom
  * Returns true once one of `keys` is deleted after the revision `seen`. Returns false if the signal is aborted first, or after a
  * compaction or a restore. Several keys must begin with `prefix`.
  */
-export async function deletion(
+export async function waitForDeletion(
   store: BasicStore,
   prefix: string,
   keys: readonly string[],
@@ -212,7 +214,7 @@ export async function deletion(
   try {
     for await (const { keyValue } of store.watch(options)) if (keys.includes(textOf(keyValue.key))) return true;
   } catch (error) {
-    if (!isGap(error)) throw error;
+    if (!isHistoryGap(error)) throw error;
   }
   return false;
 }

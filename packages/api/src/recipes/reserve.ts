@@ -6,13 +6,13 @@
  */
 import type { CallOptions } from '../arguments/call-options.js';
 import { StoreError } from '../common/errors.js';
-import { patient } from '../common/progress.js';
+import { withIdleTimeout } from '../common/progress.js';
 import type { Condition, Operation, TxnResult } from '../store/backend.js';
 import { BasicStore } from '../store/basic-store.js';
 import { lacksExtension } from '../store/extension.js';
 import { Leases } from '../store/leases.js';
 
-const BACKGROUND: CallOptions = patient({});
+const BACKGROUND_CALL: CallOptions = withIdleTimeout({});
 
 /** Commits a transaction. If the store is full, retries with its reserved space. */
 export function commit(
@@ -20,19 +20,23 @@ export function commit(
   compare: readonly Condition[],
   success: readonly Operation[],
   failure: readonly Operation[] = [],
-  call: CallOptions = BACKGROUND,
+  call: CallOptions = BACKGROUND_CALL,
 ): Promise<TxnResult> {
   return BasicStore.writesOf(store)
     .run({ compare, success, failure }, call)
-    .catch(again(() => BasicStore.backendOf(store).txn({ compare, success, failure, useReserve: true }, call)));
+    .catch(
+      retryOnNoSpace(() => BasicStore.backendOf(store).txn({ compare, success, failure, useReserve: true }, call)),
+    );
 }
 
 /** Returns a lease API whose grants use the store's reserved space if the store is full. */
-export function leasesOf(store: BasicStore): Leases {
+export function leasesWithReserve(store: BasicStore): Leases {
   const { leases } = BasicStore.backendOf(store);
   return new Leases({
     grant: (seconds, options) =>
-      leases.grant(seconds, options).catch(again(() => leases.grant(seconds, { ...options, useReserve: true }))),
+      leases
+        .grant(seconds, options)
+        .catch(retryOnNoSpace(() => leases.grant(seconds, { ...options, useReserve: true }))),
     revoke: (id, call) => leases.revoke(id, call),
     timeToLive: (id, options) => leases.timeToLive(id, options),
     list: (call) => leases.list(call),
@@ -41,7 +45,7 @@ export function leasesOf(store: BasicStore): Leases {
 }
 
 /** Returns an error handler that retries a `no-space` failure by calling `withReserve`. */
-function again<Result>(withReserve: () => Promise<Result>): (refusal: unknown) => Promise<Result> {
+function retryOnNoSpace<Result>(withReserve: () => Promise<Result>): (refusal: unknown) => Promise<Result> {
   return async (refusal) => {
     if (!(refusal instanceof StoreError) || refusal.kind !== 'no-space') throw refusal;
     try {

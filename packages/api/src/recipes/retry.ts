@@ -20,7 +20,7 @@ export function warn(what: string, error: unknown): void {
 }
 
 /** Calls a hook of the application. An error of the hook, thrown or as a rejection, only causes a warning. */
-export async function tell(what: string, hook: () => unknown): Promise<void> {
+export async function callHook(what: string, hook: () => unknown): Promise<void> {
   try {
     await hook();
   } catch (error) {
@@ -29,7 +29,7 @@ export async function tell(what: string, hook: () => unknown): Promise<void> {
 }
 
 /** Whether the error is transient, so that a retry of the same call may succeed. */
-export function isPassing(error: unknown): boolean {
+export function isTransient(error: unknown): boolean {
   return error instanceof StoreError && (error.kind === 'unavailable' || error.kind === 'outcome-unknown');
 }
 
@@ -37,32 +37,32 @@ export function isPassing(error: unknown): boolean {
  * Whether a watch has failed because it cannot continue from its revision: that revision is compacted, or belongs to a cluster that a
  * restore has replaced. The watcher must then read the keys again.
  */
-export function isGap(error: unknown): boolean {
+export function isHistoryGap(error: unknown): boolean {
   if (!(error instanceof StoreError)) return false;
   return error.code === 'compacted' || error.refusal === 'ClusterIdMismatch';
 }
 
 /** Whether the error is transient or reports a full store (`no-space`). Use this for background work that can wait indefinitely. */
 export function isRetryable(error: unknown): boolean {
-  return isPassing(error) || (error instanceof StoreError && error.kind === 'no-space');
+  return isTransient(error) || (error instanceof StoreError && error.kind === 'no-space');
 }
 
 /**
  * Retries `work` with backoff until it succeeds; `work` must be idempotent. Returns undefined once the signal is aborted, and rethrows
  * errors that are not transient.
  */
-export async function persist<Result>(
+export async function retryUntilAborted<Result>(
   store: BasicStore,
   signal: AbortSignal,
   work: () => Promise<Result>,
-  mayPass: (error: unknown) => boolean = isPassing,
+  shouldRetry: (error: unknown) => boolean = isTransient,
 ): Promise<Result | undefined> {
   for (let retries = 0; !signal.aborted; retries += 1) {
     try {
       return await work();
     } catch (error) {
       if (signal.aborted) return undefined;
-      if (!mayPass(error)) throw error;
+      if (!shouldRetry(error)) throw error;
     }
     await pause(store.clock, jittered(backoffMs(retries, PAUSE_MS, PAUSE_MS_MAX), store.random()), signal);
   }

@@ -9,7 +9,7 @@ const YEARS_MAX = 29;
 const YEAR_CHARS_MAX = 40;
 
 /** Parses a cron pattern. Throws if the pattern or time zone is invalid, or if the pattern matches no future time. */
-export function timesOf(pattern: string, timeZone: string): Cron {
+export function parseCron(pattern: string, timeZone: string): Cron {
   try {
     const times = new Cron(pattern, { timezone: timeZone });
     // Call nextRun() inside the try block: for an unknown time zone, nextRun() throws but the constructor does not.

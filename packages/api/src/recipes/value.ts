@@ -1,30 +1,30 @@
 /** Typed access to a single key, as bytes, text, JSON or schema-validated JSON. */
 
-import { CALL } from '../arguments/call-options.js';
-import type { Table } from '../arguments/checks.js';
+import { CALL_OPTION_CHECKS } from '../arguments/call-options.js';
+import type { OptionChecks } from '../arguments/checks.js';
 import { checks } from '../arguments/kinds.js';
 import { type Bytes, textOf } from '../arguments/values.js';
-import { type Bounds, budget } from '../common/bounds.js';
+import { type Bounds, shareDeadline } from '../common/bounds.js';
 import { CONFLICT, type OptimisticWrite } from '../common/contention.js';
 import { copyOf } from '../common/copy.js';
 import { StoreError } from '../common/errors.js';
-import { endable } from '../common/generators.js';
-import { idOf, octets } from '../common/octets.js';
-import { showCallers } from '../common/stacks.js';
+import { abortableGenerator } from '../common/generators.js';
+import { keyIdOf, octets } from '../common/octets.js';
+import { addCallerStacks } from '../common/stacks.js';
 import type { KeyValue } from '../store/backend.js';
 import { BasicStore } from '../store/basic-store.js';
 import {
   type DeleteOptions,
   type DeleteResult,
   type GetOptions,
-  PUT_OPTIONS,
+  PUT_OPTION_CHECKS,
   type PutOptions,
   type PutResult,
 } from '../store/kv-options.js';
 import { hasLifetime, op } from '../store/operations.js';
-import { asBytes, asJson, asText, type Codec, checkedBy, type Schema } from './codecs.js';
+import { asBytes, asJson, asText, type Codec, type Schema, schemaCodec } from './codecs.js';
 import { follow, isSameWrite } from './follow.js';
-import { tell, warn } from './retry.js';
+import { callHook, warn } from './retry.js';
 
 export interface Initial<Output> {
   /**
@@ -44,11 +44,11 @@ export interface FollowSettings {
   readonly onError?: (error: unknown) => void;
 }
 
-const FOLLOW: Table<FollowSettings> = { ...CALL, onError: checks.callback() };
-const INITIAL: Table<Initial<unknown>> = { initial: (_, value) => copyOf(value) };
+const FOLLOW_CHECKS: OptionChecks<FollowSettings> = { ...CALL_OPTION_CHECKS, onError: checks.callback() };
+const INITIAL_CHECKS: OptionChecks<Initial<unknown>> = { initial: (_, value) => copyOf(value) };
 
 /** An update's new value, encoded (`next`) and as a read would decode it (`written`). */
-interface Changed<Output> {
+interface UpdatedValue<Output> {
   readonly next: Bytes;
   readonly written: Output;
 }
@@ -58,7 +58,7 @@ export interface ValueParts {
   readonly key: Uint8Array;
   encode(value: unknown): Bytes | Promise<Bytes>;
   decode(found: KeyValue | undefined): Promise<unknown>;
-  changed(found: KeyValue | undefined, change: (old: unknown) => unknown): Promise<Changed<unknown>>;
+  changed(found: KeyValue | undefined, change: (old: unknown) => unknown): Promise<UpdatedValue<unknown>>;
   readonly checkUpdate: Codec<unknown, unknown>['checkUpdate'];
 }
 
@@ -70,7 +70,7 @@ export interface ValueParts {
  */
 export class Value<Input, Output = Input, Absent = undefined> {
   static {
-    showCallers(Value.prototype);
+    addCallerStacks(Value.prototype);
   }
 
   readonly #store: BasicStore;
@@ -84,7 +84,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
     this.#key = checks.key('key', key);
     this.#codec = codec;
     this.#initial =
-      initial === undefined ? undefined : (checks.optionsOf('value', initial, INITIAL) as Initial<Output>);
+      initial === undefined ? undefined : (checks.optionsOf('value', initial, INITIAL_CHECKS) as Initial<Output>);
   }
 
   /** Returns undefined for anything but a typed value. @internal */
@@ -93,15 +93,15 @@ export class Value<Input, Output = Input, Absent = undefined> {
     return {
       key: value.#key,
       encode: (input) => value.#codec.encode(input),
-      decode: (found) => value.#read(found),
-      changed: (found, change) => value.#changed(found, change),
+      decode: (found) => value.#decode(found),
+      changed: (found, change) => value.#applyChange(found, change),
       checkUpdate: value.#codec.checkUpdate?.bind(value.#codec),
     };
   }
 
   /** Reads the value. For a missing key, returns the initial value or undefined. */
   async get(options?: GetOptions): Promise<Output | Absent> {
-    return (await this.#read(await this.#store.kv.get(this.#key, options))) as Output | Absent;
+    return (await this.#decode(await this.#store.kv.get(this.#key, options))) as Output | Absent;
   }
 
   /** Writes the value. If there is a schema, an invalid value is rejected before anything is sent. */
@@ -128,35 +128,35 @@ export class Value<Input, Output = Input, Absent = undefined> {
    */
   async update(change: (old: Output) => Input | PromiseLike<Input>, options: PutOptions = {}): Promise<Output> {
     const make = checks.callback<typeof change>()('change', change);
-    const taken = checks.optionsOf('update', options, PUT_OPTIONS);
-    const left = budget(this.#store.clock, taken);
+    const checked = checks.optionsOf('update', options, PUT_OPTION_CHECKS);
+    const left = shareDeadline(this.#store.clock, checked);
     const writes = BasicStore.writesOf(this.#store);
     const attempt: OptimisticWrite<Output>['attempt'] = async (mayCommit) => {
       const found = await this.#store.kv.get(this.#key, left());
       // Check for the marker key, which exists if an update with this `once` id was already applied.
       // Read the marker after the value. Otherwise a delayed earlier attempt could commit between the two reads, and the callback would be
       // run on a value that is already updated.
-      const applied = taken.once && (await writes.appliedAt(taken.once, [op.put(this.#key, '')], left()));
-      if (applied) return await this.#repeated(applied, left);
-      const { next, written } = await this.#changed(found, make);
-      if (!mayCommit([idOf(this.#key)])) return CONFLICT;
+      const applied = checked.once && (await writes.appliedAt(checked.once, [op.put(this.#key, '')], left()));
+      if (applied) return await this.#resultOfRepeatedUpdate(applied, left);
+      const { next, written } = await this.#applyChange(found, make);
+      if (!mayCommit([keyIdOf(this.#key)])) return CONFLICT;
       const { succeeded } = await this.#store.kv.compareAndSet(this.#key, found?.modRevision ?? 0, next, {
         ...options,
         ...left(),
         // Preserve the key's existing lease, and with it the TTL.
-        ...(found !== undefined && found.lease !== 0n && !hasLifetime(taken) && { keepLease: true }),
+        ...(found !== undefined && found.lease !== 0n && !hasLifetime(checked) && { keepLease: true }),
       } as PutOptions);
       if (!succeeded) return CONFLICT;
-      if (taken.once === undefined) return written;
+      if (checked.once === undefined) return written;
       // The store may have skipped this write, because an earlier write had the same `once` id. Read the key again to return the value
       // that is really stored. An error of that read would wrongly say that nothing was written.
       return ((await this.get(left()).catch(() => undefined)) as Output | undefined) ?? written;
     };
-    const refusal = (): StoreError => {
-      const message = `the update cannot commit within ${taken.deadlineMs} ms, so nothing was written`;
+    const contentionError = (): StoreError => {
+      const message = `the update cannot commit within ${checked.deadlineMs} ms, so nothing was written`;
       return new StoreError('timeout', 'rejected', `${message}: other writes keep changing ${textOf(this.#key)}`);
     };
-    return await writes.contention.run({ left, attempt, refusal });
+    return await writes.contention.run({ remaining: left, attempt, contentionError });
   }
 
   /**
@@ -164,7 +164,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
    * initial value. Ends when the signal is aborted or the store is closed.
    */
   follow(options?: FollowSettings): AsyncGenerator<Output, void, undefined> {
-    return endable((left) => this.#follow(options, left));
+    return abortableGenerator((left) => this.#follow(options, left));
   }
 
   async *#follow(options: FollowSettings | undefined, left: AbortSignal): AsyncGenerator<Output, void, undefined> {
@@ -172,20 +172,20 @@ export class Value<Input, Output = Input, Absent = undefined> {
       signal,
       deadlineMs,
       onError = (error: unknown) => warn(`following ${textOf(this.#key)}`, error),
-    } = checks.optionsOf('follow', options, FOLLOW);
+    } = checks.optionsOf('follow', options, FOLLOW_CHECKS);
     let last: KeyValue | undefined;
     let isFirst = true;
-    for await (const { state } of follow(this.#store, { key: this.#key }, { signal, deadlineMs, left })) {
+    for await (const { state } of follow(this.#store, { key: this.#key }, { signal, deadlineMs, consumerDone: left })) {
       const [found] = state.values();
       // Skip a value that was already yielded. After a compaction the key is read again, even if it has not changed.
       if (!isFirst && isSameWrite(found, last)) continue;
       [last, isFirst] = [found, false];
       let value: Output | undefined;
       try {
-        value = await this.#read(found);
+        value = await this.#decode(found);
       } catch (error) {
         // Report the invalid value and keep watching, since later values may be valid.
-        void tell(`onError of ${textOf(this.#key)}`, () => onError(error));
+        void callHook(`onError of ${textOf(this.#key)}`, () => onError(error));
         continue;
       }
       if (value !== undefined) yield value;
@@ -196,8 +196,8 @@ export class Value<Input, Output = Input, Absent = undefined> {
    * Returns the result for an update whose `once` id was already used: the key's current value. If the key has since been deleted, returns
    * the value that the original update wrote at `revision`.
    */
-  async #repeated(revision: number, left: () => Bounds): Promise<Output> {
-    const current = await this.#read(await this.#store.kv.get(this.#key, left()));
+  async #resultOfRepeatedUpdate(revision: number, left: () => Bounds): Promise<Output> {
+    const current = await this.#decode(await this.#store.kv.get(this.#key, left()));
     if (current !== undefined) return current;
     try {
       return (await this.get({ revision, ...left() })) as Output;
@@ -208,11 +208,11 @@ export class Value<Input, Output = Input, Absent = undefined> {
     }
   }
 
-  async #changed(
+  async #applyChange(
     found: KeyValue | undefined,
     change: (old: Output) => Input | PromiseLike<Input>,
-  ): Promise<Changed<Output>> {
-    const old = await this.#read(found);
+  ): Promise<UpdatedValue<Output>> {
+    const old = await this.#decode(found);
     if (old === undefined) {
       const advice = 'put a first value, or pass { initial } where you define the value';
       throw new StoreError('invalid', 'invalid', `${textOf(this.#key)} does not exist: ${advice}`);
@@ -223,7 +223,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
     return { next, written: await this.#codec.decode(octets(checks.textOrBytes('value', next))) };
   }
 
-  async #read(found: KeyValue | undefined): Promise<Output | undefined> {
+  async #decode(found: KeyValue | undefined): Promise<Output | undefined> {
     try {
       if (found !== undefined) return await this.#codec.decode(found.value);
       if (this.#initial === undefined) return copyOf(await this.#codec.absent?.());
@@ -273,5 +273,5 @@ export function valueOf<Input, Output>(
   schema: Schema<Input, Output>,
   initial?: Initial<Output>,
 ): Value<Input, Output, never> {
-  return new Value(store, key, checkedBy(schema), initial);
+  return new Value(store, key, schemaCodec(schema), initial);
 }

@@ -9,24 +9,24 @@
  * the waiter becomes a holder (watch/wait-queues.ts in @quorate/store). etcd cannot do that: there a waiter reads the entries just ahead,
  * and reads again when one of them is deleted.
  */
-import { CALL } from '../arguments/call-options.js';
-import type { Table } from '../arguments/checks.js';
+import { CALL_OPTION_CHECKS } from '../arguments/call-options.js';
+import type { OptionChecks } from '../arguments/checks.js';
 import { checks } from '../arguments/kinds.js';
 import { type KeyRange, prefixRange } from '../arguments/selection.js';
 import { textOf } from '../arguments/values.js';
 import { bounded } from '../common/bounds.js';
 import { pause } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';
-import { cancelled, linked, onAbort } from '../common/signals.js';
-import { withCaller } from '../common/stacks.js';
+import { cancelledError, linkSignals, onAbort } from '../common/signals.js';
+import { withCallerStack } from '../common/stacks.js';
 import type { KeyValue } from '../store/backend.js';
 import { BasicStore } from '../store/basic-store.js';
 import { LeasePool, type PooledLease } from '../store/lease-pool.js';
 import { when } from '../store/operations.js';
-import { admitted } from './admission.js';
-import { deadlineOf } from './deadline.js';
-import { deletion, discard, type Hold, WaitQueuePlace } from './place.js';
-import { isGap, isPassing, persist } from './retry.js';
+import { withLoadShedding } from './admission.js';
+import { startDeadline } from './deadline.js';
+import { discardLease, type Hold, WaitQueueEntry, waitForDeletion } from './place.js';
+import { isHistoryGap, isTransient, retryUntilAborted } from './retry.js';
 
 export type { Hold };
 
@@ -44,21 +44,25 @@ export interface HoldOptions {
   readonly signal?: AbortSignal;
 }
 
-export const HOLD: Table<HoldOptions> = { ttlMs: checks.storedTime(1), waitMs: checks.milliseconds(0), ...CALL };
+export const HOLD_CHECKS: OptionChecks<HoldOptions> = {
+  ttlMs: checks.ttlMs(1),
+  waitMs: checks.milliseconds(0),
+  ...CALL_OPTION_CHECKS,
+};
 
 const TTL_MS = 10_000;
 
 /** Maximum time that a cancelled call waits for its key to be removed from the wait queue. */
-const ABANDON_MS = 100;
+const ABANDON_TIMEOUT_MS = 100;
 /** Milliseconds for which waiters read the queue themselves after a server turned out to lack lock notifications. It may be upgraded. */
-const UNREPORTED_MS = 60_000;
-const UNREPORTED_UNTIL = new WeakMap<BasicStore, number>();
+const NOTIFICATION_RETRY_MS = 60_000;
+const NO_NOTIFICATIONS_UNTIL = new WeakMap<BasicStore, number>();
 
 /** Releases a lock that is no longer needed, or leaves the lock's queue of waiters. Waits at most ABANDON_TIMEOUT_MS. */
 export async function abandon(store: BasicStore, hold: Pick<Hold, 'release'>): Promise<void> {
   const done = new AbortController();
   const released = hold.release().finally(() => done.abort(null));
-  await Promise.race([released, pause(store.clock, ABANDON_MS, done.signal)]);
+  await Promise.race([released, pause(store.clock, ABANDON_TIMEOUT_MS, done.signal)]);
 }
 
 /**
@@ -74,13 +78,13 @@ export function queueOf(name: string, keyValues: Iterable<KeyValue>): readonly K
     .toSorted((one, other) => one.createRevision - other.createRevision);
 }
 
-export interface Participation {
+export interface AcquireSettings {
   /** Maximum number of concurrent holders. Default: 1. */
   readonly holdersMax?: number;
   /** Value of this participant's key, visible to other processes. Default: empty. */
   readonly value?: string;
   /** Called each time this process joins or rejoins the queue of waiters. */
-  readonly joined?: () => void;
+  readonly onJoined?: () => void;
 }
 
 /** Joins the wait queue and resolves when this process is among the first `holdersMax` participants. */
@@ -88,37 +92,37 @@ export function acquire(
   store: BasicStore,
   name: string,
   options: HoldOptions,
-  { holdersMax = 1, value = '', joined }: Participation = {},
-): Promise<WaitQueuePlace> {
+  { holdersMax = 1, value = '', onJoined }: AcquireSettings = {},
+): Promise<WaitQueueEntry> {
   const { ttlMs = TTL_MS, waitMs, deadlineMs } = options;
-  const isPatient = waitMs !== 0;
+  const mayWait = waitMs !== 0;
   const ttlSeconds = Math.ceil(ttlMs / 1000);
-  const outlastsOutage = isPatient || deadlineMs !== undefined;
-  const wait = (spentMs: number): Promise<WaitQueuePlace> =>
-    patiently(store, name, { ...options, spentMs }, async (signal, waits) => {
+  const retriesOnOutage = mayWait || deadlineMs !== undefined;
+  const wait = (spentMs: number): Promise<WaitQueueEntry> =>
+    withWaitTimeout(store, name, { ...options, spentMs }, async (signal, onWaiting) => {
       for (;;) {
-        const entered = await enter(store, { name, value, ttlSeconds, outlastsOutage }, signal);
+        const entered = await joinQueue(store, { name, value, ttlSeconds, retriesOnOutage }, signal);
         if (entered === undefined) throw signal.reason;
-        const { place, keysAhead } = entered;
+        const { entry, keysAhead } = entered;
         let isHeld = false;
         try {
-          joined?.();
+          onJoined?.();
           const isFirst =
-            keysAhead < holdersMax || (await becomesHolder(store, place, { holdersMax, isPatient, waits }, signal));
-          isHeld = isFirst && !signal.aborted && place.loss === undefined;
+            keysAhead < holdersMax || (await waitUntilHolder(store, entry, { holdersMax, mayWait, onWaiting }, signal));
+          isHeld = isFirst && !signal.aborted && entry.lossReason === undefined;
         } finally {
-          if (!isHeld) await abandon(store, place);
+          if (!isHeld) await abandon(store, entry);
         }
         // A waiter that has lost its key joins again at the back of the queue.
         if (!isHeld) continue;
-        place.guard();
-        return place;
+        entry.watchForDeletion();
+        return entry;
       }
     });
   const limitMs = Math.min(waitMs ?? Infinity, deadlineMs ?? Infinity);
   return limitMs === 0 || limitMs === Infinity
     ? wait(0)
-    : admitted(store, name, { limitMs, signal: options.signal }, wait);
+    : withLoadShedding(store, name, { limitMs, signal: options.signal }, wait);
 }
 
 /**
@@ -127,55 +131,55 @@ export function acquire(
  * `work` can call `onWaiting(description)` to say what it is waiting for. If the time runs out after that call, the error is a `conflict`
  * that includes the description.
  */
-export async function patiently<Result>(
+export async function withWaitTimeout<Result>(
   store: BasicStore,
   name: string,
   { waitMs = Infinity, deadlineMs = Infinity, signal, spentMs = 0 }: HoldOptions & { readonly spentMs?: number },
-  work: (signal: AbortSignal, waits: (forWhat: string) => void) => Promise<Result>,
+  work: (signal: AbortSignal, onWaiting: (forWhat: string) => void) => Promise<Result>,
 ): Promise<Result> {
   // `waitMs: 0` means "try once". Do not treat it as a timeout of 0 ms, because even one attempt needs a round trip to the store.
   const limitMs = Math.min(waitMs === 0 ? Infinity : waitMs, deadlineMs);
-  const ends = signal === undefined && limitMs === Infinity ? undefined : linked(signal, store.closing);
-  const deadline = ends && deadlineOf(store, name, ends, Math.ceil(limitMs - spentMs));
-  let others = '';
+  const controller = signal === undefined && limitMs === Infinity ? undefined : linkSignals(signal, store.closing);
+  const deadline = controller && startDeadline(store, name, controller, Math.ceil(limitMs - spentMs));
+  let waitingFor = '';
   try {
-    return await work(ends?.signal ?? store.closing, (whom) => {
-      others = whom;
+    return await work(controller?.signal ?? store.closing, (description) => {
+      waitingFor = description;
     });
   } catch (error) {
-    if (deadline?.isMissed() === true && others !== '') {
-      throw new StoreError('conflict', 'rejected', `${name}: ${others} after ${limitMs} ms`);
+    if (deadline?.isMissed() === true && waitingFor !== '') {
+      throw new StoreError('conflict', 'rejected', `${name}: ${waitingFor} after ${limitMs} ms`);
     }
     deadline?.throwIfMissed();
-    if (signal?.aborted === true) throw cancelled(signal);
-    if (store.closing.aborted) throw withCaller(store.closing.reason);
+    if (signal?.aborted === true) throw cancelledError(signal);
+    if (store.closing.aborted) throw withCallerStack(store.closing.reason);
     throw error;
   } finally {
     deadline?.clear();
-    ends?.end();
+    controller?.end();
   }
 }
 
-interface Joining {
+interface JoinSettings {
   readonly name: string;
   readonly value: string;
   readonly ttlSeconds: number;
   /** Whether to try again after transient errors. A call that tries once and has no deadline must not wait for ever. */
-  readonly outlastsOutage: boolean;
+  readonly retriesOnOutage: boolean;
 }
 
-interface Entered {
-  readonly place: WaitQueuePlace;
+interface JoinedQueue {
+  readonly entry: WaitQueueEntry;
   /** Number of older keys in the queue's range: an upper bound on the participants ahead. */
   readonly keysAhead: number;
 }
 
 /** Joins the queue, and tries again after transient errors. Returns undefined if the signal is aborted first. */
-function enter(store: BasicStore, joining: Joining, signal: AbortSignal): Promise<Entered | undefined> {
+function joinQueue(store: BasicStore, settings: JoinSettings, signal: AbortSignal): Promise<JoinedQueue | undefined> {
   const pool = LeasePool.of(store);
-  const attempt = async (idle: PooledLease | undefined): Promise<Entered> => {
+  const attempt = async (idle: PooledLease | undefined): Promise<JoinedQueue> => {
     try {
-      return await write(store, joining, idle ?? (await pool.grant(joining.ttlSeconds, signal)), signal);
+      return await writeEntry(store, settings, idle ?? (await pool.grant(settings.ttlSeconds, signal)), signal);
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
       // Anybody may revoke an idle lease, or spoil it by attaching a key that this user cannot write.
@@ -187,8 +191,9 @@ function enter(store: BasicStore, joining: Joining, signal: AbortSignal): Promis
         : error;
     }
   };
-  const mayPass = (error: unknown): boolean => needsNewLease(error) || (joining.outlastsOutage && isPassing(error));
-  return persist(store, signal, () => attempt(pool.take(joining.ttlSeconds)), mayPass);
+  const shouldRetry = (error: unknown): boolean =>
+    needsNewLease(error) || (settings.retriesOnOutage && isTransient(error));
+  return retryUntilAborted(store, signal, () => attempt(pool.take(settings.ttlSeconds)), shouldRetry);
 }
 
 /** Whether the error concerns one lease only, so that another lease may do. */
@@ -197,17 +202,17 @@ function needsNewLease(error: unknown): boolean {
 }
 
 /** Writes the key of a new queue entry. A failure revokes the lease, because the key may have been written or may be written later. */
-async function write(
+async function writeEntry(
   store: BasicStore,
-  { name, value, outlastsOutage }: Joining,
+  { name, value, retriesOnOutage }: JoinSettings,
   lease: PooledLease,
   signal: AbortSignal,
-): Promise<Entered> {
-  const key = `${name}/${lease.digits}`;
+): Promise<JoinedQueue> {
+  const key = `${name}/${lease.hexId}`;
   try {
     const keyBytes = checks.key('key', key);
     const put = { key: keyBytes, value: checks.bytes('value', value), lease: lease.granted.id };
-    const success = [{ requestRange: { ...placesOf(name), countOnly: true } }, { requestPut: put }];
+    const success = [{ requestRange: { ...queueRangeOf(name), countOnly: true } }, { requestPut: put }];
     // Closing the store ends a request anyway, so only another signal is worth a listener.
     const call = signal === store.closing ? {} : { signal };
     // An existing key would keep its create revision, and so overtake the waiters that joined since.
@@ -215,11 +220,11 @@ async function write(
     const { revision, succeeded, results } = await lease.unlessLost(request);
     if (!succeeded) throw new StoreError('lock-lost', 'rejected', `${key} exists already`);
     const keysAhead = results[0]?.kind === 'range' ? results[0].count : Infinity;
-    return { place: new WaitQueuePlace(store, { name, key, revision, keyBytes, lease }), keysAhead };
+    return { entry: new WaitQueueEntry(store, { name, key, revision, keyBytes, lease }), keysAhead };
   } catch (error) {
-    const discarded = discard(store, lease);
+    const discarded = discardLease(store, lease);
     // The next attempt must not find this attempt's key ahead, so it waits for the revocation.
-    if (outlastsOutage && isPassing(error))
+    if (retriesOnOutage && isTransient(error))
       await bounded(store.clock, { signal }, 'rejected', () => discarded).catch(() => {});
     await abandon(store, { release: () => discarded });
     throw error;
@@ -227,58 +232,61 @@ async function write(
 }
 
 /** The keys below a name that begin with a hexadecimal digit. Most of an application's own keys are outside this range. */
-function placesOf(name: string): KeyRange {
+function queueRangeOf(name: string): KeyRange {
   return { key: checks.key('key', `${name}/0`), rangeEnd: checks.key('key', `${name}/g`) };
 }
 
-interface Waiting {
+interface WaitSettings {
   readonly holdersMax: number;
-  readonly isPatient: boolean;
-  readonly waits: (forWhat: string) => void;
+  readonly mayWait: boolean;
+  readonly onWaiting: (forWhat: string) => void;
 }
 
 /** Waits until the entry is among the first `holdersMax` in the queue. Returns false if its key is lost or the signal is aborted first. */
-async function becomesHolder(
+async function waitUntilHolder(
   store: BasicStore,
-  place: WaitQueuePlace,
-  waiting: Waiting,
+  entry: WaitQueueEntry,
+  waiting: WaitSettings,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const { holdersMax, isPatient, waits } = waiting;
-  if (isPatient) waits('still held by others');
-  const look = async (): Promise<boolean> =>
-    (isPatient && (await isReportedHolder(store, place, holdersMax, signal))) ||
-    (await readsUntilHolder(store, place, waiting, signal));
-  return (await persist(store, signal, look)) === true;
+  const { holdersMax, mayWait, onWaiting } = waiting;
+  if (mayWait) onWaiting('still held by others');
+  const check = async (): Promise<boolean> =>
+    (mayWait && (await waitForNotification(store, entry, holdersMax, signal))) ||
+    (await readUntilHolder(store, entry, waiting, signal));
+  return (await retryUntilAborted(store, signal, check)) === true;
 }
 
 /** Returns true when the member reports that the entry holds the lock. After any other outcome, the caller must read the queue. */
-async function isReportedHolder(
+async function waitForNotification(
   store: BasicStore,
-  place: WaitQueuePlace,
+  entry: WaitQueueEntry,
   holdersMax: number,
   signal: AbortSignal,
 ): Promise<boolean> {
-  if (store.clock.nowMs() < (UNREPORTED_UNTIL.get(store) ?? -Infinity)) return false;
-  const range = prefixRange(checks.key('key', `${place.name}/`));
-  const ends = new AbortController();
+  if (store.clock.nowMs() < (NO_NOTIFICATIONS_UNTIL.get(store) ?? -Infinity)) return false;
+  const range = prefixRange(checks.key('key', `${entry.name}/`));
+  const controller = new AbortController();
   // An abort without a reason would build an error with a stack.
-  const end = (): void => ends.abort(null);
-  const stops = [onAbort(signal, end), onAbort(place.leaseSignal, end)];
-  const settings = { startRevision: place.revision, previous: false, noPut: false, noDelete: false, holdersMax };
+  const end = (): void => controller.abort(null);
+  const stops = [onAbort(signal, end), onAbort(entry.leaseSignal, end)];
+  const settings = { startRevision: entry.revision, previous: false, noPut: false, noDelete: false, holdersMax };
   try {
-    if (ends.signal.aborted) return false;
-    for await (const { events } of BasicStore.backendOf(store).watch(range, { ...settings, signal: ends.signal })) {
+    if (controller.signal.aborted) return false;
+    for await (const { events } of BasicStore.backendOf(store).watch(range, {
+      ...settings,
+      signal: controller.signal,
+    })) {
       const [event] = events;
       if (event === undefined) continue;
       const { key, version } = event.keyValue;
-      if (event.type !== 'put' || textOf(key) !== place.key) return false;
+      if (event.type !== 'put' || textOf(key) !== entry.key) return false;
       // A lock notification has version 0. A real put event means that the server ignored `holdersMax` and opened an ordinary watch.
-      if (version !== 0) UNREPORTED_UNTIL.set(store, store.clock.nowMs() + UNREPORTED_MS);
+      if (version !== 0) NO_NOTIFICATIONS_UNTIL.set(store, store.clock.nowMs() + NOTIFICATION_RETRY_MS);
       return version === 0;
     }
   } catch (error) {
-    if (!isGap(error)) throw error;
+    if (!isHistoryGap(error)) throw error;
   } finally {
     for (const stop of stops) stop();
     end();
@@ -287,44 +295,44 @@ async function isReportedHolder(
 }
 
 /** Like waitUntilHolder(), but reads the queue instead of relying on the server's notification. */
-async function readsUntilHolder(
+async function readUntilHolder(
   store: BasicStore,
-  place: WaitQueuePlace,
-  { holdersMax, isPatient }: Waiting,
+  entry: WaitQueueEntry,
+  { holdersMax, mayWait }: WaitSettings,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const ends = linked(signal, place.signal);
-  place.guard();
+  const controller = linkSignals(signal, entry.signal);
+  entry.watchForDeletion();
   try {
-    while (!ends.signal.aborted) {
-      const { ahead, revision } = await readAhead(store, place, holdersMax, ends.signal);
+    while (!controller.signal.aborted) {
+      const { ahead, revision } = await readEntriesAhead(store, entry, holdersMax, controller.signal);
       if (ahead === undefined || ahead.length < holdersMax) return ahead !== undefined;
-      if (!isPatient) throw new StoreError('conflict', 'rejected', `${place.name} is held by others`);
-      await deletion(store, `${place.name}/`, ahead, revision, ends.signal);
+      if (!mayWait) throw new StoreError('conflict', 'rejected', `${entry.name} is held by others`);
+      await waitForDeletion(store, `${entry.name}/`, ahead, revision, controller.signal);
     }
   } catch (error) {
-    if (!ends.signal.aborted) throw error;
+    if (!controller.signal.aborted) throw error;
   } finally {
-    ends.end();
+    controller.end();
   }
   return false;
 }
 
 /** Reads the keys of up to `count` entries just ahead of `entry`. `ahead` is undefined if the entry's own key is gone. */
-async function readAhead(
+async function readEntriesAhead(
   store: BasicStore,
-  place: WaitQueuePlace,
+  entry: WaitQueueEntry,
   count: number,
   signal: AbortSignal,
 ): Promise<{ readonly ahead: readonly string[] | undefined; readonly revision: number }> {
-  const newestFirst = { sortTarget: 'CREATE', sortOrder: 'DESCEND', maxCreateRevision: place.revision } as const;
+  const newestFirst = { sortTarget: 'CREATE', sortOrder: 'DESCEND', maxCreateRevision: entry.revision } as const;
   // Unrelated keys may use up the limit, so repeat with a larger limit until enough queue entries are found.
   for (let limit = count + 1; ; limit *= 16) {
     // Do not use `keysOnly`: etcd 3.7 would omit the lease IDs from the result.
-    const request = { ...placesOf(place.name), ...newestFirst, limit };
+    const request = { ...queueRangeOf(entry.name), ...newestFirst, limit };
     const { keyValues, more, revision } = await BasicStore.backendOf(store).range(request, { signal });
-    const keys = queueOf(place.name, keyValues).map(({ key }) => textOf(key));
-    const before = keys.indexOf(place.key);
+    const keys = queueOf(entry.name, keyValues).map(({ key }) => textOf(key));
+    const before = keys.indexOf(entry.key);
     if (more && before < count) continue;
     return { ahead: before === -1 ? undefined : keys.slice(Math.max(0, before - count), before), revision };
   }

@@ -187,11 +187,11 @@ export interface FastPaths {
 }
 
 /** Sends a request to a queue's dispatcher. @internal */
-export type Ask = (request: MessageInit<DispatchRequest>) => void;
+export type SendToDispatcher = (request: MessageInit<DispatchRequest>) => void;
 
 /** A queue's worker, as its dispatcher sees it. @internal */
-export interface Applicant extends Pick<DispatchRequest, 'queue' | 'lease' | 'permits' | 'periodMs'> {
-  receive(response: DispatchResponse, ask: Ask): void;
+export interface DispatchWorker extends Pick<DispatchRequest, 'queue' | 'lease' | 'permits' | 'periodMs'> {
+  receive(response: DispatchResponse, ask: SendToDispatcher): void;
 }
 
 export interface Backend extends FastPaths {
@@ -200,7 +200,7 @@ export interface Backend extends FastPaths {
    * if the member does not dispatch this queue.
    * @internal
    */
-  readonly dispatch?: ((worker: Applicant, signal: AbortSignal) => Promise<void>) | undefined;
+  readonly dispatch?: ((worker: DispatchWorker, signal: AbortSignal) => Promise<void>) | undefined;
   readonly clock: Clock;
   /** Name that identifies this process to other processes. */
   readonly name: string;

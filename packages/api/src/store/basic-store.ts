@@ -2,19 +2,19 @@
 import { checks } from '../arguments/kinds.js';
 import type { Selecting } from '../arguments/selection.js';
 import { type Clock, pause } from '../common/clock.js';
-import { linked, onAbort } from '../common/signals.js';
+import { linkSignals, onAbort } from '../common/signals.js';
 import type { Backend } from './backend.js';
 import { Kv } from './kv.js';
 import { Leases } from './leases.js';
 import { Txn } from './txn.js';
 import { StoreWatch, type StoreWatchOptions } from './watches.js';
-import { wrapped } from './wrapped.js';
+import { instrumentBackend } from './wrapped.js';
 import { Writes } from './writes.js';
 
 /** Longest time in milliseconds that close() waits for running jobs, unless it is given a timeout. */
-const DRAINING_MS = 30_000;
+const DRAIN_TIMEOUT_MS = 30_000;
 /** Longest time in milliseconds that close() then waits for other work in the background, such as releasing locks. */
-const LEAVING_MS = 2_000;
+const CLEANUP_TIMEOUT_MS = 2_000;
 /** Share of a given timeout after which locks are released although jobs still run. */
 const DRAINING_SHARE = 0.9;
 
@@ -23,7 +23,7 @@ export interface CloseOptions {
   readonly timeoutMs?: number;
 }
 
-const timeout = checks.optional(checks.milliseconds(0));
+const checkTimeout = checks.optional(checks.milliseconds(0));
 
 export class BasicStore {
   /** Reads and writes keys. */
@@ -41,15 +41,15 @@ export class BasicStore {
   #runningJobs = 0;
   /** Aborted when the last running job ends after close() was called. */
   readonly #drained = new AbortController();
-  #left: Promise<void> | undefined;
+  #shutdown: Promise<void> | undefined;
   /** Background tasks. They stop on their own once `closing` is aborted. */
   readonly #tasks = new Set<Promise<unknown>>();
   /** Callbacks that release the locks acquired without a `work` callback. close() runs these callbacks. */
-  readonly #held = new Set<() => Promise<void>>();
+  readonly #closeHooks = new Set<() => Promise<void>>();
 
   /** Subclasses can pass `kvOf` to supply an extended `kv`. */
   constructor(given: Backend, kvOf: (backend: Backend, writes: Writes) => Kv = (...parts) => new Kv(...parts)) {
-    const backend = wrapped(given);
+    const backend = instrumentBackend(given);
     this.#backend = backend;
     this.leases = new Leases(backend.leases);
     this.#writes = new Writes(backend, this.leases);
@@ -114,8 +114,8 @@ export class BasicStore {
 
   /** Registers a cleanup callback for close() to run. Returns a function that unregisters it. @internal */
   hold(release: () => Promise<void>): () => void {
-    this.#held.add(release);
-    return () => void this.#held.delete(release);
+    this.#closeHooks.add(release);
+    return () => void this.#closeHooks.delete(release);
   }
 
   /**
@@ -123,26 +123,30 @@ export class BasicStore {
    * expire. A second call waits for the first.
    */
   protected async leave(reason: unknown, timeoutMs?: number): Promise<void> {
-    const checked = timeout('timeoutMs', timeoutMs);
+    const checked = checkTimeout('timeoutMs', timeoutMs);
     if (!this.#draining.signal.aborted) {
       // The promise is stored before the abort, because a listener may call close() too.
-      this.#left = this.#leave(reason, checked);
+      this.#shutdown = this.#drainAndRelease(reason, checked);
       this.#draining.abort(reason);
     }
-    await this.#left;
+    await this.#shutdown;
   }
 
-  async #leave(reason: unknown, timeoutMs: number | undefined): Promise<void> {
+  async #drainAndRelease(reason: unknown, timeoutMs: number | undefined): Promise<void> {
     const begunMs = this.clock.nowMs();
     // A handler that calls close() before its first `await` is not yet registered as running.
     await Promise.resolve();
     if (this.#runningJobs > 0) {
-      await pause(this.clock, timeoutMs === undefined ? DRAINING_MS : DRAINING_SHARE * timeoutMs, this.#drained.signal);
+      await pause(
+        this.clock,
+        timeoutMs === undefined ? DRAIN_TIMEOUT_MS : DRAINING_SHARE * timeoutMs,
+        this.#drained.signal,
+      );
     }
     this.#closing.abort(reason);
-    const done = linked(this.#backend.closed);
-    const all = Promise.allSettled([...this.#tasks, ...Array.from(this.#held, (release) => release())]);
-    const waitMs = timeoutMs === undefined ? LEAVING_MS : Math.max(0, begunMs + timeoutMs - this.clock.nowMs());
+    const done = linkSignals(this.#backend.closed);
+    const all = Promise.allSettled([...this.#tasks, ...Array.from(this.#closeHooks, (release) => release())]);
+    const waitMs = timeoutMs === undefined ? CLEANUP_TIMEOUT_MS : Math.max(0, begunMs + timeoutMs - this.clock.nowMs());
     await Promise.race([all.finally(() => done.abort()), pause(this.clock, waitMs, done.signal)]);
     done.end();
   }

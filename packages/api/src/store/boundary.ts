@@ -26,11 +26,11 @@ let scopes: AsyncHooks.AsyncLocalStorage<Scope | undefined> | undefined;
 let openScopes = 0;
 
 /** This file also runs in browsers, and Node.js 22.2 lacks getBuiltinModule(). So the backends for Node.js hand the class in. */
-export function watchWith(Storage: typeof AsyncHooks.AsyncLocalStorage | undefined): void {
+export function setAsyncLocalStorage(Storage: typeof AsyncHooks.AsyncLocalStorage | undefined): void {
   scopes ??= Storage && new Storage();
 }
 
-watchWith(globalThis.process?.getBuiltinModule?.('node:async_hooks')?.AsyncLocalStorage);
+setAsyncLocalStorage(globalThis.process?.getBuiltinModule?.('node:async_hooks')?.AsyncLocalStorage);
 
 /** Returns the scope of the innermost running transaction. Skipping finished scopes keeps a loop of transactions from building a chain. */
 function currentScope(): Scope | undefined {
@@ -40,7 +40,7 @@ function currentScope(): Scope | undefined {
 }
 
 /** Runs `work`, and reports to the observer each request that `work` makes to this store before it settles. */
-export async function watched<Result>(
+export async function runInTransactionScope<Result>(
   { closed }: Backend,
   observer: Observer,
   work: () => Promise<Result>,
@@ -59,12 +59,12 @@ export async function watched<Result>(
 }
 
 /** Hides legitimate requests from the observers, such as the reads of `tx` itself. */
-export function unwatched<Result>(work: () => Result): Result {
-  return scopes !== undefined && isWatched() ? scopes.run(undefined, work) : work();
+export function runOutsideTransactionScope<Result>(work: () => Result): Result {
+  return scopes !== undefined && isInTransactionScope() ? scopes.run(undefined, work) : work();
 }
 
 /** Whether the caller is inside a transaction's function, of any store. */
-export function isWatched(): boolean {
+export function isInTransactionScope(): boolean {
   return currentScope() !== undefined;
 }
 
@@ -77,13 +77,13 @@ export function observersOf({ closed }: Backend): readonly Observer[] {
 }
 
 /** Sends a request, and reports the request and its result to the observers. */
-export async function observed<Result extends AnyResult>(
+export async function sendObserved<Result extends AnyResult>(
   backend: Backend,
   request: MessageInit<TxnRequest>,
   send: () => Promise<Result>,
 ): Promise<Result> {
   const receivers = observersOf(backend).map((observer) => observer(request));
-  const result = await unwatched(send);
+  const result = await runOutsideTransactionScope(send);
   for (const receive of receivers) receive?.(result);
   return result;
 }

@@ -2,14 +2,14 @@
 
 import type { CallOptions } from '../arguments/call-options.js';
 import { StoreError } from '../common/errors.js';
-import { idOf, octets } from '../common/octets.js';
+import { keyIdOf, octets } from '../common/octets.js';
 import type { Operation } from './backend.js';
-import { isWatched } from './boundary.js';
+import { isInTransactionScope } from './boundary.js';
 import type { IncrementOptions } from './kv-options.js';
 import { op } from './operations.js';
 import type { Guards, TxnSender } from './writes.js';
 
-interface Addition {
+interface PendingIncrement {
   readonly by: number;
   readonly resolve: (total: number) => void;
   readonly reject: (error: unknown) => void;
@@ -18,7 +18,7 @@ interface Addition {
 export class Counters {
   readonly #writes: TxnSender;
   /** For each key, the increments that are waiting for the in-flight write to complete. */
-  readonly #waiting = new Map<string, Addition[]>();
+  readonly #waiting = new Map<string, PendingIncrement[]>();
 
   constructor(writes: TxnSender) {
     this.#writes = writes;
@@ -27,9 +27,9 @@ export class Counters {
   /** Increments a counter and returns its new value. Calls with options are not batched. */
   async add(key: Uint8Array, by: number, options: Omit<IncrementOptions, 'by'>): Promise<number> {
     // A batch is sent in one caller's async context, so a transaction would miss its function's increment, or see those of others.
-    if (isWatched() || Object.values(options).some((option) => option !== undefined))
+    if (isInTransactionScope() || Object.values(options).some((option) => option !== undefined))
       return await this.#write(key, by, options);
-    const id = idOf(key);
+    const id = keyIdOf(key);
     const waiting = this.#waiting.get(id);
     return await new Promise((resolve, reject) => {
       const addition = { by, resolve, reject };
@@ -44,23 +44,23 @@ export class Counters {
 
   async #run(id: string, key: Uint8Array): Promise<void> {
     for (;;) {
-      const together = this.#waiting.get(id) ?? [];
-      if (together.length === 0) {
+      const batch = this.#waiting.get(id) ?? [];
+      if (batch.length === 0) {
         this.#waiting.delete(id);
         return;
       }
       this.#waiting.set(id, []);
       try {
-        const sum = together.reduce((total, { by }) => total + by, 0);
+        const sum = batch.reduce((total, { by }) => total + by, 0);
         let total = (await this.#write(key, sum, {})) - sum;
-        for (const { by, resolve } of together) {
+        for (const { by, resolve } of batch) {
           total += by;
           resolve(total);
         }
       } catch (error) {
         // One invalid increment must not fail the whole batch, so retry each separately.
-        const isShared = together.length > 1 && error instanceof StoreError && error.kind === 'invalid';
-        for (const { by, resolve, reject } of together) {
+        const isShared = batch.length > 1 && error instanceof StoreError && error.kind === 'invalid';
+        for (const { by, resolve, reject } of batch) {
           if (isShared) await this.#write(key, by, {}).then(resolve, reject);
           else reject(error);
         }
@@ -70,14 +70,14 @@ export class Counters {
 
   async #write(key: Uint8Array, by: number, options: Omit<IncrementOptions, 'by'>): Promise<number> {
     const { ttlMs, min, max, ...call } = options;
-    return Number(await newValue(this.#writes, op.increment(key, by, { ttlMs, min, max }), call));
+    return Number(await runUpdate(this.#writes, op.increment(key, by, { ttlMs, min, max }), call));
   }
 }
 
 /**
  * Runs an increment, append or merge and returns the new value. A repeated call with the same `once` id returns the first call's result.
  */
-export async function newValue(
+export async function runUpdate(
   writes: TxnSender,
   operation: Operation,
   options: CallOptions & Guards,

@@ -3,16 +3,16 @@
  * writes standard puts on the condition that those keys are unchanged.
  */
 import type { MessageInit, PutRequest, TxnRequest } from '@quorate/proto';
-import { boundsIn, isWithin } from '@quorate/proto/counter-bounds';
+import { isWithin, parseBounds } from '@quorate/proto/counter-bounds';
 import { COMPUTATIONS, UPDATE_REFUSALS, updatedValue } from '@quorate/proto/updates';
 import { backoffMs } from '../common/backoff.js';
 import type { Bounds } from '../common/bounds.js';
 import { pause } from '../common/clock.js';
 import { invalid, StoreError } from '../common/errors.js';
 import { octets } from '../common/octets.js';
-import { cancelled } from '../common/signals.js';
+import { cancelledError } from '../common/signals.js';
 import type { Backend, KeyValue, Operation, OperationResult, TxnResult } from './backend.js';
-import { boundedIn, outOfBounds } from './bounded-increments.js';
+import { boundedIncrementsIn, outOfBoundsError } from './bounded-increments.js';
 import type { Leases } from './leases.js';
 import { when } from './operations.js';
 
@@ -22,7 +22,7 @@ type Put = MessageInit<PutRequest>;
 const PAUSE_MS_MAX = 50;
 
 /** An operation that fails its whole transaction if its branch runs, and only then. */
-function trap(key: Uint8Array | undefined): Operation {
+function failingOperation(key: Uint8Array | undefined): Operation {
   return { requestRange: { key, revision: Number.MAX_SAFE_INTEGER, countOnly: true } };
 }
 
@@ -31,7 +31,7 @@ function trap(key: Uint8Array | undefined): Operation {
  * - `of`: the operation that computes the value.
  * - `in`: the `put` operations that write the other keys. The copy is appended to the value of each.
  */
-export interface Note {
+export interface ValueCopy {
   readonly in: readonly Operation[];
   readonly of: Operation;
 }
@@ -41,7 +41,7 @@ export interface Note {
  *
  * Invalid input throws even in a transaction branch that would not run, because the client cannot know in advance which branch will run.
  */
-function computed(put: Put, present: KeyValue | undefined): Uint8Array | undefined {
+function computeValue(put: Put, present: KeyValue | undefined): Uint8Array | undefined {
   const computation = COMPUTATIONS[put.change ?? 'SET'];
   if (computation === undefined) return undefined;
   const value = updatedValue(computation, present?.value, put.value ?? new Uint8Array(0));
@@ -50,24 +50,26 @@ function computed(put: Put, present: KeyValue | undefined): Uint8Array | undefin
 }
 
 /** Whether the value that an increment would store exceeds one of its bounds. */
-function passesBound(put: Put, value: Uint8Array | undefined): boolean {
+function exceedsBound(put: Put, value: Uint8Array | undefined): boolean {
   if (put.change !== 'BOUNDED_INCREMENT' || value === undefined) return false;
-  const bounds = boundsIn(put);
+  const bounds = parseBounds(put);
   return bounds === undefined || !isWithin(bounds, value);
 }
 
 /** Returns a copy of the transaction with `replace` applied to each operation, recursing into nested transactions. */
-function replaced(
+function mapOperations(
   { compare, success = [], failure = [] }: MessageInit<TxnRequest>,
   replace: (operation: Operation) => Operation,
 ): MessageInit<TxnRequest> {
   const own = (operation: Operation): Operation =>
-    operation.requestTxn === undefined ? replace(operation) : { requestTxn: replaced(operation.requestTxn, replace) };
+    operation.requestTxn === undefined
+      ? replace(operation)
+      : { requestTxn: mapOperations(operation.requestTxn, replace) };
   return { compare, success: success.map(own), failure: failure.map(own) };
 }
 
 /** Adds the values that the client has computed to a transaction's results, and appends each operation that has run to `ran`. */
-function completed(
+function withComputedValues(
   operations: readonly Operation[],
   results: readonly OperationResult[],
   values: ReadonlyMap<Operation, Uint8Array | undefined>,
@@ -78,7 +80,10 @@ function completed(
     ran.push(operation);
     if (result.kind === 'txn') {
       const { success = [], failure = [] } = operation.requestTxn ?? {};
-      return { ...result, results: completed(result.succeeded ? success : failure, result.results, values, ran) };
+      return {
+        ...result,
+        results: withComputedValues(result.succeeded ? success : failure, result.results, values, ran),
+      };
     }
     const value = values.get(operation);
     return result.kind === 'put' && value !== undefined ? { ...result, value: octets(value) } : result;
@@ -89,29 +94,29 @@ interface ExtendedWrite {
   readonly request: MessageInit<TxnRequest>;
   /** The request's puts with a `change` or a TTL, in any branch. */
   readonly extended: readonly Operation[];
-  readonly note: Note | undefined;
-  readonly left: () => Bounds;
+  readonly note: ValueCopy | undefined;
+  readonly remaining: () => Bounds;
 }
 
 export class EmulatedWrite {
-  readonly #left: () => Bounds;
+  readonly #remaining: () => Bounds;
   readonly #backend: Backend;
   readonly #leases: Leases;
   readonly #request: MessageInit<TxnRequest>;
-  readonly #note: Note | undefined;
-  readonly #extended: readonly Operation[];
+  readonly #note: ValueCopy | undefined;
+  readonly #extendedPuts: readonly Operation[];
   readonly #keys: readonly Uint8Array[];
   /** The lease granted for each TTL, while no key has it. Keys with the same TTL share it, and so expire in one revision. */
-  readonly #unused = new Map<number, bigint>();
+  readonly #unusedLeases = new Map<number, bigint>();
 
-  constructor(backend: Backend, leases: Leases, { request, extended, note, left }: ExtendedWrite) {
-    this.#left = left;
+  constructor(backend: Backend, leases: Leases, { request, extended, note, remaining }: ExtendedWrite) {
+    this.#remaining = remaining;
     this.#backend = backend;
     this.#leases = leases;
     this.#request = request;
     this.#note = note;
-    this.#extended = extended;
-    this.#keys = this.#extended.map(({ requestPut }) => requestPut?.key ?? new Uint8Array(0));
+    this.#extendedPuts = extended;
+    this.#keys = this.#extendedPuts.map(({ requestPut }) => requestPut?.key ?? new Uint8Array(0));
   }
 
   /** Retries without the local locks of contention.ts: against a stream of other writes, one attempt at a time would commit less. */
@@ -120,48 +125,55 @@ export class EmulatedWrite {
       for (let attempts = 1; ; attempts += 1) {
         const result = await this.#attempt();
         if (result !== undefined) return result;
-        const { signal } = this.#left();
+        const { signal } = this.#remaining();
         await pause(this.#backend.clock, this.#backend.random() * backoffMs(attempts, 1, PAUSE_MS_MAX), signal);
-        if (signal?.aborted === true) throw cancelled(signal);
+        if (signal?.aborted === true) throw cancelledError(signal);
       }
     } catch (error) {
       // If the outcome is unknown, the write may still be applied later and need its leases. Let those leases expire instead of revoking
       // them.
-      if (!(error instanceof StoreError) || error.outcome === 'unknown') this.#unused.clear();
+      if (!(error instanceof StoreError) || error.outcome === 'unknown') this.#unusedLeases.clear();
       throw error;
     } finally {
-      for (const lease of this.#unused.values()) this.#backend.leases.revoke(lease, {}).catch(() => {});
+      for (const lease of this.#unusedLeases.values()) this.#backend.leases.revoke(lease, {}).catch(() => {});
     }
   }
 
   /** Makes one compare-and-swap attempt. Resolves with undefined if another client changed one of the keys first. */
   async #attempt(): Promise<TxnResult | undefined> {
     const { present, reached } = await this.#read();
-    const values = new Map(this.#extended.map((one) => [one, computed(one.requestPut ?? {}, present.get(one))]));
-    const passing = new Set(this.#extended.filter((one) => passesBound(one.requestPut ?? {}, values.get(one))));
-    const refused = reached.find((one) => passing.has(one));
-    if (refused !== undefined) throw outOfBounds(this.#request, refused);
-    const plain = this.#copies(values);
-    for (const one of this.#extended) {
+    const values = new Map(
+      this.#extendedPuts.map((one) => [one, computeValue(one.requestPut ?? {}, present.get(one))]),
+    );
+    const exceeding = new Set(this.#extendedPuts.filter((one) => exceedsBound(one.requestPut ?? {}, values.get(one))));
+    const refused = reached.find((one) => exceeding.has(one));
+    if (refused !== undefined) throw outOfBoundsError(this.#request, refused);
+    const plain = this.#copyPuts(values);
+    for (const one of this.#extendedPuts) {
       const put = one.requestPut ?? {};
       // The branch of an out-of-bounds increment did not run at the read, but a condition may change before the commit.
-      plain.set(one, passing.has(one) ? trap(put.key) : await this.#plain(put, present.get(one), values.get(one)));
+      plain.set(
+        one,
+        exceeding.has(one)
+          ? failingOperation(put.key)
+          : await this.#toStandardPut(put, present.get(one), values.get(one)),
+      );
     }
-    const compare = this.#extended.map((one, at) =>
+    const compare = this.#extendedPuts.map((one, at) =>
       when.modRevision(this.#keys[at] as Uint8Array, '=', present.get(one)?.modRevision ?? 0),
     );
-    const success = [{ requestTxn: replaced(this.#request, (one) => plain.get(one) ?? one) }];
+    const success = [{ requestTxn: mapOperations(this.#request, (one) => plain.get(one) ?? one) }];
     let written: TxnResult;
     try {
-      written = await this.#backend.txn({ compare, success, failure: [] }, this.#left());
+      written = await this.#backend.txn({ compare, success, failure: [] }, this.#remaining());
     } catch (error) {
-      if (passing.size > 0 && error instanceof StoreError && error.code === 'future-revision') return undefined;
+      if (exceeding.size > 0 && error instanceof StoreError && error.code === 'future-revision') return undefined;
       throw error;
     }
     const ran: Operation[] = [];
-    const [inner] = completed([{ requestTxn: this.#request }], written.results, values, ran);
+    const [inner] = withComputedValues([{ requestTxn: this.#request }], written.results, values, ran);
     for (const one of ran)
-      if (plain.get(one)?.requestPut?.lease !== undefined) this.#unused.delete(one.requestPut?.ttlMs ?? 0);
+      if (plain.get(one)?.requestPut?.lease !== undefined) this.#unusedLeases.delete(one.requestPut?.ttlMs ?? 0);
     return inner?.kind === 'txn'
       ? { revision: written.revision, succeeded: inner.succeeded, results: inner.results }
       : undefined;
@@ -176,29 +188,31 @@ export class EmulatedWrite {
     readonly reached: readonly Operation[];
   }> {
     const success: Operation[] = this.#keys.map((key) => ({ requestRange: { key } }));
-    if (boundedIn(this.#request).length > 0) {
+    if (boundedIncrementsIn(this.#request).length > 0) {
       const harmless = { requestRange: { key: this.#keys[0], countOnly: true } };
       // The caller's own read of a future revision fails here, and so is never mistaken for a failingOperation().
-      success.push({ requestTxn: replaced(this.#request, (one) => (one.requestRange?.revision ? one : harmless)) });
+      success.push({
+        requestTxn: mapOperations(this.#request, (one) => (one.requestRange?.revision ? one : harmless)),
+      });
     }
-    const { results } = await this.#backend.txn({ success }, this.#left());
+    const { results } = await this.#backend.txn({ success }, this.#remaining());
     const found = results.map((result) => (result.kind === 'range' ? result.keyValues[0] : undefined));
     const reached: Operation[] = [];
-    completed([{ requestTxn: this.#request }], results.slice(this.#keys.length), new Map(), reached);
-    return { present: new Map(this.#extended.map((one, at) => [one, found[at]])), reached };
+    withComputedValues([{ requestTxn: this.#request }], results.slice(this.#keys.length), new Map(), reached);
+    return { present: new Map(this.#extendedPuts.map((one, at) => [one, found[at]])), reached };
   }
 
   /** Converts an extended put to a standard one. An increment, append or merge of an existing key keeps the key's lease. */
-  async #plain(put: Put, present: KeyValue | undefined, value: Uint8Array | undefined): Promise<Operation> {
+  async #toStandardPut(put: Put, present: KeyValue | undefined, value: Uint8Array | undefined): Promise<Operation> {
     const { key, prevKv, ttlMs = 0 } = put;
     if (value !== undefined && present !== undefined) return { requestPut: { key, prevKv, value, ignoreLease: true } };
-    if (ttlMs > 0 && !this.#unused.has(ttlMs))
-      this.#unused.set(ttlMs, (await this.#leases.unused({ ttlMs, keepAlive: false, ...this.#left() })).id);
-    return { requestPut: { key, prevKv, value: value ?? put.value, lease: this.#unused.get(ttlMs) } };
+    if (ttlMs > 0 && !this.#unusedLeases.has(ttlMs))
+      this.#unusedLeases.set(ttlMs, (await this.#leases.unused({ ttlMs, keepAlive: false, ...this.#remaining() })).id);
+    return { requestPut: { key, prevKv, value: value ?? put.value, lease: this.#unusedLeases.get(ttlMs) } };
   }
 
   /** Returns replacements for the puts in `note.in`, each with the computed value appended. */
-  #copies(values: ReadonlyMap<Operation, Uint8Array | undefined>): Map<Operation, Operation> {
+  #copyPuts(values: ReadonlyMap<Operation, Uint8Array | undefined>): Map<Operation, Operation> {
     const copies = new Map<Operation, Operation>();
     const noted = this.#note && values.get(this.#note.of);
     if (noted === undefined) return copies;

@@ -1,17 +1,17 @@
 /** Option types, result types and option validators for `store.kv`. */
-import { CALL, type CallOptions } from '../arguments/call-options.js';
-import type { Check, Table } from '../arguments/checks.js';
+import { CALL_OPTION_CHECKS, type CallOptions } from '../arguments/call-options.js';
+import type { Check, OptionChecks } from '../arguments/checks.js';
 import { checks } from '../arguments/kinds.js';
-import { SELECTION, type SelectionOptions } from '../arguments/selection.js';
+import { SELECTION_CHECKS, type SelectionOptions } from '../arguments/selection.js';
 import type { Bytes } from '../arguments/values.js';
 import {
   INCREMENT_SETTINGS,
   type IncrementSettings,
-  PUT,
+  PUT_CHECKS,
   type PutSettings,
   type UpdateSettings,
 } from './operations.js';
-import { GUARDS, type Guards } from './writes.js';
+import { GUARD_CHECKS, type Guards } from './writes.js';
 
 export type { DeleteResult, PutResult } from './backend.js';
 
@@ -84,20 +84,23 @@ export interface IncrementOptions extends UpdateOptions, IncrementSettings {
 }
 
 export const SORT_TARGETS = { key: 'KEY', version: 'VERSION', create: 'CREATE', mod: 'MOD', value: 'VALUE' } as const;
-const SORT: Table<Sort> = { by: checks.oneOf('key', 'version', 'create', 'mod', 'value'), descending: checks.flag };
+const SORT_CHECKS: OptionChecks<Sort> = {
+  by: checks.oneOf('key', 'version', 'create', 'mod', 'value'),
+  descending: checks.flag,
+};
 const sort: Check<Sort> = (name, value) => {
-  const given = checks.optionsOf(name, value, SORT);
-  return { ...given, by: SORT.by(`${name}.by`, given.by) };
+  const given = checks.optionsOf(name, value, SORT_CHECKS);
+  return { ...given, by: SORT_CHECKS.by(`${name}.by`, given.by) };
 };
 
-export const GET: Table<GetOptions> = {
-  ...CALL,
+export const GET_CHECKS: OptionChecks<GetOptions> = {
+  ...CALL_OPTION_CHECKS,
   consistency: checks.oneOf('linearizable', 'serializable'),
   revision: checks.count,
 };
-export const RANGE: Table<RangeOptions> = {
-  ...GET,
-  ...SELECTION,
+export const RANGE_CHECKS: OptionChecks<RangeOptions> = {
+  ...GET_CHECKS,
+  ...SELECTION_CHECKS,
   limit: checks.count,
   keysOnly: checks.flag,
   countOnly: checks.flag,
@@ -105,20 +108,31 @@ export const RANGE: Table<RangeOptions> = {
   after: checks.bytes,
   sort,
 };
-export const SCAN: Table<ScanOptions> = {
-  ...GET,
-  ...SELECTION,
+export const SCAN_CHECKS: OptionChecks<ScanOptions> = {
+  ...GET_CHECKS,
+  ...SELECTION_CHECKS,
   keysOnly: checks.flag,
   descending: checks.flag,
   after: checks.bytes,
   pageKeys: checks.integer(1),
 };
-export const PUT_OPTIONS: Table<AllPutOptions> = { ...CALL, ...PUT, ...GUARDS };
-export const DELETE: Table<DeleteOptions> = { ...CALL, ...GUARDS, previous: checks.flag };
-export const DELETE_RANGE: Table<SelectionOptions & DeleteOptions> = { ...DELETE, ...SELECTION };
-export const UPDATE: Table<UpdateOptions> = { ...CALL, ...GUARDS, ttlMs: PUT.ttlMs };
-export const INCREMENT: Table<IncrementOptions> = {
-  ...UPDATE,
+export const PUT_OPTION_CHECKS: OptionChecks<AllPutOptions> = { ...CALL_OPTION_CHECKS, ...PUT_CHECKS, ...GUARD_CHECKS };
+export const DELETE_CHECKS: OptionChecks<DeleteOptions> = {
+  ...CALL_OPTION_CHECKS,
+  ...GUARD_CHECKS,
+  previous: checks.flag,
+};
+export const DELETE_RANGE_CHECKS: OptionChecks<SelectionOptions & DeleteOptions> = {
+  ...DELETE_CHECKS,
+  ...SELECTION_CHECKS,
+};
+export const UPDATE_CHECKS: OptionChecks<UpdateOptions> = {
+  ...CALL_OPTION_CHECKS,
+  ...GUARD_CHECKS,
+  ttlMs: PUT_CHECKS.ttlMs,
+};
+export const INCREMENT_CHECKS: OptionChecks<IncrementOptions> = {
+  ...UPDATE_CHECKS,
   ...INCREMENT_SETTINGS,
   by: checks.integer(Number.MIN_SAFE_INTEGER),
 };

@@ -1,8 +1,8 @@
 /** Keys and values: `store.kv` of every store, and the code behind `client.kv`. */
 
-import { CALL, type CallOptions } from '../arguments/call-options.js';
-import { ownBytes } from '../arguments/checks.js';
-import { COMMON, type Dialect } from '../arguments/dialect.js';
+import { CALL_OPTION_CHECKS, type CallOptions } from '../arguments/call-options.js';
+import { toOwnedBytes } from '../arguments/checks.js';
+import { DEFAULT_DIALECT, type Dialect } from '../arguments/dialect.js';
 import { rangeAfter } from '../arguments/key-order.js';
 import { checks } from '../arguments/kinds.js';
 import {
@@ -15,32 +15,32 @@ import {
   type SelectionOptions,
 } from '../arguments/selection.js';
 import { type Bytes, textOf } from '../arguments/values.js';
-import { budget } from '../common/bounds.js';
+import { shareDeadline } from '../common/bounds.js';
 import { invalid, StoreError } from '../common/errors.js';
-import { patient } from '../common/progress.js';
-import { showCallers, withCaller } from '../common/stacks.js';
+import { withIdleTimeout } from '../common/progress.js';
+import { addCallerStacks, withCallerStack } from '../common/stacks.js';
 import type { Backend, Condition, DeleteResult, KeyValue, PutResult, RangeResult, TxnResult } from './backend.js';
 import { amountFor } from './bounded-increments.js';
-import { Counters, newValue } from './counters.js';
+import { Counters, runUpdate } from './counters.js';
 import { lacksExtension } from './extension.js';
 import {
   type AllPutOptions,
-  DELETE,
-  DELETE_RANGE,
+  DELETE_CHECKS,
+  DELETE_RANGE_CHECKS,
   type DeleteOptions,
-  GET,
+  GET_CHECKS,
   type GetOptions,
-  INCREMENT,
+  INCREMENT_CHECKS,
   type IncrementOptions,
-  PUT_OPTIONS,
+  PUT_OPTION_CHECKS,
   type PutOptions,
-  RANGE,
+  RANGE_CHECKS,
   type RangeOptions,
-  SCAN,
+  SCAN_CHECKS,
   type ScanOptions,
   type SetResult,
   SORT_TARGETS,
-  UPDATE,
+  UPDATE_CHECKS,
   type UpdateOptions,
 } from './kv-options.js';
 import { checkLifetime, type JsonPatch, op, putOf, when } from './operations.js';
@@ -63,7 +63,7 @@ const DELETED = 'deleted';
 /** The key-value API of a store. Every failed call rejects with a StoreError. */
 export class Kv {
   static {
-    showCallers(Kv.prototype, 'get', 'put');
+    addCallerStacks(Kv.prototype, 'get', 'put');
   }
 
   readonly #backend: Backend;
@@ -72,7 +72,7 @@ export class Kv {
   readonly #counters: Counters;
 
   /** Created by a Store. */
-  constructor(backend: Backend, writes: TxnSender, dialect: Dialect = COMMON) {
+  constructor(backend: Backend, writes: TxnSender, dialect: Dialect = DEFAULT_DIALECT) {
     this.#backend = backend;
     this.#writes = writes;
     this.#dialect = dialect;
@@ -81,24 +81,24 @@ export class Kv {
 
   /** Reads one key. Resolves with undefined if the key does not exist, as the empty key never does. */
   async get(key: Bytes, options?: GetOptions): Promise<KeyValue | undefined> {
-    const taken = this.#dialect.options('get', options, GET);
+    const checked = this.#dialect.options('get', options, GET_CHECKS);
     if (this.#dialect.check(checks.textOrBytes, 'key', key).length === 0) return undefined;
     try {
-      if (this.#backend.get !== undefined) return await this.#backend.get(key, taken);
-      const request = { key: ownBytes(key), revision: taken.revision, serializable: isSerializable(taken) };
-      return (await this.#backend.range(request, taken)).keyValues[0];
+      if (this.#backend.get !== undefined) return await this.#backend.get(key, checked);
+      const request = { key: toOwnedBytes(key), revision: checked.revision, serializable: isSerializable(checked) };
+      return (await this.#backend.range(request, checked)).keyValues[0];
     } catch (error) {
-      throw withCaller(error);
+      throw withCallerStack(error);
     }
   }
 
   /** Reads any number of keys at one revision. The results are in the order of the keys, with undefined for a missing key. */
   async getMany(keys: readonly Bytes[], options?: GetOptions): Promise<(KeyValue | undefined)[]> {
-    const taken = this.#dialect.options('getMany', options, GET);
+    const checked = this.#dialect.options('getMany', options, GET_CHECKS);
     const all = this.#dialect.check(keysOf, 'keys', keys);
-    const found = await new RevisionReads(this.#backend, taken.revision, isSerializable(taken)).ranges(
+    const found = await new RevisionReads(this.#backend, checked.revision, isSerializable(checked)).ranges(
       all.filter(({ length }) => length > 0).map((key) => ({ key })),
-      budget(this.#backend.clock, taken),
+      shareDeadline(this.#backend.clock, checked),
     );
     let next = 0;
     return all.map(({ length }) => (length > 0 ? found[next++]?.keyValues[0] : undefined));
@@ -106,50 +106,50 @@ export class Kv {
 
   /** Reads a range in one response. Reads every key if no range is given. */
   async range<Given extends Selecting<Given, RangeOptions>>(options?: Given): Promise<RangeResult> {
-    const taken = this.#dialect.options<RangeOptions>('range', options, RANGE);
-    this.#dialect.check(checkOrder, 'range', taken);
-    return await this.#read(this.#dialect.check(readRangeOf, 'range', taken), taken);
+    const checked = this.#dialect.options<RangeOptions>('range', options, RANGE_CHECKS);
+    this.#dialect.check(checkSortOptions, 'range', checked);
+    return await this.#read(this.#dialect.check(readRangeOf, 'range', checked), checked);
   }
 
   /** Reads a range of any size in pages, all at one revision. Reads every key if no range is given. */
   scan<Given extends Selecting<Given, ScanOptions>>(options?: Given): AsyncGenerator<KeyValue, void, undefined> {
-    const taken = this.#dialect.options<ScanOptions>('scan', options, SCAN);
-    return this.#pages(this.#dialect.check(readRangeOf, 'scan', taken), taken);
+    const checked = this.#dialect.options<ScanOptions>('scan', options, SCAN_CHECKS);
+    return this.#pages(this.#dialect.check(readRangeOf, 'scan', checked), checked);
   }
 
   /** Writes a value. */
   async put(key: Bytes, value: Bytes, options?: PutOptions): Promise<PutResult> {
-    const taken = this.#checkPut('put', key, value, options);
+    const checked = this.#checkPut('put', key, value, options);
     try {
-      const direct = isPlain(taken) ? this.#backend.put?.(key, value, taken) : undefined;
+      const direct = allowsFastPath(checked) ? this.#backend.put?.(key, value, checked) : undefined;
       if (direct !== undefined) return await direct;
     } catch (error) {
       // Fall back to a transaction if the extension is missing: etcd may have replaced Quorate at the client's endpoints.
-      if (!lacksExtension(error)) throw withCaller(error);
+      if (!lacksExtension(error)) throw withCallerStack(error);
     }
     try {
-      const { revision, results, first } = await this.#put(ownBytes(key), value, taken, []);
+      const { revision, results, first } = await this.#put(toOwnedBytes(key), value, checked, []);
       if (first !== undefined) return { revision, created: first.note === CREATED, previous: undefined };
       const [before, put] = results;
       const created = before?.kind === 'range' && before.count === 0;
       return { revision, created, previous: put?.kind === 'put' ? put.previous : undefined };
     } catch (error) {
-      throw withCaller(error);
+      throw withCallerStack(error);
     }
   }
 
   /** Writes a value only if the key does not exist. `created` is true if the value was written. */
   async create(key: Bytes, value: Bytes, options?: PutOptions): Promise<PutResult> {
-    const taken = this.#checkPut('create', key, value, options);
-    const { succeeded, revision } = await this.#putIf(key, 0, value, taken);
+    const checked = this.#checkPut('create', key, value, options);
+    const { succeeded, revision } = await this.#putIf(key, 0, value, checked);
     return { revision, created: succeeded };
   }
 
   /** Writes a value only if the key's modRevision equals `expectedModRevision`. Pass 0 to require that the key does not exist. */
   async compareAndSet(key: Bytes, expectedModRevision: number, value: Bytes, options?: PutOptions): Promise<SetResult> {
-    const taken = this.#checkPut('compareAndSet', key, value, options);
+    const checked = this.#checkPut('compareAndSet', key, value, options);
     this.#dialect.check(checks.count, 'expectedModRevision', expectedModRevision);
-    const { succeeded, revision } = await this.#putIf(key, expectedModRevision, value, taken);
+    const { succeeded, revision } = await this.#putIf(key, expectedModRevision, value, checked);
     return { succeeded, revision };
   }
 
@@ -158,14 +158,14 @@ export class Kv {
    * `out-of-bounds` if the number would pass `min` or `max`.
    */
   async increment(key: Bytes, options?: IncrementOptions): Promise<number> {
-    const { by, ...call } = checks.optionsOf('increment', options, INCREMENT);
+    const { by, ...call } = checks.optionsOf('increment', options, INCREMENT_CHECKS);
     return await this.#counters.add(checks.key('key', key), amountFor(by, call), call);
   }
 
   /** Adds bytes at the end of a value. A key that does not exist counts as empty. Returns the new value. */
   async append(key: Bytes, value: Bytes, options?: UpdateOptions): Promise<Buffer> {
-    const { ttlMs, ...call } = checks.optionsOf('append', options, UPDATE);
-    return await newValue(this.#writes, op.append(key, value, { ttlMs }), call);
+    const { ttlMs, ...call } = checks.optionsOf('append', options, UPDATE_CHECKS);
+    return await runUpdate(this.#writes, op.append(key, value, { ttlMs }), call);
   }
 
   /**
@@ -173,23 +173,23 @@ export class Kv {
    * counts as {}. Returns the new value.
    */
   async merge(key: Bytes, patch: JsonPatch, options?: UpdateOptions): Promise<unknown> {
-    const { ttlMs, ...call } = checks.optionsOf('merge', options, UPDATE);
-    const value = await newValue(this.#writes, op.merge(key, patch, { ttlMs }), call);
+    const { ttlMs, ...call } = checks.optionsOf('merge', options, UPDATE_CHECKS);
+    const value = await runUpdate(this.#writes, op.merge(key, patch, { ttlMs }), call);
     return JSON.parse(textOf(value)) as unknown;
   }
 
   /** Deletes one key. */
   async delete(key: Bytes, options?: DeleteOptions): Promise<DeleteResult> {
-    const taken = this.#dialect.options('delete', options, DELETE);
-    return await this.#delete(rangeOfKeys('delete', this.#dialect.check(writtenKey, 'key', key)), taken);
+    const checked = this.#dialect.options('delete', options, DELETE_CHECKS);
+    return await this.#delete(rangeOfKeys('delete', this.#dialect.check(checkWriteKey, 'key', key)), checked);
   }
 
   /** Deletes the selected keys in one revision. `{ prefix: '' }` selects every key. */
   async deleteRange<Given extends Selecting<Given, KeySelection & DeleteOptions>>(
     options: Given,
   ): Promise<DeleteResult> {
-    const taken = this.#dialect.options('deleteRange', options, DELETE_RANGE);
-    return await this.#delete(this.#dialect.check(deletedRangeOf, 'deleteRange', taken), taken);
+    const checked = this.#dialect.options('deleteRange', options, DELETE_RANGE_CHECKS);
+    return await this.#delete(this.#dialect.check(deletedRangeOf, 'deleteRange', checked), checked);
   }
 
   /** Starts a transaction, which commit() sends. */
@@ -203,7 +203,7 @@ export class Kv {
   async compact(revision: number, options?: CallOptions): Promise<void> {
     const before = this.#dialect.check(checks.count, 'revision', revision);
     try {
-      await this.#backend.compact(before, this.#dialect.options('compact', options, CALL));
+      await this.#backend.compact(before, this.#dialect.options('compact', options, CALL_OPTION_CHECKS));
     } catch (error) {
       if (!(error instanceof StoreError) || error.code !== 'compacted') throw error;
     }
@@ -232,22 +232,22 @@ export class Kv {
   }
 
   /** Checks the arguments of a put, and returns its options. */
-  #checkPut(owner: string, key: unknown, value: unknown, options: unknown): AllPutOptions {
-    const taken = this.#dialect.options(owner, options, PUT_OPTIONS);
-    this.#dialect.check(writtenKey, 'key', key);
+  #checkPut(method: string, key: unknown, value: unknown, options: unknown): AllPutOptions {
+    const checked = this.#dialect.options(method, options, PUT_OPTION_CHECKS);
+    this.#dialect.check(checkWriteKey, 'key', key);
     this.#dialect.check(checks.textOrBytes, 'value', value);
-    this.#dialect.check(checkLifetime, taken, undefined);
-    return taken;
+    this.#dialect.check(checkLifetime, checked, undefined);
+    return checked;
   }
 
   /** Writes a value if the key has this modRevision, which is 0 for a missing key. */
   #putIf(key: Bytes, modRevision: number, value: Bytes, options: AllPutOptions): Promise<TxnResult> {
-    const direct = isPlain(options) ? this.#backend.putIf?.(key, modRevision, value, options) : undefined;
-    return direct ?? this.#put(ownBytes(key), value, options, [when.modRevision(key, '=', modRevision)]);
+    const direct = allowsFastPath(options) ? this.#backend.putIf?.(key, modRevision, value, options) : undefined;
+    return direct ?? this.#put(toOwnedBytes(key), value, options, [when.modRevision(key, '=', modRevision)]);
   }
 
   #put(key: Uint8Array, value: Bytes, options: AllPutOptions, compare: readonly Condition[]): Promise<GuardedResult> {
-    const put = putOf(key, ownBytes(value), options);
+    const put = putOf(key, toOwnedBytes(value), options);
     // Use a count-only read to find out whether the key existed, without transferring its old value.
     const success = compare.length === 0 ? [{ requestRange: { key, countOnly: true } }, put] : [put];
     const note = options.once === undefined ? undefined : { text: CREATED, when: when.absent(key) };
@@ -272,14 +272,14 @@ export class Kv {
     const reads = new RevisionReads(this.#backend, options.revision, isSerializable(options));
     let limit = keysOnly === true ? pageKeys : Math.min(pageKeys, FIRST_PAGE_KEYS);
     for (;;) {
-      const paged = patient({ ...options, after, limit });
+      const paged = withIdleTimeout({ ...options, after, limit });
       let page: RangeResult;
       try {
         page = await reads.read((revision, serializable) => this.#read(range, { ...paged, revision }, serializable));
       } catch (error) {
         // The page was too large, because its values are bigger than estimated. Retry with fewer keys.
         const mayBeTooLarge = error instanceof StoreError && error.code === 'busy' && error.refusal !== 'RateLimited';
-        if (limit === 1 || !mayBeTooLarge) throw withCaller(error);
+        if (limit === 1 || !mayBeTooLarge) throw withCallerStack(error);
         limit = Math.ceil(limit / 8);
         continue;
       }
@@ -294,19 +294,19 @@ export class Kv {
 }
 
 function keysOf(name: string, keys: unknown): readonly Uint8Array[] {
-  if (!Array.isArray(keys)) throw checks.wrong(name, keys, 'a list of keys');
+  if (!Array.isArray(keys)) throw checks.invalidValue(name, keys, 'a list of keys');
   return Array.from(keys, (key, at) => checks.bytes(`${name}[${at}]`, key));
 }
 
-function checkOrder(owner: string, { sort, descending, after }: RangeOptions): void {
+function checkSortOptions(method: string, { sort, descending, after }: RangeOptions): void {
   if (sort === undefined) return;
-  if (descending !== undefined) throw invalid(`${owner} takes either descending or sort`);
-  if (after !== undefined && sort.by !== 'key') throw invalid(`${owner} takes after only in the order of the keys`);
+  if (descending !== undefined) throw invalid(`${method} takes either descending or sort`);
+  if (after !== undefined && sort.by !== 'key') throw invalid(`${method} takes after only in the order of the keys`);
 }
 
 /** Checks a key. The error gives only the type of a wrong key, which may be a value that was passed in the wrong place. */
-function writtenKey(name: string, key: unknown): Bytes {
-  return checks.givenKey(name, checks.textOrBytes(name, key));
+function checkWriteKey(name: string, key: unknown): Bytes {
+  return checks.nonEmptyKey(name, checks.textOrBytes(name, key));
 }
 
 function isSerializable({ consistency }: GetOptions): boolean {
@@ -318,10 +318,10 @@ function isGuarded({ fence, once }: Guards): boolean {
 }
 
 /** Whether a put may take a backend's fast path. */
-function isPlain(options: AllPutOptions): boolean {
+function allowsFastPath(options: AllPutOptions): boolean {
   return !isGuarded(options) && options.keepLease !== true && options.previous !== true;
 }
 
-function deletedRangeOf(owner: string, options: SelectionOptions): KeyRange {
-  return rangeOf(owner, options, 'refused');
+function deletedRangeOf(method: string, options: SelectionOptions): KeyRange {
+  return rangeOf(method, options, 'refused');
 }

@@ -6,10 +6,10 @@ import { backoffMs } from '../common/backoff.js';
 import type { Clock } from '../common/clock.js';
 
 /** Initial backoff in milliseconds between searches for the leader within one term. It doubles each time. */
-const SEARCH_MS = 1_000;
-const SEARCH_MS_MAX = 60_000;
+const SEARCH_BACKOFF_MS = 1_000;
+const SEARCH_BACKOFF_MS_MAX = 60_000;
 /** Milliseconds for which all writes use the preferred endpoint after one had to, because each switch of connection delays writes. */
-const HOME_MS = 1_000;
+const PIN_MS = 1_000;
 /** Milliseconds without a response from the leader after which the preferred endpoint is asked whether that member still leads. */
 const STALL_MS = 100;
 
@@ -19,13 +19,13 @@ export interface FoundLeader<Link> {
 }
 
 /** The client's side of the route. None of these promises rejects. */
-export interface RouteOwner<Link> {
+export interface RouteDependencies<Link> {
   readonly clock: Pick<Clock, 'nowMs' | 'after'>;
-  readonly home: Link;
+  readonly preferred: Link;
   /** Asks the preferred endpoint for the leader, which may be that endpoint. Resolves with undefined if writes should not go there. */
-  find(): Promise<FoundLeader<Link> | undefined>;
+  findLeader(): Promise<FoundLeader<Link> | undefined>;
   /** Resolves with false if the preferred endpoint is unreachable, or reports that this link's member is not the leader. */
-  leads(link: Link): Promise<boolean>;
+  isLeader(link: Link): Promise<boolean>;
   /** Closes a link once its writes have ended. */
   retire(link: Link): void;
   /** Closes a link now. Its writes fail, and are repeated. */
@@ -36,43 +36,44 @@ export interface RouteOwner<Link> {
 type Attempt<Link> = (link: Link) => Promise<unknown>;
 
 export class LeaderRoute<Link> {
-  readonly #owner: RouteOwner<Link>;
+  readonly #deps: RouteDependencies<Link>;
   #leader: Link | undefined;
   /** The highest term in any response. */
   #term = 0;
   /** The connection that all writes in flight use. */
-  #used: Link;
+  #activeLink: Link;
   #inFlight = 0;
   #endedCount = 0;
   /** The writes that wait until those on another link have ended, so that none overtakes an earlier one. */
-  #held: { readonly needsHome: boolean; readonly attempt: Attempt<Link> }[] = [];
-  #homeUntilMs = -Infinity;
+  #queuedWrites: { readonly needsPreferred: boolean; readonly attempt: Attempt<Link> }[] = [];
+  #pinnedUntilMs = -Infinity;
   #searches = 0;
   #searchDueMs = -Infinity;
   #isSearching = false;
-  #isGuarding = false;
+  #isStallCheckPending = false;
   #isClosed = false;
 
-  constructor(owner: RouteOwner<Link>) {
-    this.#owner = owner;
-    this.#used = owner.home;
+  constructor(deps: RouteDependencies<Link>) {
+    this.#deps = deps;
+    this.#activeLink = deps.preferred;
   }
 
   /** Calls `attempt`, now or when earlier writes have ended. No write waits for the search for the leader. */
-  send(needsHome: boolean, attempt: Attempt<Link>): void {
-    const link = this.#linkFor(needsHome);
-    if (this.#held.length > 0 || (this.#inFlight > 0 && link !== this.#used)) this.#held.push({ needsHome, attempt });
+  send(needsPreferred: boolean, attempt: Attempt<Link>): void {
+    const link = this.#linkFor(needsPreferred);
+    if (this.#queuedWrites.length > 0 || (this.#inFlight > 0 && link !== this.#activeLink))
+      this.#queuedWrites.push({ needsPreferred, attempt });
     else this.#start(link, attempt);
-    if (this.#leader === undefined && !needsHome) this.#search();
+    if (this.#leader === undefined && !needsPreferred) this.#search();
   }
 
   /** Sends all writes to the preferred endpoint for PIN_MS. */
-  stayHome(): void {
-    this.#homeUntilMs = this.#owner.clock.nowMs() + HOME_MS;
+  pinToPreferred(): void {
+    this.#pinnedUntilMs = this.#deps.clock.nowMs() + PIN_MS;
   }
 
   /** Forgets the leader when a response has a newer term. A deposed leader forwards writes, so nothing else reveals the extra hop. */
-  seeTerm(term: number): void {
+  observeTerm(term: number): void {
     if (term <= this.#term) return;
     this.#term = term;
     this.#searches = 0;
@@ -84,69 +85,71 @@ export class LeaderRoute<Link> {
   drop(link: Link | undefined): void {
     if (link === undefined || link !== this.#leader) return;
     this.#leader = undefined;
-    if (link !== this.#owner.home) this.#owner.retire(link);
+    if (link !== this.#deps.preferred) this.#deps.retire(link);
   }
 
   /** Ends the route, because the client has changed its preferred endpoint. */
   close(): void {
     this.#isClosed = true;
     this.drop(this.#leader);
-    this.#release();
+    this.#sendQueued();
   }
 
-  #linkFor(needsHome: boolean): Link {
-    const { clock, home } = this.#owner;
-    if (needsHome) this.stayHome();
-    return needsHome || this.#leader === undefined || clock.nowMs() < this.#homeUntilMs ? home : this.#leader;
+  #linkFor(needsPreferred: boolean): Link {
+    const { clock, preferred } = this.#deps;
+    if (needsPreferred) this.pinToPreferred();
+    return needsPreferred || this.#leader === undefined || clock.nowMs() < this.#pinnedUntilMs
+      ? preferred
+      : this.#leader;
   }
 
   #start(link: Link, attempt: Attempt<Link>): void {
-    this.#used = link;
+    this.#activeLink = link;
     this.#inFlight += 1;
-    attempt(link).then(this.#ended, this.#ended);
-    this.#guard();
+    attempt(link).then(this.#onWriteEnded, this.#onWriteEnded);
+    this.#scheduleStallCheck();
   }
 
-  readonly #ended = (): void => {
+  readonly #onWriteEnded = (): void => {
     this.#endedCount += 1;
     this.#inFlight -= 1;
-    if (this.#inFlight === 0 && this.#held.length > 0) this.#release();
+    if (this.#inFlight === 0 && this.#queuedWrites.length > 0) this.#sendQueued();
   };
 
-  #release(): void {
-    const held = this.#held;
-    this.#held = [];
-    const link = this.#linkFor(held.some(({ needsHome }) => needsHome));
-    for (const { attempt } of held) this.#start(link, attempt);
+  #sendQueued(): void {
+    const queued = this.#queuedWrites;
+    this.#queuedWrites = [];
+    const link = this.#linkFor(queued.some(({ needsPreferred }) => needsPreferred));
+    for (const { attempt } of queued) this.#start(link, attempt);
   }
 
   #search(): void {
-    const owner = this.#owner;
-    if (this.#isSearching || owner.clock.nowMs() < this.#searchDueMs) return;
+    const deps = this.#deps;
+    if (this.#isSearching || deps.clock.nowMs() < this.#searchDueMs) return;
     this.#isSearching = true;
-    void owner.find().then((found) => {
+    void deps.findLeader().then((found) => {
       this.#isSearching = false;
-      this.seeTerm(found?.term ?? 0);
-      this.#searchDueMs = owner.clock.nowMs() + backoffMs(this.#searches++, SEARCH_MS, SEARCH_MS_MAX);
+      this.observeTerm(found?.term ?? 0);
+      this.#searchDueMs = deps.clock.nowMs() + backoffMs(this.#searches++, SEARCH_BACKOFF_MS, SEARCH_BACKOFF_MS_MAX);
       this.#leader = found?.link;
       if (this.#isClosed || found?.term !== this.#term) this.drop(found?.link);
     });
   }
 
   /** If writes stall, asks the preferred endpoint who leads. A partitioned leader still responds to pings, while its writes time out. */
-  #guard(): void {
-    if (this.#isGuarding || this.#inFlight === 0 || this.#used === this.#owner.home) return;
-    const [owner, link, endedCount] = [this.#owner, this.#used, this.#endedCount];
-    this.#isGuarding = true;
+  #scheduleStallCheck(): void {
+    if (this.#isStallCheckPending || this.#inFlight === 0 || this.#activeLink === this.#deps.preferred) return;
+    const [deps, link, endedCount] = [this.#deps, this.#activeLink, this.#endedCount];
+    this.#isStallCheckPending = true;
     const isStalled = (): boolean => this.#endedCount === endedCount;
     const check = async (): Promise<void> => {
-      if (isStalled() && !(await owner.leads(link)) && isStalled()) {
+      if (isStalled() && !(await deps.isLeader(link)) && isStalled()) {
         this.drop(link);
-        owner.abandon(link);
+        deps.abandon(link);
       }
-      this.#isGuarding = false;
-      this.#guard();
+      this.#isStallCheckPending = false;
+      this.#scheduleStallCheck();
     };
-    owner.clock.after(STALL_MS, () => void check(), true);
+    deps.clock.after(STALL_MS, () => void check(), true);
   }
 }

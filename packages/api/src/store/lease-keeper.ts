@@ -8,53 +8,53 @@
 import type { CallOptions } from '../arguments/call-options.js';
 import type { Clock } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';
-import { punctual } from '../common/signals.js';
-import { machineUptimeMs, wakeful } from '../common/wakeful-clock.js';
+import { checkOnRead } from '../common/signals.js';
+import { machineUptimeMs, suspendAwareNow } from '../common/wakeful-clock.js';
 import type { GrantCall, GrantedLease, LeaseBackend, TimeToLive } from './backend.js';
 
 /** A lease is renewed 3 times per TTL. A failed renewal is retried after 1/20 of the TTL. */
 const RENEWALS_PER_TTL = 3;
-const REPEATS_PER_TTL = 20;
+const RETRIES_PER_TTL = 20;
 /**
  * This process treats a lease as valid for only this fraction of its TTL. The rest is a margin for clock drift between this process and the
  * leader.
  */
-const COUNTED = 0.99;
+const VALID_TTL_FRACTION = 0.99;
 /** Milliseconds between two checks for leases that have expired while the machine was suspended. */
 const SLEEP_CHECK_MS = 1_000;
 
 /** The reasons for which a lease is lost, with their messages. */
-const LOSSES = {
+const LOSS_MESSAGES = {
   expired: 'the lease was not renewed within its time to live',
   missing: 'the store no longer has the lease',
 } as const;
 
-type Loss = keyof typeof LOSSES;
+type LossReason = keyof typeof LOSS_MESSAGES;
 
-type Granted = Pick<GrantedLease, 'id' | 'ttlSeconds'>;
+type GrantResult = Pick<GrantedLease, 'id' | 'ttlSeconds'>;
 
 /** The lease requests that a backend provides. */
 export interface LeaseCalls extends Omit<LeaseBackend, 'grant'> {
   /** Grants a lease. May call `onSend` before each attempt, so that the time spent connecting does not count against the lease. */
-  grant(ttlSeconds: number, id: bigint, call: GrantCall, onSend: () => void): Promise<Granted>;
+  grant(ttlSeconds: number, id: bigint, call: GrantCall, onSend: () => void): Promise<GrantResult>;
   /** Renews a lease in the background, and may give up after `timeoutMs`. Default: keepAliveOnce(). */
-  renew?(id: bigint, patienceMs: number): Promise<number>;
+  renew?(id: bigint, timeoutMs: number): Promise<number>;
   /** Called when no lease is left to renew. */
   idle?(): void;
   /** Whether the store may keep running while this machine is suspended. Default: suspends are ignored. @internal */
   readonly isElsewhere?: (() => boolean) | undefined;
   /** Makes the abort reason of a lost lease. Default: a StoreError `lock-lost`. */
-  lossOf?(loss: Loss, options: ErrorOptions): StoreError;
+  lossOf?(loss: LossReason, options: ErrorOptions): StoreError;
 }
 
 /** One lease of this process. Times are those of the keeper's clock. */
-interface Kept {
+interface TrackedLease {
   readonly id: bigint;
   readonly ttlMs: number;
   readonly lost: AbortController;
   endsMs: number;
   /** Time at which the grant or the last successful renewal was requested. */
-  askedMs: number;
+  requestedMs: number;
   /** Error of the last renewal, if it failed. */
   problem: unknown;
   stopEndTimer?: () => void;
@@ -64,42 +64,42 @@ interface Kept {
 export class LeaseKeeper implements LeaseBackend {
   readonly #clock: Pick<Clock, 'nowMs' | 'after'>;
   readonly #calls: LeaseCalls;
-  readonly #kept = new Map<bigint, Kept>();
-  readonly #renewed = new Set<Kept>();
+  readonly #leases = new Map<bigint, TrackedLease>();
+  readonly #renewing = new Set<TrackedLease>();
   /** A time before which no lease expires. */
-  #firstEndMs = Infinity;
+  #earliestExpiryMs = Infinity;
   #isClosed = false;
   #stopSleepTimer: (() => void) | undefined;
 
   constructor(clock: Clock, calls: LeaseCalls) {
     const { isElsewhere } = calls;
     this.#clock = isElsewhere
-      ? { nowMs: wakeful(clock, isElsewhere, machineUptimeMs), after: (...given) => clock.after(...given) }
+      ? { nowMs: suspendAwareNow(clock, isElsewhere, machineUptimeMs), after: (...given) => clock.after(...given) }
       : clock;
     this.#calls = calls;
   }
 
   async grant(ttlSeconds: number, options: Parameters<LeaseBackend['grant']>[1]): Promise<GrantedLease> {
-    let askedMs = this.#clock.nowMs();
+    let requestedMs = this.#clock.nowMs();
     const granted = await this.#calls.grant(ttlSeconds, options.id, options, () => {
-      askedMs = this.#clock.nowMs();
+      requestedMs = this.#clock.nowMs();
     });
-    const lease = this.#begin(granted, askedMs);
+    const lease = this.#track(granted, requestedMs);
     if (options.keepAlive) this.#startRenewing(lease);
     const { signal } = lease.lost;
-    punctual(signal, () => this.#checkTime(lease));
+    checkOnRead(signal, () => this.#checkExpiry(lease));
     return {
       id: lease.id,
       ttlSeconds: granted.ttlSeconds,
       signal,
       stopKeepAlive: () => this.#stopRenewing(lease),
-      resumeKeepAlive: () => this.#clock.nowMs() < dueMsOf(lease) && this.#startRenewing(lease),
+      resumeKeepAlive: () => this.#clock.nowMs() < nextRenewalMs(lease) && this.#startRenewing(lease),
     };
   }
 
   /** Revokes a lease without aborting its signal. If the request fails, the signal is aborted when the lease expires. */
   async revoke(id: bigint, call: CallOptions): Promise<void> {
-    const lease = this.#kept.get(id);
+    const lease = this.#leases.get(id);
     if (lease !== undefined) this.#stopRenewing(lease);
     try {
       await this.#calls.revoke(id, call);
@@ -111,10 +111,11 @@ export class LeaseKeeper implements LeaseBackend {
   }
 
   async timeToLive(id: bigint, options: CallOptions & { readonly keys: boolean }): Promise<TimeToLive> {
-    const [lease, askedMs] = [this.#kept.get(id), this.#clock.nowMs()];
+    const [lease, requestedMs] = [this.#leases.get(id), this.#clock.nowMs()];
     const found = await this.#calls.timeToLive(id, options);
     // Another process may have renewed the lease.
-    if (lease !== undefined && found.remainingSeconds > 0) this.#answered(lease, askedMs, found.remainingSeconds);
+    if (lease !== undefined && found.remainingSeconds > 0)
+      this.#updateExpiry(lease, requestedMs, found.remainingSeconds);
     return found;
   }
 
@@ -123,137 +124,137 @@ export class LeaseKeeper implements LeaseBackend {
   }
 
   async keepAliveOnce(id: bigint, call: CallOptions): Promise<number> {
-    const [lease, askedMs] = [this.#kept.get(id), this.#clock.nowMs()];
+    const [lease, requestedMs] = [this.#leases.get(id), this.#clock.nowMs()];
     const seconds = await this.#calls.keepAliveOnce(id, call);
-    if (lease !== undefined) this.#answered(lease, askedMs, seconds);
+    if (lease !== undefined) this.#updateExpiry(lease, requestedMs, seconds);
     return seconds;
   }
 
   /** Aborts the signal of each expired lease, without waiting for its timer. */
   endExpired(): void {
-    if (this.#firstEndMs === Infinity || this.#clock.nowMs() < this.#firstEndMs) return;
+    if (this.#earliestExpiryMs === Infinity || this.#clock.nowMs() < this.#earliestExpiryMs) return;
     let firstEndMs = Infinity;
-    for (const lease of this.#kept.values()) {
-      this.#checkTime(lease);
+    for (const lease of this.#leases.values()) {
+      this.#checkExpiry(lease);
       if (this.#has(lease)) firstEndMs = Math.min(firstEndMs, lease.endsMs);
     }
-    this.#firstEndMs = firstEndMs;
+    this.#earliestExpiryMs = firstEndMs;
   }
 
   /** Stops all renewals. Each lease's abort signal still fires when that lease ends. */
   close(): void {
     this.#isClosed = true;
-    for (const lease of this.#renewed) this.#stopRenewing(lease);
+    for (const lease of this.#renewing) this.#stopRenewing(lease);
   }
 
-  #begin({ id, ttlSeconds }: Granted, askedMs: number): Kept {
-    const older = this.#kept.get(id);
-    if (older !== undefined) this.#lose(older, 'missing');
+  #track({ id, ttlSeconds }: GrantResult, requestedMs: number): TrackedLease {
+    const older = this.#leases.get(id);
+    if (older !== undefined) this.#abortAsLost(older, 'missing');
     const ttlMs = ttlSeconds * 1000;
-    const endsMs = askedMs + ttlMs * COUNTED;
-    const lease = { id, ttlMs, lost: new AbortController(), endsMs, askedMs, problem: undefined };
-    this.#kept.set(id, lease);
-    this.#firstEndMs = Math.min(this.#firstEndMs, lease.endsMs);
-    this.#watchTime(lease);
-    this.#watchSleep();
+    const endsMs = requestedMs + ttlMs * VALID_TTL_FRACTION;
+    const lease = { id, ttlMs, lost: new AbortController(), endsMs, requestedMs, problem: undefined };
+    this.#leases.set(id, lease);
+    this.#earliestExpiryMs = Math.min(this.#earliestExpiryMs, lease.endsMs);
+    this.#scheduleExpiryCheck(lease);
+    this.#scheduleSuspendCheck();
     return lease;
   }
 
-  #has(lease: Kept): boolean {
-    return this.#kept.get(lease.id) === lease;
+  #has(lease: TrackedLease): boolean {
+    return this.#leases.get(lease.id) === lease;
   }
 
-  #startRenewing(lease: Kept): boolean {
+  #startRenewing(lease: TrackedLease): boolean {
     if (this.#isClosed || !this.#has(lease)) return false;
-    this.#renewed.add(lease);
-    this.#renewAt(lease, dueMsOf(lease));
+    this.#renewing.add(lease);
+    this.#renewAt(lease, nextRenewalMs(lease));
     return true;
   }
 
-  #renewAt(lease: Kept, dueMs: number): void {
+  #renewAt(lease: TrackedLease, dueMs: number): void {
     lease.stopRenewalTimer?.();
     const delayMs = Math.max(0, dueMs - this.#clock.nowMs());
     lease.stopRenewalTimer = this.#clock.after(delayMs, () => void this.#renew(lease));
   }
 
-  async #renew(lease: Kept): Promise<void> {
+  async #renew(lease: TrackedLease): Promise<void> {
     // A lease that ended while this process was paused must not be renewed.
-    this.#checkTime(lease);
-    if (!this.#renewed.has(lease)) return;
-    const askedMs = this.#clock.nowMs();
+    this.#checkExpiry(lease);
+    if (!this.#renewing.has(lease)) return;
+    const requestedMs = this.#clock.nowMs();
     const intervalMs = lease.ttlMs / RENEWALS_PER_TTL;
     let dueMs: number;
     try {
       const seconds = await (this.#calls.renew?.(lease.id, intervalMs) ?? this.#calls.keepAliveOnce(lease.id, {}));
       // If this process revoked the lease during the renewal, do not report the lease as lost.
-      if (seconds > 0 || this.#renewed.has(lease)) this.#answered(lease, askedMs, seconds);
-      lease.askedMs = askedMs;
-      dueMs = dueMsOf(lease);
+      if (seconds > 0 || this.#renewing.has(lease)) this.#updateExpiry(lease, requestedMs, seconds);
+      lease.requestedMs = requestedMs;
+      dueMs = nextRenewalMs(lease);
     } catch (error) {
       // The renewal failed, perhaps for lack of a leader. Retry at short intervals until the lease expires.
       lease.problem = error;
-      dueMs = this.#clock.nowMs() + lease.ttlMs / REPEATS_PER_TTL;
+      dueMs = this.#clock.nowMs() + lease.ttlMs / RETRIES_PER_TTL;
     }
-    if (this.#renewed.has(lease)) this.#renewAt(lease, dueMs);
+    if (this.#renewing.has(lease)) this.#renewAt(lease, dueMs);
   }
 
   /** Updates the lease's expiry from the remaining `seconds` in the response to a request sent at `requestedMs`. */
-  #answered(lease: Kept, askedMs: number, seconds: number): void {
+  #updateExpiry(lease: TrackedLease, requestedMs: number, seconds: number): void {
     lease.problem = undefined;
-    if (seconds <= 0) this.#lose(lease, 'missing');
-    else lease.endsMs = Math.max(lease.endsMs, askedMs + seconds * 1000 * COUNTED);
+    if (seconds <= 0) this.#abortAsLost(lease, 'missing');
+    else lease.endsMs = Math.max(lease.endsMs, requestedMs + seconds * 1000 * VALID_TTL_FRACTION);
   }
 
-  #stopRenewing(lease: Kept): void {
+  #stopRenewing(lease: TrackedLease): void {
     lease.stopRenewalTimer?.();
-    if (this.#renewed.delete(lease) && this.#renewed.size === 0) this.#calls.idle?.();
+    if (this.#renewing.delete(lease) && this.#renewing.size === 0) this.#calls.idle?.();
   }
 
-  #watchTime(lease: Kept): void {
+  #scheduleExpiryCheck(lease: TrackedLease): void {
     const check = (): void => {
-      this.#checkTime(lease);
-      if (this.#has(lease)) this.#watchTime(lease);
+      this.#checkExpiry(lease);
+      if (this.#has(lease)) this.#scheduleExpiryCheck(lease);
     };
     lease.stopEndTimer = this.#clock.after(Math.max(0, lease.endsMs - this.#clock.nowMs()), check, true);
   }
 
   /** Polls for expired leases. Timers stop while Linux is suspended, so a lease's own timers may fire long after the machine wakes. */
-  #watchSleep(): void {
-    if (this.#calls.isElsewhere === undefined || this.#kept.size === 0) return;
+  #scheduleSuspendCheck(): void {
+    if (this.#calls.isElsewhere === undefined || this.#leases.size === 0) return;
     const check = (): void => {
       this.#stopSleepTimer = undefined;
       this.endExpired();
-      this.#watchSleep();
+      this.#scheduleSuspendCheck();
     };
     this.#stopSleepTimer ??= this.#clock.after(SLEEP_CHECK_MS, check, true);
   }
 
-  #checkTime(lease: Kept): void {
-    if (this.#clock.nowMs() >= lease.endsMs) this.#lose(lease, 'expired');
+  #checkExpiry(lease: TrackedLease): void {
+    if (this.#clock.nowMs() >= lease.endsMs) this.#abortAsLost(lease, 'expired');
   }
 
-  #forget(lease: Kept | undefined): void {
+  #forget(lease: TrackedLease | undefined): void {
     if (lease === undefined || !this.#has(lease)) return;
-    this.#kept.delete(lease.id);
+    this.#leases.delete(lease.id);
     lease.stopEndTimer?.();
-    if (this.#kept.size === 0) {
+    if (this.#leases.size === 0) {
       this.#stopSleepTimer?.();
       this.#stopSleepTimer = undefined;
     }
     this.#stopRenewing(lease);
   }
 
-  #lose(lease: Kept, loss: Loss): void {
+  #abortAsLost(lease: TrackedLease, loss: LossReason): void {
     if (!this.#has(lease)) return;
     this.#forget(lease);
     const options = lease.problem === undefined ? {} : { cause: lease.problem };
     lease.lost.abort(
-      this.#calls.lossOf?.(loss, options) ?? new StoreError('lock-lost', 'rejected', LOSSES[loss], options),
+      this.#calls.lossOf?.(loss, options) ?? new StoreError('lock-lost', 'rejected', LOSS_MESSAGES[loss], options),
     );
   }
 }
 
 /** Returns the time of a lease's next regular renewal. */
-function dueMsOf({ askedMs, ttlMs }: Kept): number {
-  return askedMs + ttlMs / RENEWALS_PER_TTL;
+function nextRenewalMs({ requestedMs, ttlMs }: TrackedLease): number {
+  return requestedMs + ttlMs / RENEWALS_PER_TTL;
 }

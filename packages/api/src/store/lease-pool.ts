@@ -14,33 +14,33 @@ import type { Backend, GrantedLease } from './backend.js';
 import { BasicStore } from './basic-store.js';
 
 /** Milliseconds between cleanups. A cleanup revokes the leases that have been idle since the previous one. */
-const SWEEP_MS = 3_000;
+const CLEANUP_INTERVAL_MS = 3_000;
 /** Longest time that close() waits for the revocation of idle leases, in milliseconds. They expire anyway. */
-const CLOSING_MS = 250;
+const CLOSE_TIMEOUT_MS = 250;
 
 export class PooledLease {
   readonly granted: GrantedLease;
   /** The TTL that was requested, in seconds. The store may have granted more. */
-  readonly askedSeconds: number;
+  readonly requestedSeconds: number;
   /** The lease's ID in hexadecimal digits. */
-  readonly digits: string;
+  readonly hexId: string;
   /** Whether a cleanup has found the lease idle since it was last lent. */
-  isSwept = false;
+  wasSeenIdle = false;
   /** Whether the application has read a key that names this lease. It may attach keys to the lease, or write that key at any time. */
-  isKnown = false;
-  #interrupt: ((reason: unknown) => void) | undefined;
+  isExposed = false;
+  #rejectPending: ((reason: unknown) => void) | undefined;
 
-  constructor(granted: GrantedLease, askedSeconds: number) {
+  constructor(granted: GrantedLease, requestedSeconds: number) {
     this.granted = granted;
-    this.askedSeconds = askedSeconds;
-    this.digits = granted.id.toString(16);
-    granted.signal.addEventListener('abort', () => this.#interrupt?.(granted.signal.reason), { once: true });
+    this.requestedSeconds = requestedSeconds;
+    this.hexId = granted.id.toString(16);
+    granted.signal.addEventListener('abort', () => this.#rejectPending?.(granted.signal.reason), { once: true });
   }
 
   /** Waits for the one request under way, and rejects if the lease is lost first. This is cheaper than a signal for each request. */
   unlessLost<Result>(request: Promise<Result>): Promise<Result> {
     return new Promise((resolve, reject) => {
-      this.#interrupt = reject;
+      this.#rejectPending = reject;
       request.then(resolve, reject);
     });
   }
@@ -51,16 +51,16 @@ const POOLS = new WeakMap<BasicStore, LeasePool>();
 export class LeasePool {
   readonly #store: BasicStore;
   readonly #backend: Backend;
-  /** The idle leases by their `askedSeconds`. The most recently used lease is last. */
+  /** The idle leases by their `requestedSeconds`. The most recently used lease is last. */
   readonly #idle = new Map<number, PooledLease[]>();
-  #stopSweep: (() => void) | undefined;
+  #cancelCleanup: (() => void) | undefined;
 
   private constructor(store: BasicStore) {
     this.#store = store;
     this.#backend = BasicStore.backendOf(store);
     store.hold(async () => {
-      this.#stopSweep?.();
-      const revoked = this.#revokeIdle(() => true, { deadlineMs: CLOSING_MS });
+      this.#cancelCleanup?.();
+      const revoked = this.#revokeIdle(() => true, { deadlineMs: CLOSE_TIMEOUT_MS });
       // A test may close a test store that it has paused, in which neither responses nor deadlines arrive.
       if (store.clock === systemClock) await revoked;
     });
@@ -76,7 +76,7 @@ export class LeasePool {
   take(ttlSeconds: number): PooledLease | undefined {
     const idle = this.#idle.get(ttlSeconds);
     for (let lease = idle?.pop(); lease !== undefined; lease = idle?.pop()) {
-      if (!lease.isKnown && lease.granted.resumeKeepAlive()) return lease;
+      if (!lease.isExposed && lease.granted.resumeKeepAlive()) return lease;
       void this.#revoke(lease, {});
     }
     return undefined;
@@ -100,23 +100,23 @@ export class LeasePool {
   /** Takes back a lease whose renewals have been stopped. Returns false if the store is closing: the caller must then revoke the lease. */
   giveBack(lease: PooledLease): boolean {
     if (this.#store.closing.aborted) return false;
-    lease.isSwept = false;
-    const idle = this.#idle.get(lease.askedSeconds);
-    if (idle === undefined) this.#idle.set(lease.askedSeconds, [lease]);
+    lease.wasSeenIdle = false;
+    const idle = this.#idle.get(lease.requestedSeconds);
+    if (idle === undefined) this.#idle.set(lease.requestedSeconds, [lease]);
     else idle.push(lease);
-    this.#sweepLater();
+    this.#scheduleCleanup();
     return true;
   }
 
-  #sweepLater(): void {
-    this.#stopSweep ??= this.#store.clock.after(SWEEP_MS, () => this.#sweep(), true);
+  #scheduleCleanup(): void {
+    this.#cancelCleanup ??= this.#store.clock.after(CLEANUP_INTERVAL_MS, () => this.#cleanUp(), true);
   }
 
-  #sweep(): void {
-    this.#stopSweep = undefined;
-    void this.#revokeIdle(({ isSwept }) => isSwept, {});
-    for (const idle of this.#idle.values()) for (const lease of idle) lease.isSwept = true;
-    if (this.#idle.size > 0) this.#sweepLater();
+  #cleanUp(): void {
+    this.#cancelCleanup = undefined;
+    void this.#revokeIdle(({ wasSeenIdle }) => wasSeenIdle, {});
+    for (const idle of this.#idle.values()) for (const lease of idle) lease.wasSeenIdle = true;
+    if (this.#idle.size > 0) this.#scheduleCleanup();
   }
 
   /** Removes the chosen leases at once. Resolves with their number when they are revoked. */

@@ -1,11 +1,11 @@
 /** Leases: `store.leases`. */
 
-import { CALL, type CallOptions } from '../arguments/call-options.js';
-import type { Table } from '../arguments/checks.js';
-import { COMMON, type Dialect } from '../arguments/dialect.js';
+import { CALL_OPTION_CHECKS, type CallOptions } from '../arguments/call-options.js';
+import type { OptionChecks } from '../arguments/checks.js';
+import { DEFAULT_DIALECT, type Dialect } from '../arguments/dialect.js';
 import { checks } from '../arguments/kinds.js';
 import { invalid, StoreError } from '../common/errors.js';
-import { showCallers } from '../common/stacks.js';
+import { addCallerStacks } from '../common/stacks.js';
 import type { LeaseBackend, TimeToLive } from './backend.js';
 
 export interface GrantOptions extends CallOptions {
@@ -40,20 +40,25 @@ export interface Lease extends AsyncDisposable {
   stopKeepAlive(): void;
 }
 
-const GRANT: Table<GrantOptions> = { ...CALL, ttlMs: checks.storedTime(1), id: checks.leaseId, keepAlive: checks.flag };
-const TIME_TO_LIVE: Table<TimeToLiveOptions> = { ...CALL, keys: checks.flag };
-const seconds = checks.integer(1);
+const GRANT_CHECKS: OptionChecks<GrantOptions> = {
+  ...CALL_OPTION_CHECKS,
+  ttlMs: checks.ttlMs(1),
+  id: checks.leaseId,
+  keepAlive: checks.flag,
+};
+const TIME_TO_LIVE_CHECKS: OptionChecks<TimeToLiveOptions> = { ...CALL_OPTION_CHECKS, keys: checks.flag };
+const checkSeconds = checks.integer(1);
 
 export class Leases {
   static {
-    showCallers(Leases.prototype);
+    addCallerStacks(Leases.prototype);
   }
 
   readonly #backend: LeaseBackend;
   readonly #dialect: Dialect;
 
   /** Created by a Store. */
-  constructor(backend: LeaseBackend, dialect: Dialect = COMMON) {
+  constructor(backend: LeaseBackend, dialect: Dialect = DEFAULT_DIALECT) {
     this.#backend = backend;
     this.#dialect = dialect;
   }
@@ -63,12 +68,12 @@ export class Leases {
     time: number | (GrantOptions & { readonly ttlMs: number }),
     options?: Omit<GrantOptions, 'ttlMs'>,
   ): Promise<Lease> {
-    const taken = this.#dialect.options('grant', typeof time === 'number' ? options : time, GRANT);
-    const { ttlMs, id = 0n, keepAlive = true } = taken;
+    const checked = this.#dialect.options('grant', typeof time === 'number' ? options : time, GRANT_CHECKS);
+    const { ttlMs, id = 0n, keepAlive = true } = checked;
     if (typeof time === 'number' && ttlMs !== undefined) throw invalid('grant takes either seconds or ttlMs');
     if (typeof time !== 'number' && ttlMs === undefined) throw invalid('grant needs ttlMs, the time to live');
-    const ttlSeconds = typeof time === 'number' ? seconds('ttlSeconds', time) : Math.ceil((ttlMs ?? 0) / 1000);
-    const granted = await this.#backend.grant(ttlSeconds, { ...taken, id, keepAlive });
+    const ttlSeconds = typeof time === 'number' ? checkSeconds('ttlSeconds', time) : Math.ceil((ttlMs ?? 0) / 1000);
+    const granted = await this.#backend.grant(ttlSeconds, { ...checked, id, keepAlive });
     const revoke = (call?: CallOptions): Promise<void> => this.revoke(granted.id, call);
     return {
       id: granted.id,
@@ -104,26 +109,26 @@ export class Leases {
   async revoke(id: bigint, options?: CallOptions): Promise<void> {
     await this.#backend.revoke(
       this.#dialect.check(checks.leaseId, 'id', id),
-      this.#dialect.options('revoke', options, CALL),
+      this.#dialect.options('revoke', options, CALL_OPTION_CHECKS),
     );
   }
 
   /** Returns a lease's remaining time. */
   async timeToLive(id: bigint, options?: TimeToLiveOptions): Promise<TimeToLive> {
-    const { keys = false, ...call } = this.#dialect.options('timeToLive', options, TIME_TO_LIVE);
+    const { keys = false, ...call } = this.#dialect.options('timeToLive', options, TIME_TO_LIVE_CHECKS);
     return await this.#backend.timeToLive(this.#dialect.check(checks.leaseId, 'id', id), { ...call, keys });
   }
 
   /** Returns the IDs of all leases. Beyond a million, or fewer with a small heap, Quorate omits those of keys with `ttlMs`. */
   async list(options?: CallOptions): Promise<readonly bigint[]> {
-    return await this.#backend.list(this.#dialect.options('list', options, CALL));
+    return await this.#backend.list(this.#dialect.options('list', options, CALL_OPTION_CHECKS));
   }
 
   /** Renews a lease once. Returns its new TTL in seconds, or 0 if the lease does not exist. */
   async keepAliveOnce(id: bigint, options?: CallOptions): Promise<number> {
     return await this.#backend.keepAliveOnce(
       this.#dialect.check(checks.leaseId, 'id', id),
-      this.#dialect.options('keepAliveOnce', options, CALL),
+      this.#dialect.options('keepAliveOnce', options, CALL_OPTION_CHECKS),
     );
   }
 }

@@ -11,29 +11,29 @@
  * if one attempt comes from a process of that release. If the caller may not use the scoped marker, or if the request is too large with two
  * markers, the write has the shared marker alone. It is then the request that release 0.3.0 sends, and fits wherever that one did.
  */
-import { type Span, spanOf } from '../arguments/key-order.js';
+import { type KeySpan, spanOf } from '../arguments/key-order.js';
 import { isTooLarge, StoreError } from '../common/errors.js';
-import { idOf, octets } from '../common/octets.js';
+import { keyIdOf, octets } from '../common/octets.js';
 import type { Operation } from './backend.js';
 
 const PREFIX = 'quorate/once/';
 
 /** A key, or the start and the end of a range. */
-type Changed = readonly Uint8Array[];
+type ChangedRange = readonly Uint8Array[];
 
-const standIns = new WeakMap<Operation, Changed>();
+const substituteKeys = new WeakMap<Operation, ChangedRange>();
 
 /** Uses `key` instead of the operation's keys in the name of its `once` marker. A retry would not find a marker named after random keys. */
-export function markedAs(key: string, operation: Operation): Operation {
-  standIns.set(operation, [octets(key)]);
+export function withMarkerKey(key: string, operation: Operation): Operation {
+  substituteKeys.set(operation, [octets(key)]);
   return operation;
 }
 
-export class Markers {
+export class OnceMarkers {
   /**
    * False once the store has denied a request only because of the shared marker. Every further denial would add a line to the audit log.
    */
-  #mayShare = true;
+  #mayUseSharedMarker = true;
 
   /** Calls `request` with the markers of a write, and again with a single marker if the store refuses them. */
   async use<Result>(
@@ -41,24 +41,24 @@ export class Markers {
     operations: readonly Operation[],
     request: (markers: readonly Uint8Array[]) => Promise<Result>,
   ): Promise<Result> {
-    const changed = changedBy(operations, standIns);
+    const changed = changedBy(operations, substituteKeys);
     // A transaction that changes no key has no scoped marker, and repeating it does no harm.
-    const own = changed.length === 0 ? [] : [ownMarkerOf(once, changed)];
+    const own = changed.length === 0 ? [] : [scopedMarkerOf(once, changed)];
     const shared = [octets(`${PREFIX}${once}/${digestOf(changed.flat())}`)];
-    const first = this.#mayShare ? [...own, ...shared] : own;
+    const first = this.#mayUseSharedMarker ? [...own, ...shared] : own;
     try {
       return await request(first);
     } catch (error) {
-      if (!isRefusal(error)) throw error;
+      if (!mayBeCausedByMarker(error)) throw error;
       const isDenied = error.code === 'permission-denied';
       for (const markers of isDenied ? [own, shared] : [shared, own]) {
         if (markers === first) continue;
         try {
           const result = await request(markers);
-          if (isDenied) this.#mayShare = markers === shared;
+          if (isDenied) this.#mayUseSharedMarker = markers === shared;
           return result;
         } catch (next) {
-          if (!isRefusal(next)) throw next;
+          if (!mayBeCausedByMarker(next)) throw next;
         }
       }
       throw error;
@@ -67,12 +67,12 @@ export class Markers {
 }
 
 /** Whether a request was not applied for a reason that one of its markers may have caused. */
-function isRefusal(error: unknown): error is StoreError {
+function mayBeCausedByMarker(error: unknown): error is StoreError {
   if (!(error instanceof StoreError) || error.outcome === 'unknown') return false;
   return error.code === 'permission-denied' || isTooLarge(error);
 }
 
-function ownMarkerOf(once: string, changed: readonly Changed[]): Uint8Array {
+function scopedMarkerOf(once: string, changed: readonly ChangedRange[]): Uint8Array {
   const ranges = changed.map(([key, rangeEnd]) =>
     [key, rangeEnd].flatMap((bound) => (bound?.length ? [escaped(bound, /[%,|#]/g)] : [])).join('|'),
   );
@@ -81,7 +81,7 @@ function ownMarkerOf(once: string, changed: readonly Changed[]): Uint8Array {
 }
 
 function escaped(bytes: Uint8Array, separators: RegExp): string {
-  return idOf(bytes).replace(separators, (char) => `%${char.charCodeAt(0).toString(16)}`);
+  return keyIdOf(bytes).replace(separators, (char) => `%${char.charCodeAt(0).toString(16)}`);
 }
 
 /** Hashes keys. The result is the concatenation of two FNV-1a hashes with different seeds. */
@@ -98,15 +98,15 @@ function digestOf(keys: readonly Uint8Array[]): string {
 }
 
 /** Like changedBy(), but returns spans, which can be compared with keys. */
-export function spansChangedBy(operations: readonly Operation[]): readonly Span[] {
+export function spansChangedBy(operations: readonly Operation[]): readonly KeySpan[] {
   return changedBy(operations).map(([key, rangeEnd]) => spanOf({ key, rangeEnd }));
 }
 
 /** Returns the keys and ranges that the operations may change, in any branch. */
 export function changedBy(
   operations: readonly Operation[],
-  replaced?: WeakMap<Operation, Changed>,
-): readonly Changed[] {
+  replaced?: WeakMap<Operation, ChangedRange>,
+): readonly ChangedRange[] {
   return operations.flatMap((operation) => {
     const standIn = replaced?.get(operation);
     if (standIn !== undefined) return [standIn];

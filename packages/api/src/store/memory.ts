@@ -6,66 +6,69 @@ import { StoreError } from '../common/errors.js';
 /** A period that expires by either clock: the monotonic clock stops while the machine is suspended, and the wall clock can be set back. */
 export class Period {
   readonly #clock: Clock;
-  readonly #endsMs: number;
-  readonly #endsAtMs: number;
+  readonly #monotonicEndMs: number;
+  readonly #wallEndMs: number;
 
   constructor(clock: Clock, lengthMs: number) {
     this.#clock = clock;
-    this.#endsMs = clock.nowMs() + lengthMs;
-    this.#endsAtMs = clock.dateMs() + lengthMs;
+    this.#monotonicEndMs = clock.nowMs() + lengthMs;
+    this.#wallEndMs = clock.dateMs() + lengthMs;
   }
 
   get isOver(): boolean {
-    return this.#clock.nowMs() >= this.#endsMs || this.#clock.dateMs() >= this.#endsAtMs;
+    return this.#clock.nowMs() >= this.#monotonicEndMs || this.#clock.dateMs() >= this.#wallEndMs;
   }
 }
 
-interface Shared {
+interface SharedLease {
   readonly lease: Promise<bigint>;
   /** The period during which new keys may be attached to the lease. */
   readonly period: Period;
 }
 
-export class Memory {
+export class SharedLeases {
   readonly #grant: (ttlMs: number) => Promise<bigint>;
   readonly #clock: Clock;
-  readonly #leastMs: number;
-  #shared: Shared | undefined;
+  readonly #lifetimeMsMin: number;
+  #current: SharedLease | undefined;
 
   /**
    * `lifetimeMsMin` is the minimum lifetime, in milliseconds, of a key attached to one of the shared leases. The maximum is twice as long.
    */
-  constructor(grant: (ttlMs: number) => Promise<bigint>, clock: Clock, leastMs: number) {
+  constructor(grant: (ttlMs: number) => Promise<bigint>, clock: Clock, lifetimeMsMin: number) {
     this.#grant = grant;
     this.#clock = clock;
-    this.#leastMs = leastMs;
+    this.#lifetimeMsMin = lifetimeMsMin;
   }
 
   /**
    * Calls `write` with the current shared lease. If that lease no longer exists, retries once with a new lease. The `remaining` callback
    * returns the caller's remaining timeout and abort signal.
    */
-  async use<Result>(left: () => Bounds, write: (lease: bigint) => Promise<Result>): Promise<Result> {
-    const shared = this.#present();
+  async use<Result>(remaining: () => Bounds, write: (lease: bigint) => Promise<Result>): Promise<Result> {
+    const shared = this.#currentOrNew();
     // Apply the caller's timeout and abort signal only to this wait. The request for the lease must go on, because other callers share it.
-    const lease = await bounded(this.#clock, left(), 'rejected', () => shared.lease);
+    const lease = await bounded(this.#clock, remaining(), 'rejected', () => shared.lease);
     try {
       return await write(lease);
     } catch (error) {
       // Retry only if the store no longer has the lease, for example because the cluster was restored from a backup.
       if (!(error instanceof StoreError) || error.code !== 'lease-not-found') throw error;
-      if (this.#shared === shared) this.#shared = undefined;
-      const next = this.#present();
-      return await write(await bounded(this.#clock, left(), 'rejected', () => next.lease));
+      if (this.#current === shared) this.#current = undefined;
+      const next = this.#currentOrNew();
+      return await write(await bounded(this.#clock, remaining(), 'rejected', () => next.lease));
     }
   }
 
-  #present(): Shared {
-    if (this.#shared?.period.isOver === false) return this.#shared;
-    const shared = { period: new Period(this.#clock, this.#leastMs), lease: this.#grant(2 * this.#leastMs) };
-    this.#shared = shared;
+  #currentOrNew(): SharedLease {
+    if (this.#current?.period.isOver === false) return this.#current;
+    const shared = {
+      period: new Period(this.#clock, this.#lifetimeMsMin),
+      lease: this.#grant(2 * this.#lifetimeMsMin),
+    };
+    this.#current = shared;
     shared.lease.catch(() => {
-      if (this.#shared === shared) this.#shared = undefined;
+      if (this.#current === shared) this.#current = undefined;
     });
     return shared;
   }

@@ -3,7 +3,7 @@
  * (docs/internals/decisions/0041-client-sessions.md). The client, an embedded member and the simulator all run this code, so it has no
  * sockets and no timers.
  */
-import { NONCE_BOUND, type Ticket } from '@quorate/proto/tickets';
+import { NONCE_BOUND, type RequestId } from '@quorate/proto/tickets';
 import type { Clock } from '../common/clock.js';
 
 /**
@@ -18,11 +18,11 @@ const PROBE_MS_MAX = 60_000;
 const RENEWALS_MAX = 2;
 
 /** The failure of one attempt, classified for the retry decision. */
-export type Setback =
+export type AttemptFailure =
   /** The attempt may have been applied, or may yet be. `isTransient` says that a retry could get a response. */
-  | { readonly kind: 'unknown'; readonly isPassing: boolean }
+  | { readonly kind: 'unknown'; readonly isTransient: boolean }
   /** The attempt was not applied, which says nothing about earlier ones. */
-  | { readonly kind: 'refused'; readonly isPassing: boolean }
+  | { readonly kind: 'refused'; readonly isTransient: boolean }
   /** The store has recorded this error under the write's request id. */
   | { readonly kind: 'final' }
   /** The server does not support request ids. */
@@ -42,7 +42,7 @@ export type RetryVerdict = 'resend' | 'retry' | 'fail' | 'unknown';
 class Session {
   readonly id: number;
   readonly sinceMs: number;
-  lowest = 0;
+  lowestPending = 0;
   #next = 0;
   /** The finished sequence numbers above `lowestPending`. Most writes finish in order, and never enter this set. */
   readonly #released = new Set<number>();
@@ -57,9 +57,9 @@ class Session {
   }
 
   release(number: number): void {
-    if (number > this.lowest) this.#released.add(number);
-    else this.lowest += 1;
-    while (this.#released.size > 0 && this.#released.delete(this.lowest)) this.lowest += 1;
+    if (number > this.lowestPending) this.#released.add(number);
+    else this.lowestPending += 1;
+    while (this.#released.size > 0 && this.#released.delete(this.lowestPending)) this.lowestPending += 1;
   }
 }
 
@@ -70,11 +70,11 @@ function randomId(): number {
 }
 
 /** Manages one client's sessions, and issues the request ids of its writes. */
-export class Numbering {
+export class RequestIdIssuer {
   readonly #clock: Pick<Clock, 'nowMs' | 'dateMs'>;
   readonly #newId: () => number;
   #session: Session | undefined;
-  #usedMs = 0;
+  #lastUsedMs = 0;
   /** The cluster's wall-clock time minus this machine's, as learned from a `session-lost` error. */
   #offsetMs = 0;
   /** Current backoff, or 0 unless the last request id was refused as unsupported. Until `#probeDueMs`, writes then go without one. */
@@ -89,18 +89,18 @@ export class Numbering {
   }
 
   /** Begins a write. The caller must call its end(). */
-  begin(): NumberedWrite {
+  begin(): DeduplicatedWrite {
     const nowMs = this.#clock.nowMs();
     // Derive the nonce from nanoseconds, because two clones of a process may generate the same random numbers.
     const nonce = Math.floor(Math.abs(nowMs % 1_000) * 1e6) % NONCE_BOUND;
-    if (nowMs < this.#probeDueMs) return new NumberedWrite(this, undefined, nonce);
+    if (nowMs < this.#probeDueMs) return new DeduplicatedWrite(this, undefined, nonce);
     if (this.#probeMs > 0) {
       this.#probeMs = Math.min(2 * this.#probeMs, PROBE_MS_MAX);
       this.#probeDueMs = nowMs + this.#probeMs;
     }
-    if (nowMs - this.#usedMs > IDLE_MS_MAX) this.#session = undefined;
-    this.#usedMs = nowMs;
-    return new NumberedWrite(this, this.#current, nonce);
+    if (nowMs - this.#lastUsedMs > IDLE_MS_MAX) this.#session = undefined;
+    this.#lastUsedMs = nowMs;
+    return new DeduplicatedWrite(this, this.#current, nonce);
   }
 
   get #current(): Session {
@@ -118,14 +118,14 @@ export class Numbering {
   }
 
   /** Records that the cluster supports request ids. */
-  accepted(): void {
+  markSupported(): void {
     this.isSupported = true;
     this.#probeMs = 0;
     this.#probeDueMs = Number.NEGATIVE_INFINITY;
   }
 
   /** Records that a server does not support request ids. */
-  unsupported(): void {
+  markUnsupported(): void {
     this.isSupported = false;
     if (this.#probeMs > 0) return;
     this.#probeMs = PROBE_MS;
@@ -134,80 +134,80 @@ export class Numbering {
 }
 
 /** The retry state of one write. Its attempts run one at a time. */
-export class NumberedWrite {
+export class DeduplicatedWrite {
   /** Whether an attempt may have been applied. The write then keeps its request id, and only the store's response settles its outcome. */
-  isInDoubt = false;
-  readonly #numbering: Numbering;
+  isOutcomeUnknown = false;
+  readonly #issuer: RequestIdIssuer;
   readonly #nonce: number;
   #session: Session | undefined;
-  #number = 0;
+  #sequenceNumber = 0;
   #renewals = 0;
 
-  constructor(numbering: Numbering, session: Session | undefined, nonce: number) {
-    this.#numbering = numbering;
+  constructor(issuer: RequestIdIssuer, session: Session | undefined, nonce: number) {
+    this.#issuer = issuer;
     this.#nonce = nonce;
-    this.#join(session);
+    this.#switchSession(session);
   }
 
-  #join(session: Session | undefined): void {
-    this.#session?.release(this.#number);
+  #switchSession(session: Session | undefined): void {
+    this.#session?.release(this.#sequenceNumber);
     this.#session = session;
-    this.#number = session?.take() ?? 0;
+    this.#sequenceNumber = session?.take() ?? 0;
   }
 
   /** The request id of the next attempt. Without one, the attempt is an ordinary write. */
-  get ticket(): Ticket | undefined {
+  get requestId(): RequestId | undefined {
     const session = this.#session;
     if (session === undefined) return undefined;
     return {
       session: session.id,
       sinceMs: session.sinceMs,
-      number: this.#number,
-      lowest: session.lowest,
+      number: this.#sequenceNumber,
+      lowest: session.lowestPending,
       nonce: this.#nonce,
     };
   }
 
   /** Whether the store is expected to deduplicate a retry and return the original result. */
-  get isRecognised(): boolean {
-    return this.#session !== undefined && this.#numbering.isSupported;
+  get isDeduplicated(): boolean {
+    return this.#session !== undefined && this.#issuer.isSupported;
   }
 
   succeeded(): void {
-    if (this.#session !== undefined) this.#numbering.accepted();
+    if (this.#session !== undefined) this.#issuer.markSupported();
   }
 
-  failed(setback: Setback): RetryVerdict {
+  failed(failure: AttemptFailure): RetryVerdict {
     const session = this.#session;
-    switch (setback.kind) {
+    switch (failure.kind) {
       case 'unknown':
-        this.isInDoubt = true;
-        return session !== undefined && setback.isPassing ? 'retry' : 'unknown';
+        this.isOutcomeUnknown = true;
+        return session !== undefined && failure.isTransient ? 'retry' : 'unknown';
       case 'refused':
-        if (setback.isPassing) return 'retry';
-        return this.isInDoubt ? 'unknown' : 'fail';
+        if (failure.isTransient) return 'retry';
+        return this.isOutcomeUnknown ? 'unknown' : 'fail';
       case 'final':
         this.succeeded();
         return 'fail';
       case 'unsupported':
         // A member that lags behind an upgrade refuses a request id that another member may have accepted.
-        if (this.isInDoubt) return this.isRecognised ? 'retry' : 'unknown';
+        if (this.isOutcomeUnknown) return this.isDeduplicated ? 'retry' : 'unknown';
         if (session === undefined) return 'fail';
-        this.#numbering.unsupported();
-        this.#join(undefined);
+        this.#issuer.markUnsupported();
+        this.#switchSession(undefined);
         return 'resend';
       case 'session-lost':
         break;
     }
-    if (this.isInDoubt) return 'unknown';
+    if (this.isOutcomeUnknown) return 'unknown';
     if (session === undefined) return 'fail';
     this.#renewals += 1;
-    this.#join(this.#renewals > RENEWALS_MAX ? undefined : this.#numbering.renew(session, setback.openingMs));
+    this.#switchSession(this.#renewals > RENEWALS_MAX ? undefined : this.#issuer.renew(session, failure.openingMs));
     return 'resend';
   }
 
   /** Lets the store drop the result, and refuse any late attempt. */
   end(): void {
-    this.#join(undefined);
+    this.#switchSession(undefined);
   }
 }

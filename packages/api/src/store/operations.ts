@@ -1,12 +1,12 @@
 /** Conditions and operations of transactions. */
 import type { MessageInit, PutRequest } from '@quorate/proto';
-import type { Table } from '../arguments/checks.js';
+import type { OptionChecks } from '../arguments/checks.js';
 import { checks } from '../arguments/kinds.js';
 import {
-  type Known,
+  type KnownKeys,
   rangeOfKeys,
   readRangeOf,
-  SELECTION,
+  SELECTION_CHECKS,
   type Selecting,
   type SelectingKeys,
   type SelectionOptions,
@@ -16,7 +16,7 @@ import { isPlain } from '../common/copy.js';
 import { invalid } from '../common/errors.js';
 import { jsonOf } from '../common/json.js';
 import type { Condition, Operation } from './backend.js';
-import { amountFor, amountOf, rangeFor, rangeOfSum, within } from './bounded-increments.js';
+import { amountFor, amountOf, boundsFor, boundsOfSum, withBounds } from './bounded-increments.js';
 
 export type Comparison = '=' | '!=' | '<' | '>';
 
@@ -63,8 +63,8 @@ export const when: Conditions = {
     condition(keys, comparison, { target: 'MOD', modRevision: checks.count('modRevision', modRevision) }),
   lease: (keys, comparison, lease) =>
     condition(keys, comparison, { target: 'LEASE', lease: checks.leaseId('lease', lease) }),
-  exists: (one) => condition(checks.givenKey('key', one), '>', { target: 'CREATE', createRevision: 0 }),
-  absent: (one) => condition(checks.givenKey('key', one), '=', { target: 'CREATE', createRevision: 0 }),
+  exists: (one) => condition(checks.nonEmptyKey('key', one), '>', { target: 'CREATE', createRevision: 0 }),
+  absent: (one) => condition(checks.nonEmptyKey('key', one), '=', { target: 'CREATE', createRevision: 0 }),
 };
 
 export interface PutSettings {
@@ -78,23 +78,23 @@ export interface PutSettings {
   readonly ttlMs?: number;
 }
 
-export const PUT: Table<PutSettings> = {
+export const PUT_CHECKS: OptionChecks<PutSettings> = {
   lease: checks.leaseId,
   keepLease: checks.flag,
   previous: checks.flag,
-  ttlMs: checks.storedTime(1),
+  ttlMs: checks.ttlMs(1),
 };
 
 /**
  * Turns unknown or conflicting put options into a compile error. A conflict between fields that the caller's type declares as optional is
  * caught only at run time.
  */
-type Putting<Given> = [Given] extends [
+type ValidPutSettings<Given> = [Given] extends [
   | { readonly lease: bigint; readonly keepLease: true }
   | ({ readonly ttlMs: number } & ({ readonly lease: bigint } | { readonly keepLease: true })),
 ]
   ? { readonly lease?: 0n; readonly ttlMs?: undefined }
-  : { readonly [Name in Exclude<Known<Given>, keyof PutSettings>]: never };
+  : { readonly [Name in Exclude<KnownKeys<Given>, keyof PutSettings>]: never };
 
 export interface UpdateSettings {
   /**
@@ -104,7 +104,7 @@ export interface UpdateSettings {
   readonly ttlMs?: number | undefined;
 }
 
-const UPDATE: Table<UpdateSettings> = { ttlMs: PUT.ttlMs };
+const UPDATE_CHECKS: OptionChecks<UpdateSettings> = { ttlMs: PUT_CHECKS.ttlMs };
 
 /** Settings of an increment. One that would pass a bound fails with the code `out-of-bounds`, and its transaction writes nothing. */
 export interface IncrementSettings extends UpdateSettings {
@@ -115,8 +115,11 @@ export interface IncrementSettings extends UpdateSettings {
 }
 
 const anyNumber = checks.integer(Number.MIN_SAFE_INTEGER);
-export const INCREMENT_SETTINGS: Table<IncrementSettings> = { ...UPDATE, min: anyNumber, max: anyNumber };
-const INCREMENT_BY: Table<IncrementSettings & { readonly by?: number }> = { ...INCREMENT_SETTINGS, by: anyNumber };
+export const INCREMENT_SETTINGS: OptionChecks<IncrementSettings> = { ...UPDATE_CHECKS, min: anyNumber, max: anyNumber };
+const INCREMENT_BY_CHECKS: OptionChecks<IncrementSettings & { readonly by?: number }> = {
+  ...INCREMENT_SETTINGS,
+  by: anyNumber,
+};
 
 /** A JSON Merge Patch, as an object or as JSON text. Properties set to null are removed. */
 export type JsonPatch = object | string;
@@ -128,8 +131,8 @@ export interface RangeSettings extends SelectionOptions {
   readonly countOnly?: boolean;
 }
 
-const RANGE: Table<RangeSettings> = {
-  ...SELECTION,
+const RANGE_CHECKS: OptionChecks<RangeSettings> = {
+  ...SELECTION_CHECKS,
   limit: checks.count,
   revision: checks.count,
   keysOnly: checks.flag,
@@ -141,7 +144,7 @@ export interface DeleteSettings {
   readonly previous?: boolean;
 }
 
-const DELETE: Table<DeleteSettings> = { previous: checks.flag };
+const DELETE_CHECKS: OptionChecks<DeleteSettings> = { previous: checks.flag };
 
 export interface Operations {
   /** Reads one key. */
@@ -149,7 +152,11 @@ export interface Operations {
   /** Reads a range. If none of `key`, `prefix`, `from` and `to` is set, reads every key. */
   readonly range: <Given extends Selecting<Given, RangeSettings>>(settings?: Given) => Operation;
   /** Writes a value. */
-  readonly put: <Given extends PutSettings>(key: Bytes, value: Bytes, settings?: Given & Putting<Given>) => Operation;
+  readonly put: <Given extends PutSettings>(
+    key: Bytes,
+    value: Bytes,
+    settings?: Given & ValidPutSettings<Given>,
+  ) => Operation;
   /** Adds `by`, default 1, to a number that is stored as text. A missing key counts as 0. `by` may be one of the settings, as in `kv.increment()`. */
   readonly increment: {
     (key: Bytes, settings: IncrementSettings & { readonly by?: number }): Operation;
@@ -173,27 +180,27 @@ export interface Operations {
 export const op: Operations = {
   get: (one) => ({ requestRange: { key: checks.key('key', one) } }),
   range: (given) => {
-    const taken = checks.optionsOf('range', given, RANGE);
-    const { key, rangeEnd } = readRangeOf('range', taken);
-    const { limit, revision, keysOnly, countOnly } = taken;
+    const checked = checks.optionsOf('range', given, RANGE_CHECKS);
+    const { key, rangeEnd } = readRangeOf('range', checked);
+    const { limit, revision, keysOnly, countOnly } = checked;
     return { requestRange: { key, rangeEnd, limit, revision, keysOnly, countOnly } };
   },
   put: (one, value, given) =>
-    putOf(checks.key('key', one), checks.bytes('value', value), checks.optionsOf('put', given, PUT)),
+    putOf(checks.key('key', one), checks.bytes('value', value), checks.optionsOf('put', given, PUT_CHECKS)),
   increment: (one: Bytes, second?: number | IncrementSettings, third?: IncrementSettings) => {
     // A promise that was not awaited, or an instance of a class for money, must fail as an amount, and not pass as empty settings.
     const { by: amount, ...settings } =
       isPlain(second) && third === undefined
-        ? checks.optionsOf('increment', second, INCREMENT_BY)
+        ? checks.optionsOf('increment', second, INCREMENT_BY_CHECKS)
         : { ...checks.optionsOf('increment', third, INCREMENT_SETTINGS), by: second };
     const by = amountFor(checks.optional(anyNumber)('by', amount), settings);
-    return within(rangeFor(by, settings), updateOf('INCREMENT', one, String(by), settings));
+    return withBounds(boundsFor(by, settings), updateOf('INCREMENT', one, String(by), settings));
   },
   append: (one, value, given) =>
-    updateOf('APPEND', one, checks.bytes('value', value), checks.optionsOf('append', given, UPDATE)),
-  merge: (one, patch, given) => updateOf('MERGE', one, patchOf(patch), checks.optionsOf('merge', given, UPDATE)),
+    updateOf('APPEND', one, checks.bytes('value', value), checks.optionsOf('append', given, UPDATE_CHECKS)),
+  merge: (one, patch, given) => updateOf('MERGE', one, patchOf(patch), checks.optionsOf('merge', given, UPDATE_CHECKS)),
   delete: (keys, given) => {
-    const { previous } = checks.optionsOf('delete', given, DELETE);
+    const { previous } = checks.optionsOf('delete', given, DELETE_CHECKS);
     const { key, rangeEnd } = rangeOfKeys('delete', keys);
     return { requestDeleteRange: { key, rangeEnd, prevKv: previous } };
   },
@@ -209,15 +216,18 @@ export function putOf(
   const { lease, keepLease, previous, ttlMs } = settings;
   if (ttlMs === undefined) return { requestPut: { key: name, value, lease, ignoreLease: keepLease, prevKv: previous } };
   checkLifetime(settings);
-  return { requestPut: { key: name, value, prevKv: previous, ttlMs: Math.ceil(ttlMs), ...REFUSED_ELSEWHERE } };
+  return { requestPut: { key: name, value, prevKv: previous, ttlMs: Math.ceil(ttlMs), ...REJECTED_BY_ETCD } };
 }
 
 /**
  * Returns one increment that does what two of the same key would do in sequence. Only the first can create the key, so its `ttlMs` counts.
  */
-export function sumOf({ requestPut: first = {} }: Operation, { requestPut: second = {} }: Operation): Operation {
+export function mergeIncrements(
+  { requestPut: first = {} }: Operation,
+  { requestPut: second = {} }: Operation,
+): Operation {
   const sum = op.increment(first.key ?? '', amountOf(first) + amountOf(second), { ttlMs: first.ttlMs });
-  return within(rangeOfSum(first, second), sum);
+  return withBounds(boundsOfSum(first, second), sum);
 }
 
 /** Whether the caller has set `lease`, `keepLease` or `ttlMs`. */
@@ -237,7 +247,7 @@ export function checkLifetime({ lease, keepLease, ttlMs }: PutSettings): void {
  * The client adds the pair to every put that uses Quorate's `ttlMs` or `change` extension. Otherwise, a server without these extensions
  * would accept the put and silently ignore the extension.
  */
-const REFUSED_ELSEWHERE = { lease: 1n, ignoreLease: true } as const;
+const REJECTED_BY_ETCD = { lease: 1n, ignoreLease: true } as const;
 
 function updateOf(
   change: 'INCREMENT' | 'APPEND' | 'MERGE',
@@ -247,12 +257,12 @@ function updateOf(
 ): Operation {
   const expiry = ttlMs === undefined ? {} : { ttlMs: Math.ceil(ttlMs) };
   const value = checks.bytes('value', operand);
-  return { requestPut: { key: checks.key('key', one), value, change, ...expiry, ...REFUSED_ELSEWHERE } };
+  return { requestPut: { key: checks.key('key', one), value, change, ...expiry, ...REJECTED_BY_ETCD } };
 }
 
 function patchOf(patch: unknown): string {
   const isObject = typeof patch === 'object' && !ArrayBuffer.isView(patch);
   const json = isObject ? jsonOf('the patch', patch) : patch;
   if (typeof json === 'string' && json.trimStart().startsWith('{')) return json;
-  throw checks.wrong('the patch', patch, 'an object with the properties to change, or its JSON');
+  throw checks.invalidValue('the patch', patch, 'an object with the properties to change, or its JSON');
 }

@@ -1,8 +1,8 @@
 /** Finds the key for which a store has refused a transaction. etcd's errors name none. */
-import { contains, type Span } from '../arguments/key-order.js';
+import { contains, type KeySpan } from '../arguments/key-order.js';
 import { StoreError, withDetail } from '../common/errors.js';
-import { listed, textOfId } from '../common/key-texts.js';
-import { idOf } from '../common/octets.js';
+import { formatNameList, textOfId } from '../common/key-texts.js';
+import { keyIdOf } from '../common/octets.js';
 import type { Operation } from './backend.js';
 import { spansChangedBy } from './markers.js';
 
@@ -16,13 +16,13 @@ export function withRefusedKey(error: unknown, ...branches: readonly (readonly O
 function detailOf(message: string, branches: readonly (readonly Operation[])[]): string | undefined {
   if (message.includes('duplicate key')) {
     const keys = branches.flatMap(duplicatesIn).map(textOfId);
-    return keys.length === 0 ? undefined : `only one operation may write ${listed(keys)}`;
+    return keys.length === 0 ? undefined : `only one operation may write ${formatNameList(keys)}`;
   }
   if (!message.includes('key not found')) return undefined;
   const keys = leavesOf(branches.flat()).flatMap(({ requestPut: put }) =>
-    put?.key !== undefined && put.ignoreLease === true && !put.lease ? [textOfId(idOf(put.key))] : [],
+    put?.key !== undefined && put.ignoreLease === true && !put.lease ? [textOfId(keyIdOf(put.key))] : [],
   );
-  return keys.length === 0 ? undefined : `keepLease needs a key that exists, and was given for ${listed(keys)}`;
+  return keys.length === 0 ? undefined : `keepLease needs a key that exists, and was given for ${formatNameList(keys)}`;
 }
 
 function branchesOf({ requestTxn }: Operation): readonly (readonly Operation[])[] {
@@ -33,7 +33,7 @@ function leavesOf(operations: readonly Operation[]): readonly Operation[] {
   return operations.flatMap((one) => (one.requestTxn === undefined ? [one] : leavesOf(branchesOf(one).flat())));
 }
 
-function spansOf(operation: Operation, kind: keyof Operation): readonly Span[] {
+function spansOf(operation: Operation, kind: keyof Operation): readonly KeySpan[] {
   return spansChangedBy(leavesOf([operation]).filter((leaf) => leaf[kind] !== undefined));
 }
 

@@ -11,9 +11,9 @@ import type { Backend, RangeResult } from './backend.js';
 /** Maximum number of ranges in one request. This is etcd's default limit on the operations of a transaction. */
 export const REQUEST_RANGES_MAX = 128;
 /** Milliseconds after which a read asks for a quorum again. A member that is cut off would otherwise never learn of a revoked permission. */
-const CONFIRMED_MS = 1_000;
+const QUORUM_READ_INTERVAL_MS = 1_000;
 
-export type RangeFound = Omit<RangeResult, 'revision'>;
+export type RangeData = Omit<RangeResult, 'revision'>;
 type Send<Result> = (revision: number, isSerializable: boolean) => Promise<Result>;
 
 export class RevisionReads {
@@ -22,7 +22,7 @@ export class RevisionReads {
   readonly #backend: Backend;
   readonly #isSerializable: boolean;
   /** The member that served the last linearizable read, and the time at which that read began. */
-  #confirmed: { readonly source: unknown; readonly atMs: number } | undefined;
+  #lastQuorumRead: { readonly source: unknown; readonly atMs: number } | undefined;
 
   /** With `isSerializable`, not even the first read asks for a quorum. */
   constructor(backend: Backend, revision: number = 0, isSerializable: boolean = false) {
@@ -32,9 +32,9 @@ export class RevisionReads {
   }
 
   async read<Result extends { readonly revision: number }>(send: Send<Result>): Promise<Result> {
-    const [confirmed, atMs] = [this.#confirmed, this.#backend.clock.nowMs()];
-    if (confirmed?.source !== undefined && atMs < confirmed.atMs + CONFIRMED_MS) {
-      const local = await send(this.revision, true).catch(unlessBehind);
+    const [confirmed, atMs] = [this.#lastQuorumRead, this.#backend.clock.nowMs()];
+    if (confirmed?.source !== undefined && atMs < confirmed.atMs + QUORUM_READ_INTERVAL_MS) {
+      const local = await send(this.revision, true).catch(ignoreLagError);
       // After a failover, the response comes from a member that may have missed the revocation of a permission.
       if (local !== undefined && this.#backend.readSource?.() === confirmed.source) return local;
     }
@@ -42,19 +42,19 @@ export class RevisionReads {
     const result = await send(this.revision, this.#isSerializable);
     this.revision ||= result.revision;
     const isConfirmed = !this.#isSerializable && this.#backend.readSource?.() === source;
-    this.#confirmed = isConfirmed ? { source, atMs } : undefined;
+    this.#lastQuorumRead = isConfirmed ? { source, atMs } : undefined;
     return result;
   }
 
   /** Reads any number of ranges with few requests. */
-  async ranges(ranges: readonly MessageInit<RangeRequest>[], left: () => Bounds): Promise<readonly RangeFound[]> {
-    const found: RangeFound[] = [];
+  async ranges(ranges: readonly MessageInit<RangeRequest>[], remaining: () => Bounds): Promise<readonly RangeData[]> {
+    const found: RangeData[] = [];
     for (let from = 0; from < ranges.length; from += REQUEST_RANGES_MAX) {
       const some = ranges.slice(from, from + REQUEST_RANGES_MAX);
       const { results } = await this.read((revision, serializable) =>
         this.#backend.txn(
           { success: some.map((range) => ({ requestRange: { revision, serializable, ...range } })) },
-          left(),
+          remaining(),
         ),
       );
       for (const result of results) if (result.kind === 'range') found.push(result);
@@ -64,6 +64,6 @@ export class RevisionReads {
 }
 
 /** A member that lags may lack the revision, or a permission that was just granted. A linearizable read makes it catch up. */
-function unlessBehind(error: unknown): undefined {
+function ignoreLagError(error: unknown): undefined {
   if (!(error instanceof StoreError) || (error.code !== 'future-revision' && error.kind !== 'denied')) throw error;
 }

@@ -1,18 +1,18 @@
 /** Transactions: operations that run in one revision, depending on conditions. */
 
-import { CALL, type CallOptions } from '../arguments/call-options.js';
-import type { Table } from '../arguments/checks.js';
-import { COMMON, type Dialect } from '../arguments/dialect.js';
+import { CALL_OPTION_CHECKS, type CallOptions } from '../arguments/call-options.js';
+import type { OptionChecks } from '../arguments/checks.js';
+import { DEFAULT_DIALECT, type Dialect } from '../arguments/dialect.js';
 import { checks } from '../arguments/kinds.js';
 import { isUint8Array } from '../arguments/values.js';
-import { showCallers } from '../common/stacks.js';
+import { addCallerStacks } from '../common/stacks.js';
 import type { Condition, Operation, TxnResult } from './backend.js';
 import { withRefusedKey } from './refused-keys.js';
-import { GUARDS, type Guards, type TxnSender } from './writes.js';
+import { GUARD_CHECKS, type Guards, type TxnSender } from './writes.js';
 
 export interface CommitOptions extends CallOptions, Guards {}
 
-export const COMMIT: Table<CommitOptions> = { ...CALL, ...GUARDS };
+export const COMMIT_CHECKS: OptionChecks<CommitOptions> = { ...CALL_OPTION_CHECKS, ...GUARD_CHECKS };
 
 const OPERATIONS = ['requestPut', 'requestRange', 'requestDeleteRange', 'requestTxn'] as const;
 
@@ -22,7 +22,7 @@ const OPERATIONS = ['requestPut', 'requestRange', 'requestDeleteRange', 'request
  */
 export class Txn {
   static {
-    showCallers(Txn.prototype);
+    addCallerStacks(Txn.prototype);
   }
 
   readonly #writes: TxnSender;
@@ -32,7 +32,7 @@ export class Txn {
   readonly #failure: Operation[] = [];
 
   /** Created by Store.txn(). */
-  constructor(writes: TxnSender, dialect: Dialect = COMMON) {
+  constructor(writes: TxnSender, dialect: Dialect = DEFAULT_DIALECT) {
     this.#writes = writes;
     this.#dialect = dialect;
   }
@@ -61,10 +61,10 @@ export class Txn {
    * its id, unless `otherwise()` writes.
    */
   async commit(options?: CommitOptions): Promise<TxnResult> {
-    const taken = this.#dialect.options('commit', options, COMMIT);
+    const checked = this.#dialect.options('commit', options, COMMIT_CHECKS);
     const transaction = { compare: this.#compare, success: this.#success, failure: this.#failure };
     try {
-      const { revision, succeeded, results, first } = await this.#writes.run(transaction, taken);
+      const { revision, succeeded, results, first } = await this.#writes.run(transaction, checked);
       return first === undefined ? { revision, succeeded, results } : { revision, succeeded, results, repeated: true };
     } catch (error) {
       throw withRefusedKey(error, this.#success, this.#failure);
@@ -73,13 +73,13 @@ export class Txn {
 }
 
 export function checkedCondition(condition: Condition): Condition {
-  if (!isUint8Array(condition?.key)) throw checks.wrong('a condition', condition, 'one made with `when`');
+  if (!isUint8Array(condition?.key)) throw checks.invalidValue('a condition', condition, 'one made with `when`');
   return condition;
 }
 
 export function checkedOperation(operation: Operation): Operation {
   if (!OPERATIONS.some((name) => operation?.[name] !== undefined)) {
-    throw checks.wrong(
+    throw checks.invalidValue(
       'an operation',
       operation,
       operation instanceof Promise ? 'its result: await it' : 'one made with `op`',

@@ -8,10 +8,10 @@
 
 import type { MessageInit, TxnRequest } from '@quorate/proto';
 import type { CallOptions } from '../arguments/call-options.js';
-import { budget } from '../common/bounds.js';
+import { shareDeadline } from '../common/bounds.js';
 import type { Backend, Operation, TxnResult } from './backend.js';
 import { withBoundedKey } from './bounded-increments.js';
-import { EmulatedWrite, type Note } from './emulated-write.js';
+import { EmulatedWrite, type ValueCopy } from './emulated-write.js';
 import { Extension } from './extension.js';
 import type { Leases } from './leases.js';
 
@@ -34,7 +34,7 @@ function* extensionsOf({ success = [], failure = [] }: MessageInit<TxnRequest>):
   }
 }
 
-export class Updates {
+export class ExtendedPuts {
   readonly #backend: Backend;
   readonly #leases: Leases;
   readonly #extension: Extension;
@@ -50,13 +50,13 @@ export class Updates {
    *
    * `note` asks for a computed value to be copied to other keys. No server can do that, so a call with `note` is always emulated.
    */
-  async txn(request: MessageInit<TxnRequest>, call: CallOptions, note?: Note): Promise<TxnResult> {
+  async txn(request: MessageInit<TxnRequest>, call: CallOptions, note?: ValueCopy): Promise<TxnResult> {
     if (!hasExtensions(request)) return await this.#backend.txn(request, call);
-    const left = budget(this.#backend.clock, call);
+    const remaining = shareDeadline(this.#backend.clock, call);
     try {
       const result = note === undefined ? await this.#extension.use(() => this.#backend.txn(request, call)) : undefined;
       if (result !== undefined) return result;
-      const write = { request, extended: [...extensionsOf(request)], note, left };
+      const write = { request, extended: [...extensionsOf(request)], note, remaining };
       return await new EmulatedWrite(this.#backend, this.#leases, write).run();
     } catch (error) {
       throw withBoundedKey(error, request);

@@ -1,14 +1,14 @@
 /** Watches: `store.watch()`. */
-import { CALL } from '../arguments/call-options.js';
-import type { Table } from '../arguments/checks.js';
-import { COMMON, type Dialect } from '../arguments/dialect.js';
+import { CALL_OPTION_CHECKS } from '../arguments/call-options.js';
+import type { OptionChecks } from '../arguments/checks.js';
+import { DEFAULT_DIALECT, type Dialect } from '../arguments/dialect.js';
 import { checks } from '../arguments/kinds.js';
-import { type KeyRange, rangeOf, SELECTION, type SelectionOptions } from '../arguments/selection.js';
+import { type KeyRange, rangeOf, SELECTION_CHECKS, type SelectionOptions } from '../arguments/selection.js';
 import { bounded } from '../common/bounds.js';
 import { invalid } from '../common/errors.js';
-import { leaving } from '../common/generators.js';
+import { withReturnHook } from '../common/generators.js';
 import { onAbort } from '../common/signals.js';
-import { withCaller } from '../common/stacks.js';
+import { withCallerStack } from '../common/stacks.js';
 import type { Backend, WatchBatch, WatchEvent, WatchSettings } from './backend.js';
 
 /** If no key, prefix or range is given, the watch reports every key. */
@@ -25,13 +25,13 @@ export interface WatchOptions extends SelectionOptions {
   readonly signal?: AbortSignal;
 }
 
-const WATCH: Table<WatchOptions> = {
-  ...SELECTION,
+const WATCH_CHECKS: OptionChecks<WatchOptions> = {
+  ...SELECTION_CHECKS,
   startRevision: checks.count,
   previous: checks.flag,
   noPut: checks.flag,
   noDelete: checks.flag,
-  signal: CALL.signal,
+  signal: CALL_OPTION_CHECKS.signal,
 };
 
 /** Options of `store.watch()`. */
@@ -40,7 +40,7 @@ export interface StoreWatchOptions extends WatchOptions {
   readonly deadlineMs?: number;
 }
 
-const STORE_WATCH: Table<StoreWatchOptions> = { ...WATCH, ...CALL };
+const STORE_WATCH_CHECKS: OptionChecks<StoreWatchOptions> = { ...WATCH_CHECKS, ...CALL_OPTION_CHECKS };
 
 type Batches = AsyncGenerator<WatchBatch, void, undefined>;
 
@@ -58,17 +58,21 @@ export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
   readonly #range: KeyRange;
   readonly #ended = new AbortController();
   /** Functions that unsubscribe from the caller's signal and the store's. */
-  #stops: readonly (() => void)[] = [];
+  #unsubscribers: readonly (() => void)[] = [];
   #nextRevision: number;
   #isIterated = false;
   #isClosed = false;
   #onDoubt: WatchSettings['onDoubt'];
 
   /** Created by Store.watch(). */
-  constructor(backend: Pick<Backend, 'clock' | 'closed' | 'watch'>, options: unknown, dialect: Dialect = COMMON) {
+  constructor(
+    backend: Pick<Backend, 'clock' | 'closed' | 'watch'>,
+    options: unknown,
+    dialect: Dialect = DEFAULT_DIALECT,
+  ) {
     this.#backend = backend;
     this.#dialect = dialect;
-    this.#options = dialect.options('watch', options, STORE_WATCH);
+    this.#options = dialect.options('watch', options, STORE_WATCH_CHECKS);
     this.#range = dialect.check(watchedRangeOf, 'watch', this.#options);
     this.#nextRevision = this.#options.startRevision ?? 0;
   }
@@ -104,7 +108,7 @@ export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
   }
 
   #end(): void {
-    for (const stop of this.#stops) stop();
+    for (const stop of this.#unsubscribers) stop();
     this.#ended.abort(ENDED);
   }
 
@@ -114,7 +118,7 @@ export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
       throw this.#dialect.errorOf(invalid('a watch can be iterated once; start a new one at nextRevision'));
     }
     this.#isIterated = true;
-    return leaving(this.#read(itemsOf), () => void this.close());
+    return withReturnHook(this.#read(itemsOf), () => void this.close());
   }
 
   async *#read<Item>(itemsOf: (batch: WatchBatch) => readonly Item[]): AsyncGenerator<Item, void, undefined> {
@@ -127,7 +131,7 @@ export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
       deadlineMs = Infinity,
     } = this.#options;
     const { signal } = this.#ended;
-    this.#stops = [this.#options.signal, closed].map((one) => onAbort(one, () => this.#end()));
+    this.#unsubscribers = [this.#options.signal, closed].map((one) => onAbort(one, () => this.#end()));
     try {
       if (signal.aborted) return;
       const settings = { ...this.#options, startRevision, previous, noPut, noDelete, signal, onDoubt: this.#onDoubt };
@@ -142,13 +146,13 @@ export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
         }
       }
     } catch (error) {
-      throw withCaller(error);
+      throw withCallerStack(error);
     } finally {
       this.#end();
     }
   }
 }
 
-function watchedRangeOf(owner: string, options: SelectionOptions): KeyRange {
-  return rangeOf(owner, options, 'every key');
+function watchedRangeOf(method: string, options: SelectionOptions): KeyRange {
+  return rangeOf(method, options, 'every key');
 }

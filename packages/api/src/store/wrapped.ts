@@ -8,9 +8,9 @@ import type { MessageInit, RangeRequest, TxnRequest } from '@quorate/proto';
 import type { CallOptions } from '../arguments/call-options.js';
 import { type Bytes, textOf } from '../arguments/values.js';
 import { STORE_CLOSED, StoreError } from '../common/errors.js';
-import { CALLS, type CallEvent } from '../common/tracing.js';
+import { CALL_TRACING, type CallEvent } from '../common/tracing.js';
 import type { Backend } from './backend.js';
-import { type AnyResult, isWatched, observed, observersOf } from './boundary.js';
+import { type AnyResult, isInTransactionScope, observersOf, sendObserved } from './boundary.js';
 import { op } from './operations.js';
 
 function eventOf(operation: string, key: Bytes | undefined): CallEvent {
@@ -31,7 +31,7 @@ function txnEventOf({ success = [], failure = [] }: MessageInit<TxnRequest>): Ca
     : eventOf('delete', write.requestDeleteRange.key);
 }
 
-export function wrapped(backend: Backend): Backend {
+export function instrumentBackend(backend: Backend): Backend {
   const { clock, name, closed, leases, callTimeoutMs, dispatch } = backend;
   const [get, remove] = [backend.get?.bind(backend), backend.delete?.bind(backend)];
   const [put, putIf] = [backend.put?.bind(backend), backend.putIf?.bind(backend)];
@@ -42,21 +42,22 @@ export function wrapped(backend: Backend): Backend {
         const isCancelled = error instanceof StoreError && error.kind === 'cancelled';
         throw isCancelled && closed.aborted && call.signal?.aborted !== true ? STORE_CLOSED : error;
       });
-    return event === false ? mapped() : CALLS.run(event, mapped);
+    return event === false ? mapped() : CALL_TRACING.run(event, mapped);
   };
   /** Like run(), and reports the request to the enclosing transactions. `request` is false outside a transaction's function. */
-  const show = <Result extends AnyResult>(
+  const runObserved = <Result extends AnyResult>(
     request: MessageInit<TxnRequest> | false,
     event: CallEvent | false,
     call: CallOptions,
     send: () => Promise<Result>,
-  ): Promise<Result> => (request ? observed(backend, request, () => run(event, call, send)) : run(event, call, send));
+  ): Promise<Result> =>
+    request ? sendObserved(backend, request, () => run(event, call, send)) : run(event, call, send);
   /** The fast path of a put may decline, so its trace begins just after the put does. */
-  const direct = <Result>(
+  const traceFastPut = <Result>(
     key: Bytes,
     call: CallOptions,
     sent: Promise<Result> | undefined,
-  ): Promise<Result> | undefined => sent && run(CALLS.isOn && eventOf('put', key), call, () => sent);
+  ): Promise<Result> | undefined => sent && run(CALL_TRACING.isOn && eventOf('put', key), call, () => sent);
   return {
     clock,
     name,
@@ -76,17 +77,22 @@ export function wrapped(backend: Backend): Backend {
       keepAliveOnce: (id, call) => run({ operation: 'keepAliveOnce' }, call, () => leases.keepAliveOnce(id, call)),
     },
     range: (request, call) =>
-      show(isWatched() && { success: [{ requestRange: request }] }, CALLS.isOn && rangeEventOf(request), call, () =>
-        backend.range(request, call),
+      runObserved(
+        isInTransactionScope() && { success: [{ requestRange: request }] },
+        CALL_TRACING.isOn && rangeEventOf(request),
+        call,
+        () => backend.range(request, call),
       ),
     txn: (request, call) =>
-      show(isWatched() && request, CALLS.isOn && txnEventOf(request), call, () => backend.txn(request, call)),
+      runObserved(isInTransactionScope() && request, CALL_TRACING.isOn && txnEventOf(request), call, () =>
+        backend.txn(request, call),
+      ),
     compact: (revision, call) => run({ operation: 'compact' }, call, () => backend.compact(revision, call)),
     ...(remove && {
       delete: (range, call) =>
-        show(
-          isWatched() && { success: [{ requestDeleteRange: range }] },
-          CALLS.isOn && eventOf('delete', range.key),
+        runObserved(
+          isInTransactionScope() && { success: [{ requestDeleteRange: range }] },
+          CALL_TRACING.isOn && eventOf('delete', range.key),
           call,
           () => remove(range, call),
         ),
@@ -94,15 +100,17 @@ export function wrapped(backend: Backend): Backend {
     // Only an embedded member has get(), and its close() cancels no call.
     ...(get && {
       get: (key, call) => {
-        if (isWatched()) for (const observer of observersOf(backend)) observer({ success: [op.get(key)] });
-        return CALLS.isOn ? CALLS.run(eventOf('get', key), () => get(key, call)) : get(key, call);
+        if (isInTransactionScope()) for (const observer of observersOf(backend)) observer({ success: [op.get(key)] });
+        return CALL_TRACING.isOn ? CALL_TRACING.run(eventOf('get', key), () => get(key, call)) : get(key, call);
       },
     }),
     // Inside a transaction's function, decline the fast path. The put is then sent through txn(), where it is observed.
-    ...(put && { put: (key, value, call) => (isWatched() ? undefined : direct(key, call, put(key, value, call))) }),
+    ...(put && {
+      put: (key, value, call) => (isInTransactionScope() ? undefined : traceFastPut(key, call, put(key, value, call))),
+    }),
     ...(putIf && {
       putIf: (key, modRevision, value, call) =>
-        isWatched() ? undefined : direct(key, call, putIf(key, modRevision, value, call)),
+        isInTransactionScope() ? undefined : traceFastPut(key, call, putIf(key, modRevision, value, call)),
     }),
   };
 }

@@ -5,18 +5,18 @@
  * idempotent write requires that no marker key exists for its `once` id, and creates that marker key in the same transaction.
  */
 import type { CallOptions } from '../arguments/call-options.js';
-import type { Table } from '../arguments/checks.js';
+import type { OptionChecks } from '../arguments/checks.js';
 import { checks } from '../arguments/kinds.js';
 import { type Bytes, textOf } from '../arguments/values.js';
-import { type Bounds, budget } from '../common/bounds.js';
-import { Contention } from '../common/contention.js';
+import { type Bounds, shareDeadline } from '../common/bounds.js';
+import { ConflictRetrier } from '../common/contention.js';
 import { StoreError } from '../common/errors.js';
 import type { Backend, Condition, KeyValue, Operation, OperationResult, TxnResult } from './backend.js';
 import type { Leases } from './leases.js';
-import { Markers } from './markers.js';
-import { Memory } from './memory.js';
+import { OnceMarkers } from './markers.js';
+import { SharedLeases } from './memory.js';
 import { op, when } from './operations.js';
-import { Updates } from './updates.js';
+import { ExtendedPuts } from './updates.js';
 
 /** A fencing token, such as a lock. Valid as long as `key` exists with the create revision `revision`. */
 export interface Fence {
@@ -41,13 +41,16 @@ export interface Guards {
 /** Property under which a lock offers its fence. Reading a lock's own `key` would keep its lease from being reused. */
 export const OWN_FENCE: unique symbol = Symbol('fence');
 
-const FENCE: Table<Fence> = { key: checks.bytes, revision: checks.integer(1) };
+const FENCE_CHECKS: OptionChecks<Fence> = { key: checks.bytes, revision: checks.integer(1) };
 
-export const GUARDS: Table<Guards> = {
+export const GUARD_CHECKS: OptionChecks<Guards> = {
   fence: (option, value) => {
     const given = (value ?? {}) as Partial<Fence> & { readonly [OWN_FENCE]?: Fence };
     const { key, revision } = given[OWN_FENCE] ?? given;
-    return { key: FENCE.key(`${option}.key`, key), revision: FENCE.revision(`${option}.revision`, revision) };
+    return {
+      key: FENCE_CHECKS.key(`${option}.key`, key),
+      revision: FENCE_CHECKS.revision(`${option}.revision`, revision),
+    };
   },
   once: checks.name,
 };
@@ -81,7 +84,7 @@ export interface GuardedResult extends TxnResult {
 }
 
 /** Minimum time in milliseconds for which the store remembers a `once` id. */
-const REMEMBERED_MS = 600_000;
+const ONCE_RETENTION_MS = 600_000;
 /** The first character of a `once` marker key's value: '1' if the transaction's conditions were true, and '0' otherwise. */
 const [TRUE, FALSE] = ['1', '0'];
 
@@ -92,19 +95,19 @@ export interface TxnSender {
 
 export class Writes implements TxnSender {
   /** @internal */
-  readonly contention: Contention;
+  readonly contention: ConflictRetrier;
   readonly #backend: Backend;
-  readonly #updates: Updates;
-  readonly #memory: Memory;
-  readonly #markers = new Markers();
-  readonly #revoked = new Set<string>();
+  readonly #extendedPuts: ExtendedPuts;
+  readonly #markerLeases: SharedLeases;
+  readonly #markers = new OnceMarkers();
+  readonly #revokedFences = new Set<string>();
 
   constructor(backend: Backend, leases: Leases) {
     this.#backend = backend;
-    this.contention = new Contention(backend.clock, () => backend.random());
-    this.#updates = new Updates(backend, leases);
+    this.contention = new ConflictRetrier(backend.clock, () => backend.random());
+    this.#extendedPuts = new ExtendedPuts(backend, leases);
     const grant = async (ttlMs: number): Promise<bigint> => (await leases.unused({ ttlMs, keepAlive: false })).id;
-    this.#memory = new Memory(grant, backend.clock, REMEMBERED_MS);
+    this.#markerLeases = new SharedLeases(grant, backend.clock, ONCE_RETENTION_MS);
   }
 
   run(transaction: Transaction, options: CallOptions & Guards): Promise<GuardedResult> {
@@ -112,15 +115,15 @@ export class Writes implements TxnSender {
     const fence = options.fence && this.#unlessRevoked(options.fence);
     const { compare, success, failure } = transaction;
     if (once !== undefined) {
-      const left = budget(this.#backend.clock, options);
+      const remaining = shareDeadline(this.#backend.clock, options);
       return this.#markers.use(once, transaction.scope ?? [...success, ...failure], (markers) =>
-        this.#memory.use(left, (lease) => this.#once(transaction, { markers, lease, fence }, left)),
+        this.#markerLeases.use(remaining, (lease) => this.#runOnce(transaction, { markers, lease, fence }, remaining)),
       );
     }
-    if (fence === undefined) return this.#updates.txn({ compare, success, failure }, options);
-    return this.#updates
-      .txn({ compare: fenceOf(fence), success: [op.txn(compare, success, failure)], failure: [] }, options)
-      .then(({ revision, results }) => innerOf(results, revision) ?? lockLost());
+    if (fence === undefined) return this.#extendedPuts.txn({ compare, success, failure }, options);
+    return this.#extendedPuts
+      .txn({ compare: fenceConditions(fence), success: [op.txn(compare, success, failure)], failure: [] }, options)
+      .then(({ revision, results }) => nestedResultOf(results, revision) ?? lockLost());
   }
 
   /** Returns the revision at which the operations were applied with this `once` id, or undefined if they were not applied. */
@@ -144,13 +147,13 @@ export class Writes implements TxnSender {
    */
   revoke(fence: Fence): () => void {
     const name = nameOf(fence);
-    this.#revoked.add(name);
-    return () => void this.#revoked.delete(name);
+    this.#revokedFences.add(name);
+    return () => void this.#revokedFences.delete(name);
   }
 
   /** A revoked fence becomes one that no key matches. Its write is still sent, because its `once` id may show an earlier success. */
   #unlessRevoked(fence: Fence): Fence {
-    const isRevoked = this.#revoked.size > 0 && this.#revoked.has(nameOf(fence));
+    const isRevoked = this.#revokedFences.size > 0 && this.#revokedFences.has(nameOf(fence));
     return isRevoked ? { key: fence.key, revision: Number.MAX_SAFE_INTEGER } : fence;
   }
 
@@ -159,7 +162,11 @@ export class Writes implements TxnSender {
   }
 
   /** Runs a transaction unless one of its markers exists, and writes the markers in the same revision. */
-  async #once(transaction: Transaction, { markers, lease, fence }: Once, left: () => Bounds): Promise<GuardedResult> {
+  async #runOnce(
+    transaction: Transaction,
+    { markers, lease, fence }: OnceContext,
+    remaining: () => Bounds,
+  ): Promise<GuardedResult> {
     const { compare, success, failure, note } = transaction;
     const marked = (text: string): readonly Operation[] => markers.map((marker) => op.put(marker, text, { lease }));
     const noted = marked(`${TRUE}${typeof note?.text === 'string' ? note.text : ''}`);
@@ -167,24 +174,27 @@ export class Writes implements TxnSender {
     // Record the `once` id in the transaction's failure branch only if that branch modifies keys. A branch that only reads is safe to
     // repeat.
     const ifFalse = failure.some(isWrite) ? marked(FALSE) : [];
-    const guarded = this.#updates.txn(
+    const guarded = this.#extendedPuts.txn(
       {
-        compare: [...markers.map((marker) => when.absent(marker)), ...(fence === undefined ? [] : fenceOf(fence))],
+        compare: [
+          ...markers.map((marker) => when.absent(marker)),
+          ...(fence === undefined ? [] : fenceConditions(fence)),
+        ],
         success: [op.txn(compare, [...ifTrue, ...success], [...ifFalse, ...failure])],
         failure: markers.map((marker) => op.get(marker)),
       },
-      left(),
+      remaining(),
       typeof note?.text === 'object' ? { in: noted, of: note.text } : undefined,
     );
     const { revision: now, results } = await guarded.catch(async (error: unknown) => {
       if (!(error instanceof StoreError) || error.kind !== 'invalid') throw error;
       // This may be a retry that is invalid only because the first attempt succeeded. Before reporting the error, look for the marker key
       // that a successful attempt leaves for its `once` id.
-      const look = await this.#read(markers, left());
-      if (markerIn(look.results) !== undefined) return look;
+      const lookup = await this.#read(markers, remaining());
+      if (markerIn(lookup.results) !== undefined) return lookup;
       throw error;
     });
-    const inner = innerOf(results, now);
+    const inner = nestedResultOf(results, now);
     if (inner !== undefined) {
       return { ...inner, results: inner.results.slice((inner.succeeded ? ifTrue : ifFalse).length) };
     }
@@ -200,7 +210,7 @@ function firstWriteOf({ createRevision, value }: KeyValue): FirstWrite {
   return { revision: createRevision, note: textOf(value).slice(1), value: value.subarray(1) };
 }
 
-interface Once {
+interface OnceContext {
   readonly markers: readonly Uint8Array[];
   /** The lease with which the marker keys expire. */
   readonly lease: bigint;
@@ -215,11 +225,11 @@ function nameOf({ key, revision }: Fence): string {
   return `${revision} ${typeof key === 'string' ? key : textOf(key)}`;
 }
 
-function fenceOf({ key, revision }: Fence): readonly Condition[] {
+function fenceConditions({ key, revision }: Fence): readonly Condition[] {
   return [when.createRevision(key, '=', revision)];
 }
 
-function innerOf([inner]: readonly OperationResult[], revision: number): GuardedResult | undefined {
+function nestedResultOf([inner]: readonly OperationResult[], revision: number): GuardedResult | undefined {
   return inner?.kind === 'txn' ? { revision, succeeded: inner.succeeded, results: inner.results } : undefined;
 }
 

@@ -1,13 +1,13 @@
 /** Tests when gathered writes are sent while an earlier one has no response. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Gatherer } from '../../src/common/gatherer.js';
+import { WriteBatcher } from '../../src/common/gatherer.js';
 
 test('writes wait for each other until a key repeats, the transaction is full, or the store begins to close', () => {
   const sent: string[] = [];
   const draining = new AbortController();
   const send = (items: readonly string[]): Promise<never> => new Promise(() => sent.push(items.join('')));
-  const gatherer = new Gatherer<string, never>(send, 3, draining.signal);
+  const gatherer = new WriteBatcher<string, never>(send, 3, draining.signal);
   for (const item of 'abcbdefg') void gatherer.add(item);
   assert.deepEqual(sent.splice(0), ['a', 'bc', 'bde']);
   draining.abort();

@@ -2,15 +2,15 @@
 import assert from 'node:assert/strict';
 import { getEventListeners } from 'node:events';
 import { test } from 'node:test';
-import { linked, onAbort, punctual } from '../../src/common/signals.js';
+import { checkOnRead, linkSignals, onAbort } from '../../src/common/signals.js';
 
 test('a check may abort its signal, although abort() reads `aborted`, as it does on Deno', () => {
   const controller = new AbortController();
   let isDue = false;
-  punctual(controller.signal, () => {
+  checkOnRead(controller.signal, () => {
     if (isDue && !controller.signal.aborted) controller.abort('due');
   });
-  const { signal } = linked(controller.signal);
+  const { signal } = linkSignals(controller.signal);
   assert.equal(signal.aborted, false);
   isDue = true;
   assert.throws(
@@ -38,12 +38,12 @@ test('any number of listeners share one event listener, which goes with the last
 
 test('a linked signal takes the reason of the first source that aborts, until it has ended', () => {
   const [one, other] = [new AbortController(), new AbortController()];
-  const [kept, ended] = [linked(one.signal, undefined, other.signal), linked(other.signal)];
+  const [kept, ended] = [linkSignals(one.signal, undefined, other.signal), linkSignals(other.signal)];
   ended.end();
   other.abort('first');
   one.abort('second');
   assert.deepEqual([kept.signal.reason, ended.signal.aborted], ['first', false]);
-  assert.equal(linked(one.signal).signal.reason, 'second');
+  assert.equal(linkSignals(one.signal).signal.reason, 'second');
 });
 
 test('a signal may be a proxy, whose events come from another object', () => {

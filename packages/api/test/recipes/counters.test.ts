@@ -6,7 +6,7 @@ import { type TestStore, testStore } from '@quorate/replica/test-store';
 import { pause } from '../../src/common/clock.js';
 import { StoreError as Refusal } from '../../src/common/errors.js';
 import { BasicStore } from '../../src/store/basic-store.js';
-import { boundedIn } from '../../src/store/bounded-increments.js';
+import { boundedIncrementsIn } from '../../src/store/bounded-increments.js';
 
 const [MINUTE_MS, HOUR_MS, DAY_MS] = [60_000, 3_600_000, 86_400_000];
 const MIDNIGHT_MS = Date.UTC(2030, 0, 2);
@@ -82,7 +82,7 @@ test('at an older cluster, a bound holds although its branch is chosen only afte
   const older: Backend = {
     ...backend,
     async txn(request, call) {
-      if (boundedIn(request).length > 0)
+      if (boundedIncrementsIn(request).length > 0)
         throw new Refusal('configuration-refused', 'rejected', 'this needs cluster version 9');
       const result = await backend.txn(request, call);
       if ((await store.kv.get('open')) === undefined) await store.kv.put('open', '');

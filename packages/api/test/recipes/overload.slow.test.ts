@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import type { Store, StoreError } from '@quorate/api';
 import { type TestStore, testStore } from '@quorate/replica/test-store';
 import { pause } from '../../src/common/clock.js';
-import { TurnOrder } from '../../src/common/turns.js';
+import { LocalLocks } from '../../src/common/turns.js';
 
 const LOAD_MS = 60_000;
 const DEADLINE_MS = 10_000;
@@ -161,16 +161,16 @@ test('a caller of two busy keys gets its turn', async () => {
 
 test('a caller that waits for a second name is overtaken, but only eight times', async () => {
   await using store = testStore();
-  const turns = new TurnOrder();
-  const other = turns.join(turns.lineFor(['b'], DEADLINE_MS), ['b'], DEADLINE_MS);
+  const turns = new LocalLocks();
+  const other = turns.join(turns.queueFor(['b'], DEADLINE_MS), ['b'], DEADLINE_MS);
   const order: number[] = [];
   const served = Array.from({ length: 12 }, async (_, at) => {
-    const turn = turns.join(turns.lineFor(['a'], DEADLINE_MS), at === 1 ? ['a', 'b'] : ['a'], DEADLINE_MS);
-    await turn.begun;
+    const turn = turns.join(turns.queueFor(['a'], DEADLINE_MS), at === 1 ? ['a', 'b'] : ['a'], DEADLINE_MS);
+    await turn.acquired;
     order.push(at);
-    turn.end();
+    turn.release();
   });
-  await settled(store, Promise.all([...served, pause(store.clock, 100).then(other.end)]));
+  await settled(store, Promise.all([...served, pause(store.clock, 100).then(other.release)]));
   assert.deepEqual(order, [0, 2, 3, 4, 5, 6, 7, 8, 9, 1, 10, 11]);
 });
 

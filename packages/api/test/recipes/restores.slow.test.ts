@@ -6,7 +6,7 @@ import { connect } from '@quorate/client';
 import { connect as connectFromBrowser } from '@quorate/client/browser';
 import type { MemberDoor } from '@quorate/replica';
 import { waitUntil } from '@quorate/testkit';
-import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/guarded-server';
 import { Link } from '@quorate/testkit/servers/link';
 import { doorWith, type RunningEtcd, runEtcd } from '@quorate/testkit/servers/server';
 
@@ -68,7 +68,7 @@ for (const [name, open] of Object.entries(CLIENTS)) {
 
 test('a cache warns when its user loses the permission, and goes on when it is back', async (t) => {
   const server = await runEtcd(t);
-  await guard(server);
+  await setUpAuth(server);
   const as = (user: string) => connect({ endpoints: [server.address], auth: { user, password: PASSWORD } });
   await using root = await as('root');
   await using reader = await as('reader');

@@ -5,7 +5,7 @@ import { op, when } from '@quorate/api';
 import { testStore } from '@quorate/replica/test-store';
 import { QUORATE_ETCD } from '@quorate/testkit';
 import { StoreError } from '../../src/common/errors.js';
-import { Markers } from '../../src/store/markers.js';
+import { OnceMarkers } from '../../src/store/markers.js';
 import { MODES, openClients } from '../stores.js';
 
 // Only servers limit the size of a request so tightly.
@@ -41,7 +41,7 @@ for (const mode of MODES) {
 }
 
 test('a caller who may use only the shared marker writes with that marker, until the own marker is permitted', async () => {
-  const markers = new Markers();
+  const markers = new OnceMarkers();
   const write = (isPermitted: (marker: string) => boolean): Promise<number> =>
     markers.use('anna-1', [op.put('app/n', '')], (used) =>
       used.every((marker) => isPermitted(Buffer.from(marker).toString()))

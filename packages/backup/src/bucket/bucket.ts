@@ -24,5 +24,5 @@ export interface Bucket {
   delete(name: string, signal?: AbortSignal): Promise<void>;
   /** These two read and raise a counter that distinguishes a backup directory from older copies mounted at its path. S3 has none. */
   generation?(signal?: AbortSignal): Promise<number | undefined>;
-  claim?(signal?: AbortSignal): Promise<number | undefined>;
+  raiseGeneration?(signal?: AbortSignal): Promise<number | undefined>;
 }

@@ -9,18 +9,18 @@ import { DiskQueue } from './disk-queue.js';
 import { sortedNames } from './sorted-names.js';
 
 /** Files are written here first. Listings skip names that start with a dot. */
-const INCOMING = '.incoming';
+const TEMP_FOLDER = '.incoming';
 /** A directory with one of these folders has held a backup. A copy by `cp *` lacks the first. */
-const SIGNS_OF_USE = [INCOMING, 'timelines'];
+const BACKUP_FOLDERS = [TEMP_FOLDER, 'timelines'];
 /**
  * Name prefix of an empty file that carries a counter. The counter exposes an older copy, or another directory, mounted at the same path.
  */
-const GENERATION = '.generation-';
+const GENERATION_FILE_PREFIX = '.generation-';
 /** A temporary file of this age is left from a crash. */
-const ABANDONED_MS = 86_400_000;
+const STALE_TEMP_FILE_MS = 86_400_000;
 /** Codes of file systems that lack hard links, or cannot sync a directory. */
-const UNSUPPORTED: readonly string[] = ['EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EINVAL', 'EISDIR'];
-const KINDS: Readonly<Record<string, BucketErrorKind>> = {
+const UNSUPPORTED_CODES: readonly string[] = ['EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EINVAL', 'EISDIR'];
+const ERROR_KIND_BY_CODE: Readonly<Record<string, BucketErrorKind>> = {
   EACCES: 'denied',
   EPERM: 'denied',
   EROFS: 'denied',
@@ -28,7 +28,7 @@ const KINDS: Readonly<Record<string, BucketErrorKind>> = {
 };
 
 /** Returns undefined if the operation fails with one of the codes. */
-async function unless<Result>(codes: readonly string[], operation: Promise<Result>): Promise<Result | undefined> {
+async function ignoreErrors<Result>(codes: readonly string[], operation: Promise<Result>): Promise<Result | undefined> {
   try {
     return await operation;
   } catch (error) {
@@ -38,7 +38,7 @@ async function unless<Result>(codes: readonly string[], operation: Promise<Resul
 }
 
 function ifExists<Result>(operation: Promise<Result>): Promise<Result | undefined> {
-  return unless(['ENOENT'], operation);
+  return ignoreErrors(['ENOENT'], operation);
 }
 
 function identityOf({ dev, ino }: Stats): string {
@@ -46,10 +46,10 @@ function identityOf({ dev, ino }: Stats): string {
 }
 
 /** Gives a new file or folder to the owner of `folder`. Otherwise a command that root runs would leave files that the members cannot use. */
-async function handOver(path: string, folder: string): Promise<void> {
+async function chownToFolderOwner(path: string, folder: string): Promise<void> {
   if (process.geteuid?.() !== 0) return;
   const { uid, gid } = await stat(folder);
-  if (uid !== 0) await unless(UNSUPPORTED, lchown(path, uid, gid));
+  if (uid !== 0) await ignoreErrors(UNSUPPORTED_CODES, lchown(path, uid, gid));
 }
 
 /** Syncs a directory, or writes and syncs a new file. */
@@ -67,20 +67,20 @@ async function sync(path: string, bytes?: Uint8Array): Promise<void> {
 async function makeDirectory(path: string): Promise<void> {
   if (dirname(path) === path || (await ifExists(stat(path))) !== undefined) return;
   await makeDirectory(dirname(path));
-  await unless(
+  await ignoreErrors(
     ['EEXIST'],
-    mkdir(path, 0o700).then(() => handOver(path, dirname(path))),
+    mkdir(path, 0o700).then(() => chownToFolderOwner(path, dirname(path))),
   );
-  await unless(UNSUPPORTED, sync(dirname(path)));
+  await ignoreErrors(UNSUPPORTED_CODES, sync(dirname(path)));
 }
 
 /** Gives the temporary file its name. Returns false if the name is taken. */
-async function publish(temporary: string, path: string): Promise<boolean> {
+async function linkIntoPlace(temporary: string, path: string): Promise<boolean> {
   try {
     await link(temporary, path);
   } catch (error) {
     const { code = '' } = error as NodeJS.ErrnoException;
-    if (code !== 'EEXIST' && !UNSUPPORTED.includes(code)) throw error;
+    if (code !== 'EEXIST' && !UNSUPPORTED_CODES.includes(code)) throw error;
     if ((await ifExists(stat(path))) !== undefined) return false;
     await rename(temporary, path);
   }
@@ -97,10 +97,10 @@ export class DirectoryBucket implements Bucket {
   readonly #lastGeneration: LastGeneration;
   #mustExist: boolean;
   /** Caches the last successful #checkRoot(): the directory's device and inode, and the generation number that was expected. */
-  #identity: string | undefined;
+  #checkedRootIdentity: string | undefined;
   /** The device and inode of the directory in which this object last wrote a `.generation-N` file. */
-  #claimed: string | undefined;
-  #isSwept = false;
+  #raisedRootIdentity: string | undefined;
+  #hasCleanedTempFiles = false;
 
   /** Unless `mustExist` is set, a missing directory counts as empty, and the first put creates it. */
   constructor(url: string, directory: string, mustExist: boolean, lastGeneration: LastGeneration = () => undefined) {
@@ -113,44 +113,46 @@ export class DirectoryBucket implements Bucket {
 
   /** Returns the N of the directory's file `.generation-N`, or 0 if there is none. */
   generation(signal?: AbortSignal): Promise<number> {
-    return this.#run('reading the generation', signal, async () => Math.max(0, ...(await this.#generations())));
+    return this.#run('reading the generation', signal, async () =>
+      Math.max(0, ...(await this.#listGenerationNumbers())),
+    );
   }
 
   /**
    * Raises the N of the file `.generation-N`, which outdates all copies of the directory, unless this object has done so already. Returns
    * N.
    */
-  async claim(signal?: AbortSignal): Promise<number> {
+  async raiseGeneration(signal?: AbortSignal): Promise<number> {
     const { identity, numbers } = await this.#run('reading the generation', signal, async () => {
       await this.#checkRoot();
-      return { identity: identityOf(await stat(this.#root)), numbers: await this.#generations() };
+      return { identity: identityOf(await stat(this.#root)), numbers: await this.#listGenerationNumbers() };
     });
     const [found, last] = [Math.max(0, ...numbers), this.#lastGeneration() ?? 0];
-    if (found >= Math.max(1, last) && this.#claimed === identity) return found;
+    if (found >= Math.max(1, last) && this.#raisedRootIdentity === identity) return found;
     const raised = Math.max(found, last) + 1;
-    await this.put(GENERATION + raised, new Uint8Array(0), signal);
-    this.#claimed = identity;
+    await this.put(GENERATION_FILE_PREFIX + raised, new Uint8Array(0), signal);
+    this.#raisedRootIdentity = identity;
     // Only the highest number counts, so a failed deletion does no harm.
-    for (const number of numbers) await this.delete(GENERATION + number, signal).catch(() => {});
+    for (const number of numbers) await this.delete(GENERATION_FILE_PREFIX + number, signal).catch(() => {});
     return raised;
   }
 
   put(name: string, bytes: Uint8Array, signal?: AbortSignal): Promise<void> {
     return this.#run(`writing ${name}`, signal, async () => {
       const path = join(this.#root, name);
-      const temporary = join(this.#root, INCOMING, randomUUID());
+      const temporary = join(this.#root, TEMP_FOLDER, randomUUID());
       await this.#checkRoot();
-      for (const file of [temporary, path]) await this.#refuseLinks(file);
+      for (const file of [temporary, path]) await this.#refuseSymlinks(file);
       await makeDirectory(dirname(temporary));
-      if (this.#identity === undefined) await this.#checkRoot();
-      await this.#sweep();
+      if (this.#checkedRootIdentity === undefined) await this.#checkRoot();
+      await this.#removeStaleTempFiles();
       try {
         await sync(temporary, bytes);
         await makeDirectory(dirname(path));
-        await handOver(temporary, dirname(path));
-        if (!(await publish(temporary, path)) && !(await readFile(path)).equals(bytes))
+        await chownToFolderOwner(temporary, dirname(path));
+        if (!(await linkIntoPlace(temporary, path)) && !(await readFile(path)).equals(bytes))
           throw new BucketError('exists', `${name} exists in ${this.url} with other bytes`);
-        await unless(UNSUPPORTED, sync(dirname(path)));
+        await ignoreErrors(UNSUPPORTED_CODES, sync(dirname(path)));
       } finally {
         await rm(temporary, { force: true });
       }
@@ -190,7 +192,7 @@ export class DirectoryBucket implements Bucket {
       return found ?? [];
     });
     const page: string[] = [];
-    const flush = (): Promise<ListedFile[]> => this.#run(what, signal, () => this.#measure(page.splice(0)));
+    const flush = (): Promise<ListedFile[]> => this.#run(what, signal, () => this.#statFiles(page.splice(0)));
     for (const name of names) {
       if (name.endsWith('/')) {
         if (page.length > 0) yield await flush();
@@ -205,7 +207,7 @@ export class DirectoryBucket implements Bucket {
   delete(name: string, signal?: AbortSignal): Promise<void> {
     return this.#run(`deleting ${name}`, signal, async () => {
       const path = join(this.#root, name);
-      await this.#refuseLinks(path);
+      await this.#refuseSymlinks(path);
       await ifExists(unlink(path));
       try {
         for (let folder = dirname(path); folder.length > this.#root.length; folder = dirname(folder))
@@ -216,7 +218,7 @@ export class DirectoryBucket implements Bucket {
     });
   }
 
-  async #measure(names: readonly string[]): Promise<ListedFile[]> {
+  async #statFiles(names: readonly string[]): Promise<ListedFile[]> {
     const files: ListedFile[] = [];
     for (const name of names) {
       const found = await ifExists(stat(join(this.#root, name)));
@@ -234,35 +236,37 @@ export class DirectoryBucket implements Bucket {
     const last = this.#lastGeneration();
     const found = await ifExists(stat(root));
     if (found === undefined) {
-      this.#identity = undefined;
+      this.#checkedRootIdentity = undefined;
       if (!this.#mustExist && last === undefined) return;
       throw new BucketError('no-bucket', `the directory ${root} does not exist: mount its disk, or create it`);
     }
     this.#mustExist = true;
     const identity = `${identityOf(found)}:${last}`;
-    if (identity === this.#identity) return;
+    if (identity === this.#checkedRootIdentity) return;
     // The content decides, and not the device number, which may change when the same disk is mounted again.
-    const isCurrent = last ? Math.max(...(await this.#generations())) >= last : await this.#isUsed();
-    if (isCurrent) this.#identity = identity;
-    else if (this.#identity !== undefined || last !== undefined) {
-      const advice = `mount its disk, or create ${last ? `the empty file ${GENERATION}${last}` : `the folder ${INCOMING}`} in it to continue there`;
+    const isCurrent = last ? Math.max(...(await this.#listGenerationNumbers())) >= last : await this.#hasHeldBackup();
+    if (isCurrent) this.#checkedRootIdentity = identity;
+    else if (this.#checkedRootIdentity !== undefined || last !== undefined) {
+      const advice = `mount its disk, or create ${last ? `the empty file ${GENERATION_FILE_PREFIX}${last}` : `the folder ${TEMP_FOLDER}`} in it to continue there`;
       throw new BucketError('no-bucket', `the directory ${root} is no longer the one with the backup: ${advice}`);
     }
   }
 
-  async #isUsed(): Promise<boolean> {
-    const signs = await Promise.all(SIGNS_OF_USE.map((name) => ifExists(stat(join(this.#root, name)))));
-    return signs.some((sign) => sign !== undefined);
+  async #hasHeldBackup(): Promise<boolean> {
+    const folders = await Promise.all(BACKUP_FOLDERS.map((name) => ifExists(stat(join(this.#root, name)))));
+    return folders.some((folder) => folder !== undefined);
   }
 
-  async #generations(): Promise<number[]> {
+  async #listGenerationNumbers(): Promise<number[]> {
     const names = (await ifExists(readdir(this.#root))) ?? [];
-    const numbers = names.filter((name) => name.startsWith(GENERATION)).map((name) => name.slice(GENERATION.length));
+    const numbers = names
+      .filter((name) => name.startsWith(GENERATION_FILE_PREFIX))
+      .map((name) => name.slice(GENERATION_FILE_PREFIX.length));
     return numbers.filter((number) => /^\d{1,15}$/.test(number)).map(Number);
   }
 
   /** Refuses other users' symlinks when running as root. The directory's owner could otherwise redirect root's writes and deletions. */
-  async #refuseLinks(file: string): Promise<void> {
+  async #refuseSymlinks(file: string): Promise<void> {
     if (process.geteuid?.() !== 0) return;
     for (let folder = dirname(file); folder.length > this.#root.length; folder = dirname(folder)) {
       const found = await ifExists(lstat(folder));
@@ -271,15 +275,16 @@ export class DirectoryBucket implements Bucket {
     }
   }
 
-  async #sweep(): Promise<void> {
-    if (this.#isSwept) return;
-    this.#isSwept = true;
+  async #removeStaleTempFiles(): Promise<void> {
+    if (this.#hasCleanedTempFiles) return;
+    this.#hasCleanedTempFiles = true;
     // Root leaves the clean-up to the directory's owner, who could swap the folder for a symlink meanwhile.
     if (process.geteuid?.() === 0 && (await stat(this.#root)).uid !== 0) return;
-    const incoming = join(this.#root, INCOMING);
+    const incoming = join(this.#root, TEMP_FOLDER);
     for (const name of await readdir(incoming)) {
       const found = await ifExists(stat(join(incoming, name)));
-      if (found?.isFile() && found.mtimeMs < Date.now() - ABANDONED_MS) await rm(join(incoming, name), { force: true });
+      if (found?.isFile() && found.mtimeMs < Date.now() - STALE_TEMP_FILE_MS)
+        await rm(join(incoming, name), { force: true });
     }
   }
 
@@ -290,7 +295,7 @@ export class DirectoryBucket implements Bucket {
       signal?.throwIfAborted();
       if (error instanceof BucketError) throw error;
       const { code = '', message } = error as NodeJS.ErrnoException;
-      throw new BucketError(KINDS[code] ?? 'unavailable', `${what} in ${this.url} failed: ${message}`);
+      throw new BucketError(ERROR_KIND_BY_CODE[code] ?? 'unavailable', `${what} in ${this.url} failed: ${message}`);
     }
   }
 }

@@ -4,12 +4,12 @@ import { Agent, type IncomingHttpHeaders, type IncomingMessage, request } from '
 import { Agent as SecureAgent, request as secureRequest } from 'node:https';
 
 /** A request's total time limit, as a multiple of its idle timeout, so that a trickle of bytes cannot keep it open for ever. */
-const TIMEOUTS_MAX = 30;
+const TOTAL_TIMEOUT_FACTOR = 30;
 const ERROR_BYTES_MAX = 64 * 1024;
 /** Connections are dropped before servers drop them. An idle connection does not keep the process alive. */
-const AGENT = { keepAlive: true, timeout: 4000 };
-const PLAIN = new Agent(AGENT);
-const SECURE = new SecureAgent(AGENT);
+const AGENT_OPTIONS = { keepAlive: true, timeout: 4000 };
+const HTTP_AGENT = new Agent(AGENT_OPTIONS);
+const HTTPS_AGENT = new SecureAgent(AGENT_OPTIONS);
 
 export interface BucketRequest {
   readonly method: string;
@@ -31,11 +31,11 @@ export interface BucketResponse {
   readonly body: Buffer | undefined;
 }
 
-async function bodyOf(response: IncomingMessage, bytesMax: number): Promise<Buffer | undefined> {
-  const announced = Number(response.headers['content-length'] ?? 0);
-  if (announced > bytesMax) return void response.destroy();
+async function readBody(response: IncomingMessage, bytesMax: number): Promise<Buffer | undefined> {
+  const contentLength = Number(response.headers['content-length'] ?? 0);
+  if (contentLength > bytesMax) return void response.destroy();
   // With a known length, each piece is copied as it arrives, and no long copy holds up the event loop.
-  const whole = announced > 0 ? Buffer.allocUnsafeSlow(announced) : undefined;
+  const whole = contentLength > 0 ? Buffer.allocUnsafeSlow(contentLength) : undefined;
   const pieces: Buffer[] = [];
   let bytes = 0;
   for await (const piece of response as AsyncIterable<Buffer>) {
@@ -52,14 +52,14 @@ export async function send(options: BucketRequest): Promise<BucketResponse> {
   const common = { method, headers, timeout: timeoutMs, signal };
   const outgoing =
     url.protocol === 'https:'
-      ? secureRequest(url, { ...common, agent: SECURE, ca })
-      : request(url, { ...common, agent: PLAIN });
+      ? secureRequest(url, { ...common, agent: HTTPS_AGENT, ca })
+      : request(url, { ...common, agent: HTTP_AGENT });
   let timeout: Error | undefined;
   const giveUp = (problem: string): void => {
     timeout = new Error(problem);
     outgoing.destroy(timeout);
   };
-  const totalMs = timeoutMs * TIMEOUTS_MAX;
+  const totalMs = timeoutMs * TOTAL_TIMEOUT_FACTOR;
   const deadline = setTimeout(giveUp, totalMs, `the request did not finish within ${totalMs} ms`);
   outgoing.on('timeout', () => giveUp(`no response for ${timeoutMs} ms`));
   // An error after the response has begun reaches the reader of the body too.
@@ -70,7 +70,7 @@ export async function send(options: BucketRequest): Promise<BucketResponse> {
     const bytesMax = status === 200 ? options.bytesMax : ERROR_BYTES_MAX;
     // The length in a response to HEAD is the file's, and no body follows.
     if (method === 'HEAD') delete response.headers['content-length'];
-    const received = await bodyOf(response, bytesMax);
+    const received = await readBody(response, bytesMax);
     // A server may refuse a request before it has read the body.
     if (!outgoing.writableFinished) outgoing.destroy();
     return { status, headers: response.headers, body: received };

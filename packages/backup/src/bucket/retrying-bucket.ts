@@ -14,9 +14,9 @@ export interface RetryPolicy {
   /** Milliseconds after which a small request counts as failed. After a sixteenth of them, it is sent a second time. */
   readonly timeoutMs: number;
   /** Timeout in milliseconds of a read, or of one page of a listing. It ignores the size, because parallel reads share the bandwidth. */
-  readonly listingMs: number;
+  readonly readTimeoutMs: number;
   /** Milliseconds after which the retries of one request end. */
-  readonly patienceMs: number;
+  readonly retryForMs: number;
   /** Milliseconds after which retries end if the service has never responded, because its address is then probably wrong. */
   readonly firstContactMs: number;
 }
@@ -24,48 +24,48 @@ export interface RetryPolicy {
 export const RETRY_POLICY: RetryPolicy = {
   retryMsMax: 4_000,
   timeoutMs: 30_000,
-  listingMs: 600_000,
-  patienceMs: 300_000,
+  readTimeoutMs: 600_000,
+  retryForMs: 300_000,
   firstContactMs: 1_500,
 };
 
 /** The clock, timers and callbacks that retries use. A member supplies its own, so that it can be simulated. */
-export interface Waiter {
+export interface RetryHooks {
   nowMs(): number;
   /** Returns a function that cancels the timer. */
   after(forMs: number, fire: () => void): () => void;
   /** Reports that a request has failed or is overdue, and is still being tried. `request` serves only as an id. */
-  waits(request: object, problem: string): void;
+  onDelay(request: object, problem: string): void;
   /** Reports the end of any request. */
   ended?(request: object): void;
 }
 
-const FIRST_SHARE = 1 / 16;
+const FIRST_DELAY_FRACTION = 1 / 16;
 /** The slowest connection that a large file's time limit allows for: 64 kB/s. */
 const BYTES_PER_MS_MIN = 64;
-const NOTICE_MS = 10_000;
+const NOTIFY_INTERVAL_MS = 10_000;
 
 /** Returns the pause after a request's first, second or later failure in a row. */
-export function pauseAfter(failures: number, { retryMsMax }: Pick<RetryPolicy, 'retryMsMax'>): number {
-  return backoffMs(failures - 1, FIRST_SHARE * retryMsMax, retryMsMax);
+export function retryDelayMs(failures: number, { retryMsMax }: Pick<RetryPolicy, 'retryMsMax'>): number {
+  return backoffMs(failures - 1, FIRST_DELAY_FRACTION * retryMsMax, retryMsMax);
 }
 
-export function overdue(limitMs: number): string {
+export function timeoutMessage(limitMs: number): string {
   return `the bucket has not responded within ${Math.round(limitMs / 1000)} s`;
 }
 
 /** Uses the system's clock and timers. `notify` gets at most one problem per NOTIFY_INTERVAL_MS, because many requests fail together. */
-export function systemWaiter(notify: (problem: string) => void): Waiter {
-  let noticedMs = Number.NEGATIVE_INFINITY;
+export function systemRetryHooks(notify: (problem: string) => void): RetryHooks {
+  let notifiedAtMs = Number.NEGATIVE_INFINITY;
   return {
     nowMs: () => performance.now(),
     after: (forMs, fire) => {
       const timer = setTimeout(fire, forMs);
       return () => clearTimeout(timer);
     },
-    waits: (_request, problem) => {
-      if (performance.now() - noticedMs < NOTICE_MS) return;
-      noticedMs = performance.now();
+    onDelay: (_request, problem) => {
+      if (performance.now() - notifiedAtMs < NOTIFY_INTERVAL_MS) return;
+      notifiedAtMs = performance.now();
       notify(problem);
     },
   };
@@ -74,10 +74,10 @@ export function systemWaiter(notify: (problem: string) => void): Waiter {
 type Send<Result> = (signal: AbortSignal) => Promise<Result>;
 
 /** The deadlines of one attempt, in milliseconds from its start. */
-interface Times {
+interface AttemptDeadlines {
   readonly limitMs: number;
   /** Delay before a duplicate (hedged) request is sent. The first one keeps running, because the bucket may merely be slow. */
-  readonly secondMs?: number;
+  readonly hedgeAfterMs?: number;
   /** Delay before the request is reported as slow. */
   readonly overdueMs?: number;
 }
@@ -86,26 +86,34 @@ export class RetryingBucket implements Bucket {
   readonly url: string;
   readonly #bucket: Bucket;
   readonly #policy: RetryPolicy;
-  readonly #waiter: Waiter;
+  readonly #hooks: RetryHooks;
   #hasResponded = false;
 
-  constructor(bucket: Bucket, policy: RetryPolicy, waiter: Waiter) {
+  constructor(bucket: Bucket, policy: RetryPolicy, hooks: RetryHooks) {
     this.url = bucket.url;
     this.#bucket = bucket;
     this.#policy = policy;
-    this.#waiter = waiter;
+    this.#hooks = hooks;
   }
 
   put(name: string, bytes: Uint8Array, signal?: AbortSignal): Promise<void> {
-    return this.#repeat((each) => this.#bucket.put(name, bytes, each), this.#timesOfSending(bytes.length), signal);
+    return this.#retry(
+      (requestSignal) => this.#bucket.put(name, bytes, requestSignal),
+      this.#writeDeadlines(bytes.length),
+      signal,
+    );
   }
 
   get(name: string, bytesMax: number, signal?: AbortSignal): Promise<Uint8Array | undefined> {
-    return this.#repeat((each) => this.#bucket.get(name, bytesMax, each), this.#timesOfReading(bytesMax), signal);
+    return this.#retry(
+      (requestSignal) => this.#bucket.get(name, bytesMax, requestSignal),
+      this.#readDeadlines(bytesMax),
+      signal,
+    );
   }
 
   has(name: string, signal?: AbortSignal): Promise<boolean> {
-    return this.#repeat((each) => this.#bucket.has(name, each), this.#timesOfSending(0), signal);
+    return this.#retry((requestSignal) => this.#bucket.has(name, requestSignal), this.#writeDeadlines(0), signal);
   }
 
   async *list(folder: string, after: string, signal?: AbortSignal): AsyncGenerator<readonly ListedFile[]> {
@@ -122,7 +130,7 @@ export class RetryingBucket implements Bucket {
       return open.pages.next();
     };
     for (;;) {
-      const page = await this.#repeat(next, this.#timesOfReading(0), signal);
+      const page = await this.#retry(next, this.#readDeadlines(0), signal);
       if (page.done === true) return;
       last = page.value.at(-1)?.name ?? last;
       yield page.value;
@@ -130,61 +138,78 @@ export class RetryingBucket implements Bucket {
   }
 
   delete(name: string, signal?: AbortSignal): Promise<void> {
-    return this.#repeat((each) => this.#bucket.delete(name, each), this.#timesOfSending(0), signal);
+    return this.#retry((requestSignal) => this.#bucket.delete(name, requestSignal), this.#writeDeadlines(0), signal);
   }
 
   generation(signal?: AbortSignal): Promise<number | undefined> {
-    return this.#repeat(async (each) => this.#bucket.generation?.(each), this.#timesOfReading(0), signal);
+    return this.#retry(
+      async (requestSignal) => this.#bucket.generation?.(requestSignal),
+      this.#readDeadlines(0),
+      signal,
+    );
   }
 
-  claim(signal?: AbortSignal): Promise<number | undefined> {
-    return this.#repeat(async (each) => this.#bucket.claim?.(each), this.#timesOfReading(0), signal);
+  raiseGeneration(signal?: AbortSignal): Promise<number | undefined> {
+    return this.#retry(
+      async (requestSignal) => this.#bucket.raiseGeneration?.(requestSignal),
+      this.#readDeadlines(0),
+      signal,
+    );
   }
 
-  #timesOfSending(bytes: number): Times {
+  #writeDeadlines(bytes: number): AttemptDeadlines {
     const { timeoutMs } = this.#policy;
     const transferMs = bytes / BYTES_PER_MS_MIN;
-    return { secondMs: timeoutMs * FIRST_SHARE + transferMs, limitMs: timeoutMs + transferMs };
+    return { hedgeAfterMs: timeoutMs * FIRST_DELAY_FRACTION + transferMs, limitMs: timeoutMs + transferMs };
   }
 
-  #timesOfReading(bytesMax: number): Times {
-    return { overdueMs: this.#policy.timeoutMs + bytesMax / BYTES_PER_MS_MIN, limitMs: this.#policy.listingMs };
+  #readDeadlines(bytesMax: number): AttemptDeadlines {
+    return { overdueMs: this.#policy.timeoutMs + bytesMax / BYTES_PER_MS_MIN, limitMs: this.#policy.readTimeoutMs };
   }
 
-  async #repeat<Result>(send: Send<Result>, times: Times, signal: AbortSignal | undefined): Promise<Result> {
-    const waiter = this.#waiter;
+  async #retry<Result>(
+    send: Send<Result>,
+    deadlines: AttemptDeadlines,
+    signal: AbortSignal | undefined,
+  ): Promise<Result> {
+    const hooks = this.#hooks;
     const request = {};
-    const begunMs = waiter.nowMs();
+    const begunMs = hooks.nowMs();
     try {
       for (let failures = 1; ; failures += 1) {
         try {
-          const result = await this.#attempt(request, send, times, signal);
+          const result = await this.#attempt(request, send, deadlines, signal);
           this.#hasResponded = true;
           return result;
         } catch (error) {
           signal?.throwIfAborted();
           if (!(error instanceof BucketError) || error.kind !== 'unavailable') throw error;
           this.#hasResponded ||= error.isFromService;
-          const { patienceMs, firstContactMs } = this.#policy;
-          if (waiter.nowMs() - begunMs >= (this.#hasResponded ? patienceMs : firstContactMs)) throw error;
+          const { retryForMs, firstContactMs } = this.#policy;
+          if (hooks.nowMs() - begunMs >= (this.#hasResponded ? retryForMs : firstContactMs)) throw error;
           // A mistyped address soon fails with its own error, so its retries are not reported.
-          if (this.#hasResponded || firstContactMs >= patienceMs) waiter.waits(request, error.message);
+          if (this.#hasResponded || firstContactMs >= retryForMs) hooks.onDelay(request, error.message);
         }
-        await this.#until<void>(signal, (resolve) => [waiter.after(pauseAfter(failures, this.#policy), resolve)]);
+        await this.#abortable<void>(signal, (resolve) => [hooks.after(retryDelayMs(failures, this.#policy), resolve)]);
       }
     } finally {
-      waiter.ended?.(request);
+      hooks.ended?.(request);
     }
   }
 
   /** Rejects when the time is over, even if the request ignores its signal. */
-  async #attempt<Result>(request: object, send: Send<Result>, times: Times, signal?: AbortSignal): Promise<Result> {
-    const { limitMs, secondMs, overdueMs } = times;
-    const waiter = this.#waiter;
+  async #attempt<Result>(
+    request: object,
+    send: Send<Result>,
+    deadlines: AttemptDeadlines,
+    signal?: AbortSignal,
+  ): Promise<Result> {
+    const { limitMs, hedgeAfterMs, overdueMs } = deadlines;
+    const hooks = this.#hooks;
     const stop = new AbortController();
     let running = 0;
     try {
-      const result = await this.#until<Result>(signal, (resolve, reject) => {
+      const result = await this.#abortable<Result>(signal, (resolve, reject) => {
         const start = (): void => {
           running += 1;
           send(stop.signal).then(resolve, (error: unknown) => {
@@ -192,10 +217,10 @@ export class RetryingBucket implements Bucket {
           });
         };
         start();
-        const timers = [waiter.after(limitMs, () => reject(new BucketError('unavailable', overdue(limitMs))))];
-        if (secondMs !== undefined) timers.push(waiter.after(secondMs, start));
+        const timers = [hooks.after(limitMs, () => reject(new BucketError('unavailable', timeoutMessage(limitMs))))];
+        if (hedgeAfterMs !== undefined) timers.push(hooks.after(hedgeAfterMs, start));
         if (overdueMs !== undefined)
-          timers.push(waiter.after(overdueMs, () => waiter.waits(request, overdue(overdueMs))));
+          timers.push(hooks.after(overdueMs, () => hooks.onDelay(request, timeoutMessage(overdueMs))));
         return timers;
       });
       if (running > 1) stop.abort();
@@ -207,7 +232,7 @@ export class RetryingBucket implements Bucket {
   }
 
   /** Like `new Promise(begin)`, but rejects on abort. `begin` returns the functions that cancel its timers. */
-  async #until<Result>(
+  async #abortable<Result>(
     signal: AbortSignal | undefined,
     begin: (resolve: (result: Result) => void, reject: (reason: unknown) => void) => (() => void)[],
   ): Promise<Result> {

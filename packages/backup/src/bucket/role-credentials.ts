@@ -5,7 +5,7 @@
 import { BucketError } from '../common/errors.js';
 import { type BucketCredentials, type CredentialSource, checkedCredentials, parseCredentials } from './credentials.js';
 import { type BucketRequest, send } from './http.js';
-import { element, failureOf } from './s3-responses.js';
+import { elementText, failureOf } from './s3-responses.js';
 import { readSettingFile } from './setting-file.js';
 import { type Environment, invalidSetting } from './target.js';
 
@@ -16,12 +16,12 @@ const RENEWAL_PAUSE_MS = 10_000;
 /** The assumed lifetime of credentials without an expiry. */
 const LIFETIME_MS = 900_000;
 
-interface Grant {
+interface TemporaryCredentials {
   readonly credentials: BucketCredentials;
   readonly expiration: string | undefined;
 }
 
-type Fetch = (ca: string | undefined) => Promise<Grant>;
+type CredentialFetcher = (ca: string | undefined) => Promise<TemporaryCredentials>;
 
 /** Returns undefined unless the variables name a role. No request is sent before the first use. */
 export function roleCredentials(
@@ -29,11 +29,11 @@ export function roleCredentials(
   ca?: string,
   dateMs: () => number = Date.now,
 ): CredentialSource | undefined {
-  const fetch = webIdentity(env) ?? container(env);
-  return fetch && renewing(() => fetch(ca), dateMs);
+  const fetch = webIdentityFetcher(env) ?? containerFetcher(env);
+  return fetch && withRenewal(() => fetch(ca), dateMs);
 }
 
-function addressIn(env: Environment, variable: string): URL | undefined {
+function urlFromEnv(env: Environment, variable: string): URL | undefined {
   const text = env[variable];
   if (!text) return undefined;
   const url = URL.canParse(text) ? new URL(text) : undefined;
@@ -41,11 +41,11 @@ function addressIn(env: Environment, variable: string): URL | undefined {
   return url;
 }
 
-function webIdentity(env: Environment): Fetch | undefined {
+function webIdentityFetcher(env: Environment): CredentialFetcher | undefined {
   const { AWS_WEB_IDENTITY_TOKEN_FILE: file, AWS_ROLE_ARN: role } = env;
   if (!file) return undefined;
   if (!role) throw invalidSetting('AWS_WEB_IDENTITY_TOKEN_FILE needs AWS_ROLE_ARN');
-  const url = addressIn(env, 'AWS_ENDPOINT_URL_STS') ?? addressIn(env, 'AWS_ENDPOINT_URL');
+  const url = urlFromEnv(env, 'AWS_ENDPOINT_URL_STS') ?? urlFromEnv(env, 'AWS_ENDPOINT_URL');
   if (url === undefined)
     throw invalidSetting(
       'a web identity needs AWS_ENDPOINT_URL_STS, such as https://sts.eu-central-1.amazonaws.com, or QUORATE_BACKUP_S3_AWS_SDK=true',
@@ -60,15 +60,17 @@ function webIdentity(env: Environment): Fetch | undefined {
       WebIdentityToken: (await readSettingFile('web identity token file', file)).trim(),
     });
     const headers = { 'content-type': 'application/x-www-form-urlencoded' };
-    const xml = await ask({ method: 'POST', url, headers, body: Buffer.from(form.toString()) }, ca);
-    const [id, secret, token] = ['AccessKeyId', 'SecretAccessKey', 'SessionToken'].map((name) => element(xml, name));
+    const xml = await requestCredentials({ method: 'POST', url, headers, body: Buffer.from(form.toString()) }, ca);
+    const [id, secret, token] = ['AccessKeyId', 'SecretAccessKey', 'SessionToken'].map((name) =>
+      elementText(xml, name),
+    );
     const credentials = checkedCredentials(`the response of ${url.origin}`, id, secret, token);
-    return { credentials, expiration: element(xml, 'Expiration') };
+    return { credentials, expiration: elementText(xml, 'Expiration') };
   };
 }
 
-function container(env: Environment): Fetch | undefined {
-  const url = addressIn(env, 'AWS_CONTAINER_CREDENTIALS_FULL_URI');
+function containerFetcher(env: Environment): CredentialFetcher | undefined {
+  const url = urlFromEnv(env, 'AWS_CONTAINER_CREDENTIALS_FULL_URI');
   if (url === undefined) {
     if (!env['AWS_CONTAINER_CREDENTIALS_RELATIVE_URI']) return undefined;
     throw invalidSetting(
@@ -78,13 +80,16 @@ function container(env: Environment): Fetch | undefined {
   const { AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE: file, AWS_CONTAINER_AUTHORIZATION_TOKEN: given } = env;
   return async (ca) => {
     const token = (file ? await readSettingFile('authorization token file', file) : given)?.trim();
-    const json = await ask({ method: 'GET', url, headers: token ? { authorization: token } : {}, body: undefined }, ca);
+    const json = await requestCredentials(
+      { method: 'GET', url, headers: token ? { authorization: token } : {}, body: undefined },
+      ca,
+    );
     const credentials = parseCredentials(json, `the response of ${url.origin}`, 'default');
     return { credentials, expiration: /"Expiration"\s*:\s*"([^"]*)"/.exec(json)?.[1] };
   };
 }
 
-async function ask(
+async function requestCredentials(
   request: Pick<BucketRequest, 'method' | 'url' | 'headers' | 'body'>,
   ca: string | undefined,
 ): Promise<string> {
@@ -102,29 +107,33 @@ async function ask(
     });
   if (response.status === 200) return response.body?.toString() ?? '';
   const { kind, code = '' } = failureOf(response);
-  const isPassing = kind === 'unavailable' || code === 'IDPCommunicationError';
-  throw new BucketError(isPassing ? 'unavailable' : 'denied', failed(`status ${response.status} ${code}`.trim()), true);
+  const isTransient = kind === 'unavailable' || code === 'IDPCommunicationError';
+  throw new BucketError(
+    isTransient ? 'unavailable' : 'denied',
+    failed(`status ${response.status} ${code}`.trim()),
+    true,
+  );
 }
 
 /** Renews from half of the lifetime on, in the background, so that a slow or failing service holds up no request before the expiry. */
-export function renewing(fetch: () => Promise<Grant>, dateMs: () => number): CredentialSource {
-  let held: { readonly credentials: BucketCredentials; readonly expiresMs: number } | undefined;
-  let dueMs = 0;
+export function withRenewal(fetch: () => Promise<TemporaryCredentials>, dateMs: () => number): CredentialSource {
+  let cached: { readonly credentials: BucketCredentials; readonly expiresMs: number } | undefined;
+  let renewAtMs = 0;
   let running: Promise<BucketCredentials> | undefined;
   const renew = async (): Promise<BucketCredentials> => {
     try {
       const { credentials, expiration = '' } = await fetch();
-      held = { credentials, expiresMs: Date.parse(expiration) || dateMs() + LIFETIME_MS };
-      dueMs = (dateMs() + held.expiresMs) / 2;
+      cached = { credentials, expiresMs: Date.parse(expiration) || dateMs() + LIFETIME_MS };
+      renewAtMs = (dateMs() + cached.expiresMs) / 2;
       return credentials;
     } finally {
-      dueMs = Math.max(dueMs, dateMs() + RENEWAL_PAUSE_MS);
+      renewAtMs = Math.max(renewAtMs, dateMs() + RENEWAL_PAUSE_MS);
       running = undefined;
     }
   };
   return async () => {
-    if (held === undefined || dateMs() >= held.expiresMs) return await (running ??= renew());
-    if (dateMs() >= dueMs) (running ??= renew()).catch(() => undefined);
-    return held.credentials;
+    if (cached === undefined || dateMs() >= cached.expiresMs) return await (running ??= renew());
+    if (dateMs() >= renewAtMs) (running ??= renew()).catch(() => undefined);
+    return cached.credentials;
   };
 }

@@ -5,7 +5,7 @@
 import { getFips } from 'node:crypto';
 import { AwsV4Signer } from 'aws4fetch';
 import { BucketError } from '../common/errors.js';
-import { THREAD_POOL } from '../common/work.js';
+import { THREAD_POOL_CODEC } from '../common/work.js';
 import type { Bucket, ListedFile } from './bucket.js';
 import type { CredentialSource } from './credentials.js';
 import { type BucketResponse, send } from './http.js';
@@ -25,7 +25,7 @@ export interface S3Options {
   readonly timeoutMs?: number;
 }
 
-interface Call {
+interface S3Request {
   readonly method: 'PUT' | 'GET' | 'HEAD' | 'DELETE';
   /** The operation and its object, for messages. */
   readonly what: string;
@@ -37,14 +37,17 @@ interface Call {
 }
 
 /** Escapes as the signature does, so that the server sees the path that was signed. */
-function escaped(text: string): string {
-  return encodeURIComponent(text).replaceAll(/[!'()*]/g, (mark) => `%${mark.charCodeAt(0).toString(16).toUpperCase()}`);
+function uriEncode(text: string): string {
+  return encodeURIComponent(text).replaceAll(
+    /[!'()*]/g,
+    (character) => `%${character.charCodeAt(0).toString(16).toUpperCase()}`,
+  );
 }
 
 /** A bucket with an object lock demands a checksum. Every service knows MD5, but Node.js lacks it in FIPS mode. */
-async function checksumOf(body: Uint8Array, sha256: string): Promise<Record<string, string>> {
+async function checksumHeader(body: Uint8Array, sha256: string): Promise<Record<string, string>> {
   if (getFips() === 1) return { 'x-amz-checksum-sha256': Buffer.from(sha256, 'hex').toString('base64') };
-  return { 'content-md5': (await THREAD_POOL.digest('md5', body)).toString('base64') };
+  return { 'content-md5': (await THREAD_POOL_CODEC.digest('md5', body)).toString('base64') };
 }
 
 export class S3Bucket implements Bucket {
@@ -67,7 +70,7 @@ export class S3Bucket implements Bucket {
   }
 
   async get(name: string, bytesMax: number, signal?: AbortSignal): Promise<Uint8Array | undefined> {
-    const call: Call = { method: 'GET', what: `reading ${name}`, path: this.#pathOf(name), bytesMax, signal };
+    const call: S3Request = { method: 'GET', what: `reading ${name}`, path: this.#pathOf(name), bytesMax, signal };
     const { status, body } = await this.#attempt(call);
     if (status === 404) return undefined;
     if (body === undefined) throw new BucketError('too-large', `${name} has more than ${bytesMax} bytes`);
@@ -75,7 +78,7 @@ export class S3Bucket implements Bucket {
   }
 
   async has(name: string, signal?: AbortSignal): Promise<boolean> {
-    const call: Call = { method: 'HEAD', what: `looking for ${name}`, path: this.#pathOf(name), signal };
+    const call: S3Request = { method: 'HEAD', what: `looking for ${name}`, path: this.#pathOf(name), signal };
     return (await this.#attempt(call)).status !== 404;
   }
 
@@ -106,8 +109,8 @@ export class S3Bucket implements Bucket {
   async *#pages(folder: string, after: string, signal?: AbortSignal): AsyncGenerator<readonly ListedFile[]> {
     const { prefix } = this.#location;
     const what = `listing ${folder || 'the prefix'}`;
-    const query = `${this.#location.base.split('/').length > 3 ? '' : '/'}?list-type=2&prefix=${escaped(prefix + folder)}`;
-    let from = after === '' ? '' : `&start-after=${escaped(prefix + after)}`;
+    const query = `${this.#location.base.split('/').length > 3 ? '' : '/'}?list-type=2&prefix=${uriEncode(prefix + folder)}`;
+    let from = after === '' ? '' : `&start-after=${uriEncode(prefix + after)}`;
     for (;;) {
       const { body } = await this.#attempt({
         method: 'GET',
@@ -121,7 +124,7 @@ export class S3Bucket implements Bucket {
       // S3 sends its status before it has the whole listing, and may fail after that.
       if (xml.includes('<ListBucketResult') && !xml.includes('</ListBucketResult>'))
         throw new BucketError('unavailable', this.#message(what, 'the listing is cut off'), true);
-      const next = listing?.next === undefined ? undefined : `&continuation-token=${escaped(listing.next)}`;
+      const next = listing?.next === undefined ? undefined : `&continuation-token=${uriEncode(listing.next)}`;
       if (listing === undefined || next === from)
         throw new BucketError(
           'unavailable',
@@ -140,7 +143,7 @@ export class S3Bucket implements Bucket {
   }
 
   #pathOf(name: string): string {
-    return `/${(this.#location.prefix + name).split('/').map(escaped).join('/')}`;
+    return `/${(this.#location.prefix + name).split('/').map(uriEncode).join('/')}`;
   }
 
   #message(what: string, problem: string): string {
@@ -148,7 +151,7 @@ export class S3Bucket implements Bucket {
   }
 
   /** Returns a success, or the 404 of a file that does not exist. */
-  async #attempt({ method, what, path, body, bytesMax = 0, signal }: Call): Promise<BucketResponse> {
+  async #attempt({ method, what, path, body, bytesMax = 0, signal }: S3Request): Promise<BucketResponse> {
     signal?.throwIfAborted();
     const url = new URL(this.#location.base + path);
     const headers = await this.#sign(method, url, body, what);
@@ -174,13 +177,13 @@ export class S3Bucket implements Bucket {
       throw new BucketError(kind, this.#message(what, (error as Error).message), isFromService);
     });
     if (this.#signingKeys.size > 1) this.#signingKeys.clear();
-    const sha256 = await THREAD_POOL.sha256(body ?? NO_BYTES);
+    const sha256 = await THREAD_POOL_CODEC.sha256(body ?? NO_BYTES);
     const signer = new AwsV4Signer({
       ...credentials,
       method,
       url: url.href,
       // The library would leave the body unsigned, which some services refuse.
-      headers: { 'x-amz-content-sha256': sha256, ...(body && (await checksumOf(body, sha256))) },
+      headers: { 'x-amz-content-sha256': sha256, ...(body && (await checksumHeader(body, sha256))) },
       service: 's3',
       region: this.#location.region,
       cache: this.#signingKeys,

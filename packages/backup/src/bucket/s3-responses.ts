@@ -7,7 +7,7 @@ const ENTITIES: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>',
 const CODE_POINT_MAX = 0x10ffff;
 
 /** Returns the text of the first element with that name. */
-export function element(xml: string, name: string): string | undefined {
+export function elementText(xml: string, name: string): string | undefined {
   const start = xml.indexOf(`<${name}>`);
   const end = xml.indexOf(`</${name}>`, start);
   if (start === -1 || end === -1) return undefined;
@@ -28,17 +28,17 @@ export function parseListing(xml: string): Listing | undefined {
   if (!/<\/ListBucketResult>\s*$/.test(xml.slice(-100))) return undefined;
   const files: ListedFile[] = [];
   for (const item of xml.split('<Contents>').slice(1)) {
-    const name = element(item, 'Key');
-    const bytes = Number(element(item, 'Size'));
+    const name = elementText(item, 'Key');
+    const bytes = Number(elementText(item, 'Size'));
     if (name === undefined || !Number.isSafeInteger(bytes) || bytes < 0) return undefined;
     files.push({ name, bytes });
   }
-  if (element(xml, 'IsTruncated') !== 'true') return { files, next: undefined };
-  const next = element(xml, 'NextContinuationToken');
+  if (elementText(xml, 'IsTruncated') !== 'true') return { files, next: undefined };
+  const next = elementText(xml, 'NextContinuationToken');
   return next ? { files, next } : undefined;
 }
 
-const ADVICE: Readonly<Record<string, string>> = {
+const ADVICE_BY_CODE: Readonly<Record<string, string>> = {
   AccessDenied: 'the credentials need permission to put, get, list and delete below the prefix',
   ExpiredToken: 'renew the session token',
   InvalidAccessKeyId: 'check the access key id and the endpoint',
@@ -48,7 +48,7 @@ const ADVICE: Readonly<Record<string, string>> = {
 };
 
 /** Codes of transient errors that come with a 4xx status. Throttling has many codes, such as KMS.ThrottlingException. */
-const PASSING =
+const TRANSIENT_CODES =
   /Throttl|^(?:SlowDown|TooManyRequests|RequestLimitExceeded|RequestTimeout|BadDigest|IncompleteBody|OperationAborted)/;
 
 export interface S3Failure {
@@ -60,13 +60,16 @@ export interface S3Failure {
 /** Describes a response that is not a success. The server's own message is left out, because servers quote credentials in it. */
 export function failureOf({ status, headers, body }: BucketResponse): S3Failure {
   const xml = body?.toString() ?? '';
-  const code = /^[A-Za-z.]{1,60}$/.exec(element(xml, 'Code') ?? '')?.[0];
-  const region = /^[a-z\d-]{1,30}$/.exec(element(xml, 'Region') ?? String(headers['x-amz-bucket-region'] ?? ''))?.[0];
+  const code = /^[A-Za-z.]{1,60}$/.exec(elementText(xml, 'Code') ?? '')?.[0];
+  const region = /^[a-z\d-]{1,30}$/.exec(
+    elementText(xml, 'Region') ?? String(headers['x-amz-bucket-region'] ?? ''),
+  )?.[0];
   const isMoved = status >= 300 && status < 400;
-  let advice = code === undefined ? undefined : Object.hasOwn(ADVICE, code) && ADVICE[code];
+  let advice = code === undefined ? undefined : Object.hasOwn(ADVICE_BY_CODE, code) && ADVICE_BY_CODE[code];
   if (!advice && region !== undefined && status <= 400) advice = `the bucket is in the region ${region}`;
   if (!advice && (isMoved || (code === undefined && status < 500))) advice = 'check the endpoint and the region';
-  const isPassing = (status >= 500 && status !== 501) || status === 408 || status === 429 || PASSING.test(code ?? '');
-  const kind = isPassing ? 'unavailable' : status === 404 || isMoved ? 'no-bucket' : 'denied';
+  const isTransient =
+    (status >= 500 && status !== 501) || status === 408 || status === 429 || TRANSIENT_CODES.test(code ?? '');
+  const kind = isTransient ? 'unavailable' : status === 404 || isMoved ? 'no-bucket' : 'denied';
   return { kind, code, problem: `status ${status}${code ? ` ${code}` : ''}${advice ? `: ${advice}` : ''}` };
 }

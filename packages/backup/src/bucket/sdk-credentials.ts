@@ -3,11 +3,11 @@
  * instance, so it runs only if a setting asks for it.
  */
 import type * as Sdk from '@aws-sdk/credential-provider-node';
-import { within } from '@quorate/io/node';
+import { waitAtMost } from '@quorate/io/node';
 import { BucketError } from '../common/errors.js';
 import { type CredentialSource, checkedCredentials } from './credentials.js';
 import importOptional from './import-optional.cjs';
-import { renewing } from './role-credentials.js';
+import { withRenewal } from './role-credentials.js';
 import { type Environment, invalidSetting, type S3Settings } from './target.js';
 
 const PACKAGE = '@aws-sdk/credential-provider-node';
@@ -33,14 +33,14 @@ export async function sdkCredentials(s3: S3Settings, env: Environment, region: s
   })) as typeof Sdk;
   // The SDK reads only the process's environment, and would miss the AWS_ variables of a server's env file.
   for (const name of Object.keys(s3.variables ?? {})) if (env[name]) process.env[name] = env[name];
-  return renewing(async () => {
+  return withRenewal(async () => {
     // Each renewal gets a new provider chain, because a reused one would make it wait for an earlier request that hangs.
     const chain = defaultProvider({
       ignoreCache: true,
       parentClientConfig: { region, requestHandler: REQUEST_LIMITS },
     });
-    const result = chain().catch(explain);
-    if (!(await within(TIMEOUT_MS, result))) explain(new Error('no response in time'));
+    const result = chain().catch(throwBucketError);
+    if (!(await waitAtMost(TIMEOUT_MS, result))) throwBucketError(new Error('no response in time'));
     const { accessKeyId, secretAccessKey, sessionToken, expiration } = await result;
     const credentials = checkedCredentials("the result of Amazon's SDK", accessKeyId, secretAccessKey, sessionToken);
     return { credentials, expiration: expiration?.toJSON() };
@@ -51,7 +51,7 @@ export async function sdkCredentials(s3: S3Settings, env: Environment, region: s
  * Throws an SDK error as a BucketError, without the service's message, which may quote a token. An error without a response counts as
  * transient, because the SDK reports a credential agent's outage like a missing agent.
  */
-function explain({ name, message, $fault, $metadata }: SdkError): never {
+function throwBucketError({ name, message, $fault, $metadata }: SdkError): never {
   const isDenied = $fault === 'client' && !/^Throttling|^TooManyRequests|^IDPCommunication/.test(name);
   const problem = `Amazon's SDK gave no credentials: ${$fault === undefined ? message : `${name}, status ${$metadata?.httpStatusCode}`}`;
   throw new BucketError(isDenied ? 'denied' : 'unavailable', problem, $fault !== undefined);

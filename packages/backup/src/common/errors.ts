@@ -80,7 +80,7 @@ export class ArchiveError extends Error {
   }
 
   /** Returns a copy of the error whose message names the last restorable moment, or says that there is none. */
-  after(lastGood: Moment | undefined): ArchiveError {
+  withLastGood(lastGood: Moment | undefined): ArchiveError {
     const problem = lastGood === undefined ? `${this.#problem}; there is no good moment before it` : this.#problem;
     return new ArchiveError(this.kind, problem, { file: this.file, choices: this.choices, lastGood });
   }
@@ -91,21 +91,21 @@ export function fileError(kind: ArchiveErrorKind, file: string, problem: string)
   return new ArchiveError(kind, `${file} ${problem}`, { file });
 }
 
-export function damaged(file: string, problem: string): ArchiveError {
+export function damagedFileError(file: string, problem: string): ArchiveError {
   return fileError('damaged', file, `is damaged: ${problem}`);
 }
 
 /** Returns an error that concerns one file, such as damage or denied access, and rethrows any other. */
-export function asProblem(error: unknown): ArchiveError {
+export function toFileError(error: unknown): ArchiveError {
   if (error instanceof ArchiveError) return error;
   if (error instanceof BucketError && error.kind === 'denied') return new ArchiveError('denied', error.message);
   throw error;
 }
 
 /** Returns an ArchiveError instead of throwing it, because a retry would not help. Other errors, such as the bucket's, are thrown. */
-export async function orFault<Result>(reading: Promise<Result>): Promise<Result | ArchiveError> {
+export async function catchArchiveError<Result>(reader: Promise<Result>): Promise<Result | ArchiveError> {
   try {
-    return await reading;
+    return await reader;
   } catch (error) {
     if (error instanceof ArchiveError) return error;
     throw error;

@@ -8,18 +8,18 @@ import { setImmediate } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { brotliCompress, brotliCompressSync, brotliDecompress, brotliDecompressSync, constants } from 'node:zlib';
 
-export const TAG_BYTES = 16;
+export const GCM_TAG_BYTES = 16;
 /** Bytes that are processed between two pauses, which takes a few milliseconds. */
 export const SLICE_BYTES: number = 2 * 1024 * 1024;
 
 /** Every key encrypts one file, so the nonce can be constant. */
 const NONCE = new Uint8Array(12);
 /** Brotli's quality 1 is faster than zlib's fastest level, and Node.js 20 has no Zstandard. */
-const QUALITY = 1;
+const BROTLI_QUALITY = 1;
 /** Extra space for the output of an input that does not shrink. With it, zlib fills one buffer and need not join several. */
 const SLACK_BYTES = 1024;
 
-export class ArchiveWork {
+export class Codec {
   /** The size up to which synchronous compression costs less than a trip to the thread pool. */
   readonly #inlineBytesMax: number;
 
@@ -51,7 +51,10 @@ export class ArchiveWork {
   }
 
   async compress(bytes: Uint8Array): Promise<Uint8Array> {
-    const options = { chunkSize: bytes.length + SLACK_BYTES, params: { [constants.BROTLI_PARAM_QUALITY]: QUALITY } };
+    const options = {
+      chunkSize: bytes.length + SLACK_BYTES,
+      params: { [constants.BROTLI_PARAM_QUALITY]: BROTLI_QUALITY },
+    };
     if (bytes.length <= this.#inlineBytesMax) return brotliCompressSync(bytes, options);
     return promisify(brotliCompress)(bytes, options);
   }
@@ -73,15 +76,15 @@ export class ArchiveWork {
 
   /** Rejects unless the tag is right. */
   async decrypt(key: Uint8Array, additionalData: Uint8Array, bytes: Uint8Array): Promise<Uint8Array> {
-    const cipher = createDecipheriv('aes-256-gcm', key, NONCE, { authTagLength: TAG_BYTES }).setAAD(additionalData);
-    const body = bytes.subarray(0, -TAG_BYTES);
+    const cipher = createDecipheriv('aes-256-gcm', key, NONCE, { authTagLength: GCM_TAG_BYTES }).setAAD(additionalData);
+    const body = bytes.subarray(0, -GCM_TAG_BYTES);
     const output = Buffer.allocUnsafeSlow(body.length);
     await this.inSlices(body, (slice, offset) => output.set(cipher.update(slice), offset));
-    cipher.setAuthTag(bytes.subarray(-TAG_BYTES)).final();
+    cipher.setAuthTag(bytes.subarray(-GCM_TAG_BYTES)).final();
     return output;
   }
 }
 
-export const THREAD_POOL: ArchiveWork = new ArchiveWork(64 * 1024);
+export const THREAD_POOL_CODEC: Codec = new Codec(64 * 1024);
 /** Uses neither threads nor timers, so that a simulation is deterministic. */
-export const INLINE: ArchiveWork = new ArchiveWork(Infinity);
+export const INLINE_CODEC: Codec = new Codec(Infinity);

@@ -1,24 +1,24 @@
 /** Turns a Quorate backup into a snapshot of etcd. The state is loaded into memory, because etcd's rows are in another order. */
 
 import { StateMachine } from '@quorate/core';
-import { sealed } from '@quorate/etcd-files/seal';
+import { withDigestTrailer } from '@quorate/etcd-files/seal';
 import { nodePlatform } from '@quorate/io/node';
 import { SnapshotUnframer } from '@quorate/wal';
-import { etcdDatabaseOf, lossesAtEtcd } from './to-etcd.js';
+import { conversionWarnings, etcdDatabaseOf } from './to-etcd.js';
 
-export interface Converted {
+export interface EtcdConversion {
   readonly pieces: AsyncGenerator<Uint8Array>;
   /** One warning for each kind of data that etcd cannot represent. */
   readonly losses: readonly string[];
 }
 
 /** The blocks of the backup are checked, and its SHA-256 is not. `bytes` is its approximate size. */
-export async function convertToEtcd(backup: AsyncIterable<Uint8Array>, bytes: number): Promise<Converted> {
+export async function convertToEtcd(backup: AsyncIterable<Uint8Array>, bytes: number): Promise<EtcdConversion> {
   const loader = StateMachine.loader(nodePlatform);
   loader.expect(bytes);
   const unframer = new SnapshotUnframer(nodePlatform, 'the snapshot', (block) => loader.push(block));
   for await (const piece of backup) unframer.push(piece);
   const { ids, metadata } = unframer.finish();
   const state = loader.finish(metadata).freeze();
-  return { pieces: sealed(etcdDatabaseOf(ids, state)), losses: lossesAtEtcd(state.store) };
+  return { pieces: withDigestTrailer(etcdDatabaseOf(ids, state)), losses: conversionWarnings(state.store) };
 }

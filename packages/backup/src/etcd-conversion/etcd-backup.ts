@@ -10,14 +10,14 @@ import { COMMAND_BYTES_MAX } from '@quorate/core';
 import { EtcdFileError } from '@quorate/etcd-files/bolt-format';
 import { LOG_ADVICE, requireApplied } from '@quorate/etcd-files/etcd-log';
 import { FileWindow } from '@quorate/etcd-files/file-window';
-import { DIGEST_BYTES, hasDigestSize, sealed } from '@quorate/etcd-files/seal';
+import { DIGEST_BYTES, hasDigestSize, withDigestTrailer } from '@quorate/etcd-files/seal';
 import { BCRYPT_COSTS } from '@quorate/io/passwords';
 import type { SnapshotHeader } from '@quorate/wal';
 import { EtcdDatabase } from './from-etcd.js';
 
-const TRANSFER_BYTES = 1024 * 1024;
-const NAMED_KEYS_MAX = 10;
-const DATABASE = ['member', 'snap', 'db'];
+const READ_CHUNK_BYTES = 1024 * 1024;
+const KEYS_SHOWN_MAX = 10;
+const DATABASE_PATH = ['member', 'snap', 'db'];
 
 export interface EtcdBackup {
   readonly header: SnapshotHeader;
@@ -34,7 +34,7 @@ export interface EtcdBackup {
 
 /** Returns the path of the database in etcd's data directory, or undefined if there is none. */
 export function etcdDatabaseIn(dir: string): string | undefined {
-  const file = path.join(dir, ...DATABASE);
+  const file = path.join(dir, ...DATABASE_PATH);
   return existsSync(file) ? file : undefined;
 }
 
@@ -47,7 +47,7 @@ export async function openEtcdBackup(source: string): Promise<EtcdBackup> {
     throw new EtcdFileError(`its log is not in ${log}, so the database may lack acknowledged writes: ${LOG_ADVICE}`);
   }
   // The path may name the database file inside a data directory. etcd's WAL may be ahead of that file, so it is checked then too.
-  const hasLog = path.resolve(file).endsWith(path.join(path.sep, ...DATABASE)) && existsSync(log);
+  const hasLog = path.resolve(file).endsWith(path.join(path.sep, ...DATABASE_PATH)) && existsSync(log);
   return await read(await open(file, 'r'), hasLog ? log : undefined);
 }
 
@@ -76,7 +76,7 @@ async function read(handle: FileHandle, log: string | undefined): Promise<EtcdBa
     const indexing = database.index(digest ?? (await digestOf(handle, database.usedBytes)));
     let step = indexing.next();
     for (; step.done !== true; step = indexing.next()) await setImmediate();
-    async function* paced(pieces: Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    async function* withEventLoopYields(pieces: Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
       for (const piece of pieces) {
         yield piece;
         await setImmediate();
@@ -87,8 +87,9 @@ async function read(handle: FileHandle, log: string | undefined): Promise<EtcdBa
     return {
       header: step.value,
       isWhole,
-      pieces: () => (isWhole ? sealed(paced(database.pieces())) : paced(database.pieces())),
-      state: () => paced(database.state()),
+      pieces: () =>
+        isWhole ? withDigestTrailer(withEventLoopYields(database.pieces())) : withEventLoopYields(database.pieces()),
+      state: () => withEventLoopYields(database.state()),
       warnings: () => warningsOf(database, hasDigest),
       close: () => handle.close(),
     };
@@ -99,14 +100,20 @@ async function read(handle: FileHandle, log: string | undefined): Promise<EtcdBa
 }
 
 function warningsOf(
-  { orphans, members, isCorrupt, lockedOut, oversized }: EtcdDatabase,
+  {
+    orphanKeyCount: orphans,
+    members,
+    isCorrupt,
+    lockedOutUserCount: lockedOut,
+    oversizedKeys: oversized,
+  }: EtcdDatabase,
   isSnapshot: boolean,
 ): readonly string[] {
   const warnings: string[] = [];
   if (orphans > 0) warnings.push(`${orphans} keys name a lease that etcd does not have; they get none`);
   if (oversized.length > 0) {
     const names = oversized
-      .slice(0, NAMED_KEYS_MAX)
+      .slice(0, KEYS_SHOWN_MAX)
       .map((key) => inspect(Buffer.from(key, 'latin1').toString(), { maxStringLength: 200, breakLength: Infinity }));
     const rest = oversized.length > names.length ? ', …' : '';
     warnings.push(
@@ -128,8 +135,9 @@ function warningsOf(
 /** Finds etcd's lock on its database. Only Linux lists locks, and not those of other containers. */
 function requireStopped({ ino, dev }: Stats): void {
   if (!existsSync('/proc/locks')) return;
-  const place = `${hex((dev >>> 8) & 0xfff)}:${hex((dev & 0xff) | ((dev >>> 12) & 0xfff00))}:${ino}`;
-  const [, pid] = new RegExp(`FLOCK +\\S+ +WRITE +(\\d+) +${place} `).exec(readFileSync('/proc/locks', 'latin1')) ?? [];
+  const fileId = `${hex((dev >>> 8) & 0xfff)}:${hex((dev & 0xff) | ((dev >>> 12) & 0xfff00))}:${ino}`;
+  const [, pid] =
+    new RegExp(`FLOCK +\\S+ +WRITE +(\\d+) +${fileId} `).exec(readFileSync('/proc/locks', 'latin1')) ?? [];
   if (pid !== undefined)
     throw new EtcdFileError(`process ${pid} is using it: stop etcd, or run \`etcdctl snapshot save\``);
 }
@@ -147,9 +155,9 @@ async function checkedDigest(handle: FileHandle, bytes: number): Promise<Buffer>
 
 async function digestOf(handle: FileHandle, bytes: number): Promise<Buffer> {
   const digest = createHash('sha256');
-  const buffer = Buffer.allocUnsafeSlow(TRANSFER_BYTES);
+  const buffer = Buffer.allocUnsafeSlow(READ_CHUNK_BYTES);
   for (let position = 0; position < bytes; ) {
-    const { bytesRead } = await handle.read(buffer, 0, Math.min(TRANSFER_BYTES, bytes - position), position);
+    const { bytesRead } = await handle.read(buffer, 0, Math.min(READ_CHUNK_BYTES, bytes - position), position);
     if (bytesRead === 0) throw new EtcdFileError('it became shorter while it was read');
     digest.update(buffer.subarray(0, bytesRead));
     position += bytesRead;

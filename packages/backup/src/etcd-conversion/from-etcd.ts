@@ -1,15 +1,15 @@
 /** Reads etcd's database, and writes its content as a Quorate backup. A StateReader checks the result like any other backup. */
 import { createHash } from 'node:crypto';
-import { COMMAND_BYTES_MAX, Directory, encodeHead, StateStream } from '@quorate/core';
+import { COMMAND_BYTES_MAX, encodeHead, MemberList, StateStream } from '@quorate/core';
 import { AppendixReader } from '@quorate/etcd-files/appendix';
 import { readAuth } from '@quorate/etcd-files/auth-rows';
 import { EtcdFileError } from '@quorate/etcd-files/bolt-format';
-import { BoltReader, damaged } from '@quorate/etcd-files/bolt-reader';
-import type { DatabasePosition } from '@quorate/etcd-files/etcd-log';
-import { Fields } from '@quorate/etcd-files/fields';
+import { BoltReader, corruptionError } from '@quorate/etcd-files/bolt-reader';
+import type { AppliedState } from '@quorate/etcd-files/etcd-log';
+import { FieldReader } from '@quorate/etcd-files/fields';
 import type { FileWindow } from '@quorate/etcd-files/file-window';
 import { KeyHistory } from '@quorate/etcd-files/key-history';
-import { revisionIn } from '@quorate/etcd-files/key-rows';
+import { decodeRevision } from '@quorate/etcd-files/key-rows';
 import { nodePlatform } from '@quorate/io/node';
 import { BCRYPT_COSTS, LOCKED_HASH } from '@quorate/io/passwords';
 import { EMPTY_CONFIG } from '@quorate/raft';
@@ -23,7 +23,7 @@ const CORRUPT_FIELD = '\x10\x02';
 
 export class EtcdDatabase {
   /** The database's applied index, and the other facts needed to check that etcd's WAL has no unapplied writes. */
-  readonly applied: DatabasePosition;
+  readonly applied: AppliedState;
   /** Number of members in etcd's cluster. */
   readonly members: number;
   /** Whether etcd has found that its members differ. */
@@ -35,7 +35,7 @@ export class EtcdDatabase {
   readonly #auth: ReturnType<typeof readAuth>;
   readonly #writer = new StateWriter(nodePlatform);
   #header: SnapshotHeader | undefined;
-  #directory = new Directory();
+  #memberList = new MemberList();
 
   constructor(file: FileWindow) {
     const bolt = new BoltReader(file);
@@ -57,18 +57,18 @@ export class EtcdDatabase {
   }
 
   /** Number of users whose password would take too long to check. */
-  get lockedOut(): number {
+  get lockedOutUserCount(): number {
     const costs = [...this.#auth.users.values()].map(({ passwordHash }) => /^\$2.\$(\d\d)/.exec(passwordHash)?.[1]);
     return costs.filter((cost) => Number(cost) > BCRYPT_COSTS.max).length;
   }
 
   /** Number of keys whose lease is missing from the database. They are restored without a lease. Known after pieces(). */
-  get orphans(): number {
+  get orphanKeyCount(): number {
     return this.#history.orphans;
   }
 
   /** The keys that are too large to be written again, in Latin-1. They are known after pieces(). */
-  get oversized(): readonly string[] {
+  get oversizedKeys(): readonly string[] {
     return this.#history.oversized;
   }
 
@@ -85,7 +85,7 @@ export class EtcdDatabase {
     const appendix = AppendixReader.find(this.#file, bolt.meta);
     if (appendix !== undefined) {
       history.reorder(() => appendix.order());
-      this.#header = this.#copy(appendix.backup());
+      this.#header = this.#copyAppendix(appendix.backup());
       return this.#header;
     }
     const { compactRevision, index } = this.applied;
@@ -112,7 +112,7 @@ export class EtcdDatabase {
   *state(): Generator<Uint8Array, void> {
     const writer = this.#writer;
     const { compactRevision, leases } = this.applied;
-    yield encodeHead(this.#directory.encode());
+    yield encodeHead(this.#memberList.encode());
     for (const _ of this.#history.write(writer, compactRevision, leases)) yield* writer.chunks.splice(0);
     writer.finish();
     yield* writer.chunks.splice(0);
@@ -122,15 +122,15 @@ export class EtcdDatabase {
    * Copies the header and the leases from the appendix: a Quorate backup without keys, which Quorate appends to the etcd snapshots it
    * writes.
    */
-  #copy(backup: Iterable<Uint8Array>): SnapshotHeader {
+  #copyAppendix(backup: Iterable<Uint8Array>): SnapshotHeader {
     const copy = (source: Uint8Array, start: number, end: number): void =>
       this.#writer.copy(source.subarray(start, end));
     const sink: StateSink = {
-      header: (_header, _rights, ...place) => copy(...place),
-      lease: (_lease, ...place) => copy(...place),
+      header: (_header, _auth, ...byteRange) => copy(...byteRange),
+      lease: (_lease, ...byteRange) => copy(...byteRange),
       hasLease: () => false,
-      version: refuse,
-      plain: refuse,
+      version: rejectKeyInAppendix,
+      plain: rejectKeyInAppendix,
       flush: () => {},
       end: () => {},
     };
@@ -140,25 +140,25 @@ export class EtcdDatabase {
     for (const piece of backup) unframer.push(piece);
     const { ids, metadata } = unframer.finish();
     store.finish();
-    this.#directory = stream.finish();
+    this.#memberList = stream.finish();
     return { ids, metadata };
   }
 }
 
-function refuse(): never {
+function rejectKeyInAppendix(): never {
   throw new EtcdFileError('it is damaged: its appendix has keys');
 }
 
 /** A compaction that etcd has only scheduled counts, because etcd refuses reads below it already. */
-function readMeta(bolt: BoltReader): Pick<DatabasePosition, 'index' | 'compactRevision'> {
+function readMeta(bolt: BoltReader): Pick<AppliedState, 'index' | 'compactRevision'> {
   let [index, compactRevision] = [0, 0];
   for (const row of bolt.rows('meta')) {
     const value = bolt.valueOf(row);
     if (row.key === 'consistent_index') {
       index = value.length === 8 ? Number(value.readBigUInt64BE()) : Number.NaN;
-      if (!Number.isSafeInteger(index)) throw damaged(row.position, 'consistent_index is malformed');
+      if (!Number.isSafeInteger(index)) throw corruptionError(row.position, 'consistent_index is malformed');
     } else if (row.key === 'finishedCompactRev' || row.key === 'scheduledCompactRev') {
-      compactRevision = Math.max(compactRevision, revisionIn(value.toString('latin1', 0, 32), row.position));
+      compactRevision = Math.max(compactRevision, decodeRevision(value.toString('latin1', 0, 32), row.position));
     }
   }
   return { index, compactRevision };
@@ -169,11 +169,11 @@ function readLeases(bolt: BoltReader): ReadonlyMap<bigint, number> {
   const leases = new Map<bigint, number>();
   for (const row of bolt.rows('lease')) {
     let [lease, ttl] = [0n, 0n];
-    for (const fields = new Fields(bolt.valueOf(row)); fields.next(); ) {
+    for (const fields = new FieldReader(bolt.valueOf(row)); fields.next(); ) {
       if (fields.field === 1) lease = fields.int64;
       else if (fields.field === 2) ttl = fields.int64;
     }
-    if (lease === 0n || leases.has(lease)) throw damaged(row.position, `a lease has the id ${lease}`);
+    if (lease === 0n || leases.has(lease)) throw corruptionError(row.position, `a lease has the id ${lease}`);
     leases.set(lease, Math.min(Math.max(1, Number(ttl)), LEASE_TTL_SECONDS_MAX));
   }
   return leases;

@@ -3,14 +3,14 @@
 import { type FrozenState, framedState } from '@quorate/core';
 import { writeAppendix } from '@quorate/etcd-files/appendix';
 import { authBuckets, coversKeys } from '@quorate/etcd-files/auth-rows';
-import { PAUSE, rowOf, type WrittenBucket, type WrittenRow, writeBolt } from '@quorate/etcd-files/bolt-writer';
-import { messageOf } from '@quorate/etcd-files/fields';
+import { type OutputBucket, type OutputRow, PAUSE, rowOf, writeBolt } from '@quorate/etcd-files/bolt-writer';
+import { encodeFields } from '@quorate/etcd-files/fields';
 import { encodeRevision, keyRowsOf } from '@quorate/etcd-files/key-rows';
 import { nodePlatform } from '@quorate/io/node';
 import { LOCKED_HASH } from '@quorate/io/passwords';
 import type { FrozenStore } from '@quorate/store';
-import { sortedPlaces } from '@quorate/store/snapshot/version-order';
-import type { DirectoryIds } from '@quorate/wal';
+import { sortRowIndexes } from '@quorate/store/snapshot/version-order';
+import type { ClusterAndMemberIds } from '@quorate/wal';
 
 /** Number of leases that are handled between two pauses. */
 const SLICE_LEASES = 4096;
@@ -22,30 +22,30 @@ const NAMES_SHOWN_MAX = 20;
  *
  * The bbolt buckets for members are empty, because a restore fills them. The file names no version of etcd, so that 3.4 to 3.7 all take it.
  */
-export function* etcdDatabaseOf(ids: DirectoryIds, state: FrozenState): Generator<Uint8Array, void> {
+export function* etcdDatabaseOf(ids: ClusterAndMemberIds, state: FrozenState): Generator<Uint8Array, void> {
   const { store } = state;
-  const versions = yield* paused(store.orderVersions());
-  const leases = yield* paused(sortLeases(store.control.leases));
-  const marks = store.compactRevision === 0 ? [] : ['finishedCompactRev', 'scheduledCompactRev'];
-  const meta = marks.map((name) => rowOf(Buffer.from(name), encodeRevision(store.compactRevision)));
+  const versions = yield* withPauseChunks(store.orderVersions());
+  const leases = yield* withPauseChunks(sortLeases(store.control.leases));
+  const compactionKeys = store.compactRevision === 0 ? [] : ['finishedCompactRev', 'scheduledCompactRev'];
+  const meta = compactionKeys.map((name) => rowOf(Buffer.from(name), encodeRevision(store.compactRevision)));
   yield* writeBolt([
-    empty('alarm'),
+    emptyBucket('alarm'),
     ...authBuckets(store.control.auth, LOCKED_HASH),
-    empty('cluster'),
+    emptyBucket('cluster'),
     { name: 'key', rows: () => keyRowsOf(versions) },
     { name: 'lease', rows: () => leaseRows(leases) },
-    empty('members'),
-    empty('members_removed'),
+    emptyBucket('members'),
+    emptyBucket('members_removed'),
     { name: 'meta', rows: () => meta.values() },
   ]);
   yield* writeAppendix(versions, framedState(nodePlatform, ids, state.metadata, state.chunks({ hasKeys: false })));
 }
 
-function empty(name: string): WrittenBucket {
+function emptyBucket(name: string): OutputBucket {
   return { name, rows: () => [].values() };
 }
 
-function* paused<T>(work: Generator<void, T>): Generator<Uint8Array, T> {
+function* withPauseChunks<T>(work: Generator<void, T>): Generator<Uint8Array, T> {
   for (let step = work.next(); ; step = work.next()) {
     if (step.done === true) return step.value;
     yield PAUSE;
@@ -56,7 +56,7 @@ function* paused<T>(work: Generator<void, T>): Generator<Uint8Array, T> {
 interface SortedLeases {
   readonly ids: BigInt64Array;
   readonly seconds: Float64Array;
-  readonly places: Uint32Array;
+  readonly order: Uint32Array;
 }
 
 /** Sorts by the bytes of the id, as bbolt needs, so negative ids come last. */
@@ -72,35 +72,35 @@ function* sortLeases(all: FrozenStore['control']['leases']): Generator<void, Sor
     highs[at] = Number(BigInt.asUintN(32, lease >> 32n));
     if (++at % SLICE_LEASES === 0) yield;
   }
-  const places = yield* sortedPlaces(size, [
+  const order = yield* sortRowIndexes(size, [
     [lows, 2 ** 32 - 1],
     [highs, 2 ** 32 - 1],
   ]);
-  return { ids, seconds, places };
+  return { ids, seconds, order };
 }
 
 /** The rows omit RemainingTTL, because an etcd without lease checkpoints would use it instead of the TTL at every renewal. */
-function* leaseRows({ ids, seconds, places }: SortedLeases): Generator<WrittenRow, void> {
-  for (const place of places) {
-    const lease = ids[place] as bigint;
+function* leaseRows({ ids, seconds, order }: SortedLeases): Generator<OutputRow, void> {
+  for (const index of order) {
+    const lease = ids[index] as bigint;
     const key = Buffer.allocUnsafe(8);
     key.writeBigInt64BE(lease);
     yield rowOf(
       key,
-      messageOf([
+      encodeFields([
         [1, lease],
-        [2, BigInt(seconds[place] as number)],
+        [2, BigInt(seconds[index] as number)],
       ]),
     );
   }
 }
 
 /** Returns one warning for each kind of data that etcd loses when it restores this state. */
-export function lossesAtEtcd({ control }: FrozenStore): readonly string[] {
-  let [ofKeys, ofUsers] = [0, 0];
+export function conversionWarnings({ control }: FrozenStore): readonly string[] {
+  let [ttlKeyCount, ownedLeaseCount] = [0, 0];
   for (const { ttlMs, user } of control.leases) {
-    if (ttlMs !== undefined) ofKeys++;
-    if (user !== undefined) ofUsers++;
+    if (ttlMs !== undefined) ttlKeyCount++;
+    if (user !== undefined) ownedLeaseCount++;
   }
   const lockedOut = [...control.auth.users.values()].filter(
     ({ passwordHash }) => passwordHash !== LOCKED_HASH && !/^(?:$|\$2)/.test(passwordHash),
@@ -113,8 +113,8 @@ export function lossesAtEtcd({ control }: FrozenStore): readonly string[] {
     ],
     [roles.length, `these roles lose the permissions backup and monitor: ${namesOf(roles)}`],
     [control.leases.size, 'every lease gets its whole time to live again'],
-    [ofKeys, 'keys with ttlMs get that time again, rounded up to seconds'],
-    [ofUsers, 'leases have no owner'],
+    [ttlKeyCount, 'keys with ttlMs get that time again, rounded up to seconds'],
+    [ownedLeaseCount, 'leases have no owner'],
     [control.alarms.length, 'the alarms are cleared'],
     [1, 'changes have no date and no author'],
   ];

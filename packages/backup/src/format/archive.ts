@@ -2,41 +2,41 @@
 import { randomBytes } from 'node:crypto';
 import { assert } from '@quorate/common/assert';
 import type { Bucket, ListedFile } from '../bucket/bucket.js';
-import { RetryingBucket, type RetryPolicy, type Waiter } from '../bucket/retrying-bucket.js';
-import { ArchiveError, BucketError, damaged, fileError } from '../common/errors.js';
+import { type RetryHooks, RetryingBucket, type RetryPolicy } from '../bucket/retrying-bucket.js';
+import { ArchiveError, BucketError, damagedFileError, fileError } from '../common/errors.js';
 import { momentOf } from '../common/moment.js';
-import { INLINE, THREAD_POOL } from '../common/work.js';
-import { ENVELOPE_BYTES, type SealedFile, type Sealer, seal, unseal } from './envelope.js';
+import { INLINE_CODEC, THREAD_POOL_CODEC } from '../common/work.js';
+import { ENVELOPE_BYTES, type SealedFile, type SealOptions, seal, unseal } from './envelope.js';
 import type { BackupKey } from './keys.js';
 import { decodeLog, encodeLog, LOG_BYTES_MAX, type LogContent, type LogLink } from './log-file.js';
 import {
-  doneName,
-  type FullRef,
+  type FullBackupRef,
   ID_BYTES,
-  isRehearsalName,
-  type LogRef,
+  isVerificationName,
+  type LogFileRef,
   logFolder,
+  logListingStart,
   logName,
-  logsAfter,
+  manifestName,
   parseLogName,
   partName,
-  rehearsalName,
-  rehearsalsFolder,
   timelineName,
+  verificationName,
+  verificationsFolder,
 } from './names.js';
 import {
-  DONE_BYTES_MAX,
-  decodeDone,
-  decodeRehearsal,
+  decodeManifest,
   decodeTimeline,
-  encodeDone,
+  decodeVerification,
+  encodeManifest,
   encodeTimeline,
-  type FullRecord,
+  MANIFEST_BYTES_MAX,
+  type Manifest,
   PART_BYTES_MAX,
   type PartRecord,
   RECORD_BYTES_MAX,
-  type Rehearsal,
   type TimelineRecord,
+  type VerificationRecord,
 } from './records.js';
 
 export interface ArchiveOptions {
@@ -49,11 +49,11 @@ export interface ArchiveOptions {
   readonly isInline?: boolean;
 }
 
-export interface LogFile extends LogRef, LogContent, LogLink {}
+export interface LogFile extends LogFileRef, LogContent, LogLink {}
 
-export interface ListedLog extends LogRef, ListedFile {}
+export interface ListedLogFile extends LogFileRef, ListedFile {}
 
-export interface StoredFullRecord extends FullRecord {
+export interface StoredManifest extends Manifest {
   /** Id of the key that encrypts the manifest, if any. */
   readonly keyId: string | undefined;
 }
@@ -62,20 +62,20 @@ export class Archive {
   readonly bucket: Bucket;
   /** Id of the key that encrypts new files, if any. */
   readonly keyId: string | undefined;
-  readonly #sealer: Sealer;
+  readonly #sealOptions: SealOptions;
   readonly #options: ArchiveOptions;
 
   constructor(options: ArchiveOptions) {
     this.#options = options;
     this.bucket = options.bucket;
     this.keyId = options.keys[0]?.id;
-    const work = options.isInline ? INLINE : THREAD_POOL;
-    this.#sealer = { keys: options.keys, work, randomBytes: options.randomBytes ?? randomBytes };
+    const codec = options.isInline ? INLINE_CODEC : THREAD_POOL_CODEC;
+    this.#sealOptions = { keys: options.keys, codec, randomBytes: options.randomBytes ?? randomBytes };
   }
 
   /** Returns a copy of this archive that retries failed requests. */
-  retrying(policy: RetryPolicy, waiter: Waiter): Archive {
-    return new Archive({ ...this.#options, bucket: new RetryingBucket(this.bucket, policy, waiter) });
+  withRetries(policy: RetryPolicy, hooks: RetryHooks): Archive {
+    return new Archive({ ...this.#options, bucket: new RetryingBucket(this.bucket, policy, hooks) });
   }
 
   /** Returns a copy that reads files from before encryption was turned on. Anybody who can write to the bucket may have forged those. */
@@ -85,26 +85,26 @@ export class Archive {
 
   /** Generates a random timeline id or writer id. */
   newId(): string {
-    return Buffer.from(this.#sealer.randomBytes(ID_BYTES)).toString('hex');
+    return Buffer.from(this.#sealOptions.randomBytes(ID_BYTES)).toString('hex');
   }
 
   async sealLog(timeline: string, writer: string, log: LogContent): Promise<SealedFile> {
     const first = log.entries[0]?.index;
     assert(first !== undefined, 'a log file needs an entry');
     const ref = { timeline, writer, first, last: first + log.entries.length - 1 };
-    return seal(this.#sealer, logName(ref), await encodeLog(this.#sealer.work, ref, log));
+    return seal(this.#sealOptions, logName(ref), await encodeLog(this.#sealOptions.codec, ref, log));
   }
 
   /** Compresses and encrypts one part of a full backup. Do not change `bytes` before the promise settles. */
-  sealPart(full: FullRef, part: number, bytes: Uint8Array): Promise<SealedFile> {
+  sealPart(full: FullBackupRef, part: number, bytes: Uint8Array): Promise<SealedFile> {
     assert(bytes.length <= PART_BYTES_MAX, 'a part of a full is too large');
-    return seal(this.#sealer, partName(full, part), bytes);
+    return seal(this.#sealOptions, partName(full, part), bytes);
   }
 
   /** Encodes the manifest, which marks a full backup as complete. Upload it only after every part is stored. */
-  sealDone(record: FullRecord): Promise<SealedFile> {
-    const name = doneName({ timeline: record.timeline.id, writer: record.writer, index: record.index });
-    return seal(this.#sealer, name, encodeDone(name, record));
+  sealManifest(record: Manifest): Promise<SealedFile> {
+    const name = manifestName({ timeline: record.timeline.id, writer: record.writer, index: record.index });
+    return seal(this.#sealOptions, name, encodeManifest(name, record));
   }
 
   /**
@@ -136,11 +136,11 @@ export class Archive {
   }
 
   /** Records a successful `backup verify`, and tries to delete all other such records. One with a later time comes from a wrong clock. */
-  async writeRehearsal(timeline: string, rehearsal: Rehearsal, signal?: AbortSignal): Promise<void> {
-    const name = rehearsalName(timeline, rehearsal.timeMs);
-    await this.put(await seal(this.#sealer, name, Buffer.from(JSON.stringify(momentOf(rehearsal)))), signal);
+  async writeVerification(timeline: string, verification: VerificationRecord, signal?: AbortSignal): Promise<void> {
+    const name = verificationName(timeline, verification.timeMs);
+    await this.put(await seal(this.#sealOptions, name, Buffer.from(JSON.stringify(momentOf(verification)))), signal);
     try {
-      for (const other of await this.#rehearsals(timeline, signal))
+      for (const other of await this.#listVerifications(timeline, signal))
         if (other !== name) await this.bucket.delete(other, signal);
     } catch (error) {
       if (!(error instanceof BucketError)) throw error;
@@ -148,35 +148,35 @@ export class Archive {
   }
 
   /** Returns the record of the last successful `backup verify`, or undefined if it is missing or unreadable. */
-  async readRehearsal(timeline: string, signal?: AbortSignal): Promise<Rehearsal | undefined> {
-    const name = (await this.#rehearsals(timeline, signal)).at(-1);
+  async readVerification(timeline: string, signal?: AbortSignal): Promise<VerificationRecord | undefined> {
+    const name = (await this.#listVerifications(timeline, signal)).at(-1);
     if (name === undefined) return undefined;
     try {
       const bytes = await this.fetch(name, RECORD_BYTES_MAX, signal);
-      return decodeRehearsal(name, (await unseal(this.#sealer, name, bytes, RECORD_BYTES_MAX)).content);
+      return decodeVerification(name, (await unseal(this.#sealOptions, name, bytes, RECORD_BYTES_MAX)).content);
     } catch (error) {
       if (error instanceof ArchiveError) return undefined;
       throw error;
     }
   }
 
-  async readDone(full: FullRef, signal?: AbortSignal): Promise<StoredFullRecord> {
-    const name = doneName(full);
-    const bytes = await this.fetch(name, DONE_BYTES_MAX + ENVELOPE_BYTES, signal);
-    const { content, keyId } = await unseal(this.#sealer, name, bytes, DONE_BYTES_MAX);
-    const record = decodeDone(name, content);
+  async readManifest(full: FullBackupRef, signal?: AbortSignal): Promise<StoredManifest> {
+    const name = manifestName(full);
+    const bytes = await this.fetch(name, MANIFEST_BYTES_MAX + ENVELOPE_BYTES, signal);
+    const { content, keyId } = await unseal(this.#sealOptions, name, bytes, MANIFEST_BYTES_MAX);
+    const record = decodeManifest(name, content);
     if (record.timeline.id !== full.timeline || record.writer !== full.writer || record.index !== full.index)
       throw fileError('foreign', name, 'describes another full');
     return { ...record, keyId };
   }
 
-  async readLog(ref: LogRef, signal?: AbortSignal): Promise<LogFile> {
+  async readLog(ref: LogFileRef, signal?: AbortSignal): Promise<LogFile> {
     return this.openLog(ref, await this.fetch(logName(ref), LOG_BYTES_MAX + ENVELOPE_BYTES, signal));
   }
 
   /** Lists the log files that have entries after `index`, in the order of their last entries. Other files are skipped. */
-  async *listLogs(timeline: string, index: number, signal?: AbortSignal): AsyncGenerator<ListedLog> {
-    for await (const page of this.bucket.list(logFolder(timeline), logsAfter(timeline, index), signal)) {
+  async *listLogs(timeline: string, index: number, signal?: AbortSignal): AsyncGenerator<ListedLogFile> {
+    for await (const page of this.bucket.list(logFolder(timeline), logListingStart(timeline, index), signal)) {
       for (const { name, bytes } of page) {
         const ref = parseLogName(name);
         if (ref !== undefined) yield { timeline, writer: ref.writer, first: ref.first, last: ref.last, name, bytes };
@@ -191,23 +191,23 @@ export class Archive {
     return bytes;
   }
 
-  async openLog(ref: LogRef, bytes: Uint8Array): Promise<LogFile> {
+  async openLog(ref: LogFileRef, bytes: Uint8Array): Promise<LogFile> {
     const { timeline, writer, first, last } = ref;
     const name = logName(ref);
-    const { content, sha256 } = await unseal(this.#sealer, name, bytes, LOG_BYTES_MAX);
-    return { timeline, writer, first, last, name, sha256, ...(await decodeLog(this.#sealer.work, ref, content)) };
+    const { content, sha256 } = await unseal(this.#sealOptions, name, bytes, LOG_BYTES_MAX);
+    return { timeline, writer, first, last, name, sha256, ...(await decodeLog(this.#sealOptions.codec, ref, content)) };
   }
 
   async openPart(name: string, expected: PartRecord, bytes: Uint8Array): Promise<Uint8Array> {
-    const { content, sha256 } = await unseal(this.#sealer, name, bytes, expected.contentBytes);
+    const { content, sha256 } = await unseal(this.#sealOptions, name, bytes, expected.contentBytes);
     if (sha256 !== expected.sha256) throw fileError('foreign', name, 'does not have the hash that its full records');
     return content;
   }
 
-  async #rehearsals(timeline: string, signal: AbortSignal | undefined): Promise<string[]> {
+  async #listVerifications(timeline: string, signal: AbortSignal | undefined): Promise<string[]> {
     const names: string[] = [];
-    for await (const page of this.bucket.list(rehearsalsFolder(timeline), '', signal))
-      names.push(...page.map(({ name }) => name).filter(isRehearsalName));
+    for await (const page of this.bucket.list(verificationsFolder(timeline), '', signal))
+      names.push(...page.map(({ name }) => name).filter(isVerificationName));
     return names;
   }
 
@@ -216,7 +216,7 @@ export class Archive {
       return await this.bucket.get(name, bytesMax, signal);
     } catch (error) {
       const isTooLarge = error instanceof BucketError && error.kind === 'too-large';
-      throw isTooLarge ? damaged(name, `it has more than ${bytesMax} bytes`) : error;
+      throw isTooLarge ? damagedFileError(name, `it has more than ${bytesMax} bytes`) : error;
     }
   }
 }

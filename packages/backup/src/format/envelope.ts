@@ -1,31 +1,31 @@
 /** The container format of backup files: compression, and either encryption or a checksum (docs/internals/backup-format.md). */
 import { createHash } from 'node:crypto';
-import { damaged, fileError } from '../common/errors.js';
-import { type ArchiveWork, TAG_BYTES } from '../common/work.js';
+import { damagedFileError, fileError } from '../common/errors.js';
+import { type Codec, GCM_TAG_BYTES } from '../common/work.js';
 import { type BackupKey, KEY_ID_BYTES } from './keys.js';
 
-export const FORMAT = 1;
+export const FORMAT_VERSION = 1;
 
 const MAGIC = Buffer.from('QUORBAK\n');
-const FORMAT_AT = 8;
-const FLAGS_AT = 9;
-const SIZE_AT = 10;
-const NAME_AT = 14;
-const KEY_ID_AT = 22;
+const FORMAT_OFFSET = 8;
+const FLAGS_OFFSET = 9;
+const SIZE_OFFSET = 10;
+const NAME_DIGEST_OFFSET = 14;
+const KEY_ID_OFFSET = 22;
 /** The position of the salt, or of the checksum in a file that is not encrypted. */
-const SALT_AT = KEY_ID_AT + KEY_ID_BYTES;
+const SALT_OFFSET = KEY_ID_OFFSET + KEY_ID_BYTES;
 const SALT_BYTES = 32;
-const HEADER_BYTES = SALT_AT + SALT_BYTES;
-const COMPRESSED = 1;
-const ENCRYPTED = 2;
+const HEADER_BYTES = SALT_OFFSET + SALT_BYTES;
+const FLAG_COMPRESSED = 1;
+const FLAG_ENCRYPTED = 2;
 
 /** The most bytes that the envelope adds to its content. */
-export const ENVELOPE_BYTES: number = HEADER_BYTES + TAG_BYTES;
+export const ENVELOPE_BYTES: number = HEADER_BYTES + GCM_TAG_BYTES;
 
-export interface Sealer {
+export interface SealOptions {
   /** The first key encrypts new files. Without keys, nothing is encrypted. */
   readonly keys: readonly BackupKey[];
-  readonly work: ArchiveWork;
+  readonly codec: Codec;
   readonly randomBytes: (count: number) => Uint8Array;
 }
 
@@ -52,69 +52,69 @@ function nameDigest(name: string): Buffer {
   return createHash('sha256')
     .update(name)
     .digest()
-    .subarray(0, KEY_ID_AT - NAME_AT);
+    .subarray(0, KEY_ID_OFFSET - NAME_DIGEST_OFFSET);
 }
 
 function checksum(header: Buffer, name: string, sha256: string): Buffer {
-  return createHash('sha256').update(header.subarray(0, SALT_AT)).update(name).update(sha256, 'hex').digest();
+  return createHash('sha256').update(header.subarray(0, SALT_OFFSET)).update(name).update(sha256, 'hex').digest();
 }
 
-function authenticated(header: Buffer, name: string): Buffer {
+function additionalData(header: Buffer, name: string): Buffer {
   return Buffer.concat([header, Buffer.from(name)]);
 }
 
 /** Compresses a file's content, and encrypts it or adds a checksum. */
-export async function seal(sealer: Sealer, name: string, content: Uint8Array): Promise<SealedFile> {
-  const { work, keys } = sealer;
+export async function seal(options: SealOptions, name: string, content: Uint8Array): Promise<SealedFile> {
+  const { codec, keys } = options;
   const [key] = keys;
-  const sha256 = await work.sha256(content);
-  const compressed = await work.compress(content);
+  const sha256 = await codec.sha256(content);
+  const compressed = await codec.compress(content);
   const isCompressed = compressed.length < content.length;
   const body = isCompressed ? compressed : content;
   const bytes = Buffer.allocUnsafeSlow(body.length + (key === undefined ? HEADER_BYTES : ENVELOPE_BYTES));
   const header = bytes.subarray(0, HEADER_BYTES).fill(0);
   header.set(MAGIC);
-  header[FORMAT_AT] = FORMAT;
-  header[FLAGS_AT] = (isCompressed ? COMPRESSED : 0) | (key === undefined ? 0 : ENCRYPTED);
-  header.writeUInt32LE(content.length, SIZE_AT);
-  header.set(nameDigest(name), NAME_AT);
+  header[FORMAT_OFFSET] = FORMAT_VERSION;
+  header[FLAGS_OFFSET] = (isCompressed ? FLAG_COMPRESSED : 0) | (key === undefined ? 0 : FLAG_ENCRYPTED);
+  header.writeUInt32LE(content.length, SIZE_OFFSET);
+  header.set(nameDigest(name), NAME_DIGEST_OFFSET);
   if (key === undefined) {
-    header.set(checksum(header, name, sha256), SALT_AT);
-    await work.inSlices(body, (slice, offset) => bytes.set(slice, HEADER_BYTES + offset));
+    header.set(checksum(header, name, sha256), SALT_OFFSET);
+    await codec.inSlices(body, (slice, offset) => bytes.set(slice, HEADER_BYTES + offset));
   } else {
-    const salt = sealer.randomBytes(SALT_BYTES);
-    header.write(key.id, KEY_ID_AT, 'hex');
-    header.set(salt, SALT_AT);
-    await work.encrypt(key.forFile(salt), authenticated(header, name), body, bytes.subarray(HEADER_BYTES));
+    const salt = options.randomBytes(SALT_BYTES);
+    header.write(key.id, KEY_ID_OFFSET, 'hex');
+    header.set(salt, SALT_OFFSET);
+    await codec.encrypt(key.forFile(salt), additionalData(header, name), body, bytes.subarray(HEADER_BYTES));
   }
   return { name, bytes, sha256, contentBytes: content.length };
 }
 
 function checkedHeader(name: string, bytes: Uint8Array): Buffer {
-  if (bytes.length < HEADER_BYTES) throw damaged(name, `it has only ${bytes.length} bytes`);
+  if (bytes.length < HEADER_BYTES) throw damagedFileError(name, `it has only ${bytes.length} bytes`);
   const header = Buffer.from(bytes.subarray(0, HEADER_BYTES));
-  if (!MAGIC.equals(header.subarray(0, FORMAT_AT)))
+  if (!MAGIC.equals(header.subarray(0, FORMAT_OFFSET)))
     throw fileError('foreign', name, 'is not a file of a Quorate backup');
-  if (header[FORMAT_AT] !== FORMAT) throw unsupported(name, header.readUInt8(FORMAT_AT));
-  if (!nameDigest(name).equals(header.subarray(NAME_AT, KEY_ID_AT)))
+  if (header[FORMAT_OFFSET] !== FORMAT_VERSION) throw unsupportedFormatError(name, header.readUInt8(FORMAT_OFFSET));
+  if (!nameDigest(name).equals(header.subarray(NAME_DIGEST_OFFSET, KEY_ID_OFFSET)))
     throw fileError('foreign', name, 'was written under another name, or its header is damaged');
   return header;
 }
 
-export function unsupported(name: string, format: number): Error {
-  const problem = `has format ${format}, and this release reads format ${FORMAT}: use a later release, unless the file is damaged`;
+export function unsupportedFormatError(name: string, format: number): Error {
+  const problem = `has format ${format}, and this release reads format ${FORMAT_VERSION}: use a later release, unless the file is damaged`;
   return fileError('unsupported', name, problem);
 }
 
 function keyFor(keys: readonly BackupKey[], name: string, header: Buffer): BackupKey | undefined {
-  if ((header.readUInt8(FLAGS_AT) & ENCRYPTED) === 0) {
-    if (header.subarray(KEY_ID_AT, SALT_AT).some(Boolean))
-      throw damaged(name, 'it names a key, but claims to be plain');
+  if ((header.readUInt8(FLAGS_OFFSET) & FLAG_ENCRYPTED) === 0) {
+    if (header.subarray(KEY_ID_OFFSET, SALT_OFFSET).some(Boolean))
+      throw damagedFileError(name, 'it names a key, but claims to be plain');
     if (keys.length === 0) return undefined;
     // An unencrypted file is refused, because anybody who can write to the bucket could have forged it.
     throw fileError('plain', name, 'is not encrypted, although a key is set');
   }
-  const id = header.toString('hex', KEY_ID_AT, SALT_AT);
+  const id = header.toString('hex', KEY_ID_OFFSET, SALT_OFFSET);
   const key = keys.find((one) => one.id === id);
   if (key !== undefined) return key;
   const given =
@@ -123,29 +123,32 @@ function keyFor(keys: readonly BackupKey[], name: string, header: Buffer): Backu
 }
 
 export async function unseal(
-  { keys, work }: Sealer,
+  { keys, codec }: SealOptions,
   name: string,
   bytes: Uint8Array,
   contentBytesMax: number,
 ): Promise<OpenedFile> {
   const header = checkedHeader(name, bytes);
   const key = keyFor(keys, name, header);
-  const size = header.readUInt32LE(SIZE_AT);
-  if (size > contentBytesMax) throw damaged(name, `it claims ${size} bytes, and the limit is ${contentBytesMax}`);
-  const salt = header.subarray(SALT_AT);
+  const size = header.readUInt32LE(SIZE_OFFSET);
+  if (size > contentBytesMax)
+    throw damagedFileError(name, `it claims ${size} bytes, and the limit is ${contentBytesMax}`);
+  const salt = header.subarray(SALT_OFFSET);
   let content = bytes.subarray(HEADER_BYTES);
   if (key !== undefined) {
-    content = await work.decrypt(key.forFile(salt), authenticated(header, name), content).catch(() => {
-      throw damaged(name, 'it fails authentication');
+    content = await codec.decrypt(key.forFile(salt), additionalData(header, name), content).catch(() => {
+      throw damagedFileError(name, 'it fails authentication');
     });
   }
-  if ((header.readUInt8(FLAGS_AT) & COMPRESSED) !== 0) {
-    content = await work.decompress(content, size).catch(() => {
-      throw damaged(name, `it does not decompress to ${size} bytes`);
+  if ((header.readUInt8(FLAGS_OFFSET) & FLAG_COMPRESSED) !== 0) {
+    content = await codec.decompress(content, size).catch(() => {
+      throw damagedFileError(name, `it does not decompress to ${size} bytes`);
     });
   }
-  if (content.length !== size) throw damaged(name, `it has ${content.length} bytes of content instead of ${size}`);
-  const sha256 = await work.sha256(content);
-  if (key === undefined && !checksum(header, name, sha256).equals(salt)) throw damaged(name, 'its checksum is wrong');
+  if (content.length !== size)
+    throw damagedFileError(name, `it has ${content.length} bytes of content instead of ${size}`);
+  const sha256 = await codec.sha256(content);
+  if (key === undefined && !checksum(header, name, sha256).equals(salt))
+    throw damagedFileError(name, 'its checksum is wrong');
   return { content, sha256, keyId: key?.id };
 }

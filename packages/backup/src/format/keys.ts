@@ -29,7 +29,7 @@ export class BackupKey {
   }
 }
 
-const ALLOWED = `a key is ${KEY_BYTES} random bytes in hexadecimal or base64, as \`openssl rand -hex ${KEY_BYTES}\` prints them`;
+const KEY_FORMAT_HINT = `a key is ${KEY_BYTES} random bytes in hexadecimal or base64, as \`openssl rand -hex ${KEY_BYTES}\` prints them`;
 
 /** Parses one key a line, and skips empty lines and comments. The first key encrypts. `source` names the text in errors. */
 export function parseKeys(text: string, source: string): BackupKey[] {
@@ -38,8 +38,8 @@ export function parseKeys(text: string, source: string): BackupKey[] {
     if (line === '') return [];
     if (/^[0-9a-f]{64}$/i.test(line)) return [new BackupKey(Buffer.from(line, 'hex'))];
     if (/^[\w+/-]{43}=?$/.test(line)) return [new BackupKey(Buffer.from(line, 'base64'))];
-    throw new ArchiveError('invalid-setting', `line ${at + 1} of ${source} is not a key: ${ALLOWED}`);
+    throw new ArchiveError('invalid-setting', `line ${at + 1} of ${source} is not a key: ${KEY_FORMAT_HINT}`);
   });
-  if (keys.length === 0) throw new ArchiveError('invalid-setting', `${source} contains no key: ${ALLOWED}`);
+  if (keys.length === 0) throw new ArchiveError('invalid-setting', `${source} contains no key: ${KEY_FORMAT_HINT}`);
   return keys;
 }

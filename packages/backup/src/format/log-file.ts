@@ -2,16 +2,16 @@
 import { assert } from '@quorate/common/assert';
 import { ByteReader } from '@quorate/common/byte-reader';
 import { varintBytes, writeVarint } from '@quorate/common/integers';
-import { damaged } from '../common/errors.js';
+import { damagedFileError } from '../common/errors.js';
 import { type Moment, TIME_MS_MAX } from '../common/moment.js';
-import { type ArchiveWork, SLICE_BYTES } from '../common/work.js';
-import { type LogRef, logName, parseLogName } from './names.js';
+import { type Codec, SLICE_BYTES } from '../common/work.js';
+import { type LogFileRef, logName, parseLogName } from './names.js';
 
 /** The limit of a log file's content. Files are usually far smaller, but one entry can be large. */
 export const LOG_BYTES_MAX: number = 256 * 1024 * 1024;
 export const LOG_ENTRIES_MAX: number = 1024 * 1024;
 
-const SLICE_ENTRIES = 8192;
+const ENTRIES_PER_YIELD = 8192;
 const SHA256_BYTES = 32;
 
 /** A committed entry. Raft's entries have this shape. */
@@ -38,7 +38,7 @@ export interface LogContent {
   readonly marks: readonly Moment[];
 }
 
-function marksProblem(marks: readonly Moment[], { first, last }: LogRef): string | undefined {
+function validateTimeMarks(marks: readonly Moment[], { first, last }: LogFileRef): string | undefined {
   let before: Moment = { index: first - 1, revision: 0, timeMs: 0 };
   for (const mark of marks) {
     if (![mark.index, mark.revision, mark.timeMs].every(Number.isSafeInteger) || mark.timeMs > TIME_MS_MAX)
@@ -50,7 +50,7 @@ function marksProblem(marks: readonly Moment[], { first, last }: LogRef): string
   return before.index === last ? undefined : `the last mark is not at the last entry, ${last}`;
 }
 
-function encodeHead({ clusterVersion, previous, marks }: LogContent): Uint8Array {
+function encodeHeader({ clusterVersion, previous, marks }: LogContent): Uint8Array {
   const link = previous && Buffer.concat([Buffer.from(previous.sha256, 'hex'), Buffer.from(previous.name)]);
   const numbers = [clusterVersion, marks.length, ...marks.flatMap((mark) => [mark.index, mark.revision, mark.timeMs])];
   numbers.push(link?.length ?? 0);
@@ -60,15 +60,15 @@ function encodeHead({ clusterVersion, previous, marks }: LogContent): Uint8Array
   return head;
 }
 
-export async function encodeLog(work: ArchiveWork, ref: LogRef, log: LogContent): Promise<Uint8Array> {
+export async function encodeLog(codec: Codec, ref: LogFileRef, log: LogContent): Promise<Uint8Array> {
   const { entries, previous } = log;
-  const problem = marksProblem(log.marks, ref);
+  const problem = validateTimeMarks(log.marks, ref);
   assert(problem === undefined, problem ?? '');
   assert(
     previous === undefined || parseLogName(previous.name)?.timeline === ref.timeline,
     'a link leaves its timeline',
   );
-  const head = encodeHead(log);
+  const head = encodeHeader(log);
   let size = head.length;
   for (const { term, data } of entries) size += varintBytes(term) + 1 + varintBytes(data.length) + data.length;
   assert(size <= LOG_BYTES_MAX && entries.length <= LOG_ENTRIES_MAX, 'a log file is too large');
@@ -84,15 +84,15 @@ export async function encodeLog(work: ArchiveWork, ref: LogRef, log: LogContent)
     at = writeVarint(bytes, at, data.length);
     bytes.set(data, at);
     at += data.length;
-    if ((next - ref.first) % SLICE_ENTRIES === 0 || at - pausedAt >= SLICE_BYTES) {
-      await work.pause();
+    if ((next - ref.first) % ENTRIES_PER_YIELD === 0 || at - pausedAt >= SLICE_BYTES) {
+      await codec.pause();
       pausedAt = at;
     }
   }
   return bytes;
 }
 
-function decodeLink(reader: ByteReader, ref: LogRef): LogLink | undefined {
+function decodeLink(reader: ByteReader, ref: LogFileRef): LogLink | undefined {
   const link = Buffer.from(reader.bytes());
   if (link.length === 0) return undefined;
   const name = link.toString('latin1', SHA256_BYTES);
@@ -101,8 +101,8 @@ function decodeLink(reader: ByteReader, ref: LogRef): LogLink | undefined {
 }
 
 /** The entries' data are views of `bytes`. */
-export async function decodeLog(work: ArchiveWork, ref: LogRef, bytes: Uint8Array): Promise<LogContent> {
-  const malformed = (problem: string): Error => damaged(logName(ref), problem);
+export async function decodeLog(codec: Codec, ref: LogFileRef, bytes: Uint8Array): Promise<LogContent> {
+  const malformed = (problem: string): Error => damagedFileError(logName(ref), problem);
   const reader = new ByteReader({ malformed, truncated: () => malformed('its content ends early') }, bytes);
   const count = ref.last - ref.first + 1;
   const clusterVersion = reader.varint();
@@ -113,13 +113,13 @@ export async function decodeLog(work: ArchiveWork, ref: LogRef, bytes: Uint8Arra
     revision: reader.varint(),
     timeMs: reader.varint(),
   }));
-  const problem = marksProblem(marks, ref);
+  const problem = validateTimeMarks(marks, ref);
   if (problem !== undefined) reader.fail(problem);
   const previous = decodeLink(reader, ref);
   const entries: LogEntry[] = [];
   for (let index = ref.first; index <= ref.last; index++) {
     entries.push({ index, term: reader.varint(), type: reader.boolean() ? 'config' : 'normal', data: reader.bytes() });
-    if (entries.length % SLICE_ENTRIES === 0) await work.pause();
+    if (entries.length % ENTRIES_PER_YIELD === 0) await codec.pause();
   }
   reader.finish();
   return { clusterVersion, previous, entries, marks };

@@ -11,13 +11,13 @@ export const TIMELINES_FOLDER = 'timelines/';
 
 const INDEX_DIGITS = 16;
 const PART_DIGITS = 6;
-const ID = /^[0-9a-f]{16}$/;
-const TIMELINE = /^timelines\/([0-9a-f]{16})\.json$/;
-const LOG = /^([0-9a-f]{16})\/log\/(\d{16})-(\d{16})-([0-9a-f]{16})$/;
-const REHEARSAL = /^[0-9a-f]{16}\/verified\/\d{16}$/;
-const FULL = /^([0-9a-f]{16})\/full\/(\d{16})-([0-9a-f]{16})\/(\d{6}|done|doubt|dispute)$/;
+const ID_PATTERN = /^[0-9a-f]{16}$/;
+const TIMELINE_NAME_PATTERN = /^timelines\/([0-9a-f]{16})\.json$/;
+const LOG_NAME_PATTERN = /^([0-9a-f]{16})\/log\/(\d{16})-(\d{16})-([0-9a-f]{16})$/;
+const VERIFICATION_NAME_PATTERN = /^[0-9a-f]{16}\/verified\/\d{16}$/;
+const FULL_BACKUP_NAME_PATTERN = /^([0-9a-f]{16})\/full\/(\d{16})-([0-9a-f]{16})\/(\d{6}|done|doubt|dispute)$/;
 
-export interface LogRef {
+export interface LogFileRef {
   readonly timeline: string;
   /** The random id that the uploading leader chose for its term. */
   readonly writer: string;
@@ -26,7 +26,7 @@ export interface LogRef {
   readonly last: number;
 }
 
-export interface FullRef {
+export interface FullBackupRef {
   readonly timeline: string;
   readonly writer: string;
   /** Index of the last entry that the full backup includes. */
@@ -35,90 +35,90 @@ export interface FullRef {
 
 /** True for the id of a timeline or a writer: 16 hexadecimal digits in lower case. */
 export function isId(text: unknown): text is string {
-  return typeof text === 'string' && ID.test(text);
+  return typeof text === 'string' && ID_PATTERN.test(text);
 }
 
-function checked(id: string): string {
+function checkedId(id: string): string {
   assert(isId(id), () => `${id} is not 16 hexadecimal digits`);
   return id;
 }
 
-function padded(value: number, digits: number = INDEX_DIGITS): string {
+function zeroPad(value: number, digits: number = INDEX_DIGITS): string {
   assert(Number.isSafeInteger(value) && value >= 0, () => `${value} cannot be part of a file's name`);
   return String(value).padStart(digits, '0');
 }
 
 export function timelineName(timeline: string): string {
-  return `${TIMELINES_FOLDER}${checked(timeline)}.json`;
+  return `${TIMELINES_FOLDER}${checkedId(timeline)}.json`;
 }
 
 export function logFolder(timeline: string): string {
-  return `${checked(timeline)}/log/`;
+  return `${checkedId(timeline)}/log/`;
 }
 
-export function logName({ timeline, writer, first, last }: LogRef): string {
-  return `${logFolder(timeline)}${padded(last)}-${padded(first)}-${checked(writer)}`;
+export function logName({ timeline, writer, first, last }: LogFileRef): string {
+  return `${logFolder(timeline)}${zeroPad(last)}-${zeroPad(first)}-${checkedId(writer)}`;
 }
 
 /** A name that sorts after every log file that ends at or before `index`, and before all others. */
-export function logsAfter(timeline: string, index: number): string {
-  return `${logFolder(timeline)}${padded(index + 1)}`;
+export function logListingStart(timeline: string, index: number): string {
+  return `${logFolder(timeline)}${zeroPad(index + 1)}`;
 }
 
-export function fullsFolder(timeline: string): string {
-  return `${checked(timeline)}/full/`;
+export function fullBackupsFolder(timeline: string): string {
+  return `${checkedId(timeline)}/full/`;
 }
 
 /** The name of a full backup, which is the folder of its files. */
-export function fullName({ timeline, writer, index }: FullRef): string {
-  return `${fullsFolder(timeline)}${padded(index)}-${checked(writer)}`;
+export function fullBackupName({ timeline, writer, index }: FullBackupRef): string {
+  return `${fullBackupsFolder(timeline)}${zeroPad(index)}-${checkedId(writer)}`;
 }
 
 /** Parts are numbered from 0. */
-export function partName(full: FullRef, part: number): string {
-  return `${fullName(full)}/${padded(part, PART_DIGITS)}`;
+export function partName(full: FullBackupRef, part: number): string {
+  return `${fullBackupName(full)}/${zeroPad(part, PART_DIGITS)}`;
 }
 
-export function doneName(full: FullRef): string {
-  return `${fullName(full)}/done`;
+export function manifestName(full: FullBackupRef): string {
+  return `${fullBackupName(full)}/done`;
 }
 
 /**
  * Why a full backup's state may be wrong. `doubt`: the member that uploaded it differed from the majority in a consistency check.
  * `dispute`: two states differ, and it is unknown which is right.
  */
-export type Suspicion = 'doubt' | 'dispute';
+export type SuspectReason = 'doubt' | 'dispute';
 
-export function suspicionName(full: FullRef, suspicion: Suspicion): string {
-  return `${fullName(full)}/${suspicion}`;
+export function suspectMarkerName(full: FullBackupRef, suspicion: SuspectReason): string {
+  return `${fullBackupName(full)}/${suspicion}`;
 }
 
-export function rehearsalsFolder(timeline: string): string {
-  return `${checked(timeline)}/verified/`;
+export function verificationsFolder(timeline: string): string {
+  return `${checkedId(timeline)}/verified/`;
 }
 
-export function rehearsalName(timeline: string, timeMs: number): string {
-  return `${rehearsalsFolder(timeline)}${padded(timeMs)}`;
+export function verificationName(timeline: string, timeMs: number): string {
+  return `${verificationsFolder(timeline)}${zeroPad(timeMs)}`;
 }
 
-export function isRehearsalName(name: string): boolean {
-  return REHEARSAL.test(name);
+export function isVerificationName(name: string): boolean {
+  return VERIFICATION_NAME_PATTERN.test(name);
 }
 
 export function parseTimelineName(name: string): string | undefined {
-  return TIMELINE.exec(name)?.[1];
+  return TIMELINE_NAME_PATTERN.exec(name)?.[1];
 }
 
-export function parseLogName(name: string): LogRef | undefined {
-  const [, timeline, last, first, writer] = LOG.exec(name) ?? [];
+export function parseLogName(name: string): LogFileRef | undefined {
+  const [, timeline, last, first, writer] = LOG_NAME_PATTERN.exec(name) ?? [];
   if (timeline === undefined || writer === undefined) return undefined;
   const ref = { timeline, writer, first: Number(first), last: Number(last) };
   return ref.first >= 1 && ref.first <= ref.last && ref.last < Number.MAX_SAFE_INTEGER ? ref : undefined;
 }
 
 /** Parses the name of any file of a full backup. */
-export function parseFullName(name: string): FullRef | undefined {
-  const [, timeline, index, writer] = FULL.exec(name) ?? [];
+export function parseFullBackupName(name: string): FullBackupRef | undefined {
+  const [, timeline, index, writer] = FULL_BACKUP_NAME_PATTERN.exec(name) ?? [];
   if (timeline === undefined || writer === undefined) return undefined;
   return Number(index) < Number.MAX_SAFE_INTEGER ? { timeline, writer, index: Number(index) } : undefined;
 }

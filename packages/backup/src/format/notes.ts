@@ -3,20 +3,20 @@
  * one listing reads every note, without a key. A forged note can stop a restore or a deletion, but cannot cause one.
  */
 import type { Archive } from './archive.js';
-import { type FullRef, type Suspicion, suspicionName } from './names.js';
+import { type FullBackupRef, type SuspectReason, suspectMarkerName } from './names.js';
 
-const END = /\/end-(\d{16})-(\d{1,15})-([0-9a-f]{16})$/;
-const LEFT = /\/left-([0-9a-f]{16})$/;
-const BRANCH = /\/branch-([0-9a-f]{16})-(\d{1,16})$/;
-const RESTORED = /\/restored-(\d{1,16})-(\d{1,16})(?:-(\d{1,16}))?$/;
-const UNPROVEN = /\/unproven-(\d{1,16})$/;
-const BAD = /\/bad-((?:full|log)_[\w-]+)$/;
-const CLOCK = /\/clock-(\d{1,16})-(\d{1,16})$/;
+const LOG_END_PATTERN = /\/end-(\d{16})-(\d{1,15})-([0-9a-f]{16})$/;
+const AUTO_BRANCH_PATTERN = /\/left-([0-9a-f]{16})$/;
+const BRANCH_PATTERN = /\/branch-([0-9a-f]{16})-(\d{1,16})$/;
+const RESTORED_PATTERN = /\/restored-(\d{1,16})-(\d{1,16})(?:-(\d{1,16}))?$/;
+const UNPROVEN_ORIGIN_PATTERN = /\/unproven-(\d{1,16})$/;
+const DAMAGED_FILE_PATTERN = /\/bad-((?:full|log)_[\w-]+)$/;
+const CLOCK_SKEW_PATTERN = /\/clock-(\d{1,16})-(\d{1,16})$/;
 /** A line break, because some services take an empty file for a folder. */
-const CONTENT = Uint8Array.of(10);
+const NOTE_CONTENT = Uint8Array.of(10);
 
 /** A marker file which records that the log was uploaded up to `index`, so that a restore notices if the last files are lost. */
-export interface EndNote {
+export interface LogEndNote {
   readonly index: number;
   /** The cluster's retention period in milliseconds. */
   readonly keepMs: number;
@@ -27,13 +27,13 @@ export interface EndNote {
  * A marker file which records that a leader's clock showed `fromMs` when the log already had the later timestamp `untilMs`. Timestamps
  * never decrease, so those in that range are wrong.
  */
-export interface ClockNote {
+export interface ClockSkewNote {
   readonly fromMs: number;
   readonly untilMs: number;
 }
 
 /** False if the reporting clock showed a time before the timeline began. That clock was then wrong, rather than the log's timestamps. */
-export function isEvidence({ fromMs }: ClockNote, timelineStartMs: number): boolean {
+export function isPlausibleClockSkew({ fromMs }: ClockSkewNote, timelineStartMs: number): boolean {
   return fromMs >= timelineStartMs;
 }
 
@@ -48,18 +48,18 @@ export interface RestoreNote {
 /** Stands in for the cluster id in a RestoreNote written by release 0.7.0, which recorded none. */
 export const ANY_CLUSTER = 0;
 
-export interface Notes {
+export interface TimelineNotes {
   /** The recorded ends of the log, sorted by index. */
-  readonly ends: readonly EndNote[];
+  readonly ends: readonly LogEndNote[];
   /**
    * Ids of child timelines that branched automatically, and not by an operator's restore, because their cluster found entries here that it
    * lacked. Such a child also lists its own id.
    */
-  readonly unchosen: readonly string[];
+  readonly autoBranches: readonly string[];
   /** Maps the id of each child timeline to this timeline's last uploaded index when the child was proposed. */
   readonly branches: ReadonlyMap<string, number>;
   readonly restores: readonly RestoreNote[];
-  readonly clocks: readonly ClockNote[];
+  readonly clocks: readonly ClockSkewNote[];
   /** Names of the log files and full backups that `backup verify` has found damaged. */
   readonly bad: readonly string[];
   /**
@@ -77,63 +77,78 @@ function notesFolder(timeline: string): string {
 }
 
 function putNote(archive: Archive, name: string, signal: AbortSignal | undefined): Promise<void> {
-  return archive.put({ name, bytes: CONTENT }, signal);
+  return archive.put({ name, bytes: NOTE_CONTENT }, signal);
 }
 
-function endName(timeline: string, { index, keepMs, writer }: EndNote): string {
+function logEndNoteName(timeline: string, { index, keepMs, writer }: LogEndNote): string {
   return `${notesFolder(timeline)}end-${String(index).padStart(16, '0')}-${Math.ceil(keepMs)}-${writer}`;
 }
 
-export async function readNotes(archive: Archive, timeline: string, signal?: AbortSignal): Promise<Notes> {
-  const ends: EndNote[] = [];
-  const unchosen: string[] = [];
+export async function readNotes(archive: Archive, timeline: string, signal?: AbortSignal): Promise<TimelineNotes> {
+  const ends: LogEndNote[] = [];
+  const autoBranches: string[] = [];
   const branches = new Map<string, number>();
   const restores: RestoreNote[] = [];
-  const clocks: ClockNote[] = [];
+  const clocks: ClockSkewNote[] = [];
   const bad: string[] = [];
   let unprovenIndex = 0;
   for await (const page of archive.bucket.list(notesFolder(timeline), '', signal)) {
     for (const { name } of page) {
-      const [, index, keepMs, writer] = END.exec(name) ?? [];
+      const [, index, keepMs, writer] = LOG_END_PATTERN.exec(name) ?? [];
       if (writer !== undefined) ends.push({ index: Number(index), keepMs: Number(keepMs), writer });
-      unchosen.push(...(LEFT.exec(name)?.slice(1) ?? []));
-      const [, child, lastIndex] = BRANCH.exec(name) ?? [];
+      autoBranches.push(...(AUTO_BRANCH_PATTERN.exec(name)?.slice(1) ?? []));
+      const [, child, lastIndex] = BRANCH_PATTERN.exec(name) ?? [];
       if (child !== undefined) branches.set(child, Number(lastIndex));
-      const [, restored, seen, clusterId = ANY_CLUSTER] = RESTORED.exec(name) ?? [];
+      const [, restored, seen, clusterId = ANY_CLUSTER] = RESTORED_PATTERN.exec(name) ?? [];
       if (restored !== undefined)
         restores.push({ index: Number(restored), lastIndex: Number(seen), clusterId: Number(clusterId) });
-      const [, file] = BAD.exec(name) ?? [];
+      const [, file] = DAMAGED_FILE_PATTERN.exec(name) ?? [];
       if (file !== undefined) bad.push(`${timeline}/${file.replace('_', '/')}`);
-      const [, fromMs, untilMs] = CLOCK.exec(name) ?? [];
+      const [, fromMs, untilMs] = CLOCK_SKEW_PATTERN.exec(name) ?? [];
       if (untilMs !== undefined) clocks.push({ fromMs: Number(fromMs), untilMs: Number(untilMs) });
-      unprovenIndex = Math.max(unprovenIndex, Number(UNPROVEN.exec(name)?.[1] ?? 0));
+      unprovenIndex = Math.max(unprovenIndex, Number(UNPROVEN_ORIGIN_PATTERN.exec(name)?.[1] ?? 0));
     }
   }
   ends.sort((one, other) => one.index - other.index);
-  return { ends, unchosen, branches, restores, clocks, bad, unprovenIndex };
+  return { ends, autoBranches, branches, restores, clocks, bad, unprovenIndex };
 }
 
-export function longestKeepMs(ends: readonly EndNote[]): number {
+export function longestKeepMs(ends: readonly LogEndNote[]): number {
   return ends.reduce((longest, { keepMs }) => Math.max(longest, keepMs), 0);
 }
 
-export function noteEnd(archive: Archive, timeline: string, note: EndNote, signal?: AbortSignal): Promise<void> {
-  return putNote(archive, endName(timeline, note), signal);
+export function recordLogEnd(
+  archive: Archive,
+  timeline: string,
+  note: LogEndNote,
+  signal?: AbortSignal,
+): Promise<void> {
+  return putNote(archive, logEndNoteName(timeline, note), signal);
 }
 
-export function deleteEnd(archive: Archive, timeline: string, note: EndNote, signal?: AbortSignal): Promise<void> {
-  return archive.bucket.delete(endName(timeline, note), signal);
+export function deleteLogEndNote(
+  archive: Archive,
+  timeline: string,
+  note: LogEndNote,
+  signal?: AbortSignal,
+): Promise<void> {
+  return archive.bucket.delete(logEndNoteName(timeline, note), signal);
 }
 
-export function noteUnchosen(archive: Archive, parent: string, child: string, signal?: AbortSignal): Promise<void> {
+export function recordAutoBranch(archive: Archive, parent: string, child: string, signal?: AbortSignal): Promise<void> {
   return putNote(archive, `${notesFolder(parent)}left-${child}`, signal);
 }
 
-export function noteUnproven(archive: Archive, timeline: string, index: number, signal?: AbortSignal): Promise<void> {
+export function recordUnprovenOrigin(
+  archive: Archive,
+  timeline: string,
+  index: number,
+  signal?: AbortSignal,
+): Promise<void> {
   return putNote(archive, `${notesFolder(timeline)}unproven-${index}`, signal);
 }
 
-export function noteBranch(
+export function recordBranch(
   archive: Archive,
   parent: string,
   child: string,
@@ -143,34 +158,39 @@ export function noteBranch(
   return putNote(archive, `${notesFolder(parent)}branch-${child}-${lastIndex}`, signal);
 }
 
-export function noteRestored(archive: Archive, id: string, note: RestoreNote, signal?: AbortSignal): Promise<void> {
+export function recordRestore(archive: Archive, id: string, note: RestoreNote, signal?: AbortSignal): Promise<void> {
   return putNote(archive, `${notesFolder(id)}restored-${note.index}-${note.lastIndex}-${note.clusterId}`, signal);
 }
 
 /** Flags a full backup whose state may be wrong. The marker file lies in that backup's folder, and is deleted with it. */
-export function noteSuspicion(
+export function flagSuspectBackup(
   archive: Archive,
-  full: FullRef,
-  suspicion: Suspicion,
+  full: FullBackupRef,
+  suspicion: SuspectReason,
   signal?: AbortSignal,
 ): Promise<void> {
-  return putNote(archive, suspicionName(full, suspicion), signal);
+  return putNote(archive, suspectMarkerName(full, suspicion), signal);
 }
 
 /** Returns the name of the marker file that flags `file` as damaged. `file` is a log file, a full backup, or a file of a full backup. */
-function badName(file: string): string {
+function damageNoteName(file: string): string {
   const [timeline = '', folder, name] = file.split('/');
   return `${notesFolder(timeline)}bad-${folder}_${name}`;
 }
 
-export function noteBad(archive: Archive, file: string, signal?: AbortSignal): Promise<void> {
-  return putNote(archive, badName(file), signal);
+export function flagDamagedFile(archive: Archive, file: string, signal?: AbortSignal): Promise<void> {
+  return putNote(archive, damageNoteName(file), signal);
 }
 
-export function deleteBad(archive: Archive, file: string, signal?: AbortSignal): Promise<void> {
-  return archive.bucket.delete(badName(file), signal);
+export function unflagDamagedFile(archive: Archive, file: string, signal?: AbortSignal): Promise<void> {
+  return archive.bucket.delete(damageNoteName(file), signal);
 }
 
-export function noteClock(archive: Archive, timeline: string, note: ClockNote, signal?: AbortSignal): Promise<void> {
+export function recordClockSkew(
+  archive: Archive,
+  timeline: string,
+  note: ClockSkewNote,
+  signal?: AbortSignal,
+): Promise<void> {
   return putNote(archive, `${notesFolder(timeline)}clock-${note.fromMs}-${note.untilMs}`, signal);
 }

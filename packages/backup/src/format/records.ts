@@ -6,19 +6,19 @@
  * copy, encrypted with the key then in use, and readers prefer that copy.
  */
 import { createHash } from 'node:crypto';
-import { damaged, fileError } from '../common/errors.js';
+import { damagedFileError, fileError } from '../common/errors.js';
 import { type Moment, TIME_MS_MAX } from '../common/moment.js';
-import { FORMAT, unsupported } from './envelope.js';
+import { FORMAT_VERSION, unsupportedFormatError } from './envelope.js';
 import { isId, timelineName } from './names.js';
 
 export const PART_BYTES_MAX: number = 16 * 1024 * 1024;
 /** Maximum size of a timeline's record, and of the record of a `backup verify`. */
 export const RECORD_BYTES_MAX = 4096;
 /** Enough to list the parts of a full backup of one terabyte. */
-export const DONE_BYTES_MAX: number = 8 * 1024 * 1024;
+export const MANIFEST_BYTES_MAX: number = 8 * 1024 * 1024;
 
 /** The point at which a timeline branched from its parent. */
-export interface Branch {
+export interface BranchPoint {
   readonly timeline: string;
   /** The parent's last entry that the child's state includes. */
   readonly index: number;
@@ -29,7 +29,7 @@ export interface Branch {
 export interface TimelineRecord {
   readonly id: string;
   readonly clusterId: number;
-  readonly parent: Branch | undefined;
+  readonly parent: BranchPoint | undefined;
   /** The time and the revision at which the timeline began. Earlier ones are looked up in the parent. */
   readonly timeMs: number;
   readonly revision: number;
@@ -48,7 +48,7 @@ export interface LeadershipRecord {
   readonly foundIndex: number;
 }
 
-export interface FullRecord extends Moment {
+export interface Manifest extends Moment {
   readonly timeline: TimelineRecord;
   readonly writer: string;
   /** Term of the entry at `index`. */
@@ -62,27 +62,27 @@ export interface FullRecord extends Moment {
 }
 
 /** The record of a successful `backup verify`. `timeMs` is when it ran, and the other fields are the state that it reached. */
-export type Rehearsal = Moment;
+export type VerificationRecord = Moment;
 
 /** Reads the fields of one JSON object, and names the file in its errors. */
-class Fields {
+class JsonFieldReader {
   readonly #file: string;
   readonly #fields: Readonly<Record<string, unknown>>;
 
   constructor(file: string, value: unknown) {
-    if (typeof value !== 'object' || value === null) throw damaged(file, 'an object is missing from its JSON');
+    if (typeof value !== 'object' || value === null) throw damagedFileError(file, 'an object is missing from its JSON');
     this.#file = file;
     this.#fields = value as Record<string, unknown>;
   }
 
-  static parse(file: string, bytes: Uint8Array): Fields {
+  static parse(file: string, bytes: Uint8Array): JsonFieldReader {
     let value: unknown;
     try {
       value = JSON.parse(Buffer.from(bytes).toString());
     } catch {
-      throw damaged(file, 'it is not JSON');
+      throw damagedFileError(file, 'it is not JSON');
     }
-    return new Fields(file, value);
+    return new JsonFieldReader(file, value);
   }
 
   has(key: string): boolean {
@@ -101,21 +101,21 @@ class Fields {
     return this.#field(key, (value) => typeof value === 'string') as string;
   }
 
-  object(key: string): Fields {
-    return new Fields(this.#file, this.#fields[key]);
+  object(key: string): JsonFieldReader {
+    return new JsonFieldReader(this.#file, this.#fields[key]);
   }
 
-  objects(key: string): Fields[] {
-    return (this.#field(key, Array.isArray) as unknown[]).map((item) => new Fields(this.#file, item));
+  objects(key: string): JsonFieldReader[] {
+    return (this.#field(key, Array.isArray) as unknown[]).map((item) => new JsonFieldReader(this.#file, item));
   }
 
   #field(key: string, isValid: (value: unknown) => boolean): unknown {
-    if (!isValid(this.#fields[key])) throw damaged(this.#file, `its field ${key} is missing or invalid`);
+    if (!isValid(this.#fields[key])) throw damagedFileError(this.#file, `its field ${key} is missing or invalid`);
     return this.#fields[key];
   }
 }
 
-function timelineOf(fields: Fields): TimelineRecord {
+function parseTimelineRecord(fields: JsonFieldReader): TimelineRecord {
   const parent = fields.has('parent') ? fields.object('parent') : undefined;
   return {
     id: fields.id('id'),
@@ -130,11 +130,11 @@ function timelineOf(fields: Fields): TimelineRecord {
   };
 }
 
-function fullOf(fields: Fields): FullRecord {
+function parseManifest(fields: JsonFieldReader): Manifest {
   const leader = fields.has('leadership') ? fields.object('leadership') : undefined;
   return {
     ...(leader && { leadership: { writer: leader.id('writer'), foundIndex: leader.integer('foundIndex') } }),
-    timeline: timelineOf(fields.object('timeline')),
+    timeline: parseTimelineRecord(fields.object('timeline')),
     writer: fields.id('writer'),
     index: fields.integer('index'),
     term: fields.integer('term'),
@@ -154,29 +154,31 @@ function checksum(record: TimelineRecord): string {
 
 /** Encoding runs the reader's checks, so that no unreadable record is written, and no field that the reader does not know. */
 export function encodeTimeline(given: TimelineRecord): Uint8Array {
-  const record = timelineOf(new Fields(timelineName(given.id), given));
-  return Buffer.from(`${JSON.stringify({ format: FORMAT, ...record, sha256: checksum(record) }, undefined, 2)}\n`);
+  const record = parseTimelineRecord(new JsonFieldReader(timelineName(given.id), given));
+  return Buffer.from(
+    `${JSON.stringify({ format: FORMAT_VERSION, ...record, sha256: checksum(record) }, undefined, 2)}\n`,
+  );
 }
 
 export function decodeTimeline(name: string, bytes: Uint8Array): TimelineRecord {
-  const fields = Fields.parse(name, bytes);
-  if (fields.integer('format') !== FORMAT) throw unsupported(name, fields.integer('format'));
-  const record = timelineOf(fields);
-  if (fields.text('sha256') !== checksum(record)) throw damaged(name, 'its checksum is wrong');
+  const fields = JsonFieldReader.parse(name, bytes);
+  if (fields.integer('format') !== FORMAT_VERSION) throw unsupportedFormatError(name, fields.integer('format'));
+  const record = parseTimelineRecord(fields);
+  if (fields.text('sha256') !== checksum(record)) throw damagedFileError(name, 'its checksum is wrong');
   if (timelineName(record.id) !== name) throw fileError('foreign', name, `describes timeline ${record.id}`);
   return record;
 }
 
-export function encodeDone(name: string, record: FullRecord): Uint8Array {
-  return Buffer.from(JSON.stringify(fullOf(new Fields(name, record))));
+export function encodeManifest(name: string, record: Manifest): Uint8Array {
+  return Buffer.from(JSON.stringify(parseManifest(new JsonFieldReader(name, record))));
 }
 
-export function decodeDone(name: string, bytes: Uint8Array): FullRecord {
-  return fullOf(Fields.parse(name, bytes));
+export function decodeManifest(name: string, bytes: Uint8Array): Manifest {
+  return parseManifest(JsonFieldReader.parse(name, bytes));
 }
 
-export function decodeRehearsal(name: string, bytes: Uint8Array): Rehearsal {
-  const fields = Fields.parse(name, bytes);
+export function decodeVerification(name: string, bytes: Uint8Array): VerificationRecord {
+  const fields = JsonFieldReader.parse(name, bytes);
   const timeMs = fields.integer('timeMs', TIME_MS_MAX);
   return { index: fields.integer('index'), revision: fields.integer('revision'), timeMs };
 }

@@ -1,24 +1,24 @@
 /** Lists everything below the backup's URL. A damaged file or a wrong key does not end the listing: the catalog records it as a problem. */
-import { type ArchiveError, asProblem, fileError } from '../common/errors.js';
+import { type ArchiveError, fileError, toFileError } from '../common/errors.js';
 import { type Moment, momentOf } from '../common/moment.js';
 import { mapInParallel } from '../common/prefetch.js';
 import type { Archive } from '../format/archive.js';
 import { isId, parseTimelineName, TIMELINES_FOLDER, timelineName } from '../format/names.js';
-import { type Notes, readNotes } from '../format/notes.js';
-import type { Rehearsal, TimelineRecord } from '../format/records.js';
+import { readNotes, type TimelineNotes } from '../format/notes.js';
+import type { TimelineRecord, VerificationRecord } from '../format/records.js';
 import { type Fork, findForks } from './forks.js';
-import { type Full, isFinished, isUsable, listFulls } from './fulls.js';
-import { mayBeOfCopy } from './ownership.js';
-import { gapsIn, type IndexRange, type LogRun, listRuns } from './runs.js';
+import { type FullBackup, isFinished, isUsable, listFullBackups } from './fulls.js';
+import { mayBeFromClone } from './ownership.js';
+import { gapsIn, type IndexRange, type LogFileRun, listRuns } from './runs.js';
 
 export interface Timeline {
   readonly id: string;
   /** Undefined if neither the timeline's own record nor a full backup is readable. */
   readonly record: TimelineRecord | undefined;
   readonly children: readonly string[];
-  readonly fulls: readonly Full[];
+  readonly fulls: readonly FullBackup[];
   /** The log files, summarised as gapless sequences by one leader. */
-  readonly runs: readonly LogRun[];
+  readonly runs: readonly LogFileRun[];
   /** Entries after the oldest full backup that no log file has. */
   readonly gaps: readonly IndexRange[];
   /** The indexes from which two clusters have written different entries. */
@@ -33,11 +33,11 @@ export interface Timeline {
   readonly earliest: Moment | undefined;
   /** The latest restorable moment: the end of the gapless log after the newest usable full backup. Undefined if its file is unreadable. */
   readonly latest: Moment | undefined;
-  readonly rehearsal: Rehearsal | undefined;
+  readonly verification: VerificationRecord | undefined;
   /** A warning if the bucket denies access to the record of the last `backup verify`. No restore needs that record. */
-  readonly unreadRehearsal?: string | undefined;
+  readonly verificationWarning?: string | undefined;
   /** The facts that marker files record, such as the end of the log. */
-  readonly notes: Notes;
+  readonly notes: TimelineNotes;
   /** Errors in the files that were read for the catalog: records, manifests and a few log files. */
   readonly problems: readonly ArchiveError[];
 }
@@ -51,18 +51,18 @@ export interface Catalog {
 }
 
 /** Limits a catalog to what a restore of the latest moment needs: the log before each timeline's newest full backup is not listed. */
-export interface Recent {
+export interface RecentFilesFilter {
   /** Id of the only timeline to list. The default is all. */
   readonly timeline?: string;
   /** An earlier result of listFullBackups() with the same encryption keys, which saves reading the manifests again. */
-  readonly fulls?: readonly Full[];
+  readonly fulls?: readonly FullBackup[];
   /**
    * Wall-clock time of the previous listing. The log is listed from the last full backup before this time, so that no file goes unchecked.
    */
   readonly sinceMs?: number;
 }
 
-async function recordedIds(archive: Archive, signal: AbortSignal | undefined): Promise<string[]> {
+async function timelineIdsFromRecords(archive: Archive, signal: AbortSignal | undefined): Promise<string[]> {
   const ids: string[] = [];
   for await (const page of archive.bucket.list(TIMELINES_FOLDER, '', signal))
     ids.push(...page.flatMap(({ name }) => parseTimelineName(name) ?? []));
@@ -83,7 +83,7 @@ async function nextFolder(
 }
 
 /** Finds timelines by their files. Otherwise a lost record would hide a timeline, and a restore would silently take its parent. */
-async function folderIds(archive: Archive, signal: AbortSignal | undefined): Promise<string[]> {
+async function timelineIdsFromFolders(archive: Archive, signal: AbortSignal | undefined): Promise<string[]> {
   const ids: string[] = [];
   // `0` follows `/` in ASCII, so each listing skips a whole folder. No id starts with a letter after `f`.
   let folder = await nextFolder(archive, '', signal);
@@ -94,8 +94,8 @@ async function folderIds(archive: Archive, signal: AbortSignal | undefined): Pro
 
 /** Reads only the timelines' own records, which needs no key. Rejects if one is damaged. */
 export async function readTimelines(archive: Archive, signal?: AbortSignal): Promise<TimelineRecord[]> {
-  const ids = await recordedIds(archive, signal);
-  const records = await mapInParallel(ids, (id, each) => archive.readTimeline(id, each), signal);
+  const ids = await timelineIdsFromRecords(archive, signal);
+  const records = await mapInParallel(ids, (id, requestSignal) => archive.readTimeline(id, requestSignal), signal);
   return records.filter((record) => record !== undefined);
 }
 
@@ -103,20 +103,20 @@ async function listTimeline(
   archive: Archive,
   id: string,
   signal?: AbortSignal,
-  recent?: Recent,
+  recent?: RecentFilesFilter,
 ): Promise<Omit<Timeline, 'children'>> {
   const problems: ArchiveError[] = [];
-  const note = (error: unknown): undefined => void problems.push(asProblem(error));
-  const own = await archive.readTimeline(id, signal).catch(note);
+  const recordProblem = (error: unknown): undefined => void problems.push(toFileError(error));
+  const own = await archive.readTimeline(id, signal).catch(recordProblem);
   if (own === undefined && problems.length === 0) problems.push(fileError('missing', timelineName(id), 'is missing'));
   // These records name indexes that the log has reached. They are read before the log is listed, or a new upload would look like a lost
   // file.
-  let unreadRehearsal: string | undefined;
-  const rehearsal = await archive.readRehearsal(id, signal).catch((error: unknown): undefined => {
-    unreadRehearsal = `the record of \`quorate backup verify\` cannot be read: ${asProblem(error).message}`;
+  let verificationWarning: string | undefined;
+  const verification = await archive.readVerification(id, signal).catch((error: unknown): undefined => {
+    verificationWarning = `the record of \`quorate backup verify\` cannot be read: ${toFileError(error).message}`;
   });
   const notes = await readNotes(archive, id, signal);
-  const fulls = await listFulls(archive, id, signal, recent?.fulls);
+  const fulls = await listFullBackups(archive, id, signal, recent?.fulls);
   problems.push(...fulls.flatMap(({ problem }) => problem ?? []));
   const finished = fulls.filter(isFinished).map(({ index }) => index);
   const usable = fulls.filter(isUsable).map(({ record }) => record);
@@ -131,14 +131,14 @@ async function listTimeline(
   const marks: Moment[] = [];
   for (const { writer, last, lastFile } of runs) {
     if (last !== end && last !== lastIndex && !forks.some(({ writers }) => writers.includes(writer))) continue;
-    marks.push(...((await archive.readLog(lastFile, signal).catch(note))?.marks.slice(-1) ?? []));
+    marks.push(...((await archive.readLog(lastFile, signal).catch(recordProblem))?.marks.slice(-1) ?? []));
   }
   const record = newest?.timeline ?? own;
   const latest = [...usable.slice(-1), ...marks].find(({ index }) => index === end);
   return {
     id,
     record,
-    fulls: fulls.map((full) => ({ ...full, mayBeOfCopy: isUsable(full) && mayBeOfCopy(full, runs, fulls) })),
+    fulls: fulls.map((full) => ({ ...full, mayBeOfCopy: isUsable(full) && mayBeFromClone(full, runs, fulls) })),
     runs,
     gaps: gapsIn(runs, Math.max(after, finished[0] ?? lastIndex), lastIndex),
     forks,
@@ -147,22 +147,29 @@ async function listTimeline(
     bytes: [...fulls, ...runs].reduce((sum, { bytes }) => sum + bytes, 0),
     earliest: usable[0] && momentOf(usable[0]),
     latest: latest && momentOf(latest),
-    rehearsal,
-    unreadRehearsal,
+    verification,
+    verificationWarning,
     notes,
     problems,
   };
 }
 
 /** Lists one timeline with all of its log, as if the prefix held no other. */
-export async function readAlone(archive: Archive, id: string, signal?: AbortSignal): Promise<Timeline> {
+export async function listSingleTimeline(archive: Archive, id: string, signal?: AbortSignal): Promise<Timeline> {
   return { ...(await listTimeline(archive, id, signal)), children: [] };
 }
 
-export async function readCatalog(archive: Archive, signal?: AbortSignal, recent?: Recent): Promise<Catalog> {
+export async function readCatalog(
+  archive: Archive,
+  signal?: AbortSignal,
+  recent?: RecentFilesFilter,
+): Promise<Catalog> {
   const ids =
     recent?.timeline === undefined
-      ? new Set([...(await recordedIds(archive, signal)), ...(await folderIds(archive, signal))])
+      ? new Set([
+          ...(await timelineIdsFromRecords(archive, signal)),
+          ...(await timelineIdsFromFolders(archive, signal)),
+        ])
       : [recent.timeline];
   const listed: Omit<Timeline, 'children'>[] = [];
   for (const id of ids) listed.push(await listTimeline(archive, id, signal, recent));

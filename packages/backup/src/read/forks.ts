@@ -2,11 +2,11 @@
  * Finds and resolves forks. The log files of two writers (leaders) may overlap after a change of leader, and then have equal entries. If
  * the entries differ, two clusters have written to one timeline, for example from cloned volumes.
  */
-import { ArchiveError, asProblem } from '../common/errors.js';
+import { ArchiveError, toFileError } from '../common/errors.js';
 import type { Archive, LogFile } from '../format/archive.js';
 import type { LogEntry } from '../format/log-file.js';
-import { type LogRef, parseLogName } from '../format/names.js';
-import type { IndexRange, LogRun } from './runs.js';
+import { type LogFileRef, parseLogName } from '../format/names.js';
+import type { IndexRange, LogFileRun } from './runs.js';
 
 export interface Fork {
   /** The first entry that differs. */
@@ -29,18 +29,18 @@ export function forkError({ index, writers, files }: Fork): ArchiveError {
 /** Reads a log file to compare it with another. Unlike a restore, this also accepts a file from before encryption was turned on. */
 export async function readToCompare(
   archive: Archive,
-  log: LogRef,
+  log: LogFileRef,
   signal?: AbortSignal,
 ): Promise<LogFile | ArchiveError> {
-  const file = await archive.readLog(log, signal).catch(asProblem);
+  const file = await archive.readLog(log, signal).catch(toFileError);
   const isPlain = file instanceof ArchiveError && file.kind === 'plain';
-  return isPlain ? await archive.withoutKeys().readLog(log, signal).catch(asProblem) : file;
+  return isPlain ? await archive.withoutKeys().readLog(log, signal).catch(toFileError) : file;
 }
 
 /** Yields the log files of the run's writer that have entries in `range`. */
-async function* filesOf(
+async function* readRunFiles(
   archive: Archive,
-  run: LogRun,
+  run: LogFileRun,
   range: IndexRange,
   signal?: AbortSignal,
 ): AsyncGenerator<LogFile> {
@@ -53,7 +53,7 @@ async function* filesOf(
   }
 }
 
-function differenceOf(one: LogFile, other: LogFile): Fork | undefined {
+function firstDifference(one: LogFile, other: LogFile): Fork | undefined {
   for (let index = Math.max(one.first, other.first); index <= Math.min(one.last, other.last); index++) {
     if (!isSameEntry(one.entries[index - one.first] as LogEntry, other.entries[index - other.first] as LogEntry))
       return { index, writers: [one.writer, other.writer], files: [one.name, other.name] };
@@ -64,20 +64,20 @@ function differenceOf(one: LogFile, other: LogFile): Fork | undefined {
 /**
  * Returns the first difference between two writers' overlapping logs. That is cheap: a harmless overlap is short, and a fork differs early.
  */
-async function compare(
+async function compareOverlap(
   archive: Archive,
-  earlier: LogRun,
-  later: LogRun,
+  earlier: LogFileRun,
+  later: LogFileRun,
   signal?: AbortSignal,
 ): Promise<Fork | undefined> {
   const range = { first: later.first, last: Math.min(earlier.last, later.last) };
-  const ones = filesOf(archive, earlier, range, signal);
-  const others = filesOf(archive, later, range, signal);
+  const ones = readRunFiles(archive, earlier, range, signal);
+  const others = readRunFiles(archive, later, range, signal);
   try {
     let one = await ones.next();
     let other = await others.next();
     while (!one.done && !other.done) {
-      const fork = differenceOf(one.value, other.value);
+      const fork = firstDifference(one.value, other.value);
       if (fork !== undefined) return fork;
       if (one.value.last <= other.value.last) one = await ones.next();
       else other = await others.next();
@@ -90,13 +90,13 @@ async function compare(
 }
 
 /** Returns the forks in the order of their indexes. `runs` are in the order of their first entries. */
-export async function findForks(archive: Archive, runs: readonly LogRun[], signal?: AbortSignal): Promise<Fork[]> {
+export async function findForks(archive: Archive, runs: readonly LogFileRun[], signal?: AbortSignal): Promise<Fork[]> {
   const forks: Fork[] = [];
-  let open: LogRun[] = [];
+  let open: LogFileRun[] = [];
   for (const run of runs) {
     open = open.filter(({ last }) => last >= run.first);
     for (const earlier of open) {
-      const fork = await compare(archive, earlier, run, signal);
+      const fork = await compareOverlap(archive, earlier, run, signal);
       if (fork !== undefined) forks.push(fork);
     }
     open.push(run);
@@ -104,23 +104,23 @@ export async function findForks(archive: Archive, runs: readonly LogRun[], signa
   return forks.toSorted((one, other) => one.index - other.index);
 }
 
-async function ifKeysRead(
+async function readIfDecryptable(
   archive: Archive,
-  log: LogRef,
+  log: LogFileRef,
   signal: AbortSignal | undefined,
 ): Promise<LogFile | undefined> {
   try {
     return await archive.readLog(log, signal);
   } catch (error) {
-    if (['plain', 'wrong-key'].includes(asProblem(error).kind)) return undefined;
+    if (['plain', 'wrong-key'].includes(toFileError(error).kind)) return undefined;
     throw error;
   }
 }
 
 /** The history that a restore follows when two clusters have written different entries to one timeline. */
-export interface Side {
+export interface ForkResolution {
   /** Returns the last index at which the writer's files belong to this history. */
-  readonly limitOf: (writer: string) => number;
+  readonly lastUsableIndex: (writer: string) => number;
   /** The first fork at which the operator has not chosen a side. */
   readonly fork: Fork | undefined;
 }
@@ -129,12 +129,12 @@ export interface Side {
  * Resolves forks in favour of the `chosen` writer ids. The other side's files are used only up to the fork. A writer that began after the
  * fork is used only if its first file links to a file that is used.
  */
-export async function chooseSide(
+export async function resolveForks(
   archive: Archive,
-  { runs, forks }: { readonly runs: readonly LogRun[]; readonly forks: readonly Fork[] },
+  { runs, forks }: { readonly runs: readonly LogFileRun[]; readonly forks: readonly Fork[] },
   chosen: readonly string[],
   signal?: AbortSignal,
-): Promise<Side> {
+): Promise<ForkResolution> {
   const limits = new Map<string, number>();
   const limit = (writer: string, index: number): unknown =>
     limits.set(writer, Math.min(index, limits.get(writer) ?? index));
@@ -144,27 +144,30 @@ export async function chooseSide(
   }
   // Files encrypted with an unknown key cannot be compared, so their overlap with a chosen writer is treated as a fork.
   for (const run of runs) {
-    const rival = runs.find(
+    const chosenOverlap = runs.find(
       ({ writer, first, last }) => chosen.includes(writer) && first <= run.last && last >= run.first,
     );
-    if (rival === undefined || chosen.includes(run.writer)) continue;
-    if ((await ifKeysRead(archive, run.lastFile, signal).catch(asProblem)) === undefined)
-      limit(run.writer, Math.max(run.first, rival.first) - 1);
+    if (chosenOverlap === undefined || chosen.includes(run.writer)) continue;
+    if ((await readIfDecryptable(archive, run.lastFile, signal).catch(toFileError)) === undefined)
+      limit(run.writer, Math.max(run.first, chosenOverlap.first) - 1);
   }
   const common = Math.min(...limits.values());
   // A writer with a full backup but no log files could be on either side, so it is trusted only up to the first fork.
-  const limitOf = (writer: string): number => limits.get(writer) ?? common;
+  const lastUsableIndex = (writer: string): number => limits.get(writer) ?? common;
   for (const { writer, first, firstFile } of runs) {
     if (limits.has(writer)) continue;
-    let counts = first <= common || chosen.includes(writer);
-    if (!counts) {
-      const file = await ifKeysRead(archive, firstFile, signal);
+    let isUsed = first <= common || chosen.includes(writer);
+    if (!isUsed) {
+      const file = await readIfDecryptable(archive, firstFile, signal);
       const previous = parseLogName(file?.previous?.name ?? '');
       // A writer whose files cannot be decrypted is kept, so that a restore fails only if it gets as far as those files.
-      counts = file === undefined || (previous !== undefined && previous.last <= limitOf(previous.writer));
+      isUsed = file === undefined || (previous !== undefined && previous.last <= lastUsableIndex(previous.writer));
     }
-    limit(writer, counts ? Infinity : common);
+    limit(writer, isUsed ? Infinity : common);
   }
   for (const writer of chosen) limit(writer, Infinity);
-  return { limitOf, fork: forks.find(({ index, writers }) => writers.every((writer) => limitOf(writer) >= index)) };
+  return {
+    lastUsableIndex,
+    fork: forks.find(({ index, writers }) => writers.every((writer) => lastUsableIndex(writer) >= index)),
+  };
 }

@@ -1,26 +1,26 @@
 /** Lists the full backups of a timeline, and checks that each is complete. */
 import type { ListedFile } from '../bucket/bucket.js';
-import { type ArchiveError, asProblem, fileError } from '../common/errors.js';
+import { type ArchiveError, fileError, toFileError } from '../common/errors.js';
 import { mapInParallel } from '../common/prefetch.js';
-import type { Archive, StoredFullRecord } from '../format/archive.js';
+import type { Archive, StoredManifest } from '../format/archive.js';
 import {
-  doneName,
-  type FullRef,
-  fullName,
-  fullsFolder,
-  parseFullName,
+  type FullBackupRef,
+  fullBackupName,
+  fullBackupsFolder,
+  manifestName,
+  parseFullBackupName,
   partName,
-  suspicionName,
+  suspectMarkerName,
 } from '../format/names.js';
 
 /** A full backup in the bucket. With neither `record` nor `problem`, it lacks its manifest: the upload is in progress, or was abandoned. */
-export interface Full extends FullRef {
+export interface FullBackup extends FullBackupRef {
   readonly name: string;
   readonly files: readonly ListedFile[];
   /** Stored bytes of all files. */
   readonly bytes: number;
   /** The content of the manifest, if that is readable and every part exists. */
-  readonly record?: StoredFullRecord;
+  readonly record?: StoredManifest;
   /** The reason why a full backup that has a manifest cannot be used. */
   readonly problem?: ArchiveError;
   /**
@@ -30,81 +30,81 @@ export interface Full extends FullRef {
   readonly mayBeOfCopy?: boolean;
 }
 
-export interface UsableFull extends Full {
-  readonly record: StoredFullRecord;
+export interface UsableFullBackup extends FullBackup {
+  readonly record: StoredManifest;
 }
 
-export function isUsable(full: Full): full is UsableFull {
+export function isUsable(full: FullBackup): full is UsableFullBackup {
   return full.record !== undefined;
 }
 
 /** True if the upload was completed, whatever has happened to the files since. */
-export function isFinished(full: Full): boolean {
+export function isFinished(full: FullBackup): boolean {
   return full.record !== undefined || full.problem !== undefined;
 }
 
 /** True if the files are intact, but the state in them may be wrong. */
-export function isSuspect(full: Full): boolean {
-  return full.mayBeOfCopy === true || isContradicted(full);
+export function isSuspect(full: FullBackup): boolean {
+  return full.mayBeOfCopy === true || isFromDivergedMember(full);
 }
 
 /** True if a consistency check found that the member which uploaded this backup differs from the majority. */
-export function isContradicted(full: Full): boolean {
-  return full.files.some(({ name }) => name === suspicionName(full, 'doubt'));
+export function isFromDivergedMember(full: FullBackup): boolean {
+  return full.files.some(({ name }) => name === suspectMarkerName(full, 'doubt'));
 }
 
 /**
  * True if the backup's state differs from another member's or from a replay, and either may be right. Later states may then be wrong too.
  */
-export function isInConflict(full: Full): boolean {
-  return full.files.some(({ name }) => name === suspicionName(full, 'dispute'));
+export function hasUnresolvedMismatch(full: FullBackup): boolean {
+  return full.files.some(({ name }) => name === suspectMarkerName(full, 'dispute'));
 }
 
 /**
  * Warns of unresolved mismatches. A later consistency check clears none: equal members may share the wrong state, or have been equal only
  * before it arose.
  */
-export function conflictWarning(conflicting: readonly Full[], data: string): string | undefined {
+export function mismatchWarning(conflicting: readonly FullBackup[], data: string): string | undefined {
   if (conflicting.length === 0) return undefined;
   const names = conflicting.map(({ name }) => name).join(' and ');
   return `a check or a rehearsal has found a difference at ${names}, so ${data} may be wrong, and no later file is deleted: see docs/operating/emergencies/backup-fails.md#full-backups-that-disagree`;
 }
 
-async function examined(
+async function withManifest(
   archive: Archive,
-  full: Full,
-  known: StoredFullRecord | undefined,
+  full: FullBackup,
+  known: StoredManifest | undefined,
   signal: AbortSignal,
-): Promise<Full> {
+): Promise<FullBackup> {
   const names = new Set(full.files.map(({ name }) => name));
-  if (!names.has(doneName(full))) return full;
+  if (!names.has(manifestName(full))) return full;
   try {
-    const record = known ?? (await archive.readDone(full, signal));
+    const record = known ?? (await archive.readManifest(full, signal));
     const missing = record.parts.map((_part, at) => partName(full, at)).find((name) => !names.has(name));
     return missing === undefined
       ? { ...full, record }
       : { ...full, problem: fileError('missing', missing, 'is missing') };
   } catch (error) {
-    const problem = asProblem(error);
+    const problem = toFileError(error);
     // Retention has removed the manifest since the listing.
     return problem.kind === 'missing' ? full : { ...full, problem };
   }
 }
 
 /** Returns the full backups, sorted by index. `earlier` is a previous result with the same keys, and saves reading the manifests again. */
-export async function listFulls(
+export async function listFullBackups(
   archive: Archive,
   timeline: string,
   signal?: AbortSignal,
-  earlier: readonly Full[] = [],
-): Promise<Full[]> {
+  earlier: readonly FullBackup[] = [],
+): Promise<FullBackup[]> {
   const known = new Map(earlier.map(({ name, record }) => [name, record]));
-  const fulls = new Map<string, Full & { files: ListedFile[]; bytes: number }>();
-  for await (const page of archive.bucket.list(fullsFolder(timeline), '', signal)) {
+  const fulls = new Map<string, FullBackup & { files: ListedFile[]; bytes: number }>();
+  for await (const page of archive.bucket.list(fullBackupsFolder(timeline), '', signal)) {
     for (const file of page) {
-      const ref = parseFullName(file.name);
+      const ref = parseFullBackupName(file.name);
       if (ref === undefined) continue;
-      const name = fullName(ref);
+      const name = fullBackupName(ref);
       const full = fulls.get(name) ?? { ...ref, name, files: [], bytes: 0 };
       fulls.set(name, full);
       full.files.push(file);
@@ -113,7 +113,7 @@ export async function listFulls(
   }
   const listed = await mapInParallel(
     [...fulls.values()],
-    (full, each) => examined(archive, full, known.get(full.name), each),
+    (full, requestSignal) => withManifest(archive, full, known.get(full.name), requestSignal),
     signal,
   );
   // The time breaks ties, because an idle cluster may take two full backups at the same index.

@@ -3,11 +3,11 @@
  */
 import { ArchiveError, fileError } from '../common/errors.js';
 import { describeMoment, describeTime } from '../common/moment.js';
-import { doneName, fullsFolder } from '../format/names.js';
+import { fullBackupsFolder, manifestName } from '../format/names.js';
 import { ANY_CLUSTER } from '../format/notes.js';
 import type { TimelineRecord } from '../format/records.js';
 import type { Catalog, Timeline } from './catalog.js';
-import { type Full, isContradicted, isFinished, isInConflict } from './fulls.js';
+import { type FullBackup, hasUnresolvedMismatch, isFinished, isFromDivergedMember } from './fulls.js';
 
 export interface OtherTimelines {
   /** Timelines that share no ancestor with this cluster's. Another cluster uses the prefix. */
@@ -16,10 +16,10 @@ export interface OtherTimelines {
   readonly children: readonly string[];
 }
 
-type Link = Pick<TimelineRecord, 'id'> & { readonly parent?: { readonly timeline: string } | undefined };
+type TimelineWithParent = Pick<TimelineRecord, 'id'> & { readonly parent?: { readonly timeline: string } | undefined };
 
 /** Compares the timelines of a prefix with a cluster's own, which need not be among `records` yet. */
-export function otherTimelines(records: readonly Link[], own: Link): OtherTimelines {
+export function otherTimelines(records: readonly TimelineWithParent[], own: TimelineWithParent): OtherTimelines {
   const parents = new Map([...records, own].map(({ id, parent }) => [id, parent?.timeline]));
   // A deleted parent still counts as the root, so its children stay related.
   const rootOf = (id: string): string | undefined => {
@@ -36,9 +36,10 @@ export function otherTimelines(records: readonly Link[], own: Link): OtherTimeli
 /** Returns the parent, its parent and so on, as far as the prefix holds them. */
 export function ancestorsOf(catalog: Catalog, timeline: Timeline): Timeline[] {
   // A set ends the loop even if forged records form a circle.
-  const line = new Set([timeline]);
-  for (const one of line) line.add(catalog.timelines.find(({ id }) => id === one.record?.parent?.timeline) ?? one);
-  return [...line].slice(1);
+  const lineage = new Set([timeline]);
+  for (const one of lineage)
+    lineage.add(catalog.timelines.find(({ id }) => id === one.record?.parent?.timeline) ?? one);
+  return [...lineage].slice(1);
 }
 
 /** Like ancestorsOf(), for a timeline that need not be in the catalog yet. */
@@ -48,13 +49,13 @@ function ancestorsOfRecord(catalog: Catalog, record: TimelineRecord | undefined)
 }
 
 /** Returns a timeline's ancestors, each with the last of its log indexes that the timeline's initial state may include. */
-export function originsOf(
+export function ancestorBranchPoints(
   catalog: Catalog,
   record: TimelineRecord | undefined,
 ): { readonly timeline: Timeline; readonly index: number }[] {
-  const line = ancestorsOfRecord(catalog, record);
-  const records = [record, ...line.map((one) => one.record)];
-  return line.map((timeline, at) => {
+  const lineage = ancestorsOfRecord(catalog, record);
+  const records = [record, ...lineage.map((one) => one.record)];
+  return lineage.map((timeline, at) => {
     // A branch index of 0 means that the state was restored from a still earlier timeline, at an unknown entry.
     const isUnknown = records.slice(0, at).some((one) => one?.parent?.index === 0);
     return { timeline, index: isUnknown ? Infinity : (records[at]?.parent?.index ?? 0) };
@@ -65,9 +66,9 @@ export function originsOf(
  * Returns the ancestors' full backups from which this timeline may have inherited a wrong state. Any may have been the restore's start,
  * since that is not recorded. A mismatch after the branch counts too, because the wrong state may be older than the backup that showed it.
  */
-export function inheritedConflicts(catalog: Catalog, record: TimelineRecord | undefined): Full[] {
-  return originsOf(catalog, record).flatMap(({ timeline, index }) =>
-    timeline.fulls.filter((full) => isInConflict(full) || (full.index <= index && isContradicted(full))),
+export function inheritedSuspectBackups(catalog: Catalog, record: TimelineRecord | undefined): FullBackup[] {
+  return ancestorBranchPoints(catalog, record).flatMap(({ timeline, index }) =>
+    timeline.fulls.filter((full) => hasUnresolvedMismatch(full) || (full.index <= index && isFromDivergedMember(full))),
   );
 }
 
@@ -77,20 +78,20 @@ export function hasData({ fulls, runs }: Timeline): boolean {
 }
 
 /** Explains why a timeline has no usable full backup. */
-export function noFullError({ id, fulls, record }: Timeline): ArchiveError {
+export function noFullBackupError({ id, fulls, record }: Timeline): ArchiveError {
   const newest = fulls.at(-1);
   const problem = fulls.findLast(isFinished)?.problem;
-  const file = newest === undefined ? fullsFolder(id) : doneName(newest);
-  if (problem !== undefined) return problem.after(undefined);
+  const file = newest === undefined ? fullBackupsFolder(id) : manifestName(newest);
+  if (problem !== undefined) return problem.withLastGood(undefined);
   const error = (advice: string): ArchiveError =>
     fileError('missing', file, `is missing, so timeline ${id} has no full backup${advice}`);
   const parent = record?.parent?.timeline;
   return parent === undefined
-    ? error('').after(undefined)
+    ? error('').withLastGood(undefined)
     : error(`; to do without its writes, choose its parent timeline, ${parent}`);
 }
 
-function ambiguous(problem: string, timelines: readonly Timeline[]): ArchiveError {
+function ambiguousTimelineError(problem: string, timelines: readonly Timeline[]): ArchiveError {
   const list = timelines.map(
     ({ id, latest }) => `${id}, ${latest ? `up to ${describeMoment(latest)}` : 'not restorable'}`,
   );
@@ -99,17 +100,18 @@ function ambiguous(problem: string, timelines: readonly Timeline[]): ArchiveErro
 }
 
 /** Throws if a newer timeline without data does not continue the end of `current`: somebody restored an earlier moment, or began anew. */
-function checkWithoutData(catalog: Catalog, current: Timeline): void {
+function checkEmptyTimelines(catalog: Catalog, current: Timeline): void {
   for (const timeline of catalog.timelines) {
     const { record } = timeline;
     if (hasData(timeline) || record === undefined || record.timeMs < (current.record?.timeMs ?? 0)) continue;
     if (ancestorsOf(catalog, current).includes(timeline)) continue;
-    const line = [timeline, ...ancestorsOf(catalog, timeline)];
-    const branch = line.map((one) => one.record?.parent).find((parent) => parent?.timeline === current.id);
+    const lineage = [timeline, ...ancestorsOf(catalog, timeline)];
+    const branch = lineage.map((one) => one.record?.parent).find((parent) => parent?.timeline === current.id);
     if (branch !== undefined && branch.index >= current.lastIndex) continue;
-    throw ambiguous(`timeline ${timeline.id} has no full backup, and does not continue the end of ${current.id}`, [
-      current,
-    ]);
+    throw ambiguousTimelineError(
+      `timeline ${timeline.id} has no full backup, and does not continue the end of ${current.id}`,
+      [current],
+    );
   }
 }
 
@@ -117,12 +119,12 @@ function checkWithoutData(catalog: Catalog, current: Timeline): void {
  * Throws unless the parent timeline ended when the child began. Otherwise two clusters may have run at once, with the same times and
  * revisions.
  */
-export function requireSuccession(parent: Timeline, child: Timeline, choices: readonly Timeline[]): void {
+export function requireParentEnded(parent: Timeline, child: Timeline, choices: readonly Timeline[]): void {
   if (parent.lastIndex > (child.record?.parent?.lastIndex ?? Infinity))
-    throw ambiguous(`timeline ${parent.id} has grown since ${child.id} branched from it`, choices);
-  if (parent.notes.unchosen.includes(child.id)) {
+    throw ambiguousTimelineError(`timeline ${parent.id} has grown since ${child.id} branched from it`, choices);
+  if (parent.notes.autoBranches.includes(child.id)) {
     const problem = `timeline ${child.id} began from copied or rolled-back disks, and lacks entries of ${parent.id}`;
-    throw ambiguous(problem, choices);
+    throw ambiguousTimelineError(problem, choices);
   }
 }
 
@@ -130,31 +132,32 @@ export function requireSuccession(parent: Timeline, child: Timeline, choices: re
  * Returns the parent timeline's last index according to the child's record, or 0. If the child began on cloned disks, its branch index does
  * not count, because that may be an entry that only the child has.
  */
-export function reachedByRecord(parent: Timeline, { id, record }: Timeline): number {
+export function parentEndRecordedByChild(parent: Timeline, { id, record }: Timeline): number {
   if (record?.parent?.timeline !== parent.id) return 0;
   const { index, lastIndex } = record.parent;
-  return lastIndex > index || !parent.notes.unchosen.includes(id) ? lastIndex : 0;
+  return lastIndex > index || !parent.notes.autoBranches.includes(id) ? lastIndex : 0;
 }
 
 /**
  * Throws if an ancestor timeline has writes after `timeMs`, which makes that time ambiguous. Both clusters ran then, or a clock was wrong.
  */
-export function requireSoleClaim(catalog: Catalog, timeline: Timeline, timeMs: number): void {
+export function requireUnambiguousTime(catalog: Catalog, timeline: Timeline, timeMs: number): void {
   const rival = ancestorsOf(catalog, timeline).find(({ latest }) => latest !== undefined && latest.timeMs > timeMs);
-  if (rival !== undefined) throw ambiguous(`two timelines have a state for ${describeTime(timeMs)}`, [rival, timeline]);
+  if (rival !== undefined)
+    throw ambiguousTimelineError(`two timelines have a state for ${describeTime(timeMs)}`, [rival, timeline]);
 }
 
 /** Returns a warning about the newest restore in the timeline's ancestry after which the old cluster kept writing. */
-export function missedWrites(catalog: Catalog, record: TimelineRecord): string | undefined {
+export function missedWritesWarning(catalog: Catalog, record: TimelineRecord): string | undefined {
   const records = [record, ...ancestorsOfRecord(catalog, record).map((one) => one.record)];
-  return records.map((one) => missedOfParent(catalog, one)).find((missed) => missed !== undefined);
+  return records.map((one) => missedParentWritesWarning(catalog, one)).find((missed) => missed !== undefined);
 }
 
 /**
  * Returns a warning if the cluster was restored from its parent's latest moment, and the parent's log has grown since. It compares indexes
  * and not revisions, because file names give them without a key, and because a change of users takes no revision.
  */
-function missedOfParent(catalog: Catalog, record: TimelineRecord | undefined): string | undefined {
+function missedParentWritesWarning(catalog: Catalog, record: TimelineRecord | undefined): string | undefined {
   const branch = record?.parent;
   const parent = catalog.timelines.find(({ id }) => id === branch?.timeline);
   const restores = (parent?.notes.restores ?? []).filter(
@@ -172,14 +175,17 @@ function missedOfParent(catalog: Catalog, record: TimelineRecord | undefined): s
  * Yields a warning for the timeline, and each ancestor, that lacks entries which its cluster wrote to the parent timeline. A start from an
  * old copy of the disks causes that. Release 0.6.0 did not record such a start, so it looks like a deliberate `--force-new-cluster`.
  */
-export function* leftEntries(catalog: Catalog, timeline: Timeline): Generator<{ parent: string; problem: string }> {
-  const line = [timeline, ...ancestorsOf(catalog, timeline)];
-  for (const [at, { id, record }] of line.entries()) {
+export function* droppedEntryWarnings(
+  catalog: Catalog,
+  timeline: Timeline,
+): Generator<{ parent: string; problem: string }> {
+  const lineage = [timeline, ...ancestorsOf(catalog, timeline)];
+  for (const [at, { id, record }] of lineage.entries()) {
     const branch = record?.parent;
-    const missed = missedOfParent(catalog, record);
+    const missed = missedParentWritesWarning(catalog, record);
     if (branch !== undefined && missed !== undefined) yield { parent: branch.timeline, problem: missed };
     if (branch === undefined || branch.index >= branch.lastIndex) continue;
-    if (line[at + 1]?.record?.clusterId !== record?.clusterId) continue;
+    if (lineage[at + 1]?.record?.clusterId !== record?.clusterId) continue;
     const entries = `entries ${branch.index + 1} to ${branch.lastIndex} of ${branch.timeline}`;
     const problem = `timeline ${id} lacks ${entries}: its cluster was forced, or started from an old copy of its disks`;
     yield { parent: branch.timeline, problem };
@@ -197,16 +203,17 @@ export function chooseTimeline(catalog: Catalog): Timeline {
   const ancestors = new Set(withData.flatMap((timeline) => ancestorsOf(catalog, timeline)));
   const leaves = withData.filter((timeline) => !ancestors.has(timeline));
   const [unknown] = leaves.flatMap(({ record, problems }) => (record === undefined ? problems : []));
-  if (unknown !== undefined) throw unknown.after(undefined);
+  if (unknown !== undefined) throw unknown.withLastGood(undefined);
   const [current] = leaves;
-  if (withData.length === 0) throw noFullError(newest);
-  if (current === undefined) throw ambiguous('the timelines name each other as parents', withData);
-  if (leaves.length > 1) throw ambiguous(`${catalog.url} holds ${leaves.length} timelines without children`, leaves);
+  if (withData.length === 0) throw noFullBackupError(newest);
+  if (current === undefined) throw ambiguousTimelineError('the timelines name each other as parents', withData);
+  if (leaves.length > 1)
+    throw ambiguousTimelineError(`${catalog.url} holds ${leaves.length} timelines without children`, leaves);
   let child = current;
   for (const parent of ancestorsOf(catalog, current)) {
-    requireSuccession(parent, child, [parent, current]);
+    requireParentEnded(parent, child, [parent, current]);
     child = parent;
   }
-  checkWithoutData(catalog, current);
+  checkEmptyTimelines(catalog, current);
   return current;
 }

@@ -5,14 +5,14 @@
  * holds the same elections, so equal indexes and terms prove nothing. Two things do differ between clones: the random writer id of each
  * leadership, and the timestamps of writes.
  */
-import { ArchiveError, asProblem } from '../common/errors.js';
+import { ArchiveError, toFileError } from '../common/errors.js';
 import type { Archive, LogFile } from '../format/archive.js';
-import { type LogRef, parseLogName } from '../format/names.js';
-import type { Notes } from '../format/notes.js';
-import type { FullRecord } from '../format/records.js';
+import { type LogFileRef, parseLogName } from '../format/names.js';
+import type { TimelineNotes } from '../format/notes.js';
+import type { Manifest } from '../format/records.js';
 import { type Fork, readToCompare } from './forks.js';
-import { type Full, isFinished, isUsable, listFulls } from './fulls.js';
-import type { LogRun } from './runs.js';
+import { type FullBackup, isFinished, isUsable, listFullBackups } from './fulls.js';
+import type { LogFileRun } from './runs.js';
 
 const FILES_COMPARED_MAX = 100;
 /** Number of entries at the end of each file that are compared. */
@@ -22,7 +22,7 @@ const ENTRIES_COMPARED_MAX = 1_000;
 export type TimelineOwner = 'own' | 'copy' | 'unproven';
 
 /** An index that a leader has reported as uploaded. */
-export interface Upload {
+export interface UploadPosition {
   readonly timeline: string;
   readonly index: number;
   /** The writer id in the uploaded file's name. If undefined, any writer's file matches. */
@@ -30,7 +30,7 @@ export interface Upload {
 }
 
 /** A member's knowledge of its cluster's history. The methods return undefined for an entry that has left the member's memory. */
-export interface OwnHistory {
+export interface LocalHistory {
   appliedIndex(): number;
   termAt(index: number): number | undefined;
   dataAt(index: number): Uint8Array | undefined;
@@ -40,43 +40,43 @@ export interface OwnHistory {
   /** The previous leader's writer id, if this process has received it in a progress message. */
   readonly heardWriter?: string | undefined;
   /** The last upload that the member has saved in its data directory. */
-  readonly saved?: Upload | undefined;
+  readonly saved?: UploadPosition | undefined;
 }
 
 /** The last files of a timeline. */
-export interface Tail {
-  readonly log: LogRef | undefined;
+export interface TimelineTail {
+  readonly log: LogFileRef | undefined;
   /** The content of `log`, or the reason why it cannot be read. */
   readonly file: LogFile | ArchiveError | undefined;
-  readonly fulls: readonly Full[];
+  readonly fulls: readonly FullBackup[];
   /** The highest index of `log` or a finished full backup, or 0. */
   readonly lastIndex: number;
 }
 
-interface Listing {
-  readonly fulls: readonly Full[];
-  readonly runs: readonly LogRun[];
+interface TimelineListing {
+  readonly fulls: readonly FullBackup[];
+  readonly runs: readonly LogFileRun[];
   readonly forks: readonly Fork[];
-  readonly notes: Notes;
+  readonly notes: TimelineNotes;
 }
 
 // ---- checks by a leader, which compares the files with its own log ----------------------------------------------
 
 export async function readTail(
   archive: Archive,
-  log: LogRef | undefined,
-  fulls: readonly Full[],
+  log: LogFileRef | undefined,
+  fulls: readonly FullBackup[],
   signal: AbortSignal,
-): Promise<Tail> {
-  const file = log && (await archive.readLog(log, signal).catch(asProblem));
+): Promise<TimelineTail> {
+  const file = log && (await archive.readLog(log, signal).catch(toFileError));
   return { log, file, fulls, lastIndex: Math.max(log?.last ?? 0, fulls.findLast(isFinished)?.index ?? 0) };
 }
 
 /** Decides who has written the last files of a timeline. An empty timeline is the cluster's own. */
 export async function ownerOf(
   archive: Archive,
-  tail: Tail,
-  own: OwnHistory,
+  tail: TimelineTail,
+  own: LocalHistory,
   signal: AbortSignal,
 ): Promise<TimelineOwner> {
   const { log, fulls, lastIndex } = tail;
@@ -88,9 +88,9 @@ export async function ownerOf(
   const writer = lastIndex > logIndex ? fulls.findLast(isFinished)?.writer : log?.writer;
   const isProven = logOwner === 'own' && writer === log?.writer;
   const full = fulls.findLast(isUsable)?.record;
-  if (full !== undefined && (!isProven || full.index > logIndex) && fullContradicts(full, own)) return 'copy';
+  if (full !== undefined && (!isProven || full.index > logIndex) && manifestContradicts(full, own)) return 'copy';
   if (writer === undefined || isProven) return 'own';
-  return writer === own.heardWriter || isSaved({ writer, last: lastIndex }, own) ? 'own' : 'unproven';
+  return writer === own.heardWriter || isRecordedUpload({ writer, last: lastIndex }, own) ? 'own' : 'unproven';
 }
 
 /**
@@ -99,18 +99,18 @@ export async function ownerOf(
  */
 async function ownerOfLog(
   archive: Archive,
-  { log, file: last }: Tail,
-  own: OwnHistory,
+  { log, file: last }: TimelineTail,
+  own: LocalHistory,
   signal: AbortSignal,
 ): Promise<TimelineOwner> {
   if (log === undefined || last === undefined) return 'unproven';
   let file = last instanceof ArchiveError ? await readToCompare(archive, log, signal) : last;
   for (let count = 1; !(file instanceof ArchiveError); count += 1) {
     if (logContradicts(file, own)) return 'copy';
-    if (isSaved(file, own) || file.entries.some(({ index }) => own.dateAt(index) !== undefined)) return 'own';
+    if (isRecordedUpload(file, own) || file.entries.some(({ index }) => own.dateAt(index) !== undefined)) return 'own';
     const previous = parseLogName(file.previous?.name ?? '');
     if (previous === undefined || own.dataAt(previous.last) === undefined || count === FILES_COMPARED_MAX) break;
-    file = await archive.readLog(previous, signal).catch(asProblem);
+    file = await archive.readLog(previous, signal).catch(toFileError);
   }
   return 'unproven';
 }
@@ -119,17 +119,17 @@ async function ownerOfLog(
  * Whether the member has recorded this upload. The writer id is not enough: if disks are cloned while that writer leads, its later files
  * are not the clone's.
  */
-function isSaved({ writer, last }: Pick<LogRef, 'writer' | 'last'>, { saved }: OwnHistory): boolean {
+function isRecordedUpload({ writer, last }: Pick<LogFileRef, 'writer' | 'last'>, { saved }: LocalHistory): boolean {
   return writer === saved?.writer && last <= saved.index;
 }
 
-function logContradicts({ entries }: LogFile, own: OwnHistory): boolean {
+function logContradicts({ entries }: LogFile, own: LocalHistory): boolean {
   return entries.slice(-ENTRIES_COMPARED_MAX).some(({ index, term, data }) => {
     return (own.termAt(index) ?? term) !== term || Buffer.compare(own.dataAt(index) ?? data, data) !== 0;
   });
 }
 
-function fullContradicts(full: FullRecord, own: OwnHistory): boolean {
+function manifestContradicts(full: Manifest, own: LocalHistory): boolean {
   if ((own.termAt(full.index) ?? full.term) !== full.term) return true;
   for (let index = full.index; own.dataAt(index) !== undefined; index -= 1) {
     const dateMs = own.dateAt(index);
@@ -143,8 +143,8 @@ function fullContradicts(full: FullRecord, own: OwnHistory): boolean {
  * Whether a clone of the cluster writes to the timeline too, or has done so. Earlier leaders have uploaded only entries before
  * `firstIndex`, so every file from there on must have one of this leadership's `writers`.
  */
-export function isSharedWithCopy(
-  { fulls, runs, forks, notes }: Listing,
+export function isSharedWithClone(
+  { fulls, runs, forks, notes }: TimelineListing,
   { firstIndex, writers }: { readonly firstIndex: number; readonly writers: readonly string[] },
 ): boolean {
   const files = [...fulls, ...notes.ends, ...runs.map(({ writer, last }) => ({ writer, index: last }))];
@@ -154,16 +154,16 @@ export function isSharedWithCopy(
 // ---- checks by a restore, which has only the bucket -------------------------------------------------------------
 
 /** Whether the bucket has the file behind a reported upload. If not, the leader writes elsewhere, or the bucket is an older one. */
-export async function holdsUpload(archive: Archive, upload: Upload, signal?: AbortSignal): Promise<boolean> {
+export async function containsUpload(archive: Archive, upload: UploadPosition, signal?: AbortSignal): Promise<boolean> {
   const { timeline, index, writer } = upload;
-  const counts = (file: { readonly writer: string }): boolean => writer === undefined || file.writer === writer;
-  for await (const file of archive.listLogs(timeline, index - 1, signal)) if (counts(file)) return true;
-  const fulls = (await listFulls(archive, timeline, signal)).filter(isFinished);
-  return fulls.some((full) => full.index >= index && counts(full));
+  const matchesWriter = (file: { readonly writer: string }): boolean => writer === undefined || file.writer === writer;
+  for await (const file of archive.listLogs(timeline, index - 1, signal)) if (matchesWriter(file)) return true;
+  const fulls = (await listFullBackups(archive, timeline, signal)).filter(isFinished);
+  return fulls.some((full) => full.index >= index && matchesWriter(full));
 }
 
 /** Whether a later leader has recorded that it could not rule out a clone of the cluster as the author of this full backup. */
-export function isUnproven({ index }: Pick<Full, 'index'>, { unprovenIndex }: Notes): boolean {
+export function hasUnprovenOrigin({ index }: Pick<FullBackup, 'index'>, { unprovenIndex }: TimelineNotes): boolean {
   return unprovenIndex > 0 && index <= unprovenIndex;
 }
 
@@ -176,30 +176,30 @@ export function isUnproven({ index }: Pick<Full, 'index'>, { unprovenIndex }: No
  *
  * The evidence is that another leader continued from the last index that the backup's uploader had seen or written (10 here).
  */
-export function mayBeOfCopy(full: Full, runs: readonly LogRun[], fulls: readonly Full[]): boolean {
+export function mayBeFromClone(full: FullBackup, runs: readonly LogFileRun[], fulls: readonly FullBackup[]): boolean {
   const { index } = full;
-  const known = knownTo(full, runs);
-  const others = fulls.filter((other) => isUsable(other) && leaderOf(other) !== leaderOf(full));
+  const known = lastIndexSeenByUploader(full, runs);
+  const others = fulls.filter((other) => isUsable(other) && logWriterIdOf(other) !== logWriterIdOf(full));
   // Release 0.6.0 wrote this backup. If it follows one of a later release, it comes from a downgrade or from an old image of the disks.
   if (known === undefined)
     return others.some((other) => other.index <= index && other.record?.leadership !== undefined);
   if (known >= index) return false;
   // The other leader may also have left only a full backup: between `known` and this one, or later but without having seen this one.
-  const isRival = (other: Full): boolean =>
-    other.index > known && (other.index <= index || (knownTo(other, runs) ?? index) < index);
+  const isRival = (other: FullBackup): boolean =>
+    other.index > known && (other.index <= index || (lastIndexSeenByUploader(other, runs) ?? index) < index);
   return runs.some(({ first, last }) => first <= index && last > known) || others.some(isRival);
 }
 
 /**
  * Returns the last log index that the backup's uploader had found in the bucket or uploaded. Release 0.6.0 does not record what it found.
  */
-function knownTo(full: Full, runs: readonly LogRun[]): number | undefined {
-  const own = runs.filter(({ writer, first }) => writer === leaderOf(full) && first <= full.index);
+function lastIndexSeenByUploader(full: FullBackup, runs: readonly LogFileRun[]): number | undefined {
+  const own = runs.filter(({ writer, first }) => writer === logWriterIdOf(full) && first <= full.index);
   const indexes = [...own.map(({ last }) => last), full.record?.leadership?.foundIndex ?? []].flat();
   return indexes.length === 0 ? undefined : Math.max(...indexes);
 }
 
 /** Returns the writer id in the log files of the leader that uploaded this full backup. */
-export function leaderOf({ writer, record }: Full): string {
+export function logWriterIdOf({ writer, record }: FullBackup): string {
   return record?.leadership?.writer ?? writer;
 }

@@ -5,29 +5,29 @@
  * written after them. An `end` note in the bucket, a later full backup, the record of a `backup verify` or a child timeline reveals even
  * that.
  */
-import { ArchiveError, asProblem, fileError } from '../common/errors.js';
+import { ArchiveError, fileError, toFileError } from '../common/errors.js';
 import { describeMoment, describeTime, type Moment, momentOf } from '../common/moment.js';
 import { prefetch } from '../common/prefetch.js';
-import type { Archive, StoredFullRecord } from '../format/archive.js';
+import type { Archive, StoredManifest } from '../format/archive.js';
 import { ENVELOPE_BYTES } from '../format/envelope.js';
-import { type LogRef, logFolder, logName, parseLogName, partName } from '../format/names.js';
-import { isEvidence } from '../format/notes.js';
+import { type LogFileRef, logFolder, logName, parseLogName, partName } from '../format/names.js';
+import { isPlausibleClockSkew } from '../format/notes.js';
 import type { Catalog, Timeline } from './catalog.js';
 import {
   type ArchiveReadOptions,
   isAfter,
-  type Plan,
-  type PlannedLog,
-  planRead,
-  type Target,
-  withoutFull,
+  type PlannedLogFile,
+  planRestore,
+  type RestorePlan,
+  type RestoreTarget,
+  withFallbackAdvice,
 } from './plan.js';
-import { type EntryBatch, Splice } from './splice.js';
+import { type EntryBatch, LogMerger } from './splice.js';
 
-export class Reading {
+export class RestoreReader {
   /** The timeline that holds the target. It may be an ancestor of the requested one. */
   readonly timeline: Timeline;
-  readonly full: StoredFullRecord & { readonly name: string };
+  readonly full: StoredManifest & { readonly name: string };
   /** Stored bytes of the full backup and of the log files after it. A target before the end needs fewer. */
   readonly bytes: number;
   /** Problems that do not stop a restore. Show them to the operator. */
@@ -42,13 +42,13 @@ export class Reading {
   /**
    * The first batch whose time is after the target. That time applies only to its last entry, so earlier entries may precede the target.
    */
-  straddling: EntryBatch | undefined;
+  batchSpanningTarget: EntryBatch | undefined;
   readonly #archive: Archive;
-  readonly #plan: Plan;
-  readonly #target: Target;
+  readonly #plan: RestorePlan;
+  readonly #target: RestoreTarget;
   readonly #signal: AbortSignal | undefined;
 
-  private constructor(archive: Archive, plan: Plan, target: Target, signal: AbortSignal | undefined) {
+  private constructor(archive: Archive, plan: RestorePlan, target: RestoreTarget, signal: AbortSignal | undefined) {
     this.#archive = archive;
     this.#plan = plan;
     this.#target = target;
@@ -65,15 +65,15 @@ export class Reading {
   static async open(
     archive: Archive,
     catalog: Catalog,
-    target: Target,
+    target: RestoreTarget,
     options: ArchiveReadOptions = {},
-  ): Promise<Reading> {
-    return new Reading(archive, await planRead(archive, catalog, target, options), target, options.signal);
+  ): Promise<RestoreReader> {
+    return new RestoreReader(archive, await planRestore(archive, catalog, target, options), target, options.signal);
   }
 
   /** Yields the full backup's bytes, a part at a time. */
   async *state(): AsyncGenerator<Uint8Array> {
-    const { full, spareFull } = this.#plan;
+    const { full, fallbackBackup } = this.#plan;
     const parts = full.record.parts.map((part, at) => ({ ...part, name: partName(full, at) }));
     const load = async (part: (typeof parts)[number], signal: AbortSignal): Promise<Uint8Array> => {
       const stored = await this.#archive.fetch(part.name, part.contentBytes + ENVELOPE_BYTES, signal);
@@ -83,7 +83,7 @@ export class Reading {
     try {
       for await (const [, bytes] of prefetch(parts, (part) => part.contentBytes, load, this.#signal)) yield bytes;
     } catch (error) {
-      throw withoutFull(asProblem(error), spareFull);
+      throw withFallbackAdvice(toFileError(error), fallbackBackup);
     }
   }
 
@@ -95,7 +95,7 @@ export class Reading {
     try {
       for await (const batch of this.#batches()) {
         if (target.kind === 'time' && isAfter(batch.moment, target)) {
-          this.straddling = batch;
+          this.batchSpanningTarget = batch;
           break;
         }
         this.reached = batch.moment;
@@ -103,14 +103,14 @@ export class Reading {
         if (hasRevision()) return;
       }
     } catch (error) {
-      const problem = asProblem(error);
+      const problem = toFileError(error);
       if (problem.lastGood !== undefined && problem.lastGood.index < this.reached.index) throw problem;
       // Errors suggest the last good moment as a target, so a restore to exactly that time must succeed.
       if (target.kind === 'time' && target.timeMs === this.reached.timeMs) return;
-      throw problem.after(this.reached);
+      throw problem.withLastGood(this.reached);
     }
-    if (target.kind === 'time' && this.straddling !== undefined) {
-      this.#requireSoundDates(target.timeMs, this.straddling.moment);
+    if (target.kind === 'time' && this.batchSpanningTarget !== undefined) {
+      this.#requireReliableTimestamps(target.timeMs, this.batchSpanningTarget.moment);
       return;
     }
     if (target.kind === 'revision') {
@@ -132,8 +132,8 @@ export class Reading {
       yield* entries.filter(({ index, type }) => type === 'normal' && index > moment.index && index <= last);
       if (next !== undefined) return;
     }
-    const shortfall = await this.shortfall();
-    if (shortfall !== undefined) throw shortfall;
+    const incomplete = await this.incompleteLogError();
+    if (incomplete !== undefined) throw incomplete;
   }
 
   /** The last index that the planned files lead to. */
@@ -142,8 +142,8 @@ export class Reading {
   }
 
   /** Returns the reason why the planned files end before the timeline does, if they do. It reads one file at most. */
-  async shortfall(): Promise<ArchiveError | undefined> {
-    const { fork, afterGap, proofs } = this.#plan;
+  async incompleteLogError(): Promise<ArchiveError | undefined> {
+    const { fork, afterGap, logEndEvidence: proofs } = this.#plan;
     const first = this.lastIndex + 1;
     if (afterGap !== undefined) return await this.#gapError(first, afterGap);
     if (fork !== undefined) return fork;
@@ -157,9 +157,9 @@ export class Reading {
    * Throws if `next`, the first moment after `timeMs`, may have been stamped by a clock that was ahead. Its writes may then precede
    * `timeMs`.
    */
-  #requireSoundDates(timeMs: number, next: Moment): void {
+  #requireReliableTimestamps(timeMs: number, next: Moment): void {
     const note = this.timeline.notes.clocks.find(
-      (one) => isEvidence(one, this.full.timeline.timeMs) && next.timeMs > one.fromMs && timeMs < one.untilMs,
+      (one) => isPlausibleClockSkew(one, this.full.timeline.timeMs) && next.timeMs > one.fromMs && timeMs < one.untilMs,
     );
     if (note === undefined) return;
     const span = `after ${describeMoment(this.reached)} and until ${describeTime(note.untilMs)}`;
@@ -172,21 +172,21 @@ export class Reading {
   /** Yields all planned entries, and then throws if the timeline is known to have had more. */
   async *#batches(): AsyncGenerator<EntryBatch> {
     const { files } = this.#plan;
-    const splice = new Splice(files, momentOf(this.full), this.full.term);
-    const load = (file: PlannedLog, signal: AbortSignal): Promise<Uint8Array> =>
+    const merger = new LogMerger(files, momentOf(this.full), this.full.term);
+    const load = (file: PlannedLogFile, signal: AbortSignal): Promise<Uint8Array> =>
       this.#archive.fetch(logName(file), file.bytes, signal);
     // Prefetched files stay compressed until they are needed, because the memory limit can count only their stored size in advance.
     for await (const [file, stored] of prefetch(files, ({ bytes }) => bytes, load, this.#signal)) {
       this.bytesRead += stored.length;
-      yield* splice.add(await this.#archive.openLog(file, stored));
+      yield* merger.add(await this.#archive.openLog(file, stored));
     }
-    const shortfall = await this.shortfall();
-    if (shortfall !== undefined) throw shortfall;
+    const incomplete = await this.incompleteLogError();
+    if (incomplete !== undefined) throw incomplete;
   }
 
   /** Builds the error for a gap in the log. The file after the gap links to its predecessor, which gives the missing file's name. */
-  async #gapError(first: number, next: LogRef): Promise<ArchiveError> {
-    const file = await this.#archive.readLog(next, this.#signal).catch((error: unknown) => void asProblem(error));
+  async #gapError(first: number, next: LogFileRef): Promise<ArchiveError> {
+    const file = await this.#archive.readLog(next, this.#signal).catch((error: unknown) => void toFileError(error));
     const previous = parseLogName(file?.previous?.name ?? '');
     const entries = `entries ${first} to ${next.first - 1}`;
     if (previous !== undefined && previous.last >= first)

@@ -4,79 +4,84 @@
  * The check uses the same RestoreReader as a restore, so the two cannot disagree. To test a deletion beforehand, pass a catalog with only
  * the files that would remain.
  */
-import { type ArchiveError, asProblem, damaged } from '../common/errors.js';
+import { type ArchiveError, damagedFileError, toFileError } from '../common/errors.js';
 import type { Archive } from '../format/archive.js';
 import { parseLogName } from '../format/names.js';
 import type { Catalog, Timeline } from './catalog.js';
 import type { ArchiveReadOptions } from './plan.js';
-import { Reading } from './reading.js';
+import { RestoreReader } from './reading.js';
 
 /** Parses a full backup's state, and rejects with an ArchiveError if the state was already corrupt when its checksums were computed. */
-export type StateCheck = (reading: Reading) => Promise<unknown>;
+export type StateCheck = (reader: RestoreReader) => Promise<unknown>;
 
-export interface RestoreQuestion extends ArchiveReadOptions {
+export interface RestoreCheckOptions extends ArchiveReadOptions {
   /** The depth of the check. `listed` uses file names and metadata. `read` also downloads and checks every file that the restore needs. */
-  readonly evidence: 'listed' | 'read';
+  readonly depth: 'listed' | 'read';
   /** Validates the full backup's state in a `read` check. The default checks only the files' integrity. */
   readonly checkState?: StateCheck | undefined;
   /** True to check only the full backup that `full` names, without the log after it. */
-  readonly isFullAlone?: boolean;
+  readonly isFullBackupOnly?: boolean;
 }
 
-export interface RestoreVerdict {
+export interface RestoreCheckResult {
   /** The error that the restore would end with. */
   readonly problem: ArchiveError | undefined;
   /** Undefined if the restore could not even begin. */
-  readonly reading: Reading | undefined;
+  readonly reader: RestoreReader | undefined;
   /** The last log index that a restore is known to reach, or 0. */
-  readonly reach: number;
+  readonly reachableIndex: number;
 }
 
-async function readFiles(reading: Reading): Promise<void> {
-  for await (const _part of reading.state());
+async function readFiles(reader: RestoreReader): Promise<void> {
+  for await (const _part of reader.state());
 }
 
 /** Returns an error for each file that `backup verify` has found damaged, and that retention has not deleted. */
-export function notedDamage({ notes, fulls, earliest }: Timeline): ArchiveError[] {
+export function recordedDamage({ notes, fulls, earliest }: Timeline): ArchiveError[] {
   const exists = (name: string): boolean =>
     fulls.some((full) => full.name === name) || (parseLogName(name)?.last ?? 0) > (earliest?.index ?? 0);
-  return notes.bad.filter(exists).map((name) => damaged(name, '`quorate backup verify` has failed at it'));
+  return notes.bad.filter(exists).map((name) => damagedFileError(name, '`quorate backup verify` has failed at it'));
 }
 
 /**
  * Returns the damage that `backup verify` has recorded for a needed file. That command replays the files, so it finds more than a read
  * does.
  */
-function knownDamage({ timeline, full }: Reading, withLog: boolean): ArchiveError | undefined {
-  return notedDamage(timeline).find(
+function damageInNeededFiles({ timeline, full }: RestoreReader, withLog: boolean): ArchiveError | undefined {
+  return recordedDamage(timeline).find(
     ({ file = '' }) => file === full.name || (withLog && (parseLogName(file)?.last ?? 0) > full.index),
   );
 }
 
 /** Rejects only if the bucket fails. */
-export async function restorable(
+export async function checkRestorable(
   archive: Archive,
   catalog: Catalog,
-  question: RestoreQuestion,
-): Promise<RestoreVerdict> {
-  let reading: Reading | undefined;
+  options: RestoreCheckOptions,
+): Promise<RestoreCheckResult> {
+  let reader: RestoreReader | undefined;
   try {
-    const full = catalog.timelines.flatMap(({ fulls }) => fulls).find(({ name }) => name === question.full)?.record;
-    const revision = question.isFullAlone === true ? full?.revision : undefined;
+    const full = catalog.timelines.flatMap(({ fulls }) => fulls).find(({ name }) => name === options.full)?.record;
+    const revision = options.isFullBackupOnly === true ? full?.revision : undefined;
     const target = revision === undefined ? ({ kind: 'latest' } as const) : ({ kind: 'revision', revision } as const);
-    reading = await Reading.open(archive, catalog, target, question);
-    if (question.evidence === 'read') {
-      await (question.checkState ?? readFiles)(reading);
-      for await (const _batch of reading.log());
+    reader = await RestoreReader.open(archive, catalog, target, options);
+    if (options.depth === 'read') {
+      await (options.checkState ?? readFiles)(reader);
+      for await (const _batch of reader.log());
     }
-    if (target.kind !== 'latest') return { reading, problem: knownDamage(reading, false), reach: reading.full.index };
-    const { latest, problems } = reading.timeline;
+    if (target.kind !== 'latest')
+      return { reader, problem: damageInNeededFiles(reader, false), reachableIndex: reader.full.index };
+    const { latest, problems } = reader.timeline;
     const unreadable = latest === undefined ? problems.at(-1) : undefined;
-    if (unreadable !== undefined) return { reading, problem: unreadable, reach: 0 };
-    const bad = knownDamage(reading, true);
-    if (bad !== undefined) return { reading, problem: bad, reach: 0 };
-    return { reading, problem: (await reading.shortfall())?.after(latest), reach: reading.lastIndex };
+    if (unreadable !== undefined) return { reader, problem: unreadable, reachableIndex: 0 };
+    const bad = damageInNeededFiles(reader, true);
+    if (bad !== undefined) return { reader, problem: bad, reachableIndex: 0 };
+    return {
+      reader,
+      problem: (await reader.incompleteLogError())?.withLastGood(latest),
+      reachableIndex: reader.lastIndex,
+    };
   } catch (error) {
-    return { reading, problem: asProblem(error), reach: 0 };
+    return { reader, problem: toFileError(error), reachableIndex: 0 };
   }
 }

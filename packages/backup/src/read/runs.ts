@@ -2,10 +2,10 @@
  * Summarises log files as runs: gapless sequences by one writer. A week has 600,000 files but few runs, so only the runs stay in memory.
  */
 import { mapInParallel } from '../common/prefetch.js';
-import type { Archive, ListedLog } from '../format/archive.js';
-import type { LogRef } from '../format/names.js';
+import type { Archive, ListedLogFile } from '../format/archive.js';
+import type { LogFileRef } from '../format/names.js';
 
-const LISTINGS_MAX = 4;
+const PARALLEL_LISTINGS_MAX = 4;
 
 /** Entries from `first` to `last`, both included. */
 export interface IndexRange {
@@ -14,16 +14,16 @@ export interface IndexRange {
 }
 
 /** Log files of one writer that follow each other without a gap. */
-export interface LogRun extends IndexRange {
+export interface LogFileRun extends IndexRange {
   readonly writer: string;
   readonly files: number;
   readonly bytes: number;
-  readonly firstFile: LogRef;
-  readonly lastFile: LogRef;
+  readonly firstFile: LogFileRef;
+  readonly lastFile: LogFileRef;
 }
 
 /** Appends a run of log files to its writer's list, and merges it with the runs that it touches. No listed run may end later. */
-function add(byWriter: Map<string, LogRun[]>, added: LogRun): void {
+function appendRun(byWriter: Map<string, LogFileRun[]>, added: LogFileRun): void {
   const runs = byWriter.get(added.writer) ?? [];
   byWriter.set(added.writer, runs);
   let run = added;
@@ -35,12 +35,17 @@ function add(byWriter: Map<string, LogRun[]>, added: LogRun): void {
   runs.push(run);
 }
 
-async function runsIn(archive: Archive, timeline: string, range: IndexRange, signal: AbortSignal): Promise<LogRun[]> {
-  const byWriter = new Map<string, LogRun[]>();
+async function listRunsInRange(
+  archive: Archive,
+  timeline: string,
+  range: IndexRange,
+  signal: AbortSignal,
+): Promise<LogFileRun[]> {
+  const byWriter = new Map<string, LogFileRun[]>();
   for await (const file of archive.listLogs(timeline, range.first - 1, signal)) {
     const { writer, first, last, bytes } = file;
     if (last > range.last) break;
-    add(byWriter, { writer, first, last, bytes, files: 1, firstFile: file, lastFile: file });
+    appendRun(byWriter, { writer, first, last, bytes, files: 1, firstFile: file, lastFile: file });
   }
   return [...byWriter.values()].flat();
 }
@@ -55,18 +60,22 @@ export async function listRuns(
   indexes: readonly number[],
   signal: AbortSignal | undefined,
   after = 0,
-): Promise<LogRun[]> {
-  const step = Math.ceil(indexes.length / LISTINGS_MAX);
+): Promise<LogFileRun[]> {
+  const step = Math.ceil(indexes.length / PARALLEL_LISTINGS_MAX);
   const ends = [...indexes.filter((_index, at) => at > 0 && at % step === 0), Infinity];
   const ranges = ends.map((last, at) => ({ first: (ends[at - 1] ?? after) + 1, last }));
-  const pieces = await mapInParallel(ranges, (range, each) => runsIn(archive, timeline, range, each), signal);
-  const byWriter = new Map<string, LogRun[]>();
-  for (const run of pieces.flat()) add(byWriter, run);
+  const pieces = await mapInParallel(
+    ranges,
+    (range, requestSignal) => listRunsInRange(archive, timeline, range, requestSignal),
+    signal,
+  );
+  const byWriter = new Map<string, LogFileRun[]>();
+  for (const run of pieces.flat()) appendRun(byWriter, run);
   return [...byWriter.values()].flat().toSorted((one, other) => one.first - other.first);
 }
 
 /** Returns the index ranges after `start` and up to `end` that no log file covers. */
-export function gapsIn(runs: readonly LogRun[], start: number, end: number): IndexRange[] {
+export function gapsIn(runs: readonly LogFileRun[], start: number, end: number): IndexRange[] {
   const gaps: IndexRange[] = [];
   let covered = start;
   for (const { first, last } of [...runs, { first: end + 1, last: end }]) {
@@ -80,11 +89,16 @@ export interface LogEnd {
   /** The last index up to which the log has no gap. */
   readonly index: number;
   /** A file that ends at `index`, if there is one. */
-  readonly file: ListedLog | undefined;
+  readonly file: ListedLogFile | undefined;
 }
 
 /** Finds how far the log continues from `index` without a gap. */
-export async function logEnd(archive: Archive, timeline: string, index: number, signal?: AbortSignal): Promise<LogEnd> {
+export async function findLogEnd(
+  archive: Archive,
+  timeline: string,
+  index: number,
+  signal?: AbortSignal,
+): Promise<LogEnd> {
   let end: LogEnd = { index, file: undefined };
   for await (const file of archive.listLogs(timeline, index - 1, signal))
     if (file.first <= end.index + 1) end = { index: file.last, file };

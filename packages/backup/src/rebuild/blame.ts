@@ -6,32 +6,32 @@
 
 import type { CheckRecord } from '@quorate/core';
 import { ArchiveError, type ArchiveErrorDetails } from '../common/errors.js';
-import type { StoredFullRecord } from '../format/archive.js';
+import type { StoredManifest } from '../format/archive.js';
 
-export type NamedFull = StoredFullRecord & { readonly name: string };
+export type NamedManifest = StoredManifest & { readonly name: string };
 
-export interface Evidence {
+export interface ReplayResults {
   /** The full backups that the replay covers. It started from the first. */
-  readonly fulls: readonly NamedFull[];
+  readonly fulls: readonly NamedManifest[];
   /** The first full backup whose hash differs from the replayed state. */
-  readonly unmatched: NamedFull | undefined;
+  readonly unmatched: NamedManifest | undefined;
   /** The results of the consistency checks in the replayed log, in order. */
   readonly checks: readonly CheckRecord[];
   /** Reads the id of the member that has uploaded a full backup. */
-  readonly memberOf: (full: NamedFull) => Promise<number>;
+  readonly memberOf: (full: NamedManifest) => Promise<number>;
 }
 
 /**
  * A member that a consistency check has found to differ. Without a majority, every compared member differs, and the check says nothing of
  * who is right.
  */
-interface Suspect {
+interface DivergedMember {
   readonly name: string;
   readonly hasMajority: boolean;
 }
 
 /** The error of `backup verify` when some full backups hold a wrong state, or may do so. */
-export class Blame extends ArchiveError {
+export class StateMismatchError extends ArchiveError {
   /** Names of the full backups uploaded by members that differed from the majority. */
   readonly outvoted: readonly string[];
   /** Names of the full backups in a mismatch where either side may be right. */
@@ -39,8 +39,8 @@ export class Blame extends ArchiveError {
 
   constructor(
     message: string,
-    outvoted: readonly NamedFull[],
-    conflicting: readonly NamedFull[],
+    outvoted: readonly NamedManifest[],
+    conflicting: readonly NamedManifest[],
     details?: ArchiveErrorDetails,
   ) {
     super('damaged', message, { ...details, choices: [...conflicting, ...outvoted].map(({ name }) => name) });
@@ -50,7 +50,7 @@ export class Blame extends ArchiveError {
 }
 
 /** Returns the member `id` if it differed in the first consistency check that included it from `index` on. */
-function suspectAfter(index: number, id: number, checks: readonly CheckRecord[]): Suspect | undefined {
+function divergenceAfter(index: number, id: number, checks: readonly CheckRecord[]): DivergedMember | undefined {
   for (const { members, differing } of checks.filter((check) => check.index >= index)) {
     const member = members.find((one) => one.id === id);
     const hasMajority = members.some(({ result }) => result === 'equal');
@@ -61,17 +61,21 @@ function suspectAfter(index: number, id: number, checks: readonly CheckRecord[])
   return undefined;
 }
 
-async function suspectsOf({ fulls, checks, memberOf }: Evidence): Promise<ReadonlyMap<NamedFull, Suspect>> {
-  const suspects = new Map<NamedFull, Suspect>();
+async function findDivergedUploaders({
+  fulls,
+  checks,
+  memberOf,
+}: ReplayResults): Promise<ReadonlyMap<NamedManifest, DivergedMember>> {
+  const suspects = new Map<NamedManifest, DivergedMember>();
   if (checks.every(({ result, differing }) => result !== 'different' && differing.length === 0)) return suspects;
   for (const full of fulls) {
-    const suspect = suspectAfter(full.index, await memberOf(full), checks);
+    const suspect = divergenceAfter(full.index, await memberOf(full), checks);
     if (suspect !== undefined) suspects.set(full, suspect);
   }
   return suspects;
 }
 
-function from(suspect: Suspect | undefined): string {
+function describeUploader(suspect: DivergedMember | undefined): string {
   return `comes from the member ${suspect?.name}, which a check then found to differ`;
 }
 
@@ -79,42 +83,49 @@ function from(suspect: Suspect | undefined): string {
  * Returns a warning if a consistency check in the replayed log found that the backup's uploader differs. Release 0.6.0 does not flag such a
  * backup in the bucket.
  */
-export function replayedCaveats(
-  { name, index }: NamedFull,
+export function divergedUploaderWarnings(
+  { name, index }: NamedManifest,
   memberId: number,
   checks: readonly CheckRecord[],
 ): string[] {
-  const suspect = suspectAfter(index, memberId, checks);
-  return suspect === undefined ? [] : [`${name} ${from(suspect)}, so the restored data may be wrong`];
+  const suspect = divergenceAfter(index, memberId, checks);
+  return suspect === undefined ? [] : [`${name} ${describeUploader(suspect)}, so the restored data may be wrong`];
 }
 
 /**
  * Returns an error that names the wrong full backups. Returns undefined if all agree, and at least one comes from a member that is not
  * suspect.
  */
-export async function blame(evidence: Evidence): Promise<Blame | undefined> {
+export async function diagnoseMismatch(evidence: ReplayResults): Promise<StateMismatchError | undefined> {
   const { fulls, unmatched } = evidence;
   const agreeing = fulls.slice(0, unmatched && fulls.indexOf(unmatched));
-  const [first] = fulls as [NamedFull];
+  const [first] = fulls as [NamedManifest];
   const last = agreeing.at(-1) ?? first;
-  const suspects = await suspectsOf(evidence);
+  const suspects = await findDivergedUploaders(evidence);
   const outvoted = fulls.filter((full) => suspects.get(full)?.hasMajority === true);
   const conflicting = fulls.filter((full) => suspects.get(full)?.hasMajority === false);
-  const suspect = `${last.name} ${from(suspects.get(last))}`;
+  const suspect = `${last.name} ${describeUploader(suspects.get(last))}`;
   if (unmatched === undefined) {
     if (suspects.size < fulls.length) return undefined;
-    return new Blame(`${suspect}, and no other full backup confirms it`, outvoted, conflicting, { file: last.name });
+    return new StateMismatchError(`${suspect}, and no other full backup confirms it`, outvoted, conflicting, {
+      file: last.name,
+    });
   }
   const difference = `${unmatched.name} does not have the state that a replay from ${first.name} gives`;
   if (agreeing.every((full) => outvoted.includes(full)) && outvoted.includes(last) && !suspects.has(unmatched)) {
     const problem = `${suspect}, and does not lead to ${unmatched.name}: restore no moment between the two from it`;
-    return new Blame(problem, outvoted, conflicting, { file: last.name });
+    return new StateMismatchError(problem, outvoted, conflicting, { file: last.name });
   }
   if (outvoted.includes(unmatched) && !suspects.has(last)) {
     // The first full backup was only loaded and never compared, so it cannot be called the last good moment.
     const details = { file: unmatched.name, lastGood: last === first ? undefined : last };
-    return new Blame(`${difference}, and ${from(suspects.get(unmatched))}`, outvoted, conflicting, details);
+    return new StateMismatchError(
+      `${difference}, and ${describeUploader(suspects.get(unmatched))}`,
+      outvoted,
+      conflicting,
+      details,
+    );
   }
   const problem = `${difference}: one of the two is wrong, and no check of the members says which`;
-  return new Blame(problem, outvoted, [...new Set([last, unmatched, ...conflicting])]);
+  return new StateMismatchError(problem, outvoted, [...new Set([last, unmatched, ...conflicting])]);
 }

@@ -5,12 +5,12 @@
  * hours of writes. The Raft log's own timestamp entries fill in: they give each write the second that it has in the store's history.
  */
 
-import { dateIn } from '@quorate/core';
+import { decodeDateEntry } from '@quorate/core';
 import type { LogEntry } from '../format/log-file.js';
 
 const SECOND_MS = 1_000;
 
-export interface DatedEntries {
+export interface TimestampedEntries {
   readonly entries: readonly LogEntry[];
   /** The end of the second in which the last of these writes was made. */
   readonly timeMs: number;
@@ -23,11 +23,11 @@ export function entriesUntil(
   entries: readonly LogEntry[],
   latestMs: number | undefined,
   timeMs: number,
-): DatedEntries | undefined {
+): TimestampedEntries | undefined {
   let endMs = latestMs === undefined ? undefined : latestMs + SECOND_MS;
   let found = { count: 0, timeMs };
   for (const [count, { type, data }] of entries.entries()) {
-    const second = type === 'normal' ? dateIn(data) : undefined;
+    const second = type === 'normal' ? decodeDateEntry(data) : undefined;
     if (second === undefined) continue;
     if (endMs !== undefined && endMs <= timeMs) found = { count, timeMs: endMs };
     endMs = Math.max(endMs ?? 0, (second + 1) * SECOND_MS);

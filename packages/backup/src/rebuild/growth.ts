@@ -4,37 +4,41 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '@quorate/api/common';
 import { BACKUP_INTERVAL_MS } from '../common/options.js';
 import type { Archive } from '../format/archive.js';
-import { noteRestored } from '../format/notes.js';
-import { logEnd } from '../read/runs.js';
-import type { Rebuilt } from './rebuild.js';
+import { recordRestore } from '../format/notes.js';
+import { findLogEnd } from '../read/runs.js';
+import type { RebuildResult } from './rebuild.js';
 
 /** Milliseconds allowed for an upload in progress, and the longest wait for a running cluster's next upload. */
-const UPLOAD_MS = 500;
-const QUIET_MAX_MS = 30_000;
-const NOTE_MS_MAX = 5_000;
+const UPLOAD_ALLOWANCE_MS = 500;
+const UPLOAD_WAIT_MAX_MS = 30_000;
+const RECORD_RESTORE_TIMEOUT_MS = 5_000;
 
 /** Whether a cluster still uploads after `latest`. The function waits for a next upload only if `latest` is at most a few intervals old. */
-export async function isGrowing(
+export async function isBackupGrowing(
   archive: Archive,
-  latest: Rebuilt,
+  latest: RebuildResult,
   intervalMs: number = BACKUP_INTERVAL_MS.default,
   signal?: AbortSignal,
 ): Promise<boolean> {
-  const quietMs = Math.min(QUIET_MAX_MS, 2 * intervalMs + UPLOAD_MS);
+  const quietMs = Math.min(UPLOAD_WAIT_MAX_MS, 2 * intervalMs + UPLOAD_ALLOWANCE_MS);
   const { index, timeMs } = latest.moment;
-  const youthMs = Math.min(quietMs, timeMs + quietMs - Date.now());
-  if (youthMs > 0) await delay(youthMs, undefined, { signal });
-  return (await logEnd(archive, latest.timeline, index, signal)).index > index;
+  const waitMs = Math.min(quietMs, timeMs + quietMs - Date.now());
+  if (waitMs > 0) await delay(waitMs, undefined, { signal });
+  return (await findLogEnd(archive, latest.timeline, index, signal)).index > index;
 }
 
 /**
  * Records the restore in the bucket, so that the new cluster notices the old one's later writes. A failure gives a warning and no error,
  * because a restore must work with credentials that may only read.
  */
-export async function noteLatest(archive: Archive, latest: Rebuilt, newClusterId: number): Promise<string[]> {
+export async function recordLatestRestore(
+  archive: Archive,
+  latest: RebuildResult,
+  newClusterId: number,
+): Promise<string[]> {
   const note = { index: latest.moment.index, lastIndex: latest.lastIndex, clusterId: newClusterId };
   try {
-    await noteRestored(archive, latest.timeline, note, AbortSignal.timeout(NOTE_MS_MAX));
+    await recordRestore(archive, latest.timeline, note, AbortSignal.timeout(RECORD_RESTORE_TIMEOUT_MS));
     return [];
   } catch (error) {
     return [

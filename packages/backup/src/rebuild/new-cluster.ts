@@ -2,11 +2,11 @@
 import { randomBytes } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
 import { assert } from '@quorate/common/assert';
-import { Directory } from '@quorate/core';
+import { MemberList } from '@quorate/core';
 import type { TraceEvents } from '@quorate/io';
 import { type Command, REVISION_MAX, type Store, SYSTEM } from '@quorate/store';
 import { ArchiveError } from '../common/errors.js';
-import type { Rebuilt } from './rebuild.js';
+import type { RebuildResult } from './rebuild.js';
 import { REVISION_GAP } from './revision-gap.js';
 
 /**
@@ -18,14 +18,17 @@ const REVISIONS_PER_MS = 1_000;
 /** The backup's age counts up to a year, so a wrong clock uses up less than 1 % of REVISION_MAX. */
 const AGE_MAX_MS = 365 * 86_400_000;
 
-const SWEEP_KEYS = 20_000;
+const KEYS_PER_SWEEP_STEP = 20_000;
 
 const ADVICE =
   'writes after that moment are gone, so jobs that finished later, schedules and `once` writes may run again. Restart programs that ' +
   'do not handle the failure of a watch';
 
 /** Clears the alarms of `rebuilt.state`, replaces its token key and raises its revision. Returns a report for the operator. */
-export async function renew(rebuilt: Rebuilt, nowMs: number = Date.now()): Promise<TraceEvents['restored']> {
+export async function prepareForNewCluster(
+  rebuilt: RebuildResult,
+  nowMs: number = Date.now(),
+): Promise<TraceEvents['restored']> {
   const { state, moment, timeline, highestRevision, newestTimeMs } = rebuilt;
   const { store } = state;
   const ageMs = Math.min(AGE_MAX_MS, Math.max(0, Math.floor(nowMs - newestTimeMs)));
@@ -44,7 +47,7 @@ export async function renew(rebuilt: Rebuilt, nowMs: number = Date.now()): Promi
   }
   store.raiseRevision(raisedRevision - store.revision);
   // The compacted history would otherwise count towards the new cluster's quota.
-  while (store.sweep(SWEEP_KEYS)) await setImmediate();
+  while (store.sweep(KEYS_PER_SWEEP_STEP)) await setImmediate();
   const at = new Date(moment.timeMs).toISOString();
   return { timeline, at, revision: moment.revision, raisedRevision, keys: store.keyCount, advice: ADVICE };
 }
@@ -53,9 +56,13 @@ export async function renew(rebuilt: Rebuilt, nowMs: number = Date.now()): Promi
  * Returns an empty member list that names the new cluster's parent timeline. The parent is the timeline that the restore replaces, even if
  * the state has none of its entries. Otherwise the prefix would hold two timelines without children, and no later restore could choose.
  */
-export function branchingDirectory({ state, timeline, replaced }: Rebuilt): Directory {
+export function memberListWithParentTimeline({
+  state,
+  timeline,
+  replacedTimeline: replaced,
+}: RebuildResult): MemberList {
   const branch = { id: replaced, index: replaced === timeline ? state.appliedIndex : 0 };
-  return Directory.of([], branch, state.directory.places);
+  return MemberList.of([], branch, state.directory.places);
 }
 
 function applyAsSystem(store: Store, operation: Command['operation']): void {

@@ -5,10 +5,10 @@
  * not depend on this machine's clock, settings or speed.
  */
 import { setImmediate } from 'node:timers/promises';
-import { type CheckRecord, containsCommand, decodeCheckResult, ReplayGarbage, type StateMachine } from '@quorate/core';
+import { type CheckRecord, containsCommand, decodeCheckResult, ReplaySweeper, type StateMachine } from '@quorate/core';
 import { nodePlatform } from '@quorate/io/node';
 import { applyConfigChange, decodeConfigChange } from '@quorate/raft';
-import { commandIn } from '@quorate/store';
+import { tryDecodeCommand } from '@quorate/store';
 import { ArchiveError } from '../common/errors.js';
 import { describeMoment, type Moment } from '../common/moment.js';
 import type { BackupStatus } from '../common/options.js';
@@ -16,12 +16,12 @@ import type { Archive } from '../format/archive.js';
 import type { LogEntry } from '../format/log-file.js';
 import { type Catalog, readCatalog, type Timeline } from '../read/catalog.js';
 import { ancestorsOf, chooseTimeline } from '../read/lineage.js';
-import type { ArchiveReadOptions, Target } from '../read/plan.js';
-import { Reading } from '../read/reading.js';
-import { replayedCaveats } from './blame.js';
+import type { ArchiveReadOptions, RestoreTarget } from '../read/plan.js';
+import { RestoreReader } from '../read/reading.js';
+import { divergedUploaderWarnings } from './blame.js';
 import { entriesUntil } from './dates.js';
-import { userChangesLeftOut } from './left-out.js';
-import { loadFull, requireKnown } from './read-full.js';
+import { omittedAuthChangeWarnings } from './left-out.js';
+import { loadFullBackup, requireSupportedVersion } from './read-full.js';
 import { REVISION_GAP } from './revision-gap.js';
 
 /** Entries to apply before yielding to the event loop. */
@@ -44,13 +44,13 @@ export interface RebuildOptions extends ArchiveReadOptions {
   readonly uploaded?: Pick<BackupStatus, 'uploadedIndex' | 'pendingMs'> | undefined;
 }
 
-export interface Rebuilt {
+export interface RebuildResult {
   /** The state exactly as the cluster had it, with its history and members. */
   readonly state: StateMachine;
   readonly moment: Moment;
   readonly timeline: string;
   /** The timeline that a restore replaces. That is a descendant of `timeline` if the moment precedes an earlier restore. */
-  readonly replaced: string;
+  readonly replacedTimeline: string;
   /** The last index that the bucket has of `timeline`. */
   readonly lastIndex: number;
   /** Id of the cluster that wrote `timeline`. */
@@ -62,21 +62,25 @@ export interface Rebuilt {
   /** True if the requested time is later than the backup's last write. */
   readonly isPastEnd: boolean;
   /** True if a warning says that the restored data may be wrong. */
-  readonly isInDoubt: boolean;
+  readonly isSuspect: boolean;
   readonly warnings: readonly string[];
 }
 
 /** Rejects with an ArchiveError if the backup is damaged or does not reach the target, and with a BucketError if it cannot be read. */
-export async function rebuild(archive: Archive, target: Target, options: RebuildOptions = {}): Promise<Rebuilt> {
+export async function rebuild(
+  archive: Archive,
+  target: RestoreTarget,
+  options: RebuildOptions = {},
+): Promise<RebuildResult> {
   const catalog = options.catalog ?? (await readCatalog(archive, options.signal));
-  const reading = await Reading.open(archive, catalog, target, options);
-  const { id: timeline, clusterId } = reading.full.timeline;
+  const reader = await RestoreReader.open(archive, catalog, target, options);
+  const { id: timeline, clusterId } = reader.full.timeline;
   const pause = async (): Promise<void> => {
-    options.progress?.(reading.bytesRead, reading.bytes, timeline);
+    options.progress?.(reader.bytesRead, reader.bytes, timeline);
     await (options.pause ?? setImmediate)();
     options.signal?.throwIfAborted();
   };
-  const { state, memberId } = await loadFull(reading, pause);
+  const { state, memberId } = await loadFullBackup(reader, pause);
   const checks: CheckRecord[] = [];
   const checked = (check: CheckRecord): void => {
     checks.push(check);
@@ -84,19 +88,21 @@ export async function rebuild(archive: Archive, target: Target, options: Rebuild
   };
   const lastRevision = target.kind === 'revision' ? target.revision : Number.POSITIVE_INFINITY;
   const replay = new Replay(state, lastRevision, pause, options.stops, checked);
-  const marked = await replay.run(reading);
-  const moment = target.kind === 'time' ? await replay.runOn(reading, marked, target.timeMs) : marked;
-  state.store.endExpecting();
-  const { isPastEnd } = reading;
+  const marked = await replay.run(reader);
+  const moment = target.kind === 'time' ? await replay.continueToTime(reader, marked, target.timeMs) : marked;
+  state.store.releasePreallocated();
+  const { isPastEnd } = reader;
   if (options.uploaded !== undefined && timeline === options.timeline && !isPastEnd)
     requireUploaded(options.uploaded, target, moment);
-  const left = options.uploaded && leftBehind(catalog, options.timeline, reading, moment);
+  const left = options.uploaded && pastBranchPointWarning(catalog, options.timeline, reader, moment);
   if (left !== undefined && target.kind === 'revision') throw new ArchiveError('out-of-range', left);
-  const caveats = replayedCaveats(reading.full, memberId, checks);
+  const caveats = divergedUploaderWarnings(reader.full, memberId, checks);
   const warnings = [
-    ...reading.warnings,
+    ...reader.warnings,
     ...caveats,
-    ...(options.restoresUsers === true && target.kind === 'revision' ? await userChangesLeftOut(reading, moment) : []),
+    ...(options.restoresUsers === true && target.kind === 'revision'
+      ? await omittedAuthChangeWarnings(reader, moment)
+      : []),
     ...(left === undefined ? [] : [`${left}: repeat with --at, not with --revision`]),
   ];
   const current = currentTimeline(catalog);
@@ -108,13 +114,13 @@ export async function rebuild(archive: Archive, target: Target, options: Rebuild
     state,
     moment,
     timeline,
-    replaced,
+    replacedTimeline: replaced,
     lastIndex,
     clusterId,
     highestRevision,
     newestTimeMs,
     isPastEnd,
-    isInDoubt: reading.caveats.length + caveats.length > 0,
+    isSuspect: reader.caveats.length + caveats.length > 0,
     warnings,
   };
 }
@@ -125,7 +131,7 @@ export async function rebuild(archive: Archive, target: Target, options: Rebuild
  */
 function requireUploaded(
   { uploadedIndex, pendingMs }: NonNullable<RebuildOptions['uploaded']>,
-  target: Target,
+  target: RestoreTarget,
   moment: Moment,
 ): void {
   // A write that is not uploaded yet may precede the target time, so the uploads must have gone past the moment.
@@ -142,9 +148,16 @@ function requireUploaded(
  * Returns a warning if `moment` lies in an ancestor timeline, after this cluster branched off. A cluster that was forced, cloned or
  * restored from a file keeps counting its revisions, so the ancestor has other writes under the same numbers.
  */
-function leftBehind(catalog: Catalog, own: string | undefined, { full }: Reading, moment: Moment): string | undefined {
-  const line = catalog.timelines.filter(({ id }) => id === own).flatMap((one) => [one, ...ancestorsOf(catalog, one)]);
-  const child = line.find(({ record }) => record?.parent?.timeline === full.timeline.id)?.record;
+function pastBranchPointWarning(
+  catalog: Catalog,
+  own: string | undefined,
+  { full }: RestoreReader,
+  moment: Moment,
+): string | undefined {
+  const lineage = catalog.timelines
+    .filter(({ id }) => id === own)
+    .flatMap((one) => [one, ...ancestorsOf(catalog, one)]);
+  const child = lineage.find(({ record }) => record?.parent?.timeline === full.timeline.id)?.record;
   if (child === undefined || moment.index <= (child.parent?.index ?? 0)) return undefined;
   // Revisions cannot overlap if the new cluster began far above this one. A restore from an old snapshot file may have jumped too little.
   if (child.clusterId !== full.timeline.clusterId && child.revision >= moment.revision + REVISION_GAP / 2)
@@ -164,11 +177,11 @@ export function currentTimeline(catalog: Catalog): Timeline | ArchiveError {
 
 class Replay {
   readonly #state: StateMachine;
-  readonly #lastRevision: number;
+  readonly #targetRevision: number;
   readonly #pause: () => Promise<void>;
-  readonly #stops: RebuildOptions['stops'];
-  readonly #checked: (check: CheckRecord) => void;
-  readonly #garbage: ReplayGarbage;
+  readonly #breakpoints: RebuildOptions['stops'];
+  readonly #onCheckResult: (check: CheckRecord) => void;
+  readonly #garbage: ReplaySweeper;
 
   constructor(
     state: StateMachine,
@@ -178,27 +191,27 @@ class Replay {
     checked: (check: CheckRecord) => void,
   ) {
     this.#state = state;
-    this.#lastRevision = lastRevision;
+    this.#targetRevision = lastRevision;
     this.#pause = pause;
-    this.#stops = stops;
-    this.#checked = checked;
-    this.#garbage = new ReplayGarbage(state.store);
+    this.#breakpoints = stops;
+    this.#onCheckResult = checked;
+    this.#garbage = new ReplaySweeper(state.store);
   }
 
   /** Applies the log up to the target, and returns the moment reached. */
-  async run(reading: Reading): Promise<Moment> {
+  async run(reader: RestoreReader): Promise<Moment> {
     const state = this.#state;
     const { store } = state;
-    let reached: Moment = { index: state.appliedIndex, revision: store.revision, timeMs: reading.full.timeMs };
-    if (this.#stops?.indexes.has(state.appliedIndex) === true) await this.#stops.visit(state);
-    if (store.revision >= this.#lastRevision) return reached;
-    for await (const { entries, moment, clusterVersion } of reading.log()) {
-      requireKnown(clusterVersion, reached);
-      await this.#applyAll(entries, moment.revision > this.#lastRevision);
-      if (store.revision === this.#lastRevision)
+    let reached: Moment = { index: state.appliedIndex, revision: store.revision, timeMs: reader.full.timeMs };
+    if (this.#breakpoints?.indexes.has(state.appliedIndex) === true) await this.#breakpoints.visit(state);
+    if (store.revision >= this.#targetRevision) return reached;
+    for await (const { entries, moment, clusterVersion } of reader.log()) {
+      requireSupportedVersion(clusterVersion, reached);
+      await this.#applyAll(entries, moment.revision > this.#targetRevision);
+      if (store.revision === this.#targetRevision)
         return { ...moment, index: state.appliedIndex, revision: store.revision };
-      if (store.revision > this.#lastRevision) {
-        const problem = `revision ${this.#lastRevision} never existed: the cluster raised its revision to ${store.revision}`;
+      if (store.revision > this.#targetRevision) {
+        const problem = `revision ${this.#targetRevision} never existed: the cluster raised its revision to ${store.revision}`;
         throw new ArchiveError('out-of-range', problem);
       }
       if (store.revision !== moment.revision) {
@@ -211,32 +224,32 @@ class Replay {
   }
 
   /** Applies the first part of the batch that spans `timeMs`: the entries that the log's own timestamps place before that time. */
-  async runOn({ straddling }: Reading, reached: Moment, timeMs: number): Promise<Moment> {
+  async continueToTime({ batchSpanningTarget }: RestoreReader, reached: Moment, timeMs: number): Promise<Moment> {
     const state = this.#state;
-    const dated = straddling && entriesUntil(straddling.entries, state.store.dates.latestMs, timeMs);
-    if (straddling === undefined || dated === undefined) return reached;
-    requireKnown(straddling.clusterVersion, reached);
+    const dated = batchSpanningTarget && entriesUntil(batchSpanningTarget.entries, state.store.dates.latestMs, timeMs);
+    if (batchSpanningTarget === undefined || dated === undefined) return reached;
+    requireSupportedVersion(batchSpanningTarget.clusterVersion, reached);
     await this.#applyAll(dated.entries, false);
     const { appliedIndex: index, store } = state;
     return { index, revision: store.revision, timeMs: Math.max(reached.timeMs, dated.timeMs) };
   }
 
-  async #applyAll(entries: readonly LogEntry[], mayPass: boolean): Promise<void> {
+  async #applyAll(entries: readonly LogEntry[], mayPassTarget: boolean): Promise<void> {
     const state = this.#state;
     for (const entry of entries) {
-      if (state.store.revision >= this.#lastRevision) return;
+      if (state.store.revision >= this.#targetRevision) return;
       if (entry.type === 'config') {
         state.applyConfig(entry, applyConfigChange(state.config, decodeConfigChange(entry.data)));
-      } else state.apply(mayPass ? this.#expiredSingly(entry) : entry, undefined, 0);
+      } else state.apply(mayPassTarget ? this.#expireLeasesOneByOne(entry) : entry, undefined, 0);
       const check = entry.type === 'normal' ? decodeCheckResult(entry.data) : undefined;
-      if (check !== undefined) this.#checked(check);
-      if (this.#stops?.indexes.has(entry.index) === true) await this.#stops.visit(state);
-      if (entry.index % SLICE_ENTRIES === 0) await this.#tidy();
+      if (check !== undefined) this.#onCheckResult(check);
+      if (this.#breakpoints?.indexes.has(entry.index) === true) await this.#breakpoints.visit(state);
+      if (entry.index % SLICE_ENTRIES === 0) await this.#collectGarbageAndYield();
     }
-    await this.#tidy();
+    await this.#collectGarbageAndYield();
   }
 
-  async #tidy(): Promise<void> {
+  async #collectGarbageAndYield(): Promise<void> {
     for (const _ of this.#garbage.sweepIfDue()) await this.#pause();
     await this.#pause();
   }
@@ -245,14 +258,14 @@ class Replay {
    * One entry can expire many leases with a revision each, so the target revision may lie within the entry. This applies an expiry lease by
    * lease, and returns an empty entry in its place.
    */
-  #expiredSingly(entry: LogEntry): LogEntry {
-    const command = containsCommand(entry.data) ? commandIn(nodePlatform, entry.data) : undefined;
+  #expireLeasesOneByOne(entry: LogEntry): LogEntry {
+    const command = containsCommand(entry.data) ? tryDecodeCommand(nodePlatform, entry.data) : undefined;
     if (command?.operation.kind !== 'lease-expire') return entry;
     const { store } = this.#state;
     const { operation } = command;
     store.apply({ ...command, operation: { ...operation, leases: [] } });
     for (const lease of operation.leases) {
-      if (store.revision >= this.#lastRevision) break;
+      if (store.revision >= this.#targetRevision) break;
       store.apply({ ...command, operation: { ...operation, leases: [lease], date: undefined } });
     }
     return { ...entry, data: new Uint8Array(0) };

@@ -13,11 +13,11 @@ import type { Moment } from '../common/moment.js';
 import type { Archive } from '../format/archive.js';
 import type { Catalog, Timeline } from '../read/catalog.js';
 import { isFinished } from '../read/fulls.js';
-import { Reading } from '../read/reading.js';
-import { restorable } from '../read/restorable.js';
-import { blame, type NamedFull } from './blame.js';
-import { readFull } from './read-full.js';
-import { type RebuildOptions, type Rebuilt, rebuild } from './rebuild.js';
+import { RestoreReader } from '../read/reading.js';
+import { checkRestorable } from '../read/restorable.js';
+import { diagnoseMismatch, type NamedManifest } from './blame.js';
+import { readFullBackup } from './read-full.js';
+import { type RebuildOptions, type RebuildResult, rebuild } from './rebuild.js';
 
 const CHUNK_BYTES = 1024 * 1024;
 
@@ -29,7 +29,7 @@ export interface VerifyOptions extends Pick<RebuildOptions, 'timeline' | 'progre
   readonly isWhole?: boolean;
 }
 
-export interface Verified {
+export interface TestRestoreResult {
   readonly timeline: string;
   readonly from: Moment;
   readonly to: Moment;
@@ -42,16 +42,20 @@ export interface Verified {
 }
 
 /** Consecutive full backups with no gap in the log between them. */
-interface Stretch {
-  readonly fulls: readonly NamedFull[];
+interface GaplessRange {
+  readonly fulls: readonly NamedManifest[];
   /** The last log index before the gap that follows these backups. Undefined if no gap follows. */
   readonly lastIndex?: number;
 }
 
-export async function rehearse(archive: Archive, catalog: Catalog, options: VerifyOptions): Promise<Verified> {
-  const listed = await restorable(archive, catalog, { ...options, evidence: 'listed' });
-  if (listed.reading === undefined || listed.problem !== undefined) throw listed.problem;
-  const { timeline, full } = listed.reading;
+export async function testRestore(
+  archive: Archive,
+  catalog: Catalog,
+  options: VerifyOptions,
+): Promise<TestRestoreResult> {
+  const listed = await checkRestorable(archive, catalog, { ...options, depth: 'listed' });
+  if (listed.reader === undefined || listed.problem !== undefined) throw listed.problem;
+  const { timeline, full } = listed.reader;
   // The full backups from before encryption was turned on stay until retention deletes them, and no restore with a key uses them.
   const firstUsable = timeline.fulls.find(({ record }) => record !== undefined)?.index ?? 0;
   const plain = timeline.fulls.filter(({ index, problem }) => problem?.kind === 'plain' && index <= firstUsable);
@@ -59,22 +63,21 @@ export async function rehearse(archive: Archive, catalog: Catalog, options: Veri
   if (problem !== undefined) throw problem;
   const usable = timeline.fulls.flatMap(({ name, record }) => (record === undefined ? [] : [{ ...record, name }]));
   const isWhole = options.isWhole === true;
-  const warnings = isWhole ? beforeFirstFull(timeline) : [];
+  const warnings = isWhole ? orphanedLogWarnings(timeline) : [];
   // A restore skips suspect full backups, so it may start before the last two.
   const start = Math.min(
     usable.length - 2,
     usable.findIndex(({ name }) => name === full.name),
   );
-  const all = await stretchesOf(archive, timeline, usable.slice(isWhole ? 0 : Math.max(0, start)), warnings);
-  const stretches = isWhole ? all : all.slice(-1);
-  let rebuilt: Rebuilt | undefined;
-  for (const stretch of stretches)
-    rebuilt = await replay(archive, catalog, stretch, { ...options, timeline: timeline.id });
-  const { moment: to, state, warnings: found } = rebuilt as Rebuilt;
+  const all = await splitAtGaps(archive, timeline, usable.slice(isWhole ? 0 : Math.max(0, start)), warnings);
+  const ranges = isWhole ? all : all.slice(-1);
+  let rebuilt: RebuildResult | undefined;
+  for (const range of ranges) rebuilt = await replay(archive, catalog, range, { ...options, timeline: timeline.id });
+  const { moment: to, state, warnings: found } = rebuilt as RebuildResult;
   const isRecorded = await recordSuccess(archive, timeline.id, to, warnings);
   // A full backup that gaps in the log separate from all others was not compared, and is not counted.
-  const compared = stretches.flatMap(({ fulls }) => (fulls.length > 1 ? fulls : []));
-  const { index, revision, timeMs } = (stretches[0] as Stretch).fulls[0] as NamedFull;
+  const compared = ranges.flatMap(({ fulls }) => (fulls.length > 1 ? fulls : []));
+  const { index, revision, timeMs } = (ranges[0] as GaplessRange).fulls[0] as NamedManifest;
   const [from, keys] = [{ index, revision, timeMs }, state.store.keyCount];
   return {
     timeline: timeline.id,
@@ -93,23 +96,23 @@ export async function rehearse(archive: Archive, catalog: Catalog, options: Veri
 async function replay(
   archive: Archive,
   catalog: Catalog,
-  { fulls, lastIndex }: Stretch,
+  { fulls, lastIndex }: GaplessRange,
   options: VerifyOptions & { readonly timeline: string },
-): Promise<Rebuilt | undefined> {
+): Promise<RebuildResult | undefined> {
   const { timeline, signal } = options;
-  const [first, ...later] = fulls as [NamedFull, ...NamedFull[]];
+  const [first, ...later] = fulls as [NamedManifest, ...NamedManifest[]];
   const checks: CheckRecord[] = [];
-  let unmatched: NamedFull | undefined;
+  let unmatched: NamedManifest | undefined;
   const visit = async (state: StateMachine): Promise<void> => {
     const hash = await hashOf(state);
     unmatched ??= fulls.find(({ index, stateHash }) => index === state.appliedIndex && stateHash !== hash);
   };
-  const open = (full: string): Promise<Reading> =>
-    Reading.open(archive, catalog, { kind: 'latest' }, { timeline, full, signal });
-  const memberOf = async ({ name }: NamedFull): Promise<number> =>
-    (await readFull(await open(name), () => {}, setImmediate)).ids.memberId;
+  const open = (full: string): Promise<RestoreReader> =>
+    RestoreReader.open(archive, catalog, { kind: 'latest' }, { timeline, full, signal });
+  const memberOf = async ({ name }: NamedManifest): Promise<number> =>
+    (await readFullBackup(await open(name), () => {}, setImmediate)).ids.memberId;
   const requireAgreement = async (): Promise<void> => {
-    const fault = await blame({ fulls, unmatched, checks, memberOf });
+    const fault = await diagnoseMismatch({ fulls, unmatched, checks, memberOf });
     if (fault !== undefined) throw fault;
   };
   const stops = { indexes: new Set(fulls.map(({ index }) => index)), visit };
@@ -125,11 +128,11 @@ async function replay(
   await requireAgreement();
   // A real restore starts at the newest full backup, so the files of the later full backups must be intact too.
   for (const { name } of later) {
-    const reading = await open(name);
-    await readFull(
-      reading,
+    const reader = await open(name);
+    await readFullBackup(
+      reader,
       () => {},
-      async () => options.progress?.(reading.bytesRead, reading.bytes, timeline),
+      async () => options.progress?.(reader.bytesRead, reader.bytes, timeline),
     );
   }
   return rebuilt;
@@ -138,16 +141,16 @@ async function replay(
 /**
  * Warns of log files that end before the oldest full backup. Retention leaves none, so an older full backup is lost or was never finished.
  */
-function beforeFirstFull({ fulls, runs }: Timeline): string[] {
+function orphanedLogWarnings({ fulls, runs }: Timeline): string[] {
   const index = fulls.find(isFinished)?.index ?? 0;
   // A log file that spans the oldest full backup is normal, unless remains of an older full backup exist too.
   const hasRest = (fulls[0]?.index ?? index) < index;
   const file = runs.find(({ firstFile }) => (hasRest ? firstFile.first : firstFile.last) < index)?.firstFile;
   if (file === undefined) return [];
-  return [withoutFull(file.first, index - 1)];
+  return [noFullBackupWarning(file.first, index - 1)];
 }
 
-function withoutFull(first: number, last: number): string {
+function noFullBackupWarning(first: number, last: number): string {
   return `no intact full backup leads to entries ${first} to ${last}, so their revisions cannot be restored`;
 }
 
@@ -155,26 +158,26 @@ function withoutFull(first: number, last: number): string {
  * Splits the full backups at each gap that the cluster itself has left, after an outage of the bucket. A file after such a gap links to no
  * previous file. Any other gap is a lost file, which the replay reports. A gap before the first full backup only gets the warning.
  */
-async function stretchesOf(
+async function splitAtGaps(
   archive: Archive,
   { gaps, runs, fulls: stored }: Timeline,
-  all: readonly NamedFull[],
+  all: readonly NamedManifest[],
   warnings: string[],
-): Promise<readonly Stretch[]> {
-  const stretches: Stretch[] = [];
+): Promise<readonly GaplessRange[]> {
+  const ranges: GaplessRange[] = [];
   let fulls = all;
   for (const { first, last } of gaps) {
     const next = fulls.findIndex(({ index }) => index >= last);
     if (next < 0) continue;
     const run = next === 0 ? undefined : runs.find((one) => one.first === last + 1);
     if (run !== undefined && (await archive.readLog(run.firstFile)).previous !== undefined) continue;
-    if (next > 0) stretches.push({ fulls: fulls.slice(0, next), lastIndex: first - 1 });
+    if (next > 0) ranges.push({ fulls: fulls.slice(0, next), lastIndex: first - 1 });
     fulls = fulls.slice(next);
     warnings.push(`entries ${first} to ${last} are not in the bucket, so their revisions cannot be restored`);
     const resumed = stored.find((full) => isFinished(full) && full.index >= last)?.index ?? last;
-    if (resumed > last + 1) warnings.push(withoutFull(last + 1, resumed - 1));
+    if (resumed > last + 1) warnings.push(noFullBackupWarning(last + 1, resumed - 1));
   }
-  return [...stretches, { fulls }];
+  return [...ranges, { fulls }];
 }
 
 async function hashOf(state: StateMachine): Promise<string> {
@@ -198,7 +201,7 @@ async function recordSuccess(
   warnings: string[],
 ): Promise<boolean> {
   try {
-    await archive.writeRehearsal(timeline, { ...reached, timeMs: Date.now() });
+    await archive.writeVerification(timeline, { ...reached, timeMs: Date.now() });
     return true;
   } catch (error) {
     if (!(error instanceof BucketError)) throw error;

@@ -4,20 +4,20 @@ import { ArchiveError, BucketError } from '../common/errors.js';
 import type { Moment } from '../common/moment.js';
 import type { Archive } from '../format/archive.js';
 import { parseLogName } from '../format/names.js';
-import { deleteBad, noteBad, noteSuspicion } from '../format/notes.js';
+import { flagDamagedFile, flagSuspectBackup, unflagDamagedFile } from '../format/notes.js';
 import { type Catalog, readCatalog, type Timeline } from '../read/catalog.js';
 import { isFinished, isUsable } from '../read/fulls.js';
-import { ancestorsOf, reachedByRecord } from '../read/lineage.js';
-import { notedDamage, restorable } from '../read/restorable.js';
+import { ancestorsOf, parentEndRecordedByChild } from '../read/lineage.js';
+import { checkRestorable, recordedDamage } from '../read/restorable.js';
 import { withoutTimelines } from '../retention.js';
-import { Blame } from './blame.js';
-import { parsing } from './read-full.js';
-import { rehearse, type Verified, type VerifyOptions } from './rehearsal.js';
+import { StateMismatchError } from './blame.js';
+import { parseOnlyCheck } from './read-full.js';
+import { type TestRestoreResult, testRestore, type VerifyOptions } from './rehearsal.js';
 
-const UNNOTED =
+const NOT_RECORDED_WARNING =
   'the bucket has refused a note of this, so restores and retention will not know: run the command again with credentials that may write';
 
-export interface VerifiedLine extends Verified {
+export interface VerifyResult extends TestRestoreResult {
   /** Ids of the ancestor timelines that were verified too. */
   readonly ancestors: readonly string[];
 }
@@ -26,10 +26,10 @@ export interface VerifiedLine extends Verified {
  * Rejects with an ArchiveError that names the first bad file. A damaged file is also flagged in the bucket, so that the leader takes a full
  * backup if it needs one.
  */
-export async function verify(archive: Archive, options: VerifyOptions = {}): Promise<VerifiedLine> {
+export async function verify(archive: Archive, options: VerifyOptions = {}): Promise<VerifyResult> {
   const catalog = await readCatalog(archive, options.signal);
   try {
-    return await verifyLine(archive, catalog, options);
+    return await verifyWithAncestors(archive, catalog, options);
   } catch (error) {
     // Retention may have deleted the oldest files meanwhile.
     if (!(error instanceof ArchiveError) || error.kind !== 'missing') throw error;
@@ -37,23 +37,23 @@ export async function verify(archive: Archive, options: VerifyOptions = {}): Pro
     const hasExpired = ({ id, earliest }: Timeline): boolean =>
       (later.timelines.find((one) => one.id === id)?.earliest?.index ?? 0) > (earliest?.index ?? Infinity);
     if (!catalog.timelines.some(hasExpired)) throw error;
-    return await verifyLine(archive, later, options);
+    return await verifyWithAncestors(archive, later, options);
   }
 }
 
-async function verifyLine(archive: Archive, catalog: Catalog, options: VerifyOptions): Promise<VerifiedLine> {
-  const verified = await verifyOne(archive, catalog, options);
+async function verifyWithAncestors(archive: Archive, catalog: Catalog, options: VerifyOptions): Promise<VerifyResult> {
+  const verified = await verifyTimeline(archive, catalog, options);
   const own = catalog.timelines.find(({ id }) => id === verified.timeline) as Timeline;
-  const line = options.isWhole === true && options.timeline === undefined ? ancestorsOf(catalog, own) : [];
+  const lineage = options.isWhole === true && options.timeline === undefined ? ancestorsOf(catalog, own) : [];
   const warnings = new Set(verified.warnings);
   const ancestors: string[] = [];
-  for (const ancestor of line) {
+  for (const ancestor of lineage) {
     const { isVerified, warnings: found } = await verifyAncestor(archive, catalog, ancestor, options);
     for (const warning of found) warnings.add(warning);
     if (isVerified) ancestors.push(ancestor.id);
   }
   const unread = ancestorsOf(catalog, own).filter(({ id }) => !ancestors.includes(id));
-  for (const error of unread.flatMap(notedDamage)) warnings.add(unreadWarning(error));
+  for (const error of unread.flatMap(recordedDamage)) warnings.add(notRecheckedWarning(error));
   return { ...verified, ancestors, warnings: [...warnings] };
 }
 
@@ -71,7 +71,7 @@ async function verifyAncestor(
   const forced = catalog.timelines.filter(
     (one) => one.record?.parent?.timeline === id && one.record.clusterId === record?.clusterId,
   );
-  const end = Math.max(0, ...forced.map((one) => reachedByRecord(timeline, one)));
+  const end = Math.max(0, ...forced.map((one) => parentEndRecordedByChild(timeline, one)));
   const unsent =
     end > lastIndex
       ? [`${earlier} lacks its last entries, ${lastIndex + 1} to ${end}, so their revisions cannot be restored`]
@@ -81,7 +81,7 @@ async function verifyAncestor(
       catalog,
       forced.map((one) => one.id),
     );
-    const { warnings } = await verifyOne(archive, rest, { ...options, timeline: id });
+    const { warnings } = await verifyTimeline(archive, rest, { ...options, timeline: id });
     return { isVerified: true, warnings: [...unsent, ...warnings] };
   } catch (error) {
     if (!(error instanceof ArchiveError)) throw error;
@@ -95,22 +95,22 @@ async function verifyAncestor(
   }
 }
 
-async function verifyOne(archive: Archive, catalog: Catalog, options: VerifyOptions): Promise<Verified> {
+async function verifyTimeline(archive: Archive, catalog: Catalog, options: VerifyOptions): Promise<TestRestoreResult> {
   // Files flagged as damaged are tried again, because somebody may have repaired them.
   const timelines = catalog.timelines.map((one) => ({ ...one, notes: { ...one.notes, bad: [] } }));
-  const verified = await rehearse(archive, { ...catalog, timelines }, options).catch(async (error: unknown) => {
-    if (!(error instanceof ArchiveError) || (await ifWritable(noteFailure(archive, catalog, options, error))))
+  const verified = await testRestore(archive, { ...catalog, timelines }, options).catch(async (error: unknown) => {
+    if (!(error instanceof ArchiveError) || (await tryWrite(recordFailure(archive, catalog, options, error))))
       throw error;
-    throw new ArchiveError(error.kind, `${error.message}; ${UNNOTED}`, error);
+    throw new ArchiveError(error.kind, `${error.message}; ${NOT_RECORDED_WARNING}`, error);
   });
   const timeline = catalog.timelines.find(({ id }) => id === verified.timeline) as Timeline;
-  const unread = notedDamage(timeline).filter(({ file = '' }) => isBefore(timeline, file, verified.from));
+  const unread = recordedDamage(timeline).filter(({ file = '' }) => isBefore(timeline, file, verified.from));
   for (const name of timeline.notes.bad)
-    if (!unread.some(({ file }) => file === name)) await ifWritable(deleteBad(archive, name));
-  return { ...verified, warnings: [...verified.warnings, ...unread.map(unreadWarning)] };
+    if (!unread.some(({ file }) => file === name)) await tryWrite(unflagDamagedFile(archive, name));
+  return { ...verified, warnings: [...verified.warnings, ...unread.map(notRecheckedWarning)] };
 }
 
-function unreadWarning({ message }: ArchiveError): string {
+function notRecheckedWarning({ message }: ArchiveError): string {
   return `${message}, and only a rehearsal with --all reads that file again`;
 }
 
@@ -121,35 +121,35 @@ function isBefore({ fulls }: Timeline, file: string, { index, timeMs }: Moment):
 }
 
 /** Flags damaged files in the bucket. Verification stops at its first error, so this also reads the files that the latest moment needs. */
-async function noteFailure(
+async function recordFailure(
   archive: Archive,
   catalog: Catalog,
   options: VerifyOptions,
   error: ArchiveError,
 ): Promise<void> {
   if (error.kind !== 'damaged' && error.kind !== 'foreign') return;
-  const { outvoted = [], conflicting = [] } = error instanceof Blame ? error : {};
+  const { outvoted = [], conflicting = [] } = error instanceof StateMismatchError ? error : {};
   for (const full of catalog.timelines.flatMap(({ fulls }) => fulls)) {
-    if (conflicting.includes(full.name)) await noteSuspicion(archive, full, 'dispute');
-    if (outvoted.includes(full.name)) await noteSuspicion(archive, full, 'doubt');
+    if (conflicting.includes(full.name)) await flagSuspectBackup(archive, full, 'dispute');
+    if (outvoted.includes(full.name)) await flagSuspectBackup(archive, full, 'doubt');
   }
-  const checkState = parsing(setImmediate);
-  const { problem, reading } = await restorable(archive, catalog, { ...options, evidence: 'read', checkState });
+  const checkState = parseOnlyCheck(setImmediate);
+  const { problem, reader } = await checkRestorable(archive, catalog, { ...options, depth: 'read', checkState });
   if (error.file === undefined && error.lastGood !== undefined) {
     // The files are intact, yet the replay gave a wrong revision. So the preceding full backup differs from the state that the cluster had.
     const { index } = error.lastGood;
-    const full = reading?.timeline.fulls.findLast((one) => isUsable(one) && one.index <= index);
-    if (full !== undefined) await noteSuspicion(archive, full, 'dispute');
-    if (full !== undefined && full.name === reading?.full.name) await noteBad(archive, full.name);
+    const full = reader?.timeline.fulls.findLast((one) => isUsable(one) && one.index <= index);
+    if (full !== undefined) await flagSuspectBackup(archive, full, 'dispute');
+    if (full !== undefined && full.name === reader?.full.name) await flagDamagedFile(archive, full.name);
   }
   for (const { kind, file = '', choices } of problem === undefined ? [error] : [error, problem]) {
     const isBad = (kind === 'damaged' || kind === 'foreign') && choices.length === 0;
-    if (isBad && /^\w+\/(?:full|log)\/./.test(file)) await noteBad(archive, file);
+    if (isBad && /^\w+\/(?:full|log)\/./.test(file)) await flagDamagedFile(archive, file);
   }
 }
 
 /** Returns false if the bucket has failed. */
-async function ifWritable(writing: Promise<void>): Promise<boolean> {
+async function tryWrite(writing: Promise<void>): Promise<boolean> {
   try {
     await writing;
     return true;

@@ -2,33 +2,33 @@
 import type { Clock, Tracer } from '@quorate/io';
 import type { UploadProgress } from './progress.js';
 
-export class Announcer {
+export class ProblemLogger {
   readonly #clock: Clock;
   readonly #trace: Tracer;
-  readonly #calmMs: number;
+  readonly #recoveryMs: number;
   /** The state that was last reported with a problem, unless the problem has ended. */
-  #state: UploadProgress['state'] | undefined;
-  #problemMs = 0;
-  #warning: string | undefined;
+  #reportedState: UploadProgress['state'] | undefined;
+  #lastProblemAtMs = 0;
+  #lastWarning: string | undefined;
 
   /** A problem has ended after `recoveryMs` without it, so that a bucket that fails every other request is reported once. */
-  constructor({ clock, trace }: { readonly clock: Clock; readonly trace: Tracer }, calmMs: number) {
+  constructor({ clock, trace }: { readonly clock: Clock; readonly trace: Tracer }, recoveryMs: number) {
     this.#clock = clock;
     this.#trace = trace;
-    this.#calmMs = calmMs;
+    this.#recoveryMs = recoveryMs;
   }
 
-  look({ state, problem, warning }: Pick<UploadProgress, 'state' | 'problem' | 'warning'>): void {
+  update({ state, problem, warning }: Pick<UploadProgress, 'state' | 'problem' | 'warning'>): void {
     const nowMs = this.#clock.nowMs();
-    if (warning !== undefined && warning !== this.#warning) this.#trace.event('backup-warning', { warning });
-    this.#warning = warning;
+    if (warning !== undefined && warning !== this.#lastWarning) this.#trace.event('backup-warning', { warning });
+    this.#lastWarning = warning;
     if (problem !== undefined) {
-      if (state !== this.#state) this.#trace.event('backup-stalled', { state, problem });
-      this.#state = state;
-      this.#problemMs = nowMs;
-    } else if (this.#state !== undefined && nowMs - this.#problemMs >= this.#calmMs) {
-      this.#state = undefined;
-      this.#trace.event('backup-resumed', { sinceMs: Math.round(nowMs - this.#problemMs) });
+      if (state !== this.#reportedState) this.#trace.event('backup-stalled', { state, problem });
+      this.#reportedState = state;
+      this.#lastProblemAtMs = nowMs;
+    } else if (this.#reportedState !== undefined && nowMs - this.#lastProblemAtMs >= this.#recoveryMs) {
+      this.#reportedState = undefined;
+      this.#trace.event('backup-resumed', { sinceMs: Math.round(nowMs - this.#lastProblemAtMs) });
     }
   }
 }

@@ -6,47 +6,47 @@
  */
 import { messageOf } from '@quorate/api/common';
 import type { Clock, EventLoop } from '@quorate/io';
-import { overdue, pauseAfter, type RetryPolicy } from '../bucket/retrying-bucket.js';
+import { type RetryPolicy, retryDelayMs, timeoutMessage } from '../bucket/retrying-bucket.js';
 import type { Archive } from '../format/archive.js';
 import type { UploadLimits } from './limits.js';
 
-const FOR_EVER = {
-  patienceMs: Number.POSITIVE_INFINITY,
+const RETRY_FOREVER = {
+  retryForMs: Number.POSITIVE_INFINITY,
   firstContactMs: Number.POSITIVE_INFINITY,
 } satisfies Partial<RetryPolicy>;
 
 type Request<Result> = (signal: AbortSignal) => Promise<Result>;
 
-interface AttemptsOwner {
+interface RunnerDependencies {
   readonly loop: EventLoop;
   readonly counts: { errors: number };
   readonly limits: UploadLimits;
   changed(): void;
 }
 
-class BrokenInvariant extends Error {}
+class InvariantError extends Error {}
 
 /** Asserts a rule of docs/internals/invariants.md. A failure halts the uploader, and never the member [U6]. */
 export function invariant(holds: boolean, problem: string): asserts holds {
-  if (!holds) throw new BrokenInvariant(problem);
+  if (!holds) throw new InvariantError(problem);
 }
 
-function nothing(): void {}
+function noop(): void {}
 
-export class Attempts {
-  readonly #member: AttemptsOwner;
+export class RequestRunner {
+  readonly #deps: RunnerDependencies;
   /** Functions that end the waits and the requests in progress. */
   readonly #cancels = new Set<(reason: Error) => void>();
   /** The latest error of each request that is being retried. */
   readonly #problems = new Map<object, string>();
-  #ended: Error | undefined;
+  #endReason: Error | undefined;
 
-  constructor(member: AttemptsOwner) {
-    this.#member = member;
+  constructor(deps: RunnerDependencies) {
+    this.#deps = deps;
   }
 
   get hasEnded(): boolean {
-    return this.#ended !== undefined;
+    return this.#endReason !== undefined;
   }
 
   /** The error of the request that has been failing for the longest time. */
@@ -57,25 +57,25 @@ export class Attempts {
 
   /** Makes every wait and request reject, now and later. */
   end(): void {
-    this.#ended ??= new Error('the uploads of this leadership have ended');
-    for (const cancel of this.#cancels) cancel(this.#ended);
+    this.#endReason ??= new Error('the uploads of this leadership have ended');
+    for (const cancel of this.#cancels) cancel(this.#endReason);
   }
 
   /** Returns an archive that retries each request for as long as the bucket is unavailable. */
-  patient(archive: Archive, clock: Clock): Archive {
-    return archive.retrying(
-      { ...this.#member.limits, ...FOR_EVER },
+  withEndlessRetries(archive: Archive, clock: Clock): Archive {
+    return archive.withRetries(
+      { ...this.#deps.limits, ...RETRY_FOREVER },
       {
         nowMs: () => clock.nowMs(),
-        after: (forMs, fire) => this.#after(forMs, fire),
-        waits: (request, problem) => this.#note(request, problem),
+        after: (forMs, fire) => this.#startTimer(forMs, fire),
+        onDelay: (request, problem) => this.#recordFailure(request, problem),
         ended: (request) => void this.#problems.delete(request),
       },
     );
   }
 
   /** Repeats a step until it succeeds. */
-  async repeated<Result>(step: Request<Result>): Promise<Result> {
+  async retry<Result>(step: Request<Result>): Promise<Result> {
     const key = {};
     try {
       for (let failures = 1; ; failures += 1) {
@@ -83,9 +83,9 @@ export class Attempts {
           return await this.#run(step);
         } catch (error) {
           if (this.hasEnded) throw error;
-          this.#note(key, messageOf(error));
+          this.#recordFailure(key, messageOf(error));
         }
-        await this.sleep(pauseAfter(failures, this.#member.limits));
+        await this.sleep(retryDelayMs(failures, this.#deps.limits));
       }
     } finally {
       this.#problems.delete(key);
@@ -93,31 +93,33 @@ export class Attempts {
   }
 
   /** Runs a step once, with a timeout of `limits.timeoutMs` plus `extraMs`. Rejects at the timeout even if the step ignores its signal. */
-  once<Result>(step: Request<Result>, extraMs = 0): Promise<Result> {
-    return this.#run(step, this.#member.limits.timeoutMs + extraMs);
+  runOnce<Result>(step: Request<Result>, extraMs = 0): Promise<Result> {
+    return this.#run(step, this.#deps.limits.timeoutMs + extraMs);
   }
 
   #run<Result>(step: Request<Result>, limitMs?: number): Promise<Result> {
     const controller = new AbortController();
-    return this.#until<Result>(
+    return this.#cancellable<Result>(
       (resolve, reject) => {
         Promise.resolve(controller.signal).then(step).then(resolve, reject);
-        return limitMs === undefined ? nothing : this.#after(limitMs, () => reject(new Error(overdue(limitMs))));
+        return limitMs === undefined
+          ? noop
+          : this.#startTimer(limitMs, () => reject(new Error(timeoutMessage(limitMs))));
       },
       (reason) => controller.abort(reason),
     );
   }
 
-  #note(request: object, problem: string): void {
+  #recordFailure(request: object, problem: string): void {
     this.#problems.set(request, problem);
-    this.#member.counts.errors += 1;
-    this.#member.changed();
+    this.#deps.counts.errors += 1;
+    this.#deps.changed();
   }
 
   /** Starts a timer that does not outlive the leadership, and returns a function that stops it. */
-  #after(forMs: number, fire: () => void): () => void {
-    if (this.hasEnded) return nothing;
-    const timer = this.#member.loop.timer(fire);
+  #startTimer(forMs: number, fire: () => void): () => void {
+    if (this.hasEnded) return noop;
+    const timer = this.#deps.loop.timer(fire);
     const stop = (): void => {
       timer.stop();
       this.#cancels.delete(stop);
@@ -128,32 +130,32 @@ export class Attempts {
   }
 
   sleep(forMs: number): Promise<void> {
-    return this.#until((resolve) => this.#after(forMs, resolve));
+    return this.#cancellable((resolve) => this.#startTimer(forMs, resolve));
   }
 
   /** Lets the member handle pending requests and messages. */
-  breathe(): Promise<void> {
-    return this.#until((resolve) => {
-      this.#member.loop.soon(resolve);
-      return nothing;
+  yieldToEventLoop(): Promise<void> {
+    return this.#cancellable((resolve) => {
+      this.#deps.loop.soon(resolve);
+      return noop;
     });
   }
 
   /** Like `new Promise(begin)`, but rejects when end() is called. `begin` returns a clean-up function. */
-  async #until<Result>(
+  async #cancellable<Result>(
     begin: (resolve: (result: Result) => void, reject: (reason: unknown) => void) => () => void,
     rejected?: (reason: unknown) => void,
   ): Promise<Result> {
-    if (this.#ended !== undefined) throw this.#ended;
-    let cleanUp: () => void = nothing;
-    let cancel: (reason: Error) => void = nothing;
+    if (this.#endReason !== undefined) throw this.#endReason;
+    let cleanUp: () => void = noop;
+    let cancel: (reason: Error) => void = noop;
     try {
       const result = await new Promise<Result>((resolve, reject) => {
         cancel = reject;
         this.#cancels.add(cancel);
         cleanUp = begin(resolve, reject);
       });
-      if (this.hasEnded) throw this.#ended;
+      if (this.hasEnded) throw this.#endReason;
       return result;
     } catch (error) {
       rejected?.(error);
@@ -170,17 +172,17 @@ type CheckTask = 'check' | 'check-ends' | 'check-ancestors' | 'destination';
 type Task = 'takeover' | UploadTask | CheckTask | 'retention';
 
 /** Runs a leader's backup tasks concurrently, at most one of each kind. */
-export class Tasks {
+export class TaskRunner {
   /** The error of a task that is pausing before it may start again. */
-  fault: string | undefined;
-  readonly #attempts: Attempts;
-  readonly #member: AttemptsOwner;
+  lastError: string | undefined;
+  readonly #requests: RequestRunner;
+  readonly #deps: RunnerDependencies;
   readonly #halt: (error: Error) => void;
   readonly #running = new Set<Task>();
 
-  constructor(attempts: Attempts, member: AttemptsOwner, halt: (error: Error) => void) {
-    this.#attempts = attempts;
-    this.#member = member;
+  constructor(requests: RequestRunner, deps: RunnerDependencies, halt: (error: Error) => void) {
+    this.#requests = requests;
+    this.#deps = deps;
     this.#halt = halt;
   }
 
@@ -189,26 +191,26 @@ export class Tasks {
   }
 
   start(task: Task, work: () => Promise<void>): void {
-    if (this.#running.has(task) || this.#attempts.hasEnded) return;
+    if (this.#running.has(task) || this.#requests.hasEnded) return;
     this.#running.add(task);
     void this.#run(task, work);
   }
 
   /** Never rejects. A task that fails, such as a full backup that was given up, may start again after a pause. */
   async #run(task: Task, work: () => Promise<void>): Promise<void> {
-    const { counts, limits } = this.#member;
+    const { counts, limits } = this.#deps;
     try {
       await work();
     } catch (error) {
-      if (this.#attempts.hasEnded) return;
-      if (error instanceof BrokenInvariant) return this.#halt(error);
+      if (this.#requests.hasEnded) return;
+      if (error instanceof InvariantError) return this.#halt(error);
       counts.errors += 1;
-      this.fault = messageOf(error);
-      this.#member.changed();
-      await this.#attempts.sleep(limits.retryMsMax).catch(() => {});
-      this.fault = undefined;
+      this.lastError = messageOf(error);
+      this.#deps.changed();
+      await this.#requests.sleep(limits.retryMsMax).catch(() => {});
+      this.lastError = undefined;
     }
     this.#running.delete(task);
-    this.#member.changed();
+    this.#deps.changed();
   }
 }

@@ -3,41 +3,41 @@
  * only writer? The check lists the bucket when uploads begin, each hour, and when a file has vanished. Each minute in between, a quick check
  * only tests that the full backup and the last log file exist.
  */
-import { orFault } from '../common/errors.js';
+import { catchArchiveError } from '../common/errors.js';
 import { BACKUP_KEEP_MS } from '../common/options.js';
 import { readCatalog, type Timeline } from '../read/catalog.js';
-import type { Full } from '../read/fulls.js';
-import { isSharedWithCopy } from '../read/ownership.js';
-import { type RestoreVerdict, restorable } from '../read/restorable.js';
+import type { FullBackup } from '../read/fulls.js';
+import { isSharedWithClone } from '../read/ownership.js';
+import { checkRestorable, type RestoreCheckResult } from '../read/restorable.js';
 import { warnAboutAncestors, warnAboutOtherTimelines, warnAboutOwnTimeline } from './bucket-warnings.js';
-import type { Chain } from './chain.js';
+import type { BackupChain } from './chain.js';
 import type { LeaderContext } from './context.js';
-import type { Destination } from './destination.js';
-import { isInFuture, type LogNotes } from './log-notes.js';
+import type { DestinationMonitor } from './destination.js';
+import { isInFuture, type LogNoteWriter } from './log-notes.js';
 import { reconcileChain } from './reconcile-chain.js';
-import type { Retention } from './retention.js';
+import type { RetentionJob } from './retention.js';
 import { hasFilesOfClone } from './takeover.js';
 
 /** The leader's other jobs that need a listing of the bucket. They reuse the check's listing, to save requests. */
 interface ListingConsumers {
-  readonly notes: LogNotes;
-  readonly retention: Retention;
-  readonly destination: Destination;
+  readonly notes: LogNoteWriter;
+  readonly retention: RetentionJob;
+  readonly destination: DestinationMonitor;
 }
 
 export class BucketCheck {
   readonly #context: LeaderContext;
-  readonly #chain: Chain;
+  readonly #chain: BackupChain;
   readonly #consumers: ListingConsumers;
   // These three times are monotonic.
   #nextCheckAtMs = Number.NEGATIVE_INFINITY;
   #lastQuickCheckAtMs: number;
   #lastFileLossAtMs = Number.NEGATIVE_INFINITY;
   /** The wall-clock time of the previous listing, and the full backups that it found. The next listing skips the log before those. */
-  #previousListing: { readonly sinceMs: number; readonly fulls: readonly Full[] } | undefined;
+  #previousListing: { readonly sinceMs: number; readonly fulls: readonly FullBackup[] } | undefined;
   #isAncestorCheckDue = false;
 
-  constructor(context: LeaderContext, chain: Chain, consumers: ListingConsumers) {
+  constructor(context: LeaderContext, chain: BackupChain, consumers: ListingConsumers) {
     this.#context = context;
     this.#chain = chain;
     this.#consumers = consumers;
@@ -65,14 +65,14 @@ export class BucketCheck {
     this.#lastQuickCheckAtMs = clock.nowMs();
     // After a recent loss, an `rm -r` may still be running, and delete files between the two that are tested. Only a listing shows that.
     if (this.#lastQuickCheckAtMs - this.#lastFileLossAtMs < limits.bucketCheckMs) this.request();
-    return this.#chain.confirmBothEnds();
+    return this.#chain.checkFirstAndLastFileExist();
   }
 
   async #check(): Promise<void> {
     const context = this.#context;
-    const { archive, attempts, clock, leadership } = context;
+    const { archive, requests, clock, leadership } = context;
     const chain = this.#chain;
-    await chain.confirmLastFile();
+    await chain.checkLastFileExists();
     this.#scheduleNextCheck();
 
     const stateBeforeListing = chain.state;
@@ -80,20 +80,20 @@ export class BucketCheck {
     const expectedIndex = stateBeforeListing.log?.end.index ?? 0;
     const { timeline, verdict } = await this.#listTimeline();
     // Files also vanish when another disk is mounted at the path, and that disk may hold the backup of a clone of this cluster.
-    if (isSharedWithCopy(timeline, leadership) || (hasLostFiles && (await hasFilesOfClone(context, timeline))))
-      return context.foundCopy(chain.timeline);
+    if (isSharedWithClone(timeline, leadership) || (hasLostFiles && (await hasFilesOfClone(context, timeline))))
+      return context.onCloneDetected(chain.timeline);
     // The listing is stale if a full backup finished, or the log got a gap, while the listing ran.
     if (chain.state === stateBeforeListing) reconcileChain(context, chain, timeline, verdict, expectedIndex);
     this.#updateStatus(timeline);
     this.#notifyConsumers(timeline);
 
     // Somebody may have emptied the bucket, so the timeline's record is written again if it is missing.
-    await attempts.repeated((signal) => orFault(archive.ensureTimeline(chain.timeline, signal)));
+    await requests.retry((signal) => catchArchiveError(archive.ensureTimeline(chain.timeline, signal)));
     await warnAboutOtherTimelines(context, chain.timeline);
     this.#isAncestorCheckDue = chain.timeline.parent !== undefined;
     if (hasLostFiles) {
       this.#lastFileLossAtMs = clock.nowMs();
-      chain.requireFull(undefined);
+      chain.requestFullBackup(undefined);
     }
   }
 
@@ -104,18 +104,18 @@ export class BucketCheck {
   }
 
   /** Lists the timeline's recent files, and works out which index a restore would reach with them. */
-  async #listTimeline(): Promise<{ readonly timeline: Timeline; readonly verdict: RestoreVerdict }> {
-    const { archive, attempts, calendar, limits } = this.#context;
+  async #listTimeline(): Promise<{ readonly timeline: Timeline; readonly verdict: RestoreCheckResult }> {
+    const { archive, requests, calendar, limits } = this.#context;
     const { id } = this.#chain.timeline;
     const logEndMs = this.#chain.state.log?.end.timeMs ?? 0;
     // A new leader has no previous listing, but its predecessor made one at most one interval before its last upload.
     const previous = this.#previousListing ?? { sinceMs: logEndMs - limits.bucketCheckMs };
     const sinceMs = calendar.dateMs();
-    return await attempts.repeated(async (signal) => {
+    return await requests.retry(async (signal) => {
       const catalog = await readCatalog(archive, signal, { timeline: id, ...previous });
       const timeline = catalog.timelines[0] as Timeline;
       this.#previousListing = { sinceMs, fulls: timeline.fulls };
-      return { timeline, verdict: await restorable(archive, catalog, { evidence: 'listed', timeline: id, signal }) };
+      return { timeline, verdict: await checkRestorable(archive, catalog, { depth: 'listed', timeline: id, signal }) };
     });
   }
 
@@ -123,7 +123,7 @@ export class BucketCheck {
     const { report, calendar } = this.#context;
     const { state } = this.#chain;
     warnAboutOwnTimeline(this.#context, timeline, state.log?.end.timeMs ?? 0);
-    const verifiedMs = timeline.rehearsal?.timeMs;
+    const verifiedMs = timeline.verification?.timeMs;
     report.dates.verifiedMs = isInFuture(verifiedMs ?? 0, calendar.dateMs()) ? undefined : verifiedMs;
     // This leader may have finished the first full backup since the listing.
     const ownFullBackupMs = state.kind === 'restorable' ? state.full.timeMs : undefined;
@@ -131,23 +131,23 @@ export class BucketCheck {
   }
 
   #notifyConsumers(timeline: Timeline): void {
-    this.#consumers.notes.listed(timeline);
-    this.#consumers.destination.listed(timeline);
-    this.#consumers.retention.listed(timeline);
+    this.#consumers.notes.onListing(timeline);
+    this.#consumers.destination.onListing(timeline);
+    this.#consumers.retention.onListing(timeline);
     this.#context.changed();
   }
 
   /** Lists all timelines, because a restore also depends on those from which this one has branched. */
   async #checkAncestors(): Promise<void> {
-    const { archive, attempts } = this.#context;
+    const { archive, requests } = this.#context;
     const own = this.#chain.timeline;
     this.#isAncestorCheckDue = false;
-    const catalog = await attempts.repeated((signal) => readCatalog(archive, signal, {}));
-    const { problem } = await attempts.repeated((signal) =>
-      restorable(archive, catalog, { evidence: 'listed', signal }),
+    const catalog = await requests.retry((signal) => readCatalog(archive, signal, {}));
+    const { problem } = await requests.retry((signal) =>
+      checkRestorable(archive, catalog, { depth: 'listed', signal }),
     );
     const parent = catalog.timelines.find(({ id }) => id !== own.id && id === own.parent?.timeline);
     warnAboutAncestors(this.#context, catalog, own, parent, problem);
-    this.#consumers.notes.listedParent(catalog, parent);
+    this.#consumers.notes.onParentListing(catalog, parent);
   }
 }

@@ -1,25 +1,25 @@
 /** The dependencies and state that the uploader's jobs share. */
 
 import type { CheckRecord, Replica } from '@quorate/core';
-import type { Calendar, Clock, EventLoop, Network, Platform, Tracer } from '@quorate/io';
+import type { Clock, EventLoop, Network, Platform, Tracer, WallClock } from '@quorate/io';
 import type { Entry, MemberId } from '@quorate/raft';
-import type { DirectoryIds } from '@quorate/wal';
+import type { ClusterAndMemberIds } from '@quorate/wal';
 import type { Moment } from '../common/moment.js';
 import type { Archive } from '../format/archive.js';
 import type { SealedFile } from '../format/envelope.js';
-import { type EndNote, longestKeepMs } from '../format/notes.js';
+import { type LogEndNote, longestKeepMs } from '../format/notes.js';
 import type { TimelineRecord } from '../format/records.js';
-import type { Attempts, Tasks } from './attempts.js';
+import type { RequestRunner, TaskRunner } from './attempts.js';
 import type { UploadBacklog } from './backlog.js';
-import type { LastSeen } from './last-seen.js';
+import type { ProgressFile } from './last-seen.js';
 import type { UploadLimits } from './limits.js';
-import type { Report, UploadCounts } from './progress.js';
+import type { StatusReport, UploadCounts } from './progress.js';
 
-export interface UploadSeams {
+export interface UploadIo {
   readonly archive: Archive;
-  readonly lastSeen?: Pick<LastSeen, 'seen' | 'write'>;
+  readonly lastSeen?: Pick<ProgressFile, 'seen' | 'write'>;
   readonly clock: Clock;
-  readonly calendar: Calendar;
+  readonly calendar: WallClock;
   readonly loop: EventLoop;
   readonly network: Pick<Network, 'send'>;
   readonly platform: Platform;
@@ -32,21 +32,21 @@ export interface MemberStart {
   readonly index: number;
   readonly timeline: string | undefined;
   /** Wall-clock time at which the member found the cluster's timeline missing from the bucket. */
-  missedMs?: number | undefined;
+  foundMissingAtMs?: number | undefined;
   /** True once the member has found that the bucket lacks entries which a leader had reported as uploaded. */
-  wasShort?: boolean;
+  hasFoundStaleBackup?: boolean;
 }
 
 /** The uploader's dependencies and state that outlast changes of leader. */
-export interface MemberContext extends UploadSeams {
+export interface MemberContext extends UploadIo {
   readonly replica: Replica;
-  readonly ids: DirectoryIds;
+  readonly ids: ClusterAndMemberIds;
   /** Names the bucket and the prefix. */
   readonly destination: string;
   readonly limits: UploadLimits;
   readonly backlog: UploadBacklog;
   /** The other members' settings of `keepMs`, as far as they have sent them. */
-  readonly keeps: Map<MemberId, number | undefined>;
+  readonly keepMsByMember: Map<MemberId, number | undefined>;
   readonly counts: UploadCounts;
   readonly start: MemberStart;
   /** Proposes an entry. The proposal is dropped unless the member leads. */
@@ -59,11 +59,14 @@ export interface MemberContext extends UploadSeams {
  * Returns the longest `keepMs` of all members, so that a member with a shorter one deletes nothing when it happens to lead. For a member
  * that has not sent its setting, the values that earlier leaders recorded in the bucket count.
  */
-export function longestKeepOf({ limits, replica, keeps }: MemberContext, notes: readonly EndNote[]): number {
-  return Math.max(limits.keepMs, ...replica.peers.map(({ id }) => keeps.get(id) ?? longestKeepMs(notes)));
+export function clusterKeepMs(
+  { limits, replica, keepMsByMember }: MemberContext,
+  notes: readonly LogEndNote[],
+): number {
+  return Math.max(limits.keepMs, ...replica.peers.map(({ id }) => keepMsByMember.get(id) ?? longestKeepMs(notes)));
 }
 
-export interface OwnLeadership {
+export interface LeadershipState {
   readonly term: number;
   /** A log index in this leader's term. Earlier leaders have uploaded only entries before it [U1]. */
   readonly firstIndex: number;
@@ -72,27 +75,27 @@ export interface OwnLeadership {
    */
   readonly writers: [string, ...string[]];
   /** True once the member is about to stop, or is deposed. The remaining entries are then uploaded without delay. */
-  isHurried: boolean;
+  isDraining: boolean;
   /** The last entry of this leadership, once it is over. */
   last: Moment | undefined;
   /**
    * The latest consistency check in which members differed. It is kept here, since a repair or the next check clears the replicated result.
    */
-  difference?: CheckRecord;
+  failedCheck?: CheckRecord;
 }
 
 /** The uploader's dependencies and state for one term as leader. */
 export interface LeaderContext extends MemberContext {
-  readonly attempts: Attempts;
-  readonly tasks: Tasks;
-  readonly leadership: OwnLeadership;
-  readonly report: Report;
+  readonly requests: RequestRunner;
+  readonly tasks: TaskRunner;
+  readonly leadership: LeadershipState;
+  readonly report: StatusReport;
   /** Schedules the periodic check of the bucket to run now. */
-  checkSoon(): void;
+  requestBucketCheck(): void;
   /** Reports that a cluster on cloned disks has written to the timeline, which ends all jobs. */
-  foundCopy(timeline: TimelineRecord): void;
+  onCloneDetected(timeline: TimelineRecord): void;
   /** Uploads a file, and retries until that succeeds. */
   put(file: SealedFile): Promise<void>;
   /** Flags the full backups of members that differ, according to the consistency checks among `entries`. Call it before uploading them. */
-  noteVerdicts(timeline: string, entries: readonly Entry[]): Promise<void>;
+  flagSuspectBackups(timeline: string, entries: readonly Entry[]): Promise<void>;
 }

@@ -10,32 +10,32 @@ import type { Timer } from '@quorate/io';
 import { type MemberId, NO_MEMBER } from '@quorate/raft';
 import { INITIAL_CLUSTER_VERSION, SINCE } from '@quorate/store/model/features';
 import { encodeReportFrame } from '@quorate/transport/wire';
-import type { DirectoryIds } from '@quorate/wal';
+import type { ClusterAndMemberIds } from '@quorate/wal';
 import type { BackupStatus } from '../common/options.js';
-import { Announcer } from './announcer.js';
+import { ProblemLogger } from './announcer.js';
 import { UploadBacklog } from './backlog.js';
-import type { MemberContext, UploadSeams } from './context.js';
+import type { MemberContext, UploadIo } from './context.js';
 import { destinationWarning } from './destination.js';
 import { savedUpload } from './last-seen.js';
 import { UPLOAD_LIMITS, type UploadLimits } from './limits.js';
 import { decodeProgress, type ProgressMessage, type UploadProgress } from './progress.js';
 import { Uploader } from './uploader.js';
 
-const BUSY_LOOKS = 4;
+const BUSY_POLLS_PER_PERIOD = 4;
 /** Polls per `pollMs` while a new leader waits for its first entry or its timeline to commit, or while the member stops. */
-const EAGER_LOOKS = 50;
-const SILENT_PERIODS_MAX = 3;
-const UNRESTORED =
+const URGENT_POLLS_PER_PERIOD = 50;
+const MISSED_PROGRESS_MESSAGES_MAX = 3;
+const NOTHING_RESTORED_WARNING =
   'nothing was restored, because the prefix held no backup, and the cluster began empty: unless this is its first start, see ' +
   'docs/operating/emergencies/everything-lost.md';
 /** Milliseconds for which the status warns that nothing was restored. The warning expires, because a cluster's first start gets it too. */
-const UNRESTORED_MS = 3_600_000;
+const NOTHING_RESTORED_WARNING_MS = 3_600_000;
 const OUT_OF_TIME = 'the shutdown timeout has passed';
 const NO_MAJORITY = 'only a leader with a majority can continue the backup';
 
-const NOTHING: UploadProgress = { state: 'starting', uploadedIndex: 0, logIndex: 0, settledIndex: 0 };
+const NO_PROGRESS: UploadProgress = { state: 'starting', uploadedIndex: 0, logIndex: 0, settledIndex: 0 };
 
-export interface ContinuousBackupOptions extends DirectoryIds {
+export interface ContinuousBackupOptions extends ClusterAndMemberIds {
   readonly url: string;
   /** Names the bucket and the prefix. Members with another destination cannot continue each other's files. */
   readonly destination: string;
@@ -49,80 +49,82 @@ export class ContinuousBackup {
   readonly #options: ContinuousBackupOptions;
   readonly #context: MemberContext;
   readonly #timer: Timer;
-  readonly #announcer: Announcer;
-  readonly #unrestoredUntilMs: number;
+  readonly #problemLogger: ProblemLogger;
+  readonly #warnNothingRestoredUntilMs: number;
   #uploader: Uploader | undefined;
   /** Id of the timeline to which `#uploader` and `#lastProgress` refer. */
   #timeline: string | undefined;
   /** The term in which this member leads. A member that is stopping, or has no successor, keeps its last one. */
   #term: number | undefined;
   /** The latest progress reported by a leader that has the same backup URL as this member. */
-  #known: UploadProgress | undefined;
+  #lastProgress: UploadProgress | undefined;
   /** The latest message of the present leader. */
-  #heard: ProgressMessage | undefined;
+  #leaderMessage: ProgressMessage | undefined;
   /** Monotonic time of the leader's latest message, or of the last change of leader. */
-  #heardMs: number;
-  #sent = { text: '', atMs: Number.NEGATIVE_INFINITY };
+  #leaderMessageAtMs: number;
+  #lastSentProgress = { text: '', atMs: Number.NEGATIVE_INFINITY };
   /** Monotonic time when this member last sent the present leader its `keepMs`. */
-  #repliedMs = Number.NEGATIVE_INFINITY;
+  #repliedAtMs = Number.NEGATIVE_INFINITY;
   /** Monotonic time when the progress was last saved in the data directory. */
-  #notedMs = Number.NEGATIVE_INFINITY;
-  #lookedIndex = 0;
+  #progressSavedAtMs = Number.NEGATIVE_INFINITY;
+  #appliedIndexAtLastPoll = 0;
   #isStopping = false;
-  #finished: (() => void) | undefined;
-  #isOver = false;
+  #onFinished: (() => void) | undefined;
+  #isStopped = false;
 
-  constructor(options: ContinuousBackupOptions, seams: UploadSeams, driver: Pick<Driver, 'replica' | 'requestTurn'>) {
+  constructor(options: ContinuousBackupOptions, io: UploadIo, driver: Pick<Driver, 'replica' | 'requestTurn'>) {
     const { replica } = driver;
     const limits = { ...UPLOAD_LIMITS, ...options.limits };
     this.#options = options;
     this.#context = {
-      ...seams,
+      ...io,
       replica,
       limits,
       destination: options.destination,
       ids: { clusterId: options.clusterId, memberId: options.memberId },
-      backlog: new UploadBacklog(replica, seams, limits),
-      keeps: new Map(),
+      backlog: new UploadBacklog(replica, io, limits),
+      keepMsByMember: new Map(),
       counts: { uploads: 0, uploadedBytes: 0, errors: 0, gaps: 0 },
       start: { index: replica.state.appliedIndex, timeline: replica.state.directory.timeline?.id },
       propose: (data) => {
         if (replica.raft.term !== this.#term || replica.hasHalted) return;
         if (replica.raft.propose(data).accepted) driver.requestTurn();
-        this.#lookSoon();
+        this.#pollSoon();
       },
-      changed: () => this.#lookSoon(),
+      changed: () => this.#pollSoon(),
     };
-    this.#announcer = new Announcer(seams, limits.slowPeriodMs);
+    this.#problemLogger = new ProblemLogger(io, limits.slowPeriodMs);
     this.#timeline = replica.state.directory.timeline?.id;
-    this.#heardMs = seams.clock.nowMs();
-    this.#unrestoredUntilMs = options.isUnrestored ? this.#heardMs + UNRESTORED_MS : Number.NEGATIVE_INFINITY;
-    if (options.isUnrestored) seams.trace.event('backup-warning', { warning: UNRESTORED });
-    this.#timer = seams.loop.timer(() => this.#look());
+    this.#leaderMessageAtMs = io.clock.nowMs();
+    this.#warnNothingRestoredUntilMs = options.isUnrestored
+      ? this.#leaderMessageAtMs + NOTHING_RESTORED_WARNING_MS
+      : Number.NEGATIVE_INFINITY;
+    if (options.isUnrestored) io.trace.event('backup-warning', { warning: NOTHING_RESTORED_WARNING });
+    this.#timer = io.loop.timer(() => this.#poll());
     replica.window.neededFrom = 0;
-    replica.beforeDate(() => void this.#context.backlog.mark());
+    replica.beforeDate(() => void this.#context.backlog.addTimeMark());
     this.leaderChanged(replica.raft.leader);
   }
 
   /** Call this before the member applies any entry of the new leader. */
   leaderChanged(leader: MemberId): void {
     const { replica, clock, backlog } = this.#context;
-    this.#heard = undefined;
-    this.#repliedMs = Number.NEGATIVE_INFINITY;
-    this.#heardMs = clock.nowMs();
+    this.#leaderMessage = undefined;
+    this.#repliedAtMs = Number.NEGATIVE_INFINITY;
+    this.#leaderMessageAtMs = clock.nowMs();
     if (leader === this.#options.memberId) {
       if (replica.raft.term !== this.#term) this.#dropUploader();
       this.#term = replica.raft.term;
     } else if ((this.#isStopping || leader === NO_MEMBER) && this.#mayUpload) {
       // A deposed leader still uploads its own entries, because it may get no successor, as when the members are stopped one by one.
-      this.#currentUploader().endAt(backlog.mark());
+      this.#currentUploader().endAt(backlog.addTimeMark());
     } else {
-      this.#resign();
+      this.#stopLeading();
     }
-    this.#lookSoon();
+    this.#pollSoon();
   }
 
-  #resign(): void {
+  #stopLeading(): void {
     this.#dropUploader();
     this.#term = undefined;
   }
@@ -131,24 +133,25 @@ export class ContinuousBackup {
    * Handles another member's progress message. Content that this release cannot read is ignored, because the connection also carries Raft.
    */
   receive(from: MemberId, frame: Uint8Array): void {
-    const { replica, clock, backlog, keeps, limits } = this.#context;
+    const { replica, clock, backlog, keepMsByMember, limits } = this.#context;
     const message = decodeProgress(frame.subarray(1));
-    if (message === undefined || this.#isOver) return;
-    keeps.set(from, message.keepMs);
+    if (message === undefined || this.#isStopped) return;
+    keepMsByMember.set(from, message.keepMs);
     if (from !== replica.raft.leader) {
-      if (message.noted && message.destination === this.#options.destination) this.#uploader?.hear(message.noted);
+      if (message.noted && message.destination === this.#options.destination)
+        this.#uploader?.onFollowerReport(message.noted);
       return;
     }
-    if (clock.nowMs() - this.#repliedMs >= limits.progressMs) {
-      this.#repliedMs = clock.nowMs();
-      this.#sendTo(from, { ...NOTHING, noted: savedUpload(this.#context.lastSeen?.seen) });
+    if (clock.nowMs() - this.#repliedAtMs >= limits.progressMs) {
+      this.#repliedAtMs = clock.nowMs();
+      this.#sendTo(from, { ...NO_PROGRESS, noted: savedUpload(this.#context.lastSeen?.seen) });
     }
-    this.#heard = message;
-    this.#heardMs = clock.nowMs();
-    this.#followTimeline();
+    this.#leaderMessage = message;
+    this.#leaderMessageAtMs = clock.nowMs();
+    this.#handleTimelineChange();
     if (message.destination !== this.#options.destination || message.timeline !== this.#timeline) return;
-    this.#known = message;
-    backlog.settle(message.settledIndex);
+    this.#lastProgress = message;
+    backlog.setBackedUpIndex(message.settledIndex);
   }
 
   status(): BackupStatus {
@@ -159,7 +162,11 @@ export class ContinuousBackup {
     // since.
     const own = this.#uploader === undefined && destinationWarning(this.#context, earliestMs);
     const isNew = own && progress.warning?.includes(own) !== true;
-    const warnings = [progress.warning, isNew && own, clock.nowMs() < this.#unrestoredUntilMs && UNRESTORED];
+    const warnings = [
+      progress.warning,
+      isNew && own,
+      clock.nowMs() < this.#warnNothingRestoredUntilMs && NOTHING_RESTORED_WARNING,
+    ];
     const warning = warnings.filter(Boolean).join('; ') || undefined;
     const pendingMs = Math.max(backlog.pendingMs, this.#uploader?.unrestorableMs ?? 0);
     const dates = { lastUploadMs, lastFullMs, earliestMs, verifiedMs };
@@ -186,78 +193,83 @@ export class ContinuousBackup {
   /** Call this before the member hands over its leadership, so that it still uploads the entries of its own term. */
   beginStop(): void {
     this.#isStopping = true;
-    this.#lookSoon();
+    this.#pollSoon();
   }
 
   /** Calls `finished` once this member has uploaded all that it can. The caller sets the time limit, and then calls stop(). */
   finish(finished: () => void): void {
-    this.#finished = finished;
-    this.#look();
+    this.#onFinished = finished;
+    this.#poll();
   }
 
   stop(): void {
-    if (this.#isOver) return;
+    if (this.#isStopped) return;
     const { trace, replica } = this.#context;
     const { problem, pendingMs } = this.status();
     const uploader = this.#uploader;
-    const isOwed = replica.raft.role === 'leader' || uploader?.isComplete === false;
-    if (this.#isStopping && isOwed && (pendingMs > 0 || uploader?.hasSeenFull === false)) {
+    const shouldHaveUploaded = replica.raft.role === 'leader' || uploader?.isComplete === false;
+    if (this.#isStopping && shouldHaveUploaded && (pendingMs > 0 || uploader?.hasSeenFullBackup === false)) {
       const reason = uploader?.isFinished === false ? OUT_OF_TIME : NO_MAJORITY;
       trace.event('backup-incomplete', { pendingMs, problem: problem ?? reason });
     }
-    this.#isOver = true;
+    this.#isStopped = true;
     this.#timer.stop();
     this.#dropUploader();
-    this.#finished?.();
+    this.#onFinished?.();
   }
 
   // ---- polling ---------------------------------------------------------------------------------------------------
 
-  #lookSoon(): void {
-    if (!this.#isOver) this.#timer.start(0);
+  #pollSoon(): void {
+    if (!this.#isStopped) this.#timer.start(0);
   }
 
-  #look(): void {
+  #poll(): void {
     const { replica, backlog } = this.#context;
-    if (this.#isOver || replica.hasHalted) return this.stop();
-    backlog.look();
-    this.#followTimeline();
+    if (this.#isStopped || replica.hasHalted) return this.stop();
+    backlog.poll();
+    this.#handleTimelineChange();
     if (this.#mayUpload) {
       const uploader = this.#currentUploader();
       const isDeposed = replica.raft.role !== 'leader' && !this.#isStopping;
-      if (this.#finished !== undefined || isDeposed) uploader.hurry();
+      if (this.#onFinished !== undefined || isDeposed) uploader.drain();
       uploader.poll();
-      if (isDeposed && uploader.isFinished && uploader.isComplete) this.#resign();
+      if (isDeposed && uploader.isFinished && uploader.isComplete) this.#stopLeading();
     }
     const progress = this.#progress;
     // A cluster without a timeline has no backup yet. It will start with a full backup, so no applied entry needs to be kept.
     const logIndex = this.#timeline === undefined ? replica.state.appliedIndex : progress.logIndex;
     replica.window.neededFrom = logIndex;
-    backlog.dropMarks(logIndex);
-    if (this.#uploader !== undefined) this.#send(progress);
+    backlog.dropTimeMarks(logIndex);
+    if (this.#uploader !== undefined) this.#broadcastProgress(progress);
     // A follower logs only the problems that it has found itself. The leader logs its own.
-    this.#announcer.look(this.#uploader === undefined ? (this.#ownFinding ?? NOTHING) : progress);
-    this.#note(progress, (this.#uploader?.isFinished ?? !this.#awaitsOwnEntries) ? this.#finished : undefined);
-    this.#timer.start(this.#pauseMs(progress));
-    this.#lookedIndex = replica.state.appliedIndex;
+    this.#problemLogger.update(this.#uploader === undefined ? (this.#localProblem ?? NO_PROGRESS) : progress);
+    this.#saveProgress(
+      progress,
+      (this.#uploader?.isFinished ?? !this.#awaitsOwnEntries) ? this.#onFinished : undefined,
+    );
+    this.#timer.start(this.#pollDelayMs(progress));
+    this.#appliedIndexAtLastPoll = replica.state.appliedIndex;
   }
 
   /** Saves the progress in the data directory from time to time, and before `finished` is called. */
-  #note({ timeline, uploadedIndex, writer }: UploadProgress, finished: (() => void) | undefined): void {
+  #saveProgress({ timeline, uploadedIndex, writer }: UploadProgress, finished: (() => void) | undefined): void {
     const { lastSeen, clock, limits } = this.#context;
     if (lastSeen === undefined) return finished?.();
-    if (finished === undefined && (uploadedIndex === 0 || clock.nowMs() - this.#notedMs < limits.progressMs)) return;
-    this.#notedMs = clock.nowMs();
+    if (finished === undefined && (uploadedIndex === 0 || clock.nowMs() - this.#progressSavedAtMs < limits.progressMs))
+      return;
+    this.#progressSavedAtMs = clock.nowMs();
     void lastSeen.write(uploadedIndex === 0 ? {} : { timeline, uploadedIndex, writer }).then(finished);
   }
 
-  #pauseMs({ state }: UploadProgress): number {
+  #pollDelayMs({ state }: UploadProgress): number {
     const { replica, limits } = this.#context;
-    const periodMs = Math.min(limits.lookMs, limits.intervalMs);
+    const periodMs = Math.min(limits.pollMs, limits.intervalMs);
     const isStarting = this.#uploader !== undefined && this.#timeline === undefined && state === 'starting';
-    if (isStarting || this.#awaitsOwnEntries || this.#finished !== undefined) return periodMs / EAGER_LOOKS;
-    const isBusy = replica.state.appliedIndex !== this.#lookedIndex || this.#context.backlog.pendingMs > 0;
-    return isBusy ? periodMs / BUSY_LOOKS : periodMs;
+    if (isStarting || this.#awaitsOwnEntries || this.#onFinished !== undefined)
+      return periodMs / URGENT_POLLS_PER_PERIOD;
+    const isBusy = replica.state.appliedIndex !== this.#appliedIndexAtLastPoll || this.#context.backlog.pendingMs > 0;
+    return isBusy ? periodMs / BUSY_POLLS_PER_PERIOD : periodMs;
   }
 
   /** Whether the member leads, and has yet to apply its first entry or to raise the version of a new cluster. */
@@ -277,25 +289,25 @@ export class ContinuousBackup {
   }
 
   #currentUploader(): Uploader {
-    this.#followTimeline();
-    this.#uploader ??= new Uploader(this.#context, this.#known);
+    this.#handleTimelineChange();
+    this.#uploader ??= new Uploader(this.#context, this.#lastProgress);
     return this.#uploader;
   }
 
   #dropUploader(): void {
-    this.#known = this.#uploader?.progress ?? this.#known;
+    this.#lastProgress = this.#uploader?.progress ?? this.#lastProgress;
     this.#uploader?.end();
     this.#uploader = undefined;
   }
 
-  #followTimeline(): void {
+  #handleTimelineChange(): void {
     const { replica, trace } = this.#context;
     const { timeline } = replica.state.directory;
     if (timeline?.id === this.#timeline) return;
     const isFork = this.#timeline !== undefined && timeline?.parent?.id === this.#timeline;
     this.#dropUploader();
     if (replica.raft.role !== 'leader') this.#term = undefined;
-    this.#known = undefined;
+    this.#lastProgress = undefined;
     this.#timeline = timeline?.id;
     if (timeline === undefined) return;
     trace.event(isFork ? 'backup-forked' : 'backup-timeline', { timeline: timeline.id, parent: timeline.parent?.id });
@@ -304,14 +316,14 @@ export class ContinuousBackup {
   // ---- progress --------------------------------------------------------------------------------------------------
 
   get #progress(): UploadProgress {
-    return this.#uploader?.progress ?? { ...(this.#known ?? NOTHING), ...this.#ownFinding };
+    return this.#uploader?.progress ?? { ...(this.#lastProgress ?? NO_PROGRESS), ...this.#localProblem };
   }
 
   /** A problem that this member detects itself: the cluster version is too low, or the leader is silent or has other backup settings. */
-  get #ownFinding(): Pick<UploadProgress, 'state' | 'problem' | 'warning'> | undefined {
+  get #localProblem(): Pick<UploadProgress, 'state' | 'problem' | 'warning'> | undefined {
     const { replica, clock, limits, archive } = this.#context;
     const { state, raft } = replica;
-    const isSilent = clock.nowMs() - this.#heardMs > SILENT_PERIODS_MAX * limits.progressMs;
+    const isSilent = clock.nowMs() - this.#leaderMessageAtMs > MISSED_PROGRESS_MESSAGES_MAX * limits.progressMs;
     const { clusterVersion } = state.store;
     if (clusterVersion < SINCE.continuousBackup) {
       const problem = `backups need cluster version ${SINCE.continuousBackup}, and the cluster is at ${clusterVersion}: upgrade all members, and remove a limit on the version`;
@@ -322,31 +334,31 @@ export class ContinuousBackup {
     if (leader === undefined || this.#term !== undefined) return undefined;
     if (isSilent)
       return { state: 'failing', problem: `the leader ${leader} uploads nothing: give it the same backup settings` };
-    const heard = this.#heard;
-    if (heard === undefined) return undefined;
-    if (heard.destination !== this.#options.destination) {
+    const leaderMessage = this.#leaderMessage;
+    if (leaderMessage === undefined) return undefined;
+    if (leaderMessage.destination !== this.#options.destination) {
       return {
         state: 'failing',
-        problem: `the leader ${leader} uploads to ${heard.destination}: give all members the same settings`,
+        problem: `the leader ${leader} uploads to ${leaderMessage.destination}: give all members the same settings`,
       };
     }
-    if (heard.keyId === archive.keyId || heard.problem !== undefined) return undefined;
-    if (heard.keyId === undefined)
+    if (leaderMessage.keyId === archive.keyId || leaderMessage.problem !== undefined) return undefined;
+    if (leaderMessage.keyId === undefined)
       return { state: 'failing', problem: `the leader ${leader} uploads without encryption: give it the key file` };
     const warning =
       archive.keyId === undefined
         ? `the leader ${leader} encrypts, and a member without the key file uploads nothing while it leads`
         : `the leader ${leader} encrypts with another key: a restore needs both keys`;
-    return { state: heard.state, warning };
+    return { state: leaderMessage.state, warning };
   }
 
-  #send(progress: UploadProgress): void {
+  #broadcastProgress(progress: UploadProgress): void {
     const { replica, clock, limits } = this.#context;
     if (replica.raft.role !== 'leader') return;
     const text = JSON.stringify(progress);
     const nowMs = clock.nowMs();
-    if (text === this.#sent.text && nowMs - this.#sent.atMs < limits.progressMs) return;
-    this.#sent = { text, atMs: nowMs };
+    if (text === this.#lastSentProgress.text && nowMs - this.#lastSentProgress.atMs < limits.progressMs) return;
+    this.#lastSentProgress = { text, atMs: nowMs };
     for (const { id } of replica.peers) this.#sendTo(id, progress);
   }
 

@@ -5,76 +5,78 @@
 
 import { encodePublication } from '@quorate/core';
 import { SINCE } from '@quorate/store/model/features';
-import { orFault } from '../common/errors.js';
+import { catchArchiveError } from '../common/errors.js';
 import type { Timeline } from '../read/catalog.js';
-import { isFinished, listFulls } from '../read/fulls.js';
-import { holdsUpload, type Upload } from '../read/ownership.js';
+import { isFinished, listFullBackups } from '../read/fulls.js';
+import { containsUpload, type UploadPosition } from '../read/ownership.js';
 import type { LeaderContext, MemberContext } from './context.js';
 
 /**
  * Checks that the bucket has the entries that this member knows to be uploaded. After a restore or `--force-new-cluster`, those are the
- * entries of the timeline that the cluster has left. ensureRecord() handles a timeline that is missing altogether.
+ * entries of the timeline that the cluster has left. ensureTimelineRecord() handles a timeline that is missing altogether.
  */
 export async function checkForOlderBackup(context: LeaderContext): Promise<void> {
-  const { replica, archive, attempts, lastSeen, report, start } = context;
+  const { replica, archive, requests, lastSeen, report, start } = context;
   const { directory } = replica.state;
   const id = directory.branchAt(0)?.id;
   const { timeline, uploadedIndex = 0 } = lastSeen?.seen ?? {};
   const index = Math.max(report.uploadedIndex, timeline === id ? uploadedIndex : 0);
   if (id === undefined || index === 0) return;
-  start.wasShort ||= await attempts.repeated(async (signal) => {
-    if (await holdsUpload(archive, { timeline: id, index }, signal)) return false;
-    return directory.timeline === undefined || (await orFault(archive.readTimeline(id, signal))) !== undefined;
+  start.hasFoundStaleBackup ||= await requests.retry(async (signal) => {
+    if (await containsUpload(archive, { timeline: id, index }, signal)) return false;
+    return (
+      directory.timeline === undefined || (await catchArchiveError(archive.readTimeline(id, signal))) !== undefined
+    );
   });
 }
 
-export class Destination {
+export class DestinationMonitor {
   readonly #context: LeaderContext;
   /** The cluster version at which the backup directory's generation number was last published. 0 makes the next poll check it again. */
   #publishedVersion = 0;
   /** The highest upload by an earlier leader that a follower has reported. A leader with a new disk has no such record of its own. */
-  #heard: Upload | undefined;
-  #checkedIndex = 0;
+  #reportedUpload: UploadPosition | undefined;
+  #checkedUploadIndex = 0;
 
   constructor(context: LeaderContext) {
     this.#context = context;
   }
 
-  hear(saved: Upload): void {
+  onFollowerReport(saved: UploadPosition): void {
     const { replica, leadership } = this.#context;
     const isEarlier = saved.timeline === replica.state.directory.timeline?.id && saved.index < leadership.firstIndex;
-    if (isEarlier && saved.index > (this.#heard?.index ?? 0)) this.#heard = saved;
+    if (isEarlier && saved.index > (this.#reportedUpload?.index ?? 0)) this.#reportedUpload = saved;
   }
 
   /** Starts the checks that are due. `foundIndex` is the timeline's last index in the bucket when this leader took over. */
   poll(foundIndex: number): void {
     const { tasks, replica } = this.#context;
-    const heard = this.#heard;
+    const reported = this.#reportedUpload;
     if (this.#publishedVersion < replica.state.store.clusterVersion)
       tasks.start('destination', () => this.#publishGeneration());
-    if (heard !== undefined && heard.index > Math.max(foundIndex, this.#checkedIndex))
-      tasks.start('destination', () => this.#checkHeard(heard, foundIndex));
+    if (reported !== undefined && reported.index > Math.max(foundIndex, this.#checkedUploadIndex))
+      tasks.start('destination', () => this.#checkReportedUpload(reported, foundIndex));
   }
 
-  listed({ earliest }: Timeline): void {
+  onListing({ earliest }: Timeline): void {
     const { start, report } = this.#context;
     // Files from before the backup went missing show that its disk is mounted again. The warning ends for good, as retention will delete
     // them.
-    if ((earliest?.timeMs ?? Infinity) < (start.missedMs ?? 0)) start.missedMs = undefined;
+    if ((earliest?.timeMs ?? Infinity) < (start.foundMissingAtMs ?? 0)) start.foundMissingAtMs = undefined;
     report.warn('destination', destinationWarning(this.#context));
     this.#publishedVersion = 0;
   }
 
-  async #checkHeard(heard: Upload, foundIndex: number): Promise<void> {
-    const { archive, attempts, start, report } = this.#context;
-    this.#checkedIndex = heard.index;
-    start.wasShort ||= await attempts.repeated(async (signal) => {
-      if (await holdsUpload(archive, heard, signal)) return false;
+  async #checkReportedUpload(reported: UploadPosition, foundIndex: number): Promise<void> {
+    const { archive, requests, start, report } = this.#context;
+    this.#checkedUploadIndex = reported.index;
+    start.hasFoundStaleBackup ||= await requests.retry(async (signal) => {
+      if (await containsUpload(archive, reported, signal)) return false;
       // A timeline that was missing altogether has its own warning, which ends when the files are back.
-      if (foundIndex === 0) return start.missedMs === undefined;
+      if (foundIndex === 0) return start.foundMissingAtMs === undefined;
       // Retention may have deleted the file while the follower was down.
-      const oldest = (await listFulls(archive, heard.timeline, signal)).find(isFinished);
-      return oldest !== undefined && oldest.index < heard.index;
+      const oldest = (await listFullBackups(archive, reported.timeline, signal)).find(isFinished);
+      return oldest !== undefined && oldest.index < reported.index;
     });
     report.warn('destination', destinationWarning(this.#context));
   }
@@ -84,9 +86,9 @@ export class Destination {
    * URL.
    */
   async #publishGeneration(): Promise<void> {
-    const { replica, archive, attempts, lastSeen, destination: url } = this.#context;
+    const { replica, archive, requests, lastSeen, destination: url } = this.#context;
     this.#publishedVersion = replica.state.store.clusterVersion;
-    const generation = await attempts.repeated(async (signal) => archive.bucket.claim?.(signal));
+    const generation = await requests.retry(async (signal) => archive.bucket.raiseGeneration?.(signal));
     if (generation === undefined) return;
     const { directory, store } = replica.state;
     const isKnown = directory.places.some((one) => one.url === url && one.generation === generation);
@@ -98,10 +100,10 @@ export class Destination {
 
 /** Returns a warning if the member has found the backup stale, or has found it missing and the older files have not come back. */
 export function destinationWarning({ start, replica, ids }: MemberContext, earliestMs?: number): string | undefined {
-  const { missedMs, wasShort } = start;
+  const { foundMissingAtMs, hasFoundStaleBackup } = start;
   const name = replica.state.directory.get(ids.memberId)?.name ?? 'this member';
-  if (missedMs !== undefined && (earliestMs ?? Infinity) >= missedMs)
+  if (foundMissingAtMs !== undefined && (earliestMs ?? Infinity) >= foundMissingAtMs)
     return `the prefix lacked this cluster's backup, so the leader started a new one: mount the backup's disk, or restart ${name} if the URL is new`;
-  if (wasShort !== true) return undefined;
+  if (hasFoundStaleBackup !== true) return undefined;
   return `the backup lacked files that were uploaded before, so ${name} or an earlier leader may write to an older copy: compare all members' mounts or S3 endpoints, and then restart ${name}`;
 }

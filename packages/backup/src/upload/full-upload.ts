@@ -9,8 +9,8 @@ import { createHash } from 'node:crypto';
 import { type FrozenState, SNAPSHOT_SLICE_BYTES } from '@quorate/core';
 import { SnapshotFramer } from '@quorate/wal';
 import type { Moment } from '../common/moment.js';
-import type { FullRef } from '../format/names.js';
-import type { FullRecord, LeadershipRecord, PartRecord, TimelineRecord } from '../format/records.js';
+import type { FullBackupRef } from '../format/names.js';
+import type { LeadershipRecord, Manifest, PartRecord, TimelineRecord } from '../format/records.js';
 import { invariant } from './attempts.js';
 import type { LeaderContext } from './context.js';
 
@@ -23,24 +23,37 @@ const SLICE_PAUSE_MS = 3;
  * Uploads the current state, which is at `moment`. Rejects if the frozen state holds too much memory, or the member's state becomes
  * suspect. The manifest comes last, so restores ignore an unfinished backup [U4], and retention removes its parts.
  */
-export async function uploadFull(
+export async function uploadFullBackup(
   context: LeaderContext,
   timeline: TimelineRecord,
   { writer, leadership }: { readonly writer: string; readonly leadership: LeadershipRecord },
   moment: Moment,
-): Promise<FullRecord> {
+): Promise<Manifest> {
   const { replica, archive } = context;
   const { clusterVersion } = replica.state.store;
   const state = replica.freeze();
   try {
     invariant(state.metadata.index === moment.index, '[U4] a full would hold another state than its name says');
-    const parts = new Parts(context, { timeline: timeline.id, writer, index: moment.index }, state.bytesEstimate);
+    const parts = new PartUploader(
+      context,
+      { timeline: timeline.id, writer, index: moment.index },
+      state.bytesEstimate,
+    );
     const stateHash = await serialise(context, state, parts);
     if (stateHash === undefined || replica.quarantine.isStateSuspect)
       throw new Error('a full backup was abandoned, because it took too long or its state came into doubt');
     const { term } = state.metadata;
-    const record = { ...moment, timeline, writer, leadership, term, clusterVersion, stateHash, parts: parts.stored };
-    await context.put(await archive.sealDone(record));
+    const record = {
+      ...moment,
+      timeline,
+      writer,
+      leadership,
+      term,
+      clusterVersion,
+      stateHash,
+      parts: parts.uploadedParts,
+    };
+    await context.put(await archive.sealManifest(record));
     return record;
   } finally {
     state.release();
@@ -49,9 +62,9 @@ export async function uploadFull(
 
 /** Writes the state to `parts`, and returns its hash. Returns undefined if the store has dropped the frozen state to free memory. */
 async function serialise(
-  { platform, ids, attempts }: LeaderContext,
+  { platform, ids, requests }: LeaderContext,
   state: FrozenState,
-  parts: Parts,
+  parts: PartUploader,
 ): Promise<string | undefined> {
   const view = { isAborted: false };
   state.allowAbort(() => {
@@ -72,20 +85,20 @@ async function serialise(
     }
     hash.update(slice);
     for (const block of framer.blocks(slice)) await parts.add(block);
-    await attempts.sleep(SLICE_PAUSE_MS);
+    await requests.sleep(SLICE_PAUSE_MS);
   }
   return undefined;
 }
 
 /** Cuts a stream into parts, and uploads each part when it is filled. */
-class Parts {
-  readonly stored: PartRecord[] = [];
+class PartUploader {
+  readonly uploadedParts: PartRecord[] = [];
   readonly #context: LeaderContext;
-  readonly #full: FullRef;
+  readonly #full: FullBackupRef;
   readonly #buffer: Uint8Array;
   #usedBytes = 0;
 
-  constructor(context: LeaderContext, full: FullRef, bytesEstimate: number) {
+  constructor(context: LeaderContext, full: FullBackupRef, bytesEstimate: number) {
     this.#context = context;
     this.#full = full;
     this.#buffer = context.platform.allocate(Math.min(context.limits.partBytes, bytesEstimate + SNAPSHOT_SLICE_BYTES));
@@ -104,9 +117,9 @@ class Parts {
   async flush(): Promise<void> {
     if (this.#usedBytes === 0) return;
     const content = this.#buffer.subarray(0, this.#usedBytes);
-    const file = await this.#context.archive.sealPart(this.#full, this.stored.length, content);
+    const file = await this.#context.archive.sealPart(this.#full, this.uploadedParts.length, content);
     await this.#context.put(file);
-    this.stored.push({ sha256: file.sha256, contentBytes: file.contentBytes });
+    this.uploadedParts.push({ sha256: file.sha256, contentBytes: file.contentBytes });
     this.#usedBytes = 0;
   }
 }

@@ -5,12 +5,12 @@
 import { readFileSync } from 'node:fs';
 import { rename, writeFile } from 'node:fs/promises';
 import path from 'node:path';
-import { isInteger, isText, type JsonShape, shaped } from '@quorate/core';
-import type { Upload } from '../read/ownership.js';
+import { isInteger, isText, type JsonShape, parseWithShape } from '@quorate/core';
+import type { UploadPosition } from '../read/ownership.js';
 
-const FILE = 'backup-place';
+const FILE_NAME = 'backup-place';
 
-export interface Seen {
+export interface SavedProgress {
   /**
    * The backup directory's generation number, for when the replicated one is missing: below cluster version 7, and after a restore. 0 says
    * only that the directory was used.
@@ -21,13 +21,17 @@ export interface Seen {
   readonly writer?: string | undefined;
 }
 
-export function savedUpload({ timeline, uploadedIndex: index, writer }: Seen = {}): Upload | undefined {
+export function savedUpload({
+  timeline,
+  uploadedIndex: index,
+  writer,
+}: SavedProgress = {}): UploadPosition | undefined {
   return timeline && index && writer ? { timeline, index, writer } : undefined;
 }
 
-type Noted = Seen & { readonly url: string };
+type ProgressFileContent = SavedProgress & { readonly url: string };
 
-const NOTED: JsonShape<Noted> = {
+const CONTENT_SHAPE: JsonShape<ProgressFileContent> = {
   url: isText,
   generation: [isInteger],
   timeline: [isText],
@@ -35,33 +39,33 @@ const NOTED: JsonShape<Noted> = {
   writer: [isText],
 };
 
-export class LastSeen {
+export class ProgressFile {
   readonly #file: string;
-  #noted: Noted;
-  #saved: Promise<void> = Promise.resolve();
+  #content: ProgressFileContent;
+  #pendingWrite: Promise<void> = Promise.resolve();
 
   constructor(dataDirectory: string, url: string) {
-    this.#file = path.join(dataDirectory, FILE);
-    this.#noted = { url: url.replace(/\/+$/, '') };
+    this.#file = path.join(dataDirectory, FILE_NAME);
+    this.#content = { url: url.replace(/\/+$/, '') };
     try {
-      const stored = shaped(readFileSync(this.#file), NOTED);
-      if (stored?.url === this.#noted.url) this.#noted = stored;
+      const stored = parseWithShape(readFileSync(this.#file), CONTENT_SHAPE);
+      if (stored?.url === this.#content.url) this.#content = stored;
     } catch {
       // The member has seen no backup yet.
     }
   }
 
-  get seen(): Seen {
-    return this.#noted;
+  get seen(): SavedProgress {
+    return this.#content;
   }
 
   /** Never rejects, because a full data disk must not stop the backup. */
-  write(seen: Seen): Promise<void> {
-    const before = JSON.stringify(this.#noted);
-    this.#noted = { ...this.#noted, ...seen };
-    const text = JSON.stringify(this.#noted);
-    if (text !== before) this.#saved = this.#saved.then(() => this.#save(text)).catch(() => {});
-    return this.#saved;
+  write(seen: SavedProgress): Promise<void> {
+    const before = JSON.stringify(this.#content);
+    this.#content = { ...this.#content, ...seen };
+    const text = JSON.stringify(this.#content);
+    if (text !== before) this.#pendingWrite = this.#pendingWrite.then(() => this.#save(text)).catch(() => {});
+    return this.#pendingWrite;
   }
 
   async #save(text: string): Promise<void> {

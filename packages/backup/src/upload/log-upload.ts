@@ -10,10 +10,10 @@ import type { LeaderContext } from './context.js';
 /** Bytes of entries to copy before yielding to the event loop. A small entry counts as ENTRY_BYTES_MIN. */
 const SLICE_BYTES = 1024 * 1024;
 /** Maximum number of entries that a leader uploads again when it cannot decrypt the last log file. */
-const REPEATED_MAX = 10_000;
+const REUPLOADED_ENTRIES_MAX = 10_000;
 
 /** The end of the log in the bucket. */
-export interface UploadedEnd extends Pick<Moment, 'index' | 'timeMs'> {
+export interface UploadedLogEnd extends Pick<Moment, 'index' | 'timeMs'> {
   /** The log file that ends at `index`. Undefined if the log starts here, after a full backup. */
   readonly file?: LogLink | undefined;
 }
@@ -21,49 +21,49 @@ export interface UploadedEnd extends Pick<Moment, 'index' | 'timeMs'> {
 export class LogUpload {
   readonly #context: LeaderContext;
   readonly #timeline: string;
-  #end: UploadedEnd;
-  #begunMs = Number.NEGATIVE_INFINITY;
+  #end: UploadedLogEnd;
+  #lastUploadStartMs = Number.NEGATIVE_INFINITY;
   /** The Raft log's `appendedBytes` counter when the uploads last caught up with it. */
-  #takenBytes: number;
+  #logBytesAtCatchUp: number;
   /** Bytes of entries uploaded so far. */
   bytes = 0;
 
-  constructor(context: LeaderContext, timeline: string, end: UploadedEnd) {
+  constructor(context: LeaderContext, timeline: string, end: UploadedLogEnd) {
     this.#context = context;
     this.#timeline = timeline;
     this.#end = end;
-    this.#takenBytes = context.replica.window.appendedBytes;
+    this.#logBytesAtCatchUp = context.replica.window.appendedBytes;
   }
 
-  get end(): UploadedEnd {
+  get end(): UploadedLogEnd {
     return this.#end;
   }
 
   /** Whether it is time for the next log file, provided that there are new entries. */
   get isDue(): boolean {
     const { replica, backlog, limits, clock } = this.#context;
-    if (replica.window.appendedBytes - this.#takenBytes >= limits.fileBytes) return true;
+    if (replica.window.appendedBytes - this.#logBytesAtCatchUp >= limits.fileBytes) return true;
     const waitMs = backlog.hasWritesAfter(this.#end.index) ? 0 : limits.slowPeriodMs;
     // The allowance keeps a poll that comes a little early from delaying the file until the next poll.
-    const allowanceMs = Math.min(limits.lookMs, limits.intervalMs) / 8;
-    return clock.nowMs() - this.#begunMs + allowanceMs >= Math.max(waitMs, limits.intervalMs);
+    const allowanceMs = Math.min(limits.pollMs, limits.intervalMs) / 8;
+    return clock.nowMs() - this.#lastUploadStartMs + allowanceMs >= Math.max(waitMs, limits.intervalMs);
   }
 
   /** Uploads the next log file, with as many applied entries as fit. Returns false if the entries are no longer in memory. */
   async upload(): Promise<boolean> {
     const { replica, archive, clock, backlog, leadership } = this.#context;
-    const last = leadership.last ?? backlog.mark();
+    const last = leadership.last ?? backlog.addTimeMark();
     const [writer] = leadership.writers;
     const { appendedBytes } = replica.window;
     const { clusterVersion } = replica.state.store;
-    this.#begunMs = clock.nowMs();
-    const content = await this.#gather(last);
+    this.#lastUploadStartMs = clock.nowMs();
+    const content = await this.#collectEntries(last);
     const mark = content?.marks.at(-1);
     if (content === undefined || mark === undefined) return false;
     invariant(content.entries[0]?.index === this.#end.index + 1, '[U1] a log file would not continue the one before');
     invariant(mark.index <= replica.state.appliedIndex, '[U1] a log file would hold an entry that is not applied');
     invariant((content.entries.at(-1)?.term ?? 0) <= leadership.term, '[U1] a log file would hold a later term');
-    await this.#context.noteVerdicts(this.#timeline, content.entries);
+    await this.#context.flagSuspectBackups(this.#timeline, content.entries);
     const previous = this.#end.file;
     const file = await archive.sealLog(this.#timeline, writer, { clusterVersion, previous, ...content });
     // This frees the entries' memory before the put, which may take hours.
@@ -71,18 +71,18 @@ export class LogUpload {
     await this.#context.put(file);
     this.#end = { index: mark.index, timeMs: mark.timeMs, file: { name: file.name, sha256: file.sha256 } };
     this.bytes += file.contentBytes;
-    if (mark.index === last.index) this.#takenBytes = appendedBytes;
-    else this.#begunMs = Number.NEGATIVE_INFINITY;
+    if (mark.index === last.index) this.#logBytesAtCatchUp = appendedBytes;
+    else this.#lastUploadStartMs = Number.NEGATIVE_INFINITY;
     return true;
   }
 
-  async #gather(last: Moment): Promise<{ entries: Entry[]; marks: Moment[] } | undefined> {
-    const { replica, backlog, attempts, limits } = this.#context;
+  async #collectEntries(last: Moment): Promise<{ entries: Entry[]; marks: Moment[] } | undefined> {
+    const { replica, backlog, requests, limits } = this.#context;
     const entries: Entry[] = [];
     const marks: Moment[] = [];
     let next = this.#end.index + 1;
     let bytes = 0;
-    for (const mark of backlog.marksWithin(this.#end.index, last)) {
+    for (const mark of backlog.timeMarksBetween(this.#end.index, last)) {
       if (bytes >= limits.fileBytes || mark.index - this.#end.index > LOG_ENTRIES_MAX) break;
       while (next <= mark.index) {
         if (!isInMemory(replica, next)) return undefined;
@@ -92,7 +92,7 @@ export class LogUpload {
           bytes += entry.data.length;
         }
         next += slice.length;
-        if (next <= last.index) await attempts.breathe();
+        if (next <= last.index) await requests.yieldToEventLoop();
       }
       // The previous leader's clock may have been ahead of this member's.
       marks.push({ ...mark, timeMs: Math.max(mark.timeMs, this.#end.timeMs) });
@@ -105,7 +105,7 @@ export class LogUpload {
  * Uploads the last entries up to `index` again, because the bucket has them under a key that this leader lacks. A reader with both keys can
  * then see whether a clone of the cluster wrote them. Returns undefined if the entries have left memory, or are a later leader's.
  */
-export async function repeatedLog(
+export async function reuploadLastEntries(
   context: LeaderContext,
   timeline: string,
   index: number,
@@ -116,12 +116,12 @@ export async function repeatedLog(
   let start = index;
   for (
     let bytes = 0;
-    isInMemory(replica, start) && bytes < limits.fileBytes && index - start < REPEATED_MAX;
+    isInMemory(replica, start) && bytes < limits.fileBytes && index - start < REUPLOADED_ENTRIES_MAX;
     start -= 1
   )
     bytes += entries.entry(start).data.length;
   // The new file must end after `index`, so that it sorts after the old files. A restore with only the old key would otherwise fail early.
-  backlog.dropMarks(index);
+  backlog.dropTimeMarks(index);
   const log = new LogUpload(context, timeline, { index: start, timeMs: 0 });
   return (await log.upload()) ? log : undefined;
 }
@@ -131,6 +131,6 @@ export function isInMemory({ raft }: Replica, index: number): boolean {
   return index >= raft.core.log.firstIndex;
 }
 
-export function gapAfter(index: number): string {
+export function gapMessage(index: number): string {
   return `the entries after index ${index} left this member's memory before they were uploaded`;
 }

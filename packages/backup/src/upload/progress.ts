@@ -1,8 +1,8 @@
 /** The message with which the leader reports the backup's progress to the other members. It travels outside the log, as JSON. */
 
-import { hasShape, isInteger, isText, type JsonCheck, type JsonShape, shaped } from '@quorate/core';
+import { hasShape, isInteger, isText, type JsonCheck, type JsonShape, parseWithShape } from '@quorate/core';
 import type { BackupStatus } from '../common/options.js';
-import type { Upload } from '../read/ownership.js';
+import type { UploadPosition } from '../read/ownership.js';
 
 /** Counts since the member's start. */
 export interface UploadCounts {
@@ -22,7 +22,7 @@ export interface UploadProgress extends Omit<BackupStatus, keyof UploadCounts | 
   readonly settledIndex: number;
 }
 
-type Subject =
+type WarningTopic =
   | 'gap'
   | 'damage'
   | 'parent-damage'
@@ -37,15 +37,15 @@ type Subject =
   | 'retention'
   | 'clock';
 
-type DateName = 'lastUploadMs' | 'lastFullMs' | 'earliestMs' | 'verifiedMs';
+type StatusTimeField = 'lastUploadMs' | 'lastFullMs' | 'earliestMs' | 'verifiedMs';
 
 /** The backup's status, which the leader's jobs update. It starts from the previous leader's last progress message. */
-export class Report {
+export class StatusReport {
   uploadedIndex: number;
   /** The writer id of the file that reaches `uploadedIndex`, if that is known. */
   writer: string | undefined;
-  dates: Partial<Record<DateName, number | undefined>>;
-  readonly #warnings = new Map<Subject, string>();
+  dates: Partial<Record<StatusTimeField, number | undefined>>;
+  readonly #warnings = new Map<WarningTopic, string>();
 
   constructor(known: UploadProgress | undefined) {
     const { lastUploadMs, lastFullMs, earliestMs, verifiedMs, uploadedIndex = 0, writer } = known ?? {};
@@ -55,9 +55,9 @@ export class Report {
   }
 
   /** Replaces or ends the warning about a subject. */
-  warn(subject: Subject, text: string | undefined): void {
-    if (text === undefined) this.#warnings.delete(subject);
-    else this.#warnings.set(subject, text);
+  warn(topic: WarningTopic, text: string | undefined): void {
+    if (text === undefined) this.#warnings.delete(topic);
+    else this.#warnings.set(topic, text);
   }
 
   get warning(): string | undefined {
@@ -73,14 +73,15 @@ export interface ProgressMessage extends UploadProgress {
   /** The sender's retention period. A follower sends a message only for this field and the next. Release 0.6.0 sends neither. */
   readonly keepMs?: number | undefined;
   /** The last upload that a follower has saved in its data directory. */
-  readonly noted?: Upload | undefined;
+  readonly noted?: UploadPosition | undefined;
 }
 
 const STATES: readonly unknown[] = ['starting', 'ok', 'waiting', 'failing', 'refused'];
 const isState: JsonCheck = (value) => STATES.includes(value);
-const isUpload: JsonCheck = (value) => hasShape<Upload>(value, { timeline: isText, index: isInteger, writer: isText });
+const isUpload: JsonCheck = (value) =>
+  hasShape<UploadPosition>(value, { timeline: isText, index: isInteger, writer: isText });
 
-const MESSAGE: JsonShape<ProgressMessage> = {
+const MESSAGE_SHAPE: JsonShape<ProgressMessage> = {
   destination: isText,
   keyId: [isText],
   keepMs: [isInteger],
@@ -101,5 +102,5 @@ const MESSAGE: JsonShape<ProgressMessage> = {
 
 /** Returns undefined if the JSON is malformed. */
 export function decodeProgress(json: Uint8Array): ProgressMessage | undefined {
-  return shaped(json, MESSAGE);
+  return parseWithShape(json, MESSAGE_SHAPE);
 }

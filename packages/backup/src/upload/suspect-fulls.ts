@@ -3,32 +3,32 @@
 import { type CheckRecord, decodeCheckResult } from '@quorate/core';
 import type { Entry } from '@quorate/raft';
 import { readSnapshotHeader, snapshotHeaderBytes } from '@quorate/wal';
-import { ArchiveError, orFault } from '../common/errors.js';
+import { ArchiveError, catchArchiveError } from '../common/errors.js';
 import { partName } from '../format/names.js';
-import { noteSuspicion } from '../format/notes.js';
-import { type Full, isSuspect, isUsable, listFulls } from '../read/fulls.js';
+import { flagSuspectBackup } from '../format/notes.js';
+import { type FullBackup, isSuspect, isUsable, listFullBackups } from '../read/fulls.js';
 import type { LeaderContext } from './context.js';
 
-export class SuspectFulls {
+export class SuspectBackupFlagger {
   readonly #context: LeaderContext;
-  #notedIndex = 0;
+  #handledCheckIndex = 0;
 
   constructor(context: LeaderContext) {
     this.#context = context;
   }
 
-  look(): void {
+  rememberFailedCheck(): void {
     const { check } = this.#context.replica.state.directory;
     const { leadership } = this.#context;
-    if (check?.result === 'different' && check.index !== leadership.difference?.index) leadership.difference = check;
+    if (check?.result === 'different' && check.index !== leadership.failedCheck?.index) leadership.failedCheck = check;
   }
 
   poll(timeline: string): void {
-    const { difference } = this.#context.leadership;
-    if (difference === undefined || difference.index <= this.#notedIndex) return;
+    const { failedCheck } = this.#context.leadership;
+    if (failedCheck === undefined || failedCheck.index <= this.#handledCheckIndex) return;
     this.#context.tasks.start('suspect-note', async () => {
-      await this.#mark(timeline, difference, Number.POSITIVE_INFINITY);
-      this.#notedIndex = difference.index;
+      await this.#flagBackups(timeline, failedCheck, Number.POSITIVE_INFINITY);
+      this.#handledCheckIndex = failedCheck.index;
     });
   }
 
@@ -36,30 +36,30 @@ export class SuspectFulls {
    * Acts on the results of consistency checks among entries that are about to be uploaded. A member may be found to differ, and be
    * repaired, while the bucket is down. The next leader then finds that result only in the log.
    */
-  async noteAmong(timeline: string, entries: readonly Entry[]): Promise<void> {
+  async flagFromEntries(timeline: string, entries: readonly Entry[]): Promise<void> {
     for (const { type, index, data } of entries) {
       const check = type === 'normal' ? decodeCheckResult(data) : undefined;
-      if (check?.result === 'different') await this.#mark(timeline, check, index);
+      if (check?.result === 'different') await this.#flagBackups(timeline, check, index);
     }
   }
 
   /** Flags the full backups of the members that differ, except those from before the last passed consistency check or after `lastIndex`. */
-  async #mark(timeline: string, { equalDateMs = 0, members }: CheckRecord, lastIndex: number): Promise<void> {
-    const { archive, attempts } = this.#context;
+  async #flagBackups(timeline: string, { equalDateMs = 0, members }: CheckRecord, lastIndex: number): Promise<void> {
+    const { archive, requests } = this.#context;
     // Without a majority, every member that was compared counts as different.
     const suspicion = members.some(({ result }) => result === 'equal') ? 'doubt' : 'dispute';
     const differing = members.filter(({ result }) => result === 'different').map(({ id }) => id);
-    const fulls = await attempts.repeated((signal) => listFulls(archive, timeline, signal));
+    const fulls = await requests.retry((signal) => listFullBackups(archive, timeline, signal));
     for (const full of fulls.filter(isUsable).toReversed()) {
       if (full.record.timeMs < equalDateMs || full.index > lastIndex || isSuspect(full)) continue;
-      const member = await attempts.repeated((signal) => orFault(this.#memberOf(full, signal)));
+      const member = await requests.retry((signal) => catchArchiveError(this.#readUploaderId(full, signal)));
       if (member instanceof ArchiveError || !differing.includes(member)) continue;
-      await attempts.repeated((signal) => noteSuspicion(archive, full, suspicion, signal));
+      await requests.retry((signal) => flagSuspectBackup(archive, full, suspicion, signal));
     }
-    this.#context.checkSoon();
+    this.#context.requestBucketCheck();
   }
 
-  async #memberOf(full: Full, signal: AbortSignal): Promise<number> {
+  async #readUploaderId(full: FullBackup, signal: AbortSignal): Promise<number> {
     const { archive, platform } = this.#context;
     const [name, part] = [partName(full, 0), full.record?.parts[0]];
     if (part === undefined) return 0;

@@ -3,75 +3,80 @@
  * them.
  */
 
-import { dateIn } from '@quorate/core';
+import { decodeDateEntry } from '@quorate/core';
 import type { Entry } from '@quorate/raft';
 import { ArchiveError } from '../common/errors.js';
-import { noteUnchosen, noteUnproven } from '../format/notes.js';
+import { recordAutoBranch, recordUnprovenOrigin } from '../format/notes.js';
 import type { TimelineRecord } from '../format/records.js';
 import { readTimelines, type Timeline } from '../read/catalog.js';
 import { isUsable } from '../read/fulls.js';
 import { otherTimelines } from '../read/lineage.js';
-import { type OwnHistory, ownerOf, readTail, type Tail } from '../read/ownership.js';
+import { type LocalHistory, ownerOf, readTail, type TimelineTail } from '../read/ownership.js';
 import type { LeaderContext } from './context.js';
 import { checkForOlderBackup, destinationWarning } from './destination.js';
 import { savedUpload } from './last-seen.js';
-import { gapAfter, isInMemory, LogUpload, repeatedLog } from './log-upload.js';
-import { ensureRecord, findTail, KEYLESS, type NoRecord } from './timeline-record.js';
+import { gapMessage, isInMemory, LogUpload, reuploadLastEntries } from './log-upload.js';
+import { ensureTimelineRecord, findTail, MISSING_KEY_PROBLEM, type NoTimelineRecord } from './timeline-record.js';
 
-const NOT_SHARED = 'the files of the previous leader are missing: do all members reach the same place?';
+const STORAGE_NOT_SHARED_WARNING = 'the files of the previous leader are missing: do all members reach the same place?';
 
 /** A timeline that the leader may continue. */
-export interface Accepted {
+export interface AcceptedTimeline {
   readonly kind: 'accepted';
   readonly record: TimelineRecord;
-  readonly tail: Tail;
+  readonly tail: TimelineTail;
   /** False if a cluster on cloned disks could have written the same files. */
-  readonly isProven: boolean;
+  readonly isOriginProven: boolean;
 }
 
 /** `shared`: the timeline has files that a clone of this cluster has written. */
-type Outcome = Accepted | NoRecord | { readonly kind: 'shared'; readonly record: TimelineRecord };
+type TakeoverResult =
+  | AcceptedTimeline
+  | NoTimelineRecord
+  | { readonly kind: 'shared'; readonly record: TimelineRecord };
 
 /**
  * How a new leader resumes: by continuing the log, or with a full backup. `gap` says why some revisions cannot be restored, if that is so.
  */
-export type Resumption = { readonly gap?: string | undefined } & (
+export type ResumePlan = { readonly gap?: string | undefined } & (
   | { readonly kind: 'continue'; readonly log: LogUpload; readonly writer: string }
   | { readonly kind: 'full-first'; readonly log?: LogUpload | undefined; readonly timeMsMin: number }
 );
 
 /** Decides whether this leader may continue the timeline. It writes nothing if the timeline's record exists, so it needs no free space. */
-export async function takeOver(context: LeaderContext): Promise<Outcome> {
-  const { replica, archive, attempts, report } = context;
+export async function takeOver(context: LeaderContext): Promise<TakeoverResult> {
+  const { replica, archive, requests, report } = context;
   await checkForOlderBackup(context);
-  const found = await attempts.repeated((signal) => ensureRecord(context, signal));
+  const found = await requests.retry((signal) => ensureTimelineRecord(context, signal));
   // The warning is logged now, because the first uploads make an empty or older backup look current.
   report.warn('destination', destinationWarning(context));
   context.changed();
   if (found.kind !== 'recorded') return found;
   const { record } = found;
-  const tail = await attempts.repeated((signal) => findTail(archive, record.id, replica.state.appliedIndex, signal));
+  const tail = await requests.retry((signal) => findTail(archive, record.id, replica.state.appliedIndex, signal));
   if (tail.file instanceof ArchiveError && tail.file.kind === 'wrong-key' && archive.keyId === undefined)
-    return { kind: 'refused', problem: KEYLESS };
-  const own = { ...ownHistory(context), heardWriter: report.writer, saved: savedUpload(context.lastSeen?.seen) };
-  const owner = await attempts.repeated((signal) => ownerOf(archive, tail, own, signal));
-  return owner === 'copy' ? { kind: 'shared', record } : { kind: 'accepted', record, tail, isProven: owner === 'own' };
+    return { kind: 'refused', problem: MISSING_KEY_PROBLEM };
+  const own = { ...localHistory(context), heardWriter: report.writer, saved: savedUpload(context.lastSeen?.seen) };
+  const owner = await requests.retry((signal) => ownerOf(archive, tail, own, signal));
+  return owner === 'copy'
+    ? { kind: 'shared', record }
+    : { kind: 'accepted', record, tail, isOriginProven: owner === 'own' };
 }
 
 /** Whether a clone of this cluster, and not an earlier leader, wrote the newest files that are not this leader's. */
 export async function hasFilesOfClone(context: LeaderContext, { id, runs, fulls }: Timeline): Promise<boolean> {
-  const { archive, attempts, leadership } = context;
+  const { archive, requests, leadership } = context;
   const isByOtherWriter = ({ writer }: { readonly writer: string }): boolean => !leadership.writers.includes(writer);
   const [newestRun] = runs.filter(isByOtherWriter).toSorted((one, other) => other.last - one.last);
-  return await attempts.repeated(async (signal) => {
+  return await requests.retry(async (signal) => {
     const tail = await readTail(archive, newestRun?.lastFile, fulls.filter(isByOtherWriter), signal);
-    const owner = await ownerOf(archive, tail, ownHistory(context), signal);
-    if (owner === 'unproven') await noteUnproven(archive, id, tail.lastIndex, signal);
+    const owner = await ownerOf(archive, tail, localHistory(context), signal);
+    if (owner === 'unproven') await recordUnprovenOrigin(archive, id, tail.lastIndex, signal);
     return owner === 'copy';
   });
 }
 
-function ownHistory({ replica, calendar }: LeaderContext): OwnHistory {
+function localHistory({ replica, calendar }: LeaderContext): LocalHistory {
   const entryAt = (index: number): Entry | undefined =>
     isInMemory(replica, index) ? replica.raft.core.log.entry(index) : undefined;
   return {
@@ -80,7 +85,7 @@ function ownHistory({ replica, calendar }: LeaderContext): OwnHistory {
     dataAt: (index) => entryAt(index)?.data,
     dateAt: (index) => {
       const entry = entryAt(index);
-      const second = entry?.type === 'normal' ? dateIn(entry.data) : undefined;
+      const second = entry?.type === 'normal' ? decodeDateEntry(entry.data) : undefined;
       return second === undefined ? undefined : second * 1000;
     },
     nowMs: () => calendar.dateMs(),
@@ -88,25 +93,29 @@ function ownHistory({ replica, calendar }: LeaderContext): OwnHistory {
 }
 
 /** Writes the marker files that must precede this leader's uploads, and returns where the uploads resume. */
-export async function resume(context: LeaderContext, { record, tail, isProven }: Accepted): Promise<Resumption> {
-  const { archive, attempts, report } = context;
+export async function resume(
+  context: LeaderContext,
+  { record, tail, isOriginProven }: AcceptedTimeline,
+): Promise<ResumePlan> {
+  const { archive, requests, report } = context;
   // A clone of the cluster may have written the earlier files. Unless that is recorded, the next leader would recognise this leader's
   // files, and trust all before them.
-  if (!isProven) await attempts.repeated((signal) => noteUnproven(archive, record.id, tail.lastIndex, signal));
+  if (!isOriginProven)
+    await requests.retry((signal) => recordUnprovenOrigin(archive, record.id, tail.lastIndex, signal));
   if (tail.lastIndex === 0) {
     report.dates = {};
     // A cluster may start again after its timeline was replaced and pruned. A restore must not assume that the child timelines supersede
     // its new writes.
-    await attempts.repeated(async (signal) => {
+    await requests.retry(async (signal) => {
       const { children } = otherTimelines(await readTimelines(archive, signal), record);
-      for (const child of children) await noteUnchosen(archive, record.id, child, signal);
+      for (const child of children) await recordAutoBranch(archive, record.id, child, signal);
     });
   }
-  return await resumptionAfter(context, record.id, tail);
+  return await planResume(context, record.id, tail);
 }
 
 /** Continues the last log file, or else the last full backup, if the entries that follow are still in memory. */
-async function resumptionAfter(context: LeaderContext, id: string, tail: Tail): Promise<Resumption> {
+async function planResume(context: LeaderContext, id: string, tail: TimelineTail): Promise<ResumePlan> {
   const { replica, report } = context;
   const file = tail.file instanceof ArchiveError ? undefined : tail.file;
   const full = tail.fulls.findLast(isUsable)?.record;
@@ -118,16 +127,16 @@ async function resumptionAfter(context: LeaderContext, id: string, tail: Tail): 
   }
   if (tail.file instanceof ArchiveError && (full?.index ?? 0) < index) {
     if (tail.file.kind === 'wrong-key' && isInMemory(replica, index))
-      return { kind: 'full-first', log: await repeatedLog(context, id, index), timeMsMin: 0 };
+      return { kind: 'full-first', log: await reuploadLastEntries(context, id, index), timeMsMin: 0 };
     return { kind: 'full-first', gap: tail.file.message, timeMsMin: 0 };
   }
   if (full !== undefined && isInMemory(replica, full.index + 1)) {
     const logged = tail.log?.last ?? tail.fulls.find(isUsable)?.index ?? full.index;
-    const gap = logged < full.index ? gapAfter(logged) : undefined;
+    const gap = logged < full.index ? gapMessage(logged) : undefined;
     return { kind: 'continue', log: new LogUpload(context, id, full), writer: full.writer, gap };
   }
   const last = Math.max(index, full?.index ?? 0);
-  if (last > 0) return { kind: 'full-first', gap: gapAfter(last), timeMsMin: Math.max(timeMs, full?.timeMs ?? 0) };
+  if (last > 0) return { kind: 'full-first', gap: gapMessage(last), timeMsMin: Math.max(timeMs, full?.timeMs ?? 0) };
   // If uploads were reported but no file is here, each member probably has its own local directory instead of a shared one.
-  return { kind: 'full-first', gap: report.uploadedIndex > 0 ? NOT_SHARED : undefined, timeMsMin: 0 };
+  return { kind: 'full-first', gap: report.uploadedIndex > 0 ? STORAGE_NOT_SHARED_WARNING : undefined, timeMsMin: 0 };
 }

@@ -1,66 +1,66 @@
 /** Gives the cluster a timeline, and the bucket that timeline's record: its parent, and the moment at which it began. */
 
 import { type Branch, encodePublication } from '@quorate/core';
-import { ArchiveError, orFault } from '../common/errors.js';
+import { ArchiveError, catchArchiveError } from '../common/errors.js';
 import type { Archive } from '../format/archive.js';
-import type { LogRef } from '../format/names.js';
-import { noteBranch, noteUnchosen, noteUnproven, readNotes } from '../format/notes.js';
+import type { LogFileRef } from '../format/names.js';
+import { readNotes, recordAutoBranch, recordBranch, recordUnprovenOrigin } from '../format/notes.js';
 import type { TimelineRecord } from '../format/records.js';
 import { readTimelines } from '../read/catalog.js';
-import { isFinished, isUsable, listFulls } from '../read/fulls.js';
+import { isFinished, isUsable, listFullBackups } from '../read/fulls.js';
 import { otherTimelines } from '../read/lineage.js';
-import { readTail, type Tail } from '../read/ownership.js';
+import { readTail, type TimelineTail } from '../read/ownership.js';
 import { REVISION_GAP } from '../rebuild/revision-gap.js';
 import type { LeaderContext } from './context.js';
 
 /** Number of entries before the expected end at which the search for the last log file starts, and the factor of each further try. */
-const FIRST_DISTANCE = 256;
-const DISTANCE_GROWTH = 16;
+const INITIAL_LOOKBACK_ENTRIES = 256;
+const LOOKBACK_FACTOR = 16;
 
-export const KEYLESS =
+export const MISSING_KEY_PROBLEM =
   'the backup is encrypted, and the leader has no key: give all members the key file, or choose another prefix';
 
-export function unrelatedProblem(id: string): string {
+export function foreignTimelineMessage(id: string): string {
   return `the prefix holds timeline ${id} of another cluster: give each cluster its own prefix, or restore that backup`;
 }
 
-export type NoRecord =
+export type NoTimelineRecord =
   | { readonly kind: 'refused'; readonly problem: string }
   /** The cluster is new, restored or made by `--force-new-cluster`, and must first commit a timeline id. */
   | { readonly kind: 'no-timeline'; readonly parent: Branch | undefined };
 
-type Outcome = NoRecord | { readonly kind: 'recorded'; readonly record: TimelineRecord };
+type EnsureRecordResult = NoTimelineRecord | { readonly kind: 'recorded'; readonly record: TimelineRecord };
 
 /** Makes sure that the bucket has the record of the cluster's timeline, unless an unrelated cluster has come to the prefix first. */
-export async function ensureRecord(context: LeaderContext, signal: AbortSignal): Promise<Outcome> {
+export async function ensureTimelineRecord(context: LeaderContext, signal: AbortSignal): Promise<EnsureRecordResult> {
   const { replica, archive, start, report } = context;
   const { directory, appliedIndex } = replica.state;
   const id = directory.timeline?.id;
   const branch = id === undefined ? directory.branchAt(appliedIndex) : directory.timeline?.parent;
-  const keyless = await keylessProblem(archive, id, branch?.id, signal);
+  const keyless = await missingKeyProblem(archive, id, branch?.id, signal);
   if (keyless !== undefined) return { kind: 'refused', problem: keyless };
-  const stored = id === undefined ? undefined : await orFault(archive.readTimeline(id, signal));
+  const stored = id === undefined ? undefined : await catchArchiveError(archive.readTimeline(id, signal));
   if (stored === undefined) {
     const own = { id: id ?? '', parent: branch && { timeline: branch.id } };
     const [unrelated] = otherTimelines(await readTimelines(archive, signal), own).unrelated;
-    if (unrelated !== undefined) return { kind: 'refused', problem: unrelatedProblem(unrelated) };
+    if (unrelated !== undefined) return { kind: 'refused', problem: foreignTimelineMessage(unrelated) };
   } else if (!(stored instanceof ArchiveError)) return { kind: 'recorded', record: stored };
   if (id === undefined) return { kind: 'no-timeline', parent: branch };
-  const draft = await draftRecord(context, id, branch, signal);
+  const draft = await buildTimelineRecord(context, id, branch, signal);
   // Each full backup's manifest holds a copy of the timeline's record, from which a lost or damaged one is recovered.
-  const repeated = (await listFulls(archive, id, signal)).findLast(isUsable)?.record.timeline;
-  const record = repeated ?? draft;
+  const fromManifest = (await listFullBackups(archive, id, signal)).findLast(isUsable)?.record.timeline;
+  const record = fromManifest ?? draft;
   // A damaged record cannot be replaced, and must not stop uploads.
   if (stored !== undefined) return { kind: 'recorded', record };
-  if (repeated === undefined && (report.uploadedIndex > 0 || id === start.timeline)) {
+  if (fromManifest === undefined && (report.uploadedIndex > 0 || id === start.timeline)) {
     // The timeline is not new, yet is missing from the bucket. So nothing can show whether the cluster was rolled back before now.
-    start.missedMs ??= Math.floor(context.calendar.dateMs());
-    await noteUnproven(archive, id, appliedIndex - 1, signal);
+    start.foundMissingAtMs ??= Math.floor(context.calendar.dateMs());
+    await recordUnprovenOrigin(archive, id, appliedIndex - 1, signal);
   }
   return { kind: 'recorded', record: await archive.ensureTimeline(record, signal) };
 }
 
-async function draftRecord(
+async function buildTimelineRecord(
   context: LeaderContext,
   id: string,
   branch: Branch | undefined,
@@ -68,23 +68,27 @@ async function draftRecord(
 ): Promise<TimelineRecord> {
   const { replica, archive, ids } = context;
   const { revision } = replica.state.store;
-  const record = { id, clusterId: ids.clusterId, revision, timeMs: await beginningOf(context, branch, signal) };
+  const record = { id, clusterId: ids.clusterId, revision, timeMs: await timelineStartMs(context, branch, signal) };
   if (branch === undefined) return { ...record, parent: undefined };
   const notes = await readNotes(archive, branch.id, signal);
   // A marker file in the parent says that this timeline began on cloned disks. It is copied here, because the parent may be pruned.
-  if (notes.unchosen.includes(id)) await noteUnchosen(archive, id, id, signal);
+  if (notes.autoBranches.includes(id)) await recordAutoBranch(archive, id, id, signal);
   // The parent's last index is the one recorded when this timeline was proposed, because the parent may have grown since.
   const parent = { timeline: branch.id, index: branch.index, lastIndex: notes.branches.get(id) ?? branch.index };
-  return { ...record, parent: await withoutUncommitted(context, parent, signal) };
+  return { ...record, parent: await excludeUncommittedEntries(context, parent, signal) };
 }
 
 /**
  * Returns the timeline's start time. A restored cluster may have accepted writes long before it reached the bucket, so the first of those
  * counts. That is the store's earliest timestamp, because the restore dropped the older ones when it raised the revision.
  */
-async function beginningOf(context: LeaderContext, branch: Branch | undefined, signal: AbortSignal): Promise<number> {
+async function timelineStartMs(
+  context: LeaderContext,
+  branch: Branch | undefined,
+  signal: AbortSignal,
+): Promise<number> {
   const { replica, archive, calendar, ids } = context;
-  const parent = branch && (await orFault(archive.readTimeline(branch.id, signal)));
+  const parent = branch && (await catchArchiveError(archive.readTimeline(branch.id, signal)));
   const nowMs = Math.floor(calendar.dateMs());
   if (parent === undefined || parent instanceof ArchiveError || parent.clusterId === ids.clusterId) return nowMs;
   const { compactRevision, dates } = replica.state.store;
@@ -96,29 +100,29 @@ async function beginningOf(context: LeaderContext, branch: Branch | undefined, s
  * Returns a problem if the backup is encrypted and the leader has no key, since it would upload the whole store in plain text. The newest
  * full backup of its timeline, or else of an ancestor, decides.
  */
-async function keylessProblem(
+async function missingKeyProblem(
   archive: Archive,
   own: string | undefined,
   parent: string | undefined,
   signal: AbortSignal,
 ): Promise<string | undefined> {
   if (archive.keyId !== undefined) return undefined;
-  const line = new Set([own, parent]);
-  for (const id of line) {
+  const lineage = new Set([own, parent]);
+  for (const id of lineage) {
     if (id === undefined) continue;
-    const fulls = await listFulls(archive, id, signal);
+    const fulls = await listFullBackups(archive, id, signal);
     const newest = fulls.findLast(({ record, problem }) => record !== undefined || problem?.kind === 'wrong-key');
     const denied = newest === undefined ? fulls.find(({ problem }) => problem?.kind === 'denied')?.problem : undefined;
     if (denied !== undefined) return `the leader has no key, and the backup may be encrypted: ${denied.message}`;
-    if (newest !== undefined) return newest.record === undefined ? KEYLESS : undefined;
+    if (newest !== undefined) return newest.record === undefined ? MISSING_KEY_PROBLEM : undefined;
     if (id === own) continue;
-    const record = await orFault(archive.readTimeline(id, signal));
-    if (!(record instanceof ArchiveError)) line.add(record?.parent?.timeline);
+    const record = await catchArchiveError(archive.readTimeline(id, signal));
+    if (!(record instanceof ArchiveError)) lineage.add(record?.parent?.timeline);
   }
   return undefined;
 }
 
-type Parent = NonNullable<TimelineRecord['parent']>;
+type ParentBranchPoint = NonNullable<TimelineRecord['parent']>;
 
 /**
  * Moves the branch point of a cluster made by `--force-new-cluster` back to the last entry that it shares with its parent timeline:
@@ -127,7 +131,11 @@ type Parent = NonNullable<TimelineRecord['parent']>;
  * 2. An operator forces a new cluster from that member, which commits them. The branch is at 12.
  * 3. The old cluster has, or will have, other entries 11 and 12. So the branch belongs at 10, unless the bucket has the same entries.
  */
-async function withoutUncommitted(context: LeaderContext, parent: Parent, signal: AbortSignal): Promise<Parent> {
+async function excludeUncommittedEntries(
+  context: LeaderContext,
+  parent: ParentBranchPoint,
+  signal: AbortSignal,
+): Promise<ParentBranchPoint> {
   const { archive, replica } = context;
   const force = replica.state.directory.forces.find(({ index }) => index === parent.index);
   if (force === undefined || force.commitIndex >= parent.index) return parent;
@@ -144,24 +152,24 @@ async function withoutUncommitted(context: LeaderContext, parent: Parent, signal
 }
 
 /** Reads the last files of a timeline. A week of log is 600,000 files, so the listing starts a little before `near`, the expected end. */
-export async function findTail(archive: Archive, id: string, near: number, signal: AbortSignal): Promise<Tail> {
-  let log: LogRef | undefined;
-  for (let distance = FIRST_DISTANCE; log === undefined; distance *= DISTANCE_GROWTH) {
+export async function findTail(archive: Archive, id: string, near: number, signal: AbortSignal): Promise<TimelineTail> {
+  let log: LogFileRef | undefined;
+  for (let distance = INITIAL_LOOKBACK_ENTRIES; log === undefined; distance *= LOOKBACK_FACTOR) {
     for await (const file of archive.listLogs(id, Math.max(0, near - distance), signal)) log = file;
     if (distance >= near) break;
   }
-  return await readTail(archive, log, await listFulls(archive, id, signal), signal);
+  return await readTail(archive, log, await listFullBackups(archive, id, signal), signal);
 }
 
 /** Proposes a timeline, and waits. The uploader ends when the entry is applied, so this returns only if the proposal must be repeated. */
 export async function proposeTimeline(context: LeaderContext, parent: Branch | undefined, id: string): Promise<void> {
-  const { archive, attempts, limits } = context;
+  const { archive, requests, limits } = context;
   if (parent !== undefined) {
     // The parent timeline's last index is stored first, because another leader may have to write the new timeline's record.
-    const { lastIndex } = await attempts.repeated((signal) => findTail(archive, parent.id, parent.index, signal));
+    const { lastIndex } = await requests.retry((signal) => findTail(archive, parent.id, parent.index, signal));
     if (lastIndex > parent.index)
-      await attempts.repeated((signal) => noteBranch(archive, parent.id, id, lastIndex, signal));
+      await requests.retry((signal) => recordBranch(archive, parent.id, id, lastIndex, signal));
   }
   context.propose(encodePublication({ id: 0, timeline: { id, parent } }));
-  await attempts.sleep(limits.retryMsMax);
+  await requests.sleep(limits.retryMsMax);
 }

@@ -10,32 +10,32 @@
  */
 import { messageOf } from '@quorate/api/common';
 import type { Moment } from '../common/moment.js';
-import { noteUnchosen } from '../format/notes.js';
+import { recordAutoBranch } from '../format/notes.js';
 import type { TimelineRecord } from '../format/records.js';
-import type { Upload } from '../read/ownership.js';
-import { Attempts, invariant, Tasks } from './attempts.js';
+import type { UploadPosition } from '../read/ownership.js';
+import { invariant, RequestRunner, TaskRunner } from './attempts.js';
 import { BucketCheck } from './bucket-check.js';
-import { Chain } from './chain.js';
-import type { LeaderContext, MemberContext, OwnLeadership } from './context.js';
-import { Destination } from './destination.js';
-import { LogNotes } from './log-notes.js';
-import { Report, type UploadProgress } from './progress.js';
-import { Retention } from './retention.js';
-import { SuspectFulls } from './suspect-fulls.js';
-import { type Accepted, resume, takeOver } from './takeover.js';
+import { BackupChain } from './chain.js';
+import type { LeaderContext, LeadershipState, MemberContext } from './context.js';
+import { DestinationMonitor } from './destination.js';
+import { LogNoteWriter } from './log-notes.js';
+import { StatusReport, type UploadProgress } from './progress.js';
+import { RetentionJob } from './retention.js';
+import { SuspectBackupFlagger } from './suspect-fulls.js';
+import { type AcceptedTimeline, resume, takeOver } from './takeover.js';
 import { proposeTimeline } from './timeline-record.js';
 
 const MEMBERS_DIFFER = 'a full backup is needed, but the members disagree about the data (see `quorate check`)';
 
-interface Uploading {
+interface UploadingState {
   readonly kind: 'uploading';
-  readonly chain: Chain;
+  readonly chain: BackupChain;
   readonly check: BucketCheck;
-  readonly retention: Retention;
-  readonly notes: LogNotes;
+  readonly retention: RetentionJob;
+  readonly notes: LogNoteWriter;
 }
 
-interface Branching {
+interface BranchingState {
   readonly kind: 'branching';
   readonly parentId: string;
   readonly childId: string;
@@ -47,16 +47,16 @@ type State =
   /** The prefix is an unrelated cluster's, or is encrypted while this member has no key. */
   | { readonly kind: 'refused'; readonly problem: string }
   /** Writes the marker files that must precede the uploads. Retention runs already, because the bucket may have no space even for those. */
-  | { readonly kind: 'resuming'; readonly accepted: Accepted; readonly retention: Retention }
+  | { readonly kind: 'resuming'; readonly accepted: AcceptedTimeline; readonly retention: RetentionJob }
   /** The normal state, in which log files and full backups are uploaded. */
-  | Uploading
+  | UploadingState
   /** A cluster on cloned disks has written to the timeline. The leader stops writing there, and proposes a child timeline. */
-  | Branching
+  | BranchingState
   /** A bug has broken an invariant. The member serves on, and the next leadership starts afresh [U6]. */
   | { readonly kind: 'halted'; readonly problem: string };
 
 /** The states that may follow each state, apart from `halted` [U3]. */
-const NEXT: Record<State['kind'], readonly State['kind'][]> = {
+const ALLOWED_TRANSITIONS: Record<State['kind'], readonly State['kind'][]> = {
   'taking-over': ['taking-over', 'refused', 'resuming', 'branching'],
   refused: ['taking-over', 'refused', 'resuming', 'branching'],
   resuming: ['uploading', 'branching'],
@@ -67,13 +67,13 @@ const NEXT: Record<State['kind'], readonly State['kind'][]> = {
 
 export class Uploader {
   readonly #member: MemberContext;
-  readonly #leadership: OwnLeadership;
-  readonly #report: Report;
+  readonly #leadership: LeadershipState;
+  readonly #report: StatusReport;
   /** Whether the previous leader has reported a restorable backup. */
-  readonly #wasOk: boolean;
+  readonly #wasRestorable: boolean;
   /** These two jobs collect reports of a stale bucket or a corrupt member in every state, but act only while `uploading`. */
-  readonly #destination: Destination;
-  readonly #suspects: SuspectFulls;
+  readonly #destination: DestinationMonitor;
+  readonly #suspectFlagger: SuspectBackupFlagger;
   #context: LeaderContext;
   #state: State = { kind: 'taking-over' };
 
@@ -81,18 +81,18 @@ export class Uploader {
   constructor(member: MemberContext, known: UploadProgress | undefined) {
     const { appliedIndex: firstIndex, appliedTerm: term } = member.replica.state;
     this.#member = member;
-    this.#leadership = { term, firstIndex, writers: [member.archive.newId()], isHurried: false, last: undefined };
-    this.#report = new Report(known);
-    this.#wasOk = known?.state === 'ok';
+    this.#leadership = { term, firstIndex, writers: [member.archive.newId()], isDraining: false, last: undefined };
+    this.#report = new StatusReport(known);
+    this.#wasRestorable = known?.state === 'ok';
     this.#context = this.#newContext();
-    this.#destination = new Destination(this.#context);
-    this.#suspects = new SuspectFulls(this.#context);
+    this.#destination = new DestinationMonitor(this.#context);
+    this.#suspectFlagger = new SuspectBackupFlagger(this.#context);
   }
 
   /** Starts the jobs that are due. Never throws, because the member's timer calls it. */
   poll(): void {
     try {
-      this.#suspects.look();
+      this.#suspectFlagger.rememberFailedCheck();
       this.#startJobs(this.#state);
     } catch (error) {
       this.#halt(error);
@@ -111,12 +111,12 @@ export class Uploader {
         state.retention.poll();
         break;
       case 'uploading':
-        this.#destination.poll(state.chain.foundIndex);
-        this.#suspects.poll(state.chain.timeline.id);
+        this.#destination.poll(state.chain.indexAtTakeover);
+        this.#suspectFlagger.poll(state.chain.timeline.id);
         for (const job of [state.chain, state.check, state.notes, state.retention]) job.poll();
         break;
       case 'branching':
-        tasks.start('takeover', () => this.#proposeChild(state));
+        tasks.start('takeover', () => this.#proposeChildTimeline(state));
         break;
       case 'halted':
         break;
@@ -126,7 +126,10 @@ export class Uploader {
   // ---- transitions -----------------------------------------------------------------------------------------------
 
   #enter(next: State): void {
-    invariant(NEXT[this.#state.kind].includes(next.kind), `[U3] ${next.kind} cannot follow ${this.#state.kind}`);
+    invariant(
+      ALLOWED_TRANSITIONS[this.#state.kind].includes(next.kind),
+      `[U3] ${next.kind} cannot follow ${this.#state.kind}`,
+    );
     this.#state = next;
     this.#member.changed();
   }
@@ -136,12 +139,16 @@ export class Uploader {
     const outcome = await takeOver(context);
     switch (outcome.kind) {
       case 'accepted':
-        return this.#enter({ kind: 'resuming', accepted: outcome, retention: new Retention(context, outcome.record) });
+        return this.#enter({
+          kind: 'resuming',
+          accepted: outcome,
+          retention: new RetentionJob(context, outcome.record),
+        });
       case 'shared':
-        return this.#branch(outcome.record);
+        return this.#startBranching(outcome.record);
       case 'refused':
         this.#enter(outcome);
-        return await context.attempts.sleep(context.limits.refusedMs);
+        return await context.requests.sleep(context.limits.refusedRetryMs);
       case 'no-timeline':
         this.#enter({ kind: 'taking-over' });
         if (this.#leadership.last !== undefined) return this.end();
@@ -149,10 +156,10 @@ export class Uploader {
     }
   }
 
-  async #resume(accepted: Accepted, retention: Retention): Promise<void> {
+  async #resume(accepted: AcceptedTimeline, retention: RetentionJob): Promise<void> {
     const context = this.#context;
-    const chain = new Chain(context, accepted, await resume(context, accepted));
-    const notes = new LogNotes(context, this.#member.archive, chain);
+    const chain = new BackupChain(context, accepted, await resume(context, accepted));
+    const notes = new LogNoteWriter(context, this.#member.archive, chain);
     const check = new BucketCheck(context, chain, { notes, retention, destination: this.#destination });
     this.#enter({ kind: 'uploading', chain, check, retention, notes });
   }
@@ -161,19 +168,19 @@ export class Uploader {
    * Cancels all jobs, and moves to a child timeline. A deposed leader may mistake its successor for a cloned cluster, but cannot commit the
    * move.
    */
-  #branch({ id }: TimelineRecord): void {
-    if (this.#context.attempts.hasEnded || this.#state.kind === 'branching') return;
+  #startBranching({ id }: TimelineRecord): void {
+    if (this.#context.requests.hasEnded || this.#state.kind === 'branching') return;
     this.end();
     if (this.#leadership.last !== undefined) return;
     this.#context = this.#newContext();
     this.#enter({ kind: 'branching', parentId: id, childId: this.#member.archive.newId() });
   }
 
-  async #proposeChild({ parentId, childId }: Branching): Promise<void> {
-    const { archive, attempts, start } = this.#context;
+  async #proposeChildTimeline({ parentId, childId }: BranchingState): Promise<void> {
+    const { archive, requests, start } = this.#context;
     if (this.#leadership.last !== undefined) return this.end();
     // This marker file makes a restore ask which timeline is meant. It comes first, so that the child never exists without it.
-    await attempts.repeated((signal) => noteUnchosen(archive, parentId, childId, signal));
+    await requests.retry((signal) => recordAutoBranch(archive, parentId, childId, signal));
     await proposeTimeline(this.#context, { id: parentId, index: start.index }, childId);
   }
 
@@ -187,37 +194,37 @@ export class Uploader {
 
   #newContext(): LeaderContext {
     const member = this.#member;
-    const attempts = new Attempts(member);
-    const archive = attempts.patient(member.archive, member.clock);
+    const requests = new RequestRunner(member);
+    const archive = requests.withEndlessRetries(member.archive, member.clock);
     return {
       ...member,
       archive,
-      attempts,
-      tasks: new Tasks(attempts, member, (error) => this.#halt(error)),
+      requests,
+      tasks: new TaskRunner(requests, member, (error) => this.#halt(error)),
       leadership: this.#leadership,
       report: this.#report,
       put: async (file) => {
-        await attempts.repeated((signal) => archive.put(file, signal));
+        await requests.retry((signal) => archive.put(file, signal));
         member.counts.uploads += 1;
         member.counts.uploadedBytes += file.bytes.length;
         this.#report.dates.lastUploadMs = Math.floor(member.calendar.dateMs());
       },
-      noteVerdicts: (timeline, entries) => this.#suspects.noteAmong(timeline, entries),
-      checkSoon: () => this.#uploading?.check.request(),
-      foundCopy: (record) => this.#branch(record),
+      flagSuspectBackups: (timeline, entries) => this.#suspectFlagger.flagFromEntries(timeline, entries),
+      requestBucketCheck: () => this.#uploading?.check.request(),
+      onCloneDetected: (record) => this.#startBranching(record),
     };
   }
 
   // ---- called by ContinuousBackup --------------------------------------------------------------------------------
 
   /** Receives the last upload that a follower knows of, to check that the bucket still has it. */
-  hear(saved: Upload): void {
-    this.#destination.hear(saved);
+  onFollowerReport(saved: UploadPosition): void {
+    this.#destination.onFollowerReport(saved);
   }
 
   /** Uploads from now on without waiting, because the member is about to stop. */
-  hurry(): void {
-    this.#leadership.isHurried = true;
+  drain(): void {
+    this.#leadership.isDraining = true;
   }
 
   /** Limits the uploads of a member that no longer leads. A file with later entries would look like the work of a cloned cluster [U1]. */
@@ -226,17 +233,17 @@ export class Uploader {
   }
 
   end(): void {
-    this.#context.attempts.end();
+    this.#context.requests.end();
   }
 
-  get #uploading(): Uploading | undefined {
+  get #uploading(): UploadingState | undefined {
     return this.#state.kind === 'uploading' ? this.#state : undefined;
   }
 
   /** Whether the uploader has nothing left that it can upload. */
   get isFinished(): boolean {
     const state = this.#state;
-    if (state.kind === 'refused' || this.#context.attempts.hasEnded) return true;
+    if (state.kind === 'refused' || this.#context.requests.hasEnded) return true;
     return state.kind === 'uploading' && state.chain.isFinished && state.notes.isFinished;
   }
 
@@ -246,9 +253,9 @@ export class Uploader {
   }
 
   /** Whether this leader or the previous one has seen the full backup that the uploaded entries need. */
-  get hasSeenFull(): boolean {
+  get hasSeenFullBackup(): boolean {
     const kind = this.#uploading?.chain.state.kind ?? 'unchecked';
-    return kind === 'unchecked' ? this.#wasOk : kind === 'restorable';
+    return kind === 'unchecked' ? this.#wasRestorable : kind === 'restorable';
   }
 
   /** Milliseconds for which the uploaded entries have been known to lack a full backup. */
@@ -263,14 +270,14 @@ export class Uploader {
   }
 
   get progress(): UploadProgress {
-    const { replica, attempts, tasks, backlog } = this.#context;
+    const { replica, requests, tasks, backlog } = this.#context;
     const { appliedIndex, directory } = replica.state;
     const { uploadedIndex, writer, warning, dates } = this.#report;
     const state = this.#state;
     const chain = this.#uploading?.chain;
-    const needsFull = chain === undefined ? !this.#wasOk : chain.brokenSinceMs !== undefined;
+    const needsFull = chain === undefined ? !this.#wasRestorable : chain.brokenSinceMs !== undefined;
     const obstacle = needsFull && replica.quarantine.isStateSuspect ? MEMBERS_DIFFER : undefined;
-    const problem = 'problem' in state ? state.problem : (attempts.problem ?? tasks.fault ?? obstacle);
+    const problem = 'problem' in state ? state.problem : (requests.problem ?? tasks.lastError ?? obstacle);
     const working = chain?.state.kind === 'restorable' ? 'ok' : 'starting';
     // The members keep all entries until the leader knows where the log resumes. A backup that begins with a full backup needs none.
     const keepsEntries = chain === undefined && state.kind !== 'refused';

@@ -8,9 +8,9 @@ import { promisify } from 'node:util';
 import { framedState, StateMachine } from '@quorate/core';
 import { authBuckets } from '@quorate/etcd-files/auth-rows';
 import { KIND, META, metaChecksum } from '@quorate/etcd-files/bolt-format';
-import { rowOf, type WrittenBucket, writeBolt } from '@quorate/etcd-files/bolt-writer';
-import { messageOf } from '@quorate/etcd-files/fields';
-import { sealed } from '@quorate/etcd-files/seal';
+import { type OutputBucket, rowOf, writeBolt } from '@quorate/etcd-files/bolt-writer';
+import { encodeFields } from '@quorate/etcd-files/fields';
+import { withDigestTrailer } from '@quorate/etcd-files/seal';
 import { nodePlatform } from '@quorate/io/node';
 import { LOCKED_HASH } from '@quorate/io/passwords';
 import { inspectSnapshot } from '@quorate/replica';
@@ -19,7 +19,7 @@ import type { Store } from '@quorate/store';
 import { ALL, apply, del, put, range, sweepAll } from '@quorate/testkit/common/store';
 import { SnapshotUnframer } from '@quorate/wal';
 import { spoolEtcdBackup } from '../../src/etcd-conversion/etcd-backup.js';
-import { etcdDatabaseOf, lossesAtEtcd } from '../../src/etcd-conversion/to-etcd.js';
+import { conversionWarnings, etcdDatabaseOf } from '../../src/etcd-conversion/to-etcd.js';
 import { change, IDS, plainDatabaseOf, randomOf, sampleState } from './samples.js';
 
 async function loaded(file: Parameters<typeof piecesOf>[0]): Promise<StateMachine> {
@@ -63,7 +63,7 @@ describe("a state in etcd's format", () => {
         sweepAll(store);
       }
       const before = Buffer.concat([...framedState(nodePlatform, IDS, expected.metadata, expected.chunks())]);
-      assert.ok(bytesOf(await loaded(sealed(pieces))).equals(before), `seed ${seed}`);
+      assert.ok(bytesOf(await loaded(withDigestTrailer(pieces))).equals(before), `seed ${seed}`);
     }
   });
 
@@ -117,7 +117,7 @@ describe("a state in etcd's format", () => {
     apply(store, { kind: 'auth', change: 'add-user', user: 'anna', passwordHash: 'scrypt$15$8$1$a$b' });
     const backup = { type: 'read', key: 'quorate:backup', rangeEnd: 'quorate:backup' } as const;
     apply(store, { kind: 'auth', change: 'grant-cluster-permission', role: 'app', ...backup });
-    assert.deepEqual(lossesAtEtcd(store.freeze()).slice(0, 2), [
+    assert.deepEqual(conversionWarnings(store.freeze()).slice(0, 2), [
       'these users need a new password at etcd, which checks only bcrypt hashes: anna',
       'these roles lose the permissions backup and monitor: app',
     ]);
@@ -140,21 +140,23 @@ describe('a database that etcd has written', () => {
       (rangeEnd) =>
         [
           2,
-          messageOf([
+          encodeFields([
             [1, 2n],
             [3, rangeEnd],
           ]),
         ] as const,
     );
-    const { store } = await loaded(sealed(databaseOf({ authRoles: { app: messageOf([[1, 'app'], ...permissions]) } })));
+    const { store } = await loaded(
+      withDigestTrailer(databaseOf({ authRoles: { app: encodeFields([[1, 'app'], ...permissions]) } })),
+    );
     assert.deepEqual(store.auth.roles.get('app')?.permissions, []);
   });
 
   it('keeps a user with an empty hash locked, and able to get a password', async () => {
-    const state = await loaded(sealed(databaseOf({ authUsers: { anna: messageOf([[1, 'anna']]) } })));
+    const state = await loaded(withDigestTrailer(databaseOf({ authUsers: { anna: encodeFields([[1, 'anna']]) } })));
     const { store } = await loaded(plainDatabaseOf(state));
     assert.equal(store.auth.users.get('anna')?.passwordHash, LOCKED_HASH);
-    assert.doesNotMatch(lossesAtEtcd(store.freeze()).join(), /anna/);
+    assert.doesNotMatch(conversionWarnings(store.freeze()).join(), /anna/);
     apply(store, { kind: 'auth', change: 'change-password', user: 'anna', passwordHash: 'new' });
     assert.equal(store.auth.users.get('anna')?.passwordHash, 'new');
   });
@@ -165,7 +167,7 @@ describe('a database that etcd has written', () => {
     for (const [pieces, expected] of [
       [Readable.from(ofTwo), /one of 2 members, and lacks the writes/],
       [Readable.from(alone), /^$/],
-      [sealed(ofTwo), /^$/],
+      [withDigestTrailer(ofTwo), /^$/],
     ] as const) {
       const backup = await spoolEtcdBackup(pieces);
       await backup.close();
@@ -174,7 +176,7 @@ describe('a database that etcd has written', () => {
   });
 });
 
-function keysOnly(name: string, ...keys: Buffer[]): WrittenBucket {
+function keysOnly(name: string, ...keys: Buffer[]): OutputBucket {
   return { name, rows: () => keys.map((key) => rowOf(key, Buffer.alloc(0))).values() };
 }
 
@@ -183,13 +185,13 @@ it("warns of etcd's alarm CORRUPT, and of passwords that cannot be checked", asy
   apply(store, { kind: 'auth', change: 'add-user', user: 'anna', passwordHash: '$2a$17$hash' });
   const alarm = keysOnly(
     'alarm',
-    messageOf([
+    encodeFields([
       [1, 7n],
       [2, 2n],
     ]),
   );
   const backup = await spoolEtcdBackup(
-    sealed(writeBolt([alarm, ...authBuckets(store.auth, LOCKED_HASH), keysOnly('key'), keysOnly('meta')])),
+    withDigestTrailer(writeBolt([alarm, ...authBuckets(store.auth, LOCKED_HASH), keysOnly('key'), keysOnly('meta')])),
   );
   await backup.close();
   assert.match(backup.warnings().join('\n'), /^etcd has the alarm CORRUPT: .*\n1 users need a new password/);
@@ -199,7 +201,7 @@ it('names the keys whose values are too large to be written again', async () => 
   const state = sampleState(1, 0);
   const large = 'a'.repeat(1_600_000);
   for (const write of [put('large', large), put('shrunk', large), put('shrunk', 'a')]) apply(state.store, write);
-  const backup = await spoolEtcdBackup(sealed(etcdDatabaseOf(IDS, state.freeze())));
+  const backup = await spoolEtcdBackup(withDigestTrailer(etcdDatabaseOf(IDS, state.freeze())));
   await inspectSnapshot(backup.pieces());
   await backup.close();
   assert.match(backup.warnings().join(), /^1 keys are larger than the 1572864 bytes of a request.*: 'large'$/);

@@ -1,6 +1,6 @@
 /** Seeded stores, and their files in etcd's format. */
 
-import { Directory, StateMachine } from '@quorate/core';
+import { MemberList, StateMachine } from '@quorate/core';
 import { META } from '@quorate/etcd-files/bolt-format';
 import { nodePlatform } from '@quorate/io/node';
 import { EMPTY_CONFIG } from '@quorate/raft';
@@ -53,7 +53,7 @@ export function sampleState(seed: number, changes: number): StateMachine {
     apply(store, { kind: 'auth', ...operation });
   }
   for (let count = 0; count < changes; count++) change(store, random);
-  return new StateMachine(nodePlatform, store, new Directory(), { index: 9, term: 2, config: EMPTY_CONFIG });
+  return new StateMachine(nodePlatform, store, new MemberList(), { index: 9, term: 2, config: EMPTY_CONFIG });
 }
 
 /** Returns the database without its appendix, as etcd would hand it back. */

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import { sealed } from '@quorate/etcd-files/seal';
+import { withDigestTrailer } from '@quorate/etcd-files/seal';
 import { inspectSnapshot } from '@quorate/replica';
 import { plainDatabaseOf, sampleState } from './samples.js';
 
 it('a damaged file of etcd is refused by its SHA-256, or if it is cut off', async () => {
   const pieces: Uint8Array[] = [];
-  for await (const piece of sealed([plainDatabaseOf(sampleState(2, 100))])) pieces.push(piece);
+  for await (const piece of withDigestTrailer([plainDatabaseOf(sampleState(2, 100))])) pieces.push(piece);
   const file = Buffer.concat(pieces);
   assert.equal((await inspectSnapshot(file)).hasDigest, true);
   assert.equal((await inspectSnapshot(file.subarray(0, -32))).hasDigest, false);

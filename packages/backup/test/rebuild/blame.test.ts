@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { CheckRecord, CheckResult } from '@quorate/core';
-import { blame, type NamedFull } from '../../src/rebuild/blame.js';
+import { diagnoseMismatch, type NamedManifest } from '../../src/rebuild/blame.js';
 
-const memberOf = async ({ index }: NamedFull): Promise<number> => (index < 30 ? 1 : 2);
+const memberOf = async ({ index }: NamedManifest): Promise<number> => (index < 30 ? 1 : 2);
 
 /** Member 1 has uploaded the fulls 10 and 20, and member 2 the full 40, which they do not lead to. */
 async function marksAfter(...results: readonly CheckResult[]): Promise<unknown> {
-  const fulls = [10, 20, 40].map((index) => ({ index, name: `full ${index}` }) as NamedFull);
+  const fulls = [10, 20, 40].map((index) => ({ index, name: `full ${index}` }) as NamedManifest);
   const members = results.map((result, at) => ({ id: at + 1, name: `n${at + 1}`, result }));
   const check: CheckRecord = {
     result: 'different',
@@ -19,7 +19,8 @@ async function marksAfter(...results: readonly CheckResult[]): Promise<unknown> 
     differing: [],
     clusterVersion: 6,
   };
-  const { outvoted, conflicting } = (await blame({ fulls, unmatched: fulls[2], checks: [check], memberOf })) ?? {};
+  const { outvoted, conflicting } =
+    (await diagnoseMismatch({ fulls, unmatched: fulls[2], checks: [check], memberOf })) ?? {};
   return { outvoted, conflicting: conflicting?.toSorted() };
 }
 

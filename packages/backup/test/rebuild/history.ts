@@ -1,6 +1,6 @@
 /** Writes a continuous backup of made-up commands, with fixed dates and without a running member. */
 import { createHash } from 'node:crypto';
-import { bootstrapBatch, encodeCheckResult, encodeRaise, StateMachine } from '@quorate/core';
+import { bootstrapBatch, encodeCheckResult, encodeVersionEntry, StateMachine } from '@quorate/core';
 import { nodePlatform } from '@quorate/io/node';
 import { type Command, encodeCommand } from '@quorate/store';
 import { VERSIONS } from '@quorate/transport/wire';
@@ -41,7 +41,7 @@ export class History {
     this.timeline = { id, clusterId: CLUSTER_ID, parent: undefined, timeMs: START_MS, revision: 1 };
     const [entry] = bootstrapBatch(1, { name: 'old', peerAddress, clientAddress: '' }, 'abcd').entries;
     this.state.applyConfig(entry as LogEntry, { ...this.state.config, voters: [1] });
-    this.state.apply({ index: 2, term: 1, type: 'normal', data: encodeRaise(VERSIONS.highest) });
+    this.state.apply({ index: 2, term: 1, type: 'normal', data: encodeVersionEntry(VERSIONS.highest) });
     this.state.directory.applyPublication({ id: 0, timeline: { id } });
   }
 
@@ -112,7 +112,7 @@ export class History {
     const stateHash = createHash('sha256').update(bytes).digest('hex');
     const { revision, clusterVersion } = store;
     const record = { timeline, writer: WRITER, index, term: 1, revision, timeMs, clusterVersion, stateHash };
-    await archive.put(await archive.sealDone({ ...record, parts: [part] }));
+    await archive.put(await archive.sealManifest({ ...record, parts: [part] }));
     return part.name;
   }
 }

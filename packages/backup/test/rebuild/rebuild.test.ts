@@ -6,20 +6,20 @@ import type { MemoryBucket } from '../../src/bucket/memory-bucket.js';
 import { BucketError } from '../../src/common/errors.js';
 import { Archive } from '../../src/format/archive.js';
 import { parseKeys } from '../../src/format/keys.js';
-import type { Target } from '../../src/read/plan.js';
-import { renew } from '../../src/rebuild/new-cluster.js';
-import { type Rebuilt, rebuild } from '../../src/rebuild/rebuild.js';
+import type { RestoreTarget } from '../../src/read/plan.js';
+import { prepareForNewCluster } from '../../src/rebuild/new-cluster.js';
+import { type RebuildResult, rebuild } from '../../src/rebuild/rebuild.js';
 import { REVISION_GAP } from '../../src/rebuild/revision-gap.js';
 import { verify } from '../../src/rebuild/verify.js';
 import { bytesOf, History, put, START_MS } from './history.js';
 
-const LATEST: Target = { kind: 'latest' };
+const LATEST: RestoreTarget = { kind: 'latest' };
 
-const at = (revision: number): Target => ({ kind: 'revision', revision });
+const at = (revision: number): RestoreTarget => ({ kind: 'revision', revision });
 const grant = (lease: bigint): Command['operation'] => ({ kind: 'lease-grant', lease, ttlSeconds: 1, timeMs: 0 });
 const bucketOf = ({ archive }: History): MemoryBucket => archive.bucket as MemoryBucket;
 
-function contentOf({ state }: Rebuilt): string {
+function contentOf({ state }: RebuildResult): string {
   const response = state.store.range(rangeOf('\0', '\0'));
   assert.ok(response.kind === 'range');
   return response.keyValues.map(({ key, value }) => `${key}=${Buffer.from(value).toString()}`).join(' ');
@@ -145,7 +145,7 @@ describe('the first state of a restored cluster', () => {
     const history = await History.begin();
     await history.log(put('a', '1'), put('a', '2'), { kind: 'raise-revision', revision: 5 * REVISION_GAP });
     const rebuilt = await rebuild(history.archive, at(3));
-    const { raisedRevision } = await renew(rebuilt, history.timeMs);
+    const { raisedRevision } = await prepareForNewCluster(rebuilt, history.timeMs);
     const { revision, compactRevision, historyBytes } = rebuilt.state.store;
     assert.equal(raisedRevision, 6 * REVISION_GAP + 1);
     assert.deepEqual([revision, compactRevision, contentOf(rebuilt)], [raisedRevision, raisedRevision, 'a=2']);
@@ -157,7 +157,10 @@ describe('the first state of a restored cluster', () => {
     await history.log(put('a', '1'));
     await history.log(put('a', '2'));
     const addedAfter = async (ageMs: number, revision = 3): Promise<number> => {
-      const { raisedRevision } = await renew(await rebuild(history.archive, at(revision)), history.timeMs + ageMs);
+      const { raisedRevision } = await prepareForNewCluster(
+        await rebuild(history.archive, at(revision)),
+        history.timeMs + ageMs,
+      );
       return raisedRevision - 3 - REVISION_GAP;
     };
     assert.deepEqual([await addedAfter(1_000, 1), await addedAfter(2_000)], [1_000_000, 2_000_000]);
@@ -177,7 +180,7 @@ describe('the first state of a restored cluster', () => {
     const rebuilt = await rebuild(history.archive, LATEST);
     const { store } = rebuilt.state;
     assert.deepEqual([store.alarms().length, store.auth.tokenKey], [2, tokenKey]);
-    await renew(rebuilt);
+    await prepareForNewCluster(rebuilt);
     assert.deepEqual([store.alarms(), store.auth.isEnabled, store.auth.tokenKey.length], [[], true, 32]);
     assert.notDeepEqual(store.auth.tokenKey, tokenKey);
   });
@@ -197,7 +200,7 @@ describe('verify', () => {
     const { history } = await twoFulls();
     const { from, to, fulls, keys, isRecorded } = await verify(history.archive);
     assert.deepEqual([from.revision, to.revision, fulls, keys, isRecorded], [1, 4, 2, 3, true]);
-    assert.equal((await history.archive.readRehearsal(history.timeline.id))?.revision, 4);
+    assert.equal((await history.archive.readVerification(history.timeline.id))?.revision, 4);
     await history.full();
     assert.equal((await verify(history.archive)).from.revision, 3);
     assert.equal((await verify(history.archive, { isWhole: true })).fulls, 3);
@@ -221,7 +224,7 @@ describe('verify', () => {
     await history.full();
     const message = /one of the two is wrong/;
     await assert.rejects(verify(history.archive), { kind: 'damaged', message, file: undefined, lastGood: undefined });
-    assert.equal(await history.archive.readRehearsal(history.timeline.id), undefined);
+    assert.equal(await history.archive.readVerification(history.timeline.id), undefined);
   });
 
   it('blames the full of the leader that a check has found to differ, and not that of its successor', async () => {
@@ -340,7 +343,7 @@ describe('verify', () => {
 it('gives a running cluster only the moments that it has uploaded itself', async () => {
   const history = await History.begin();
   for (const value of '123') await history.log(put('a', value));
-  const own = (target: Target, pendingMs: number): Promise<Rebuilt> =>
+  const own = (target: RestoreTarget, pendingMs: number): Promise<RebuildResult> =>
     rebuild(history.archive, target, { timeline: history.timeline.id, uploaded: { uploadedIndex: 3, pendingMs } });
   const time = { kind: 'time', timeMs: START_MS + 1_500 } as const;
   assert.deepEqual([contentOf(await own(at(2), 1)), contentOf(await own(time, 0))], ['a=1', 'a=1']);

@@ -2,15 +2,16 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { UploadBacklog } from '../../src/upload/backlog.js';
-import { Chain } from '../../src/upload/chain.js';
-import { Retention } from '../../src/upload/retention.js';
+import { BackupChain } from '../../src/upload/chain.js';
+import { RetentionJob } from '../../src/upload/retention.js';
 import { BackedUpCluster } from './support.js';
 
 /** Planted bugs, by a part of the problem that they must cause. */
 const BUGS: Record<string, (t: TestContext) => unknown> = {
-  '[U1]': (t) => t.mock.method(UploadBacklog.prototype, 'marksWithin', () => [{ index: 1, revision: 1, timeMs: 1 }]),
-  '[U5]': (t) => t.mock.method(Retention.prototype, 'planFor', () => ({ fulls: [], logsThrough: 1e9 })),
-  'thrown in a timer': (t) => t.mock.method(Chain.prototype, 'poll', () => assert.fail('thrown in a timer')),
+  '[U1]': (t) =>
+    t.mock.method(UploadBacklog.prototype, 'timeMarksBetween', () => [{ index: 1, revision: 1, timeMs: 1 }]),
+  '[U5]': (t) => t.mock.method(RetentionJob.prototype, 'planFor', () => ({ fulls: [], logsThrough: 1e9 })),
+  'thrown in a timer': (t) => t.mock.method(BackupChain.prototype, 'poll', () => assert.fail('thrown in a timer')),
 };
 
 for (const [problem, plant] of Object.entries(BUGS))

@@ -8,11 +8,11 @@ import { encodeCommand, putOf, rangeOf, SYSTEM } from '@quorate/store';
 import { type Interceptor, MemoryBucket } from '../../src/bucket/memory-bucket.js';
 import { BucketError } from '../../src/common/errors.js';
 import { BackupKey } from '../../src/format/keys.js';
-import { listFulls } from '../../src/read/fulls.js';
+import { listFullBackups } from '../../src/read/fulls.js';
 import { rebuild } from '../../src/rebuild/rebuild.js';
 import { verify } from '../../src/rebuild/verify.js';
 import { planRetention } from '../../src/retention.js';
-import { SuspectFulls } from '../../src/upload/suspect-fulls.js';
+import { SuspectBackupFlagger } from '../../src/upload/suspect-fulls.js';
 import { BackedUpCluster, restored } from './support.js';
 
 const working: Interceptor = async (_operation, _name, perform) => perform();
@@ -227,7 +227,7 @@ test('a cluster below version 6 says that it waits', async () => {
 });
 
 test('no full is taken while the alarm CORRUPT is active, but the log goes on', async () => {
-  const backed = await BackedUpCluster.started({ limits: { fullMs: 3_000 } });
+  const backed = await BackedUpCluster.started({ limits: { fullBackupIntervalMs: 3_000 } });
   const alarm = (action: 'activate' | 'deactivate'): void => {
     const operation = { kind: 'alarm', action, alarm: 'corrupt', member: 0 } as const;
     const command = encodeCommand(nodePlatform, { operation, limits: undefined, author: SYSTEM });
@@ -248,7 +248,7 @@ function flip({ store }: VirtualMember, key: string): void {
 }
 
 test('a full of a leader that is later found to differ is followed by a sound one at once, and restores avoid it', async () => {
-  const backed = await BackedUpCluster.started({ size: 3, limits: { fullMs: 15_000 } });
+  const backed = await BackedUpCluster.started({ size: 3, limits: { fullBackupIntervalMs: 15_000 } });
   const { leader } = backed;
   leader.halted = () => backed.cluster.after(0, () => leader.kill());
   leader.put('key', 'value');
@@ -271,13 +271,13 @@ test('a full of a leader that is later found to differ is followed by a sound on
   const { state, warnings } = await rebuild(backed.archive, target);
   assert.deepEqual(state.store.range(rangeOf('key', '')), sound);
   assert.match(warnings.join(), /so this restore starts from/);
-  const fulls = await listFulls(backed.archive, wrong.slice(0, 16));
+  const fulls = await listFullBackups(backed.archive, wrong.slice(0, 16));
   const plan = planRetention(fulls, { nowMs: fulls[1]?.record?.timeMs ?? 0, keepMs: 0 });
   assert.deepEqual(plan.fulls, []);
 });
 
 test('[U4] a leader gives up its full when it is found to differ', async () => {
-  const backed = await BackedUpCluster.started({ size: 3, limits: { fullMs: 5_000 } });
+  const backed = await BackedUpCluster.started({ size: 3, limits: { fullBackupIntervalMs: 5_000 } });
   const { leader, bucket } = backed;
   leader.halted = () => backed.cluster.after(0, () => leader.kill());
   leader.put('key', 'value');
@@ -290,7 +290,7 @@ test('[U4] a leader gives up its full when it is found to differ', async () => {
   };
   await backed.until(() => held.length > 0);
   leader.replica?.checks.request(() => {});
-  backed.cluster.until(() => leader.replica?.checks.isInDoubt === true);
+  backed.cluster.until(() => leader.replica?.checks.hasDiverged === true);
   const [part] = held;
   assert.ok(part && leader === backed.cluster.leader);
   part.release();
@@ -312,7 +312,7 @@ test('followers report a leader that does not encrypt', async () => {
 
 for (const writes of [0, 2]) {
   test(`a leader without a key adds nothing to an encrypted backup with ${writes} writes`, async () => {
-    const backed = new BackedUpCluster({ limits: { refusedMs: 1_000 } });
+    const backed = new BackedUpCluster({ limits: { refusedRetryMs: 1_000 } });
     const keys = [new BackupKey(new Uint8Array(32))];
     backed.configure(backed.leader, { keys });
     await backed.uploaded();
@@ -330,7 +330,7 @@ for (const writes of [0, 2]) {
 
 for (const reason of ['begins a child timeline', 'finds the last log file damaged'] as const) {
   test(`a leader without a key adds nothing to an encrypted backup if it ${reason}`, async () => {
-    const backed = new BackedUpCluster({ limits: { refusedMs: 1_000 } });
+    const backed = new BackedUpCluster({ limits: { refusedRetryMs: 1_000 } });
     const { leader } = backed;
     const keys = [new BackupKey(new Uint8Array(32))];
     backed.configure(leader, { keys });
@@ -360,13 +360,13 @@ test('a check without a majority disputes the fulls', async () => {
   await backed.run(15_000);
   // Release 0.6.0 writes no note, so only the log has the verdict.
   for (const name of backed.names('/dispute')) backed.bucket.files.delete(name);
-  assert.ok((await rebuild(backed.archive, { kind: 'latest' })).isInDoubt);
+  assert.ok((await rebuild(backed.archive, { kind: 'latest' })).isSuspect);
   await assert.rejects(verify(backed.archive), /which a check then found to differ/);
 });
 
 test('a verdict from an outage of the bucket is noted by a leader that has never seen it in force', async (t) => {
   // A repair takes the verdict out of the state before the next leader looks.
-  t.mock.method(SuspectFulls.prototype, 'look', () => {});
+  t.mock.method(SuspectBackupFlagger.prototype, 'rememberFailedCheck', () => {});
   const backed = await BackedUpCluster.started({ size: 3 });
   const { leader, cluster } = backed;
   leader.put('key', 'value');
@@ -381,7 +381,10 @@ test('a verdict from an outage of the bucket is noted by a leader that has never
 });
 
 test('two fulls that disagree stay disputed, whatever later fulls and checks say', async () => {
-  const backed = await BackedUpCluster.started({ size: 3, limits: { fullMs: 20_000, bucketCheckMs: 3_000 } });
+  const backed = await BackedUpCluster.started({
+    size: 3,
+    limits: { fullBackupIntervalMs: 20_000, bucketCheckMs: 3_000 },
+  });
   const { leader, cluster } = backed;
   leader.put('key', 'value');
   await backed.uploaded();

@@ -4,14 +4,14 @@ import { test } from 'node:test';
 import { MemoryBucket } from '../../src/bucket/memory-bucket.js';
 import { BucketError } from '../../src/common/errors.js';
 import { Archive } from '../../src/format/archive.js';
-import { noteBad } from '../../src/format/notes.js';
+import { flagDamagedFile } from '../../src/format/notes.js';
 import { rebuild } from '../../src/rebuild/rebuild.js';
 import { verify } from '../../src/rebuild/verify.js';
 import { BackedUpCluster, restored } from './support.js';
 
 test('every member knows the date of the last rehearsal', async () => {
   const backed = await BackedUpCluster.started({ size: 3, limits: { bucketCheckMs: 2_000 } });
-  await backed.archive.writeRehearsal(backed.status().timeline ?? '', { timeMs: 1_234, index: 1, revision: 1 });
+  await backed.archive.writeVerification(backed.status().timeline ?? '', { timeMs: 1_234, index: 1, revision: 1 });
   await backed.until(() => backed.cluster.members.every((member) => backed.status(member).verifiedMs === 1_234));
 });
 
@@ -100,7 +100,9 @@ test('a member that starts at a bare mount point warns until the disk is back', 
 });
 
 test('the earliest moment follows a bucket that is emptied while retention runs', async () => {
-  const backed = await BackedUpCluster.started({ limits: { keepMs: 1_000, fullMs: 2_000, bucketCheckMs: 60_000 } });
+  const backed = await BackedUpCluster.started({
+    limits: { keepMs: 1_000, fullBackupIntervalMs: 2_000, bucketCheckMs: 60_000 },
+  });
   const deleting: string[] = [];
   backed.bucket.intercept = async (operation, name, perform) => {
     if (operation !== 'delete' || name.includes('_notes')) return perform();
@@ -145,7 +147,7 @@ test('the date of a rehearsal on a machine whose clock was ahead does not count,
     [8e12, undefined],
     [1_234, 1_234],
   ] as const) {
-    await backed.archive.writeRehearsal(timeline, { timeMs, index: 1, revision: 1 });
+    await backed.archive.writeVerification(timeline, { timeMs, index: 1, revision: 1 });
     await backed.run(2_500);
     assert.equal(backed.status().verifiedMs, expected);
   }
@@ -153,8 +155,10 @@ test('the date of a rehearsal on a machine whose clock was ahead does not count,
 
 test('no restore takes a full that lacks its hash, and a rehearsal says if it cannot note that', async (t) => {
   const { archive: plain } = new BackedUpCluster();
-  const seal = plain.sealDone.bind(plain);
-  t.mock.method(Archive.prototype, 'sealDone', (done: Parameters<typeof seal>[0]) => seal({ ...done, stateHash: '0' }));
+  const seal = plain.sealManifest.bind(plain);
+  t.mock.method(Archive.prototype, 'sealManifest', (done: Parameters<typeof seal>[0]) =>
+    seal({ ...done, stateHash: '0' }),
+  );
   const { archive } = await BackedUpCluster.started();
   await assert.rejects(rebuild(archive, { kind: 'latest' }), /does not have the hash that it records/);
   t.mock.method(archive.bucket, 'put', () => Promise.reject(new BucketError('denied', 'read only')));
@@ -162,9 +166,9 @@ test('no restore takes a full that lacks its hash, and a rehearsal says if it ca
 });
 
 test('a rehearsal clears only the notes of the files that it has read', async () => {
-  const backed = await BackedUpCluster.started({ limits: { fullMs: 2_000, bucketCheckMs: 3_000 } });
+  const backed = await BackedUpCluster.started({ limits: { fullBackupIntervalMs: 2_000, bucketCheckMs: 3_000 } });
   await backed.write(8, 1_000);
-  for (const folder of ['/done', '/log/']) await noteBad(backed.archive, backed.names(folder)[0] ?? '');
+  for (const folder of ['/done', '/log/']) await flagDamagedFile(backed.archive, backed.names(folder)[0] ?? '');
   assert.equal((await verify(backed.archive)).warnings.length, 2);
   await backed.run(4_000);
   assert.match(backed.status().warning ?? '', /verify` has failed at it/);
@@ -173,7 +177,7 @@ test('a rehearsal clears only the notes of the files that it has read', async ()
 });
 
 test('a rehearsal that stops at an older full still tells the leader of damage in the newest', async () => {
-  const backed = await BackedUpCluster.started({ limits: { fullMs: 12_000, bucketCheckMs: 3_000 } });
+  const backed = await BackedUpCluster.started({ limits: { fullBackupIntervalMs: 12_000, bucketCheckMs: 3_000 } });
   await backed.write(1);
   await backed.until(() => backed.fulls === 2);
   for (const name of backed.names('/000000').filter((one) => one.endsWith('/000000')))

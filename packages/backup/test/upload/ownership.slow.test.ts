@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { BucketError } from '../../src/common/errors.js';
 import { Archive } from '../../src/format/archive.js';
-import { doneName } from '../../src/format/names.js';
+import { manifestName } from '../../src/format/names.js';
 import { readCatalog } from '../../src/read/catalog.js';
 import { rebuild } from '../../src/rebuild/rebuild.js';
 import { BackedUpCluster } from './support.js';
@@ -46,13 +46,13 @@ test('a leader takes a full if no write vouches for the bucket, and leaves a ful
   backed.bucket.files.clear();
   await backed.until(() => backed.fulls === 1, 120_000);
   await backed.run(3_000);
-  const { readDone } = Archive.prototype as {
-    readDone: (this: Archive, ...given: Parameters<Archive['readDone']>) => ReturnType<Archive['readDone']>;
+  const { readManifest: readDone } = Archive.prototype as {
+    readManifest: (this: Archive, ...given: Parameters<Archive['readManifest']>) => ReturnType<Archive['readManifest']>;
   };
   t.mock.method(
     Archive.prototype,
-    'readDone',
-    async function (this: Archive, ...given: Parameters<Archive['readDone']>) {
+    'readManifest',
+    async function (this: Archive, ...given: Parameters<Archive['readManifest']>) {
       const record = await readDone.apply(this, given);
       return { ...record, timeMs: record.timeMs - 3_600_000 };
     },
@@ -79,7 +79,7 @@ for (const isReadable of [true, false])
     const part = await archive.sealPart({ timeline, writer: OTHER, index }, 0, Uint8Array.of(1));
     await archive.put(part);
     const parts = [{ contentBytes: part.contentBytes, sha256: part.sha256 }];
-    await archive.put(await archive.sealDone({ ...record, writer: OTHER, index, parts }));
+    await archive.put(await archive.sealManifest({ ...record, writer: OTHER, index, parts }));
     bucket.intercept = async (operation, name, perform) =>
       !isReadable && operation === 'get' && name.includes(OTHER)
         ? Promise.reject(new BucketError('denied', 'archived'))
@@ -156,7 +156,7 @@ for (const size of [1, 3])
 test('a leader writes nothing beside a full that is ahead of its log, even if it cannot read that full', async () => {
   const backed = await BackedUpCluster.started();
   const { timeline = '' } = backed.status();
-  backed.bucket.files.set(doneName({ timeline, writer: OTHER, index: 1_000 }), Uint8Array.of(1));
+  backed.bucket.files.set(manifestName({ timeline, writer: OTHER, index: 1_000 }), Uint8Array.of(1));
   const files = (): readonly string[] => backed.names(`${timeline}/`).filter((name) => !name.includes('_notes'));
   const before = files();
   await restart(backed, backed.leader);

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { BucketError } from '../../src/common/errors.js';
 import { BackupKey } from '../../src/format/keys.js';
-import { listFulls } from '../../src/read/fulls.js';
+import { listFullBackups } from '../../src/read/fulls.js';
 import { rebuild } from '../../src/rebuild/rebuild.js';
 import { BackedUpCluster, restored } from './support.js';
 
@@ -59,7 +59,7 @@ test('a leader lists when it begins, and then once a period, whatever it uploads
 });
 
 test('a new leader does not list the log before a full that a bucket check has seen', async () => {
-  const backed = await BackedUpCluster.started({ limits: { fullMs: 5_000, bucketCheckMs: 4_000 } });
+  const backed = await BackedUpCluster.started({ limits: { fullBackupIntervalMs: 5_000, bucketCheckMs: 4_000 } });
   await backed.write(12, 1_000);
   await backed.uploaded();
   // Three pages of old files.
@@ -78,7 +78,7 @@ test('a new leader does not list the log before a full that a bucket check has s
 });
 
 test('a full is taken by age, but not of a cluster that has no new entry', async () => {
-  const backed = await BackedUpCluster.started({ limits: { fullMs: 5_000 } });
+  const backed = await BackedUpCluster.started({ limits: { fullBackupIntervalMs: 5_000 } });
   await backed.run(12_000);
   const { fulls } = backed;
   await backed.run(12_000);
@@ -106,9 +106,9 @@ test('a new cluster version brings a full', async () => {
   const backed = await BackedUpCluster.started();
   const { archive, bucket, leader } = backed;
   // Backups began with the latest version, so the full is made to look older.
-  const [full] = await listFulls(archive, backed.status().timeline ?? '');
+  const [full] = await listFullBackups(archive, backed.status().timeline ?? '');
   const record = full?.record ?? assert.fail('a full exists');
-  const { name, bytes } = await archive.sealDone({ ...record, clusterVersion: record.clusterVersion - 1 });
+  const { name, bytes } = await archive.sealManifest({ ...record, clusterVersion: record.clusterVersion - 1 });
   bucket.files.set(name, bytes);
   backed.configure(leader, {});
   await backed.write(3, 2_000);

@@ -45,7 +45,11 @@ for (const [size, kind] of [
   test(`[U5] a shorter retention frees a full bucket that is ${kind} for writes, with ${size} members`, async () => {
     // The small log leaves the restarted members nothing to compare, so the new leader owes the bucket a note.
     const settings = { limits: { logMemoryStepBytes: 64 }, snapshotLogBytesMin: 1_024 };
-    const backed = await BackedUpCluster.started({ size, settings, limits: { fullMs: 2_000, slowPeriodMs: 5_000 } });
+    const backed = await BackedUpCluster.started({
+      size,
+      settings,
+      limits: { fullBackupIntervalMs: 2_000, slowPeriodMs: 5_000 },
+    });
     const { bucket, cluster } = backed;
     const [oldest = ''] = backed.names('/done');
     await backed.write(8, 1_000);

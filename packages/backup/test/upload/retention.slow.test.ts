@@ -6,11 +6,13 @@ import { BucketError } from '../../src/common/errors.js';
 import type { UploadLimits } from '../../src/upload/limits.js';
 import { BackedUpCluster, restored } from './support.js';
 
-const BRIEF: Partial<UploadLimits> = { keepMs: 1_000, fullMs: 2_000, bucketCheckMs: 3_000 };
+const BRIEF: Partial<UploadLimits> = { keepMs: 1_000, fullBackupIntervalMs: 2_000, bucketCheckMs: 3_000 };
 
 test('pruning deletes old files, and every moment of the window can still be restored', async () => {
   const keepMs = 10_000;
-  const backed = await BackedUpCluster.started({ limits: { keepMs, fullMs: 4_000, bucketCheckMs: 3_000 } });
+  const backed = await BackedUpCluster.started({
+    limits: { keepMs, fullBackupIntervalMs: 4_000, bucketCheckMs: 3_000 },
+  });
   const [oldest = ''] = backed.names('/done');
   for (const lease of [1n, 2n]) backed.leader.grant(lease, 600);
   backed.leader.put('leased', '', 2n);
@@ -31,7 +33,9 @@ test('pruning deletes old files, and every moment of the window can still be res
 });
 
 test('a clock that jumps far ahead does not prune the window, and leaves a warning when it is set back', async () => {
-  const backed = await BackedUpCluster.started({ limits: { keepMs: 60_000, fullMs: 4_000, bucketCheckMs: 3_000 } });
+  const backed = await BackedUpCluster.started({
+    limits: { keepMs: 60_000, fullBackupIntervalMs: 4_000, bucketCheckMs: 3_000 },
+  });
   await backed.write(8, 2_100);
   const files = backed.names('');
   backed.leader.dateErrorMs = 365 * 86_400_000;
@@ -47,7 +51,9 @@ test('a clock that jumps far ahead does not prune the window, and leaves a warni
 });
 
 test('a bucket that refuses deletions causes only a warning', async () => {
-  const backed = await BackedUpCluster.started({ limits: { keepMs: 1_000, fullMs: 2_000, bucketCheckMs: 3_000 } });
+  const backed = await BackedUpCluster.started({
+    limits: { keepMs: 1_000, fullBackupIntervalMs: 2_000, bucketCheckMs: 3_000 },
+  });
   backed.bucket.intercept = async (operation, _name, perform) => {
     if (operation === 'delete') throw new BucketError('denied', 'the file is locked');
     return perform();
@@ -58,7 +64,7 @@ test('a bucket that refuses deletions causes only a warning', async () => {
 });
 
 test('retention does not wait for an hour if moments are kept for a minute', async () => {
-  const backed = await BackedUpCluster.started({ limits: { keepMs: 60_000, fullMs: 30_000 } });
+  const backed = await BackedUpCluster.started({ limits: { keepMs: 60_000, fullBackupIntervalMs: 30_000 } });
   const first = backed.names('/full/');
   await backed.write(20, 10_000);
   assert.ok(first.length > 0 && first.every((name) => !backed.bucket.files.has(name)));

@@ -13,8 +13,8 @@ import { Archive } from '../../src/format/archive.js';
 import type { BackupKey } from '../../src/format/keys.js';
 import { parseLogName } from '../../src/format/names.js';
 import { readCatalog } from '../../src/read/catalog.js';
-import type { ArchiveReadOptions, Target } from '../../src/read/plan.js';
-import { Reading } from '../../src/read/reading.js';
+import type { ArchiveReadOptions, RestoreTarget } from '../../src/read/plan.js';
+import { RestoreReader } from '../../src/read/reading.js';
 import { ContinuousBackup } from '../../src/upload/continuous-backup.js';
 import type { UploadLimits } from '../../src/upload/limits.js';
 
@@ -175,10 +175,10 @@ export class BackedUpCluster {
 
 export async function restored(
   archive: Archive,
-  target: Target,
+  target: RestoreTarget,
   options: ArchiveReadOptions = {},
 ): Promise<StateMachine> {
-  const reading = await Reading.open(archive, await readCatalog(archive), target, options);
+  const reading = await RestoreReader.open(archive, await readCatalog(archive), target, options);
   const loader = StateMachine.loader(nodePlatform);
   const unframer = new SnapshotUnframer(nodePlatform, 'the full', (block) => loader.push(block));
   for await (const part of reading.state()) unframer.push(part);

@@ -1,7 +1,7 @@
 /** Tests what a cluster does about other writers in its prefix, about other keys, and about child timelines. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Directory, removalContext } from '@quorate/core';
+import { MemberList, removalContext } from '@quorate/core';
 import { EMPTY_CONFIG } from '@quorate/raft';
 import { putOf } from '@quorate/store';
 import { BucketError } from '../../src/common/errors.js';
@@ -19,7 +19,7 @@ const OTHER = 'f'.repeat(16);
 
 test('[U3] a second cluster in a prefix is refused, and uploads nothing until the prefix is free', async () => {
   const first = await BackedUpCluster.started();
-  const second = new BackedUpCluster({ files: first.bucket.files, limits: { refusedMs: 5_000 } });
+  const second = new BackedUpCluster({ files: first.bucket.files, limits: { refusedRetryMs: 5_000 } });
   await second.write(3, 1_000);
   assert.equal(second.status().state, 'refused');
   assert.match(second.status().problem ?? '', new RegExp(`timeline ${first.status().timeline} of another cluster`));
@@ -135,11 +135,11 @@ test('[U3] a cluster that finds a second writer in its timeline leaves it', asyn
 });
 
 function forcesAfter(clusterVersion: number): number[] {
-  const directory = Directory.of([]);
+  const directory = MemberList.of([]);
   const forcing = { timeMs: 1, clusterVersion, commitIndex: 1, revision: 1, lastTerm: 1 };
   const context = removalContext({ barred: true, severed: true, forcing }, clusterVersion);
   directory.applyConfigChange({ changes: [], transition: 'auto', context }, EMPTY_CONFIG, 2);
-  return [directory, Directory.decode(directory.encode())].map(({ forces }) => forces.length);
+  return [directory, MemberList.decode(directory.encode())].map(({ forces }) => forces.length);
 }
 
 test('a force below cluster version 7 leaves the bytes of the state as release 0.6.0 has them', () => {
@@ -153,10 +153,10 @@ test('a force below cluster version 7 leaves the bytes of the state as release 0
 });
 
 test('only the first of two proposed timelines counts, and a state without one keeps its bytes', () => {
-  const directory = Directory.of([]);
+  const directory = MemberList.of([]);
   assert.equal(Buffer.from(directory.encode()).toString(), '{"members":[],"removed":[]}');
   for (const id of ['1'.repeat(16), OTHER]) directory.applyPublication({ id: 0, timeline: { id } });
-  assert.deepEqual(Directory.decode(directory.encode()).timeline, { id: '1'.repeat(16) });
+  assert.deepEqual(MemberList.decode(directory.encode()).timeline, { id: '1'.repeat(16) });
 });
 
 for (const [name, part] of [
@@ -174,7 +174,7 @@ for (const [name, part] of [
 }
 
 const keyOf = (byte: number): BackupKey => new BackupKey(new Uint8Array(32).fill(byte));
-const BRIEF: Partial<UploadLimits> = { keepMs: 1_000, fullMs: 2_000, bucketCheckMs: 3_000 };
+const BRIEF: Partial<UploadLimits> = { keepMs: 1_000, fullBackupIntervalMs: 2_000, bucketCheckMs: 3_000 };
 
 function restartWith(backed: BackedUpCluster, key: BackupKey): void {
   const { leader } = backed;
@@ -398,7 +398,7 @@ test("a leader with a new key leaves a plain timeline that is another cluster's"
 });
 
 test('a new leader finds a fork that a later full has passed', async () => {
-  const backed = await BackedUpCluster.started({ limits: { fullMs: 4_000 } });
+  const backed = await BackedUpCluster.started({ limits: { fullBackupIntervalMs: 4_000 } });
   await backed.write(6, 1_000);
   const { archive, leader } = backed;
   const { timeline = '' } = backed.status();

@@ -9,13 +9,13 @@ import { Client, ClientError } from '@quorate/client';
 import { type ResponseHeader, SERVICES } from '@quorate/proto';
 import { plainMessage } from '../common/advice.js';
 import { CliFailure, EXIT } from '../common/io.js';
-import { isShared, NEEDS_SERVER, settingsOf } from '../connection/client.js';
-import type { Reach } from '../connection/client-command.js';
+import { isSharedDirectory, NEEDS_SERVER, settingsOf } from '../connection/client.js';
+import type { ConnectionSettings } from '../connection/client-command.js';
 import { exitCodeOf } from '../connection/exit-codes.js';
-import { succeed } from '../connection/http.js';
+import { requestOrThrow } from '../connection/http.js';
 
 /** Connection settings of `quorate snapshot save`. `timeoutMs` limits the whole backup. */
-export interface SourceOptions extends Reach {
+export interface SourceOptions extends ConnectionSettings {
   /** Whether to accept any member that responds, even one without a leader. */
   readonly stale: boolean;
 }
@@ -25,16 +25,16 @@ export interface BackupSource {
   /** A client that connects only to this member. The caller closes it. */
   readonly client: Client;
   /** Connection settings for HTTP requests to this member only. */
-  readonly reach: Reach;
+  readonly connection: ConnectionSettings;
   /** Results of reads made before the backup, which the backup is checked against. Empty with `stale`. */
-  readonly proofs: readonly BackupExpectation[];
+  readonly expectations: readonly BackupExpectation[];
 }
 
 /** The cluster id and minimum revision of an up-to-date backup. */
 export type BackupExpectation = Pick<ResponseHeader, 'clusterId' | 'revision'>;
 
 /** Time for a member to prove that it is up to date. It is long enough for an election. */
-const PROOF_TIMEOUT_MS = 10_000;
+const CONFIRM_TIMEOUT_MS = 10_000;
 /** Head start of each endpoint over the next one. */
 const HEAD_START_MS = 1_000;
 
@@ -51,11 +51,11 @@ export function isNoLeader(error: unknown): boolean {
 
 /** Resolves with the first endpoint that is up to date. Rejects with a CliFailure that gives each endpoint's reason. */
 export async function chooseSource(options: SourceOptions): Promise<BackupSource> {
-  if (isShared(options)) throw new CliFailure(EXIT.failed, NEEDS_SERVER);
+  if (isSharedDirectory(options)) throw new CliFailure(EXIT.failed, NEEDS_SERVER);
   const { addresses, stale } = options;
   const members = addresses.map((address) => {
-    const reach = { ...options, addresses: [address], timeoutMs: Math.min(options.timeoutMs, PROOF_TIMEOUT_MS) };
-    return { address, reach, client: new Client(settingsOf(reach)) };
+    const connection = { ...options, addresses: [address], timeoutMs: Math.min(options.timeoutMs, CONFIRM_TIMEOUT_MS) };
+    return { address, connection, client: new Client(settingsOf(connection)) };
   });
   const decided = new AbortController();
   let chosen: BackupSource | undefined;
@@ -63,24 +63,24 @@ export async function chooseSource(options: SourceOptions): Promise<BackupSource
     chosen = await Promise.any(
       members.map(async (member, index) => {
         await delay(index * HEAD_START_MS, undefined, { signal: decided.signal });
-        if (!stale) return { ...member, proofs: await proveCurrent(member) };
+        if (!stale) return { ...member, expectations: await confirmUpToDate(member) };
         await member.client.maintenance.status();
-        return { ...member, proofs: [] };
+        return { ...member, expectations: [] };
       }),
     );
     return chosen;
   } catch (error) {
-    throw noSource((error as AggregateError).errors, options);
+    throw noSourceError((error as AggregateError).errors, options);
   } finally {
     decided.abort();
     await Promise.all(members.filter(({ client }) => client !== chosen?.client).map(({ client }) => client.close()));
   }
 }
 
-async function proveCurrent({
+async function confirmUpToDate({
   client,
-  reach,
-}: Pick<BackupSource, 'client' | 'reach'>): Promise<readonly BackupExpectation[]> {
+  connection,
+}: Pick<BackupSource, 'client' | 'connection'>): Promise<readonly BackupExpectation[]> {
   try {
     // The list of alarms is the linearizable read that needs no permission on a key, and that no alarm forbids.
     const { header } = await client.call(SERVICES['etcdserverpb.Maintenance'].Alarm, { action: 'GET' });
@@ -95,22 +95,22 @@ async function proveCurrent({
     serializable: true,
   });
   // The HTTP request has a connection of its own, which a load balancer may lead to another member than the learner.
-  const listed = proofIn(await succeed(reach, { method: 'GET', path: '/cluster/members' }));
-  return [header, listed].filter((proof) => proof !== undefined);
+  const listed = parseExpectation(await requestOrThrow(connection, { method: 'GET', path: '/cluster/members' }));
+  return [header, listed].filter((expectation) => expectation !== undefined);
 }
 
 /** Returns undefined for the member list of an earlier release, which names no revision. */
-function proofIn(memberList: string): BackupExpectation | undefined {
+function parseExpectation(memberList: string): BackupExpectation | undefined {
   const { clusterId, revision } = JSON.parse(memberList) as { readonly clusterId?: number; readonly revision?: number };
   return clusterId === undefined || revision === undefined ? undefined : { clusterId: BigInt(clusterId), revision };
 }
 
 /** A member waits for a leader before it refuses a login, so the deadline may pass first. */
-function isLate(error: unknown): boolean {
+function isDeadlineExceeded(error: unknown): boolean {
   return error instanceof ClientError && error.grpcName === 'DEADLINE_EXCEEDED';
 }
 
-function noSource(errors: readonly unknown[], { addresses, stale }: SourceOptions): unknown {
+function noSourceError(errors: readonly unknown[], { addresses, stale }: SourceOptions): unknown {
   const bug = errors.find((error) => !(error instanceof ClientError || error instanceof CliFailure));
   if (bug !== undefined) return bug;
   const failures = errors as readonly (ClientError | CliFailure)[];
@@ -120,7 +120,8 @@ function noSource(errors: readonly unknown[], { addresses, stale }: SourceOption
   );
   const isUnavailable = codes.every((code) => code === EXIT.unavailable);
   if (isUnavailable && !stale) reasons.push(STALE_ADVICE);
-  else if (stale && failures.some((failure) => isNoLeader(failure) || isLate(failure))) reasons.push(REFUSAL_ADVICE);
+  else if (stale && failures.some((failure) => isNoLeader(failure) || isDeadlineExceeded(failure)))
+    reasons.push(REFUSAL_ADVICE);
   const message = reasons.join('; ');
   return new CliFailure(isUnavailable ? EXIT.unavailable : EXIT.failed, message, { cause: failures[0] });
 }

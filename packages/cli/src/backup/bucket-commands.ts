@@ -4,23 +4,23 @@ import {
   type Archive,
   ArchiveError,
   type Catalog,
+  checkRestorable,
   currentTimeline,
   deleteTimeline,
   type Moment,
-  notedDamage,
-  parsing,
+  parseOnlyCheck,
   planPrune,
   readCatalog,
-  restorable,
+  recordedDamage,
   type Timeline,
   verify,
   withoutTimelines,
 } from '@quorate/backup';
 import { memberIdText } from '@quorate/server/common';
 import { CliFailure, type CliIo, EXIT, print, table } from '../common/io.js';
-import { momentOf } from '../common/moment.js';
-import { amountOf, withProgress } from '../common/progress.js';
-import { type BucketFlags, bucketSettings, knowsKeep, warn, withBucket } from './bucket.js';
+import { formatLocalTime } from '../common/moment.js';
+import { formatAmount, withProgress } from '../common/progress.js';
+import { type BucketFlags, bucketSettings, isRetentionKnown, warn, withBucket } from './bucket.js';
 
 interface Flags extends BucketFlags {
   readonly json?: boolean;
@@ -49,16 +49,16 @@ export async function list(io: CliIo, flags: ListFlags): Promise<void> {
   await withBucket(io, bucketSettings(io, flags), async (archive) => {
     const catalog = await withProgress(io, { label: 'listing' }, () => readCatalog(archive));
     const current = currentTimeline(catalog);
-    const timelines = catalog.timelines.map((timeline) => described(timeline, timeline === current));
+    const timelines = catalog.timelines.map((timeline) => summarizeTimeline(timeline, timeline === current));
     const text = timelines.map((timeline) => timelineText(timeline, flags.fulls === true)).join('\n');
     print(io, flags, { url: catalog.url, timelines }, text);
-    const { problem, reading } = await restorable(archive, catalog, { evidence: 'listed' });
+    const { problem, reader: reading } = await checkRestorable(archive, catalog, { depth: 'listed' });
     warn(io, reading?.caveats ?? []);
     if (problem !== undefined) throw problem;
   });
 }
 
-interface Described extends Pick<Timeline, 'id' | 'earliest' | 'latest' | 'bytes' | 'gaps' | 'forks'> {
+interface TimelineSummary extends Pick<Timeline, 'id' | 'earliest' | 'latest' | 'bytes' | 'gaps' | 'forks'> {
   readonly isCurrent: boolean;
   readonly clusterId: number | undefined;
   readonly parent: string | undefined;
@@ -67,25 +67,25 @@ interface Described extends Pick<Timeline, 'id' | 'earliest' | 'latest' | 'bytes
   readonly problems: readonly string[];
 }
 
-function described(timeline: Timeline, isCurrent: boolean): Described {
+function summarizeTimeline(timeline: Timeline, isCurrent: boolean): TimelineSummary {
   const { id, record, earliest, latest, bytes, gaps, forks } = timeline;
   const fulls = timeline.fulls.flatMap(({ name, record: full, bytes: fullBytes }) =>
     full === undefined
       ? []
       : [{ name, index: full.index, revision: full.revision, timeMs: full.timeMs, bytes: fullBytes }],
   );
-  const problems = [...timeline.problems, ...notedDamage(timeline)].map(({ message }) => message);
+  const problems = [...timeline.problems, ...recordedDamage(timeline)].map(({ message }) => message);
   const about = {
     clusterId: record?.clusterId,
     parent: record?.parent?.timeline,
-    verifiedMs: timeline.rehearsal?.timeMs,
+    verifiedMs: timeline.verification?.timeMs,
   };
   return { id, isCurrent, ...about, earliest, latest, bytes, fulls, gaps, forks, problems };
 }
 
-function timelineText(timeline: Described, withFulls: boolean): string {
+function timelineText(timeline: TimelineSummary, withFullBackups: boolean): string {
   const { id, isCurrent, clusterId, parent, verifiedMs, fulls } = timeline;
-  const gapText = ({ first, last }: Described['gaps'][number]): string => {
+  const gapText = ({ first, last }: TimelineSummary['gaps'][number]): string => {
     const next = fulls.find(({ index }) => index >= last);
     return `entries ${first} to ${last} are missing${next === undefined ? '' : `; restorable again from ${momentText(next)}`}`;
   };
@@ -96,11 +96,11 @@ function timelineText(timeline: Described, withFulls: boolean): string {
     ['earliest', momentText(timeline.earliest)],
     ['latest', momentText(timeline.latest)],
     ['index', String(timeline.latest?.index ?? 'none')],
-    ['size', amountOf(timeline.bytes, 'bytes')],
+    ['size', formatAmount(timeline.bytes, 'bytes')],
     ['fulls', String(fulls.length)],
-    ['verified', verifiedMs === undefined ? 'never' : momentOf(verifiedMs, 'seconds')],
-    ...(withFulls
-      ? fulls.map((full) => ['full', `${full.name}: ${momentText(full)}, ${amountOf(full.bytes, 'bytes')}`])
+    ['verified', verifiedMs === undefined ? 'never' : formatLocalTime(verifiedMs, 'seconds')],
+    ...(withFullBackups
+      ? fulls.map((full) => ['full', `${full.name}: ${momentText(full)}, ${formatAmount(full.bytes, 'bytes')}`])
       : []),
     ...timeline.gaps.map((gap) => ['gap', gapText(gap)]),
     ...timeline.forks.map(({ index, writers }) => [
@@ -112,7 +112,7 @@ function timelineText(timeline: Described, withFulls: boolean): string {
 }
 
 function momentText(moment: Moment | undefined): string {
-  return moment === undefined ? 'none' : `${momentOf(moment.timeMs)}, revision ${moment.revision}`;
+  return moment === undefined ? 'none' : `${formatLocalTime(moment.timeMs)}, revision ${moment.revision}`;
 }
 
 export async function verifyBackup(io: CliIo, flags: VerifyFlags): Promise<void> {
@@ -143,21 +143,22 @@ export async function prune(io: CliIo, flags: PruneFlags): Promise<void> {
     const catalog = await withProgress(io, { label: 'listing' }, () => readCatalog(archive));
     const isNoted = catalog.timelines.some(({ notes }) => notes.ends.length > 0);
     const keepMs = config.backupKeepMs ?? Number.POSITIVE_INFINITY;
-    const ids = flags.timeline === undefined ? await replaced(io, archive, catalog, keepMs) : [flags.timeline];
-    if (flags.timeline === undefined && ids.length > 0 && !isNoted && !knowsKeep(io, flags)) {
+    const ids =
+      flags.timeline === undefined ? await findExpiredTimelines(io, archive, catalog, keepMs) : [flags.timeline];
+    if (flags.timeline === undefined && ids.length > 0 && !isNoted && !isRetentionKnown(io, flags)) {
       throw new CliFailure(
         EXIT.usage,
         "the bucket does not say how long its members keep a backup: set QUORATE_BACKUP_KEEP, or give a member's --env-file",
       );
     }
-    const timelines = ids.map((id) => timelineIn(catalog, id));
+    const timelines = ids.map((id) => requireTimeline(catalog, id));
     if (flags.timeline !== undefined) {
-      refuseLink(catalog, timelineIn(catalog, flags.timeline));
-      warn(io, (await restorable(archive, catalog, { evidence: 'listed' })).reading?.caveats ?? []);
-      warn(io, await lossesWithout(archive, catalog, timelineIn(catalog, flags.timeline)));
+      refuseIfMiddleTimeline(catalog, requireTimeline(catalog, flags.timeline));
+      warn(io, (await checkRestorable(archive, catalog, { depth: 'listed' })).reader?.caveats ?? []);
+      warn(io, await deletionWarnings(archive, catalog, requireTimeline(catalog, flags.timeline)));
     }
     for (const { id, earliest, latest, bytes } of timelines) {
-      const about = `timeline ${id} (${amountOf(bytes, 'bytes')}; latest: ${momentText(latest)})`;
+      const about = `timeline ${id} (${formatAmount(bytes, 'bytes')}; latest: ${momentText(latest)})`;
       if (flags.timeline !== undefined && flags.yes !== true && !dryRun) {
         throw new CliFailure(
           EXIT.usage,
@@ -172,11 +173,11 @@ export async function prune(io: CliIo, flags: PruneFlags): Promise<void> {
   });
 }
 
-async function replaced(io: CliIo, archive: Archive, catalog: Catalog, keepMs: number): Promise<string[]> {
+async function findExpiredTimelines(io: CliIo, archive: Archive, catalog: Catalog, keepMs: number): Promise<string[]> {
   try {
     const window = { nowMs: Date.now(), keepMs };
     return await withProgress(io, { label: 'reading what remains' }, () =>
-      planPrune(archive, catalog, window, parsing(setImmediate)),
+      planPrune(archive, catalog, window, parseOnlyCheck(setImmediate)),
     );
   } catch (cause) {
     if (!(cause instanceof ArchiveError)) throw cause;
@@ -187,10 +188,10 @@ async function replaced(io: CliIo, archive: Archive, catalog: Catalog, keepMs: n
 }
 
 /** Describes what a restore would lose without this timeline. These are only warnings, because the operator chose the timeline. */
-async function lossesWithout(archive: Archive, catalog: Catalog, { id, latest }: Timeline): Promise<string[]> {
-  const { problem, reading } = await restorable(archive, withoutTimelines(catalog, [id]), {
-    evidence: 'read',
-    checkState: parsing(setImmediate),
+async function deletionWarnings(archive: Archive, catalog: Catalog, { id, latest }: Timeline): Promise<string[]> {
+  const { problem, reader: reading } = await checkRestorable(archive, withoutTimelines(catalog, [id]), {
+    depth: 'read',
+    checkState: parseOnlyCheck(setImmediate),
   });
   if (problem !== undefined) return [`without timeline ${id}, a restore fails: ${problem.message}`];
   const isOlder = reading !== undefined && reading.reached.timeMs < (latest?.timeMs ?? 0);
@@ -201,7 +202,7 @@ async function lossesWithout(archive: Archive, catalog: Catalog, { id, latest }:
  * Refuses to delete a timeline that links a parent to a child. The two would look unrelated, so a member with an empty data directory could
  * not choose which to restore, and no restored cluster would upload.
  */
-function refuseLink({ timelines }: Catalog, { id, record, children }: Timeline): void {
+function refuseIfMiddleTimeline({ timelines }: Catalog, { id, record, children }: Timeline): void {
   const parent = timelines.find((one) => one.id === record?.parent?.timeline);
   if (parent === undefined || children.length === 0) return;
   throw new CliFailure(
@@ -211,7 +212,7 @@ function refuseLink({ timelines }: Catalog, { id, record, children }: Timeline):
   );
 }
 
-function timelineIn({ url, timelines }: Catalog, id: string): Timeline {
+function requireTimeline({ url, timelines }: Catalog, id: string): Timeline {
   const timeline = timelines.find((one) => one.id === id);
   if (timeline !== undefined) return timeline;
   const ids = timelines.map((one) => one.id).join(', ') || 'none';

@@ -4,34 +4,34 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { envFileOption } from '../common/env-file-option.js';
 import type { CliIo } from '../common/io.js';
 import { atOption, TIME_HELP } from '../common/moment.js';
-import { examples } from '../connection/client-command.js';
+import { addExamples } from '../connection/client-command.js';
 import type { ListFlags, PruneFlags, VerifyFlags } from './bucket-commands.js';
 import type { BucketRestoreFlags } from './bucket-restore.js';
 
-const TIMELINE = 'the timeline, if the prefix holds several (default: the one without children)';
+const TIMELINE_HELP = 'the timeline, if the prefix holds several (default: the one without children)';
 
 export function addBucketCommands(program: Command, io: CliIo): void {
   const backup = program
     .command('backup')
     .description('List, restore, verify and prune the continuous backup in a bucket. No member needs to run.');
-  examples(
+  addExamples(
     bucketCommand(backup, 'list', 'Show the times and revisions that can be restored.')
       .option('--fulls', 'also show each full snapshot')
       .action(async (flags: ListFlags) => (await import('./bucket-commands.js')).list(io, flags)),
     'quorate backup list --env-file node1.env',
   );
   addRestore(backup, io);
-  examples(
+  addExamples(
     bucketCommand(backup, 'verify', "Test a restore in memory, and compare the state's hashes.")
       .option(
         '--all',
         'replay from the oldest full snapshot, also in earlier timelines (default: from the second newest)',
       )
-      .option('--timeline <id>', TIMELINE)
+      .option('--timeline <id>', TIMELINE_HELP)
       .action(async (flags: VerifyFlags) => (await import('./bucket-commands.js')).verifyBackup(io, flags)),
     'quorate backup verify --env-file node1.env',
   );
-  examples(
+  addExamples(
     bucketCommand(backup, 'prune', 'Delete the timelines that a restore replaced more than QUORATE_BACKUP_KEEP ago.')
       .option('--timeline <id>', 'delete this timeline instead, whatever its age; needs --yes')
       .option('--yes', 'confirm --timeline')
@@ -50,12 +50,12 @@ function addRestore(backup: Command, io: CliIo): void {
     .option('--data-dir <directory>', 'directory to create; an existing one must be empty (default: QUORATE_DATA_DIR)')
     .option('--name <name>', 'name under which the member will start (default: QUORATE_NAME, or default)')
     .option('--peer-address <host:port>', "the member's address for other members (default: from its settings)")
-    .option('--timeline <id>', TIMELINE)
+    .option('--timeline <id>', TIMELINE_HELP)
     .option('--writer <id...>', 'the writer to follow where the timeline has a fork')
     .option('--full <name>', 'start from this full snapshot, if a newer one is damaged')
     .addHelpText('after', TIME_HELP)
     .action(async (flags: BucketRestoreFlags) => (await import('./bucket-restore.js')).restoreBackup(io, flags));
-  examples(
+  addExamples(
     command,
     'quorate backup restore --env-file node1.env --latest',
     'quorate backup restore --env-file node1.env --at "yesterday 14:03" --dry-run',

@@ -4,24 +4,24 @@
  */
 
 import {
-  branchingDirectory,
-  isGrowing,
-  LastSeen,
-  noteLatest,
-  type Rebuilt,
+  isBackupGrowing,
+  memberListWithParentTimeline,
+  ProgressFile,
+  prepareForNewCluster,
+  type RebuildResult,
+  type RestoreTarget,
   readCatalog,
   rebuild,
-  renew,
-  type Target,
+  recordLatestRestore,
 } from '@quorate/backup';
 import { QuorateError, type RestoreOptions } from '@quorate/replica';
 import { checkRestore, restoreState } from '@quorate/replica/starting';
 import { memberIdText } from '@quorate/server/common';
 import type { Config } from '@quorate/server/config';
 import { CliFailure, type CliIo, EXIT, print, table } from '../common/io.js';
-import { momentOf } from '../common/moment.js';
+import { formatLocalTime } from '../common/moment.js';
 import { type ProgressLine, withProgress } from '../common/progress.js';
-import { type BucketFlags, bucketSettings, requireSoundDates, warn, withBucket } from './bucket.js';
+import { type BucketFlags, bucketSettings, refuseFutureTimestamps, warn, withBucket } from './bucket.js';
 
 export interface BucketRestoreFlags extends BucketFlags {
   readonly at?: number;
@@ -39,7 +39,7 @@ export interface BucketRestoreFlags extends BucketFlags {
 
 type Destination = RestoreOptions & { readonly name: string };
 
-const ALIVE =
+const STILL_RUNNING_WARNING =
   'the cluster that writes this backup is still running, and the restored data lacks its later writes: to move that cluster, stop it and ' +
   'restore again';
 
@@ -59,19 +59,19 @@ export async function restoreBackup(io: CliIo, flags: BucketRestoreFlags): Promi
         restoresUsers: true,
         progress: (done, total) => progress.set(done, total),
       });
-      if (target.kind === 'time') requireSoundDates(catalog, read);
-      const renewed = await renew(read);
-      const made = destination && (await write(read, destination, progress));
+      if (target.kind === 'time') refuseFutureTimestamps(catalog, read);
+      const renewed = await prepareForNewCluster(read);
+      const made = destination && (await writeDataDirectory(read, destination, progress));
       if (destination !== undefined) {
-        await new LastSeen(destination.dir, archive.bucket.url).write({
-          timeline: read.replaced,
-          uploadedIndex: catalog.timelines.find(({ id }) => id === read.replaced)?.lastIndex,
+        await new ProgressFile(destination.dir, archive.bucket.url).write({
+          timeline: read.replacedTimeline,
+          uploadedIndex: catalog.timelines.find(({ id }) => id === read.replacedTimeline)?.lastIndex,
           generation: await archive.bucket.generation?.(),
         });
       }
       const isMove = made !== undefined && target.kind === 'latest';
-      const found = isMove ? await noteLatest(archive, read, made.clusterId) : [];
-      if (isMove && (await isGrowing(archive, read, config.backupIntervalMs))) found.push(ALIVE);
+      const found = isMove ? await recordLatestRestore(archive, read, made.clusterId) : [];
+      if (isMove && (await isBackupGrowing(archive, read, config.backupIntervalMs))) found.push(STILL_RUNNING_WARNING);
       return { rebuilt: read, report: renewed, ids: made, risks: found };
     }),
   );
@@ -79,29 +79,29 @@ export async function restoreBackup(io: CliIo, flags: BucketRestoreFlags): Promi
   warn(io, [...warnings, ...risks]);
   if (isPastEnd) {
     warn(io, [
-      `the backup ends at ${momentOf(moment.timeMs)}: the cluster was idle since then, or its last uploads failed`,
+      `the backup ends at ${formatLocalTime(moment.timeMs)}: the cluster was idle since then, or its last uploads failed`,
     ]);
   }
   const { advice, ...facts } = report;
   const counts = { leases: state.store.leaseCount, users: state.store.auth.users.size };
   const rows = table([
-    ['time', momentOf(moment.timeMs)],
+    ['time', formatLocalTime(moment.timeMs)],
     ['revision', `${report.revision}, raised to ${report.raisedRevision}`],
     ['keys', String(report.keys)],
     ['leases', String(counts.leases)],
     ['users', String(counts.users)],
     ['timeline', report.timeline],
   ]);
-  const place = destination && ids && { dataDir: destination.dir, name: destination.name, ...ids };
+  const location = destination && ids && { dataDir: destination.dir, name: destination.name, ...ids };
   const head =
-    place === undefined
+    location === undefined
       ? 'dry run: this moment can be restored, and nothing was written'
-      : `restored into ${place.dataDir}: member ${place.name} of the new cluster ${memberIdText(place.clusterId)}`;
-  print(io, flags, { ...facts, ...counts, ...place }, `${head}\n${rows}`);
+      : `restored into ${location.dataDir}: member ${location.name} of the new cluster ${memberIdText(location.clusterId)}`;
+  print(io, flags, { ...facts, ...counts, ...location }, `${head}\n${rows}`);
   warn(io, [advice]);
 }
 
-function targetOf({ at, revision, latest }: BucketRestoreFlags): Target {
+function targetOf({ at, revision, latest }: BucketRestoreFlags): RestoreTarget {
   if (at !== undefined) return { kind: 'time', timeMs: at };
   if (revision !== undefined) return { kind: 'revision', revision };
   if (latest === true) return { kind: 'latest' };
@@ -118,25 +118,25 @@ async function destinationOf(flags: BucketRestoreFlags, config: Partial<Config>)
   // A server publishes its address at its start, so an address without a host can be left out.
   const { peerAddress = (config.raftAdvertiseAddress ?? config.raftAddress ?? '').replace(/^:.*/, '') } = flags;
   const destination = { dir, name, members: [{ name, peerAddress }], source: [] };
-  await asCommand(() => checkRestore(destination));
+  await withCliErrors(() => checkRestore(destination));
   return destination;
 }
 
-async function write(
-  rebuilt: Rebuilt,
+async function writeDataDirectory(
+  rebuilt: RebuildResult,
   destination: Destination,
   progress: ProgressLine,
 ): Promise<{ readonly clusterId: number; readonly memberId: number }> {
   const { position, store } = rebuilt.state;
-  const directory = branchingDirectory(rebuilt);
+  const directory = memberListWithParentTimeline(rebuilt);
   const ids = { clusterId: rebuilt.clusterId, memberId: 1 };
   progress.begin({ label: 'writing', unit: 'bytes', total: store.streamBytes });
-  return await asCommand(() =>
+  return await withCliErrors(() =>
     restoreState(destination, ids, { position, directory, store }, (bytes) => progress.add(bytes)),
   );
 }
 
-async function asCommand<T>(work: () => T | Promise<T>): Promise<T> {
+async function withCliErrors<T>(work: () => T | Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (cause) {

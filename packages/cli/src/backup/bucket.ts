@@ -6,9 +6,9 @@ import {
   BucketError,
   type Catalog,
   openArchive,
-  type Rebuilt,
+  type RebuildResult,
 } from '@quorate/backup';
-import { AHEAD_MS_MAX } from '@quorate/server/common';
+import { CLOCK_AHEAD_MS_MAX } from '@quorate/server/common';
 import {
   type BackupConfig,
   backupOptions,
@@ -19,7 +19,7 @@ import {
   type SettingKey,
 } from '@quorate/server/config';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
-import { momentOf } from '../common/moment.js';
+import { formatLocalTime } from '../common/moment.js';
 import { SettingsFiles } from '../common/settings-files.js';
 
 export interface BucketFlags {
@@ -33,7 +33,7 @@ export interface BucketFlags {
 const BACKUP_KEYS = Object.keys(backupSettings) as (keyof BackupConfig)[];
 
 /** The flag to suggest for each kind of error. */
-const ADVICE: Partial<Record<ArchiveErrorKind, string>> = {
+const FLAG_HINTS: Partial<Record<ArchiveErrorKind, string>> = {
   ambiguous: ' (--timeline)',
   fork: ' (--writer)',
 };
@@ -55,7 +55,7 @@ export function bucketSettings(io: CliIo, flags: BucketFlags, others: readonly S
 }
 
 /** Whether the retention period is known: from QUORATE_BACKUP_KEEP, or from a member's env file, which may leave the default. */
-export function knowsKeep(io: CliIo, { envFile }: BucketFlags): boolean {
+export function isRetentionKnown(io: CliIo, { envFile }: BucketFlags): boolean {
   return envFile !== undefined || (io.env[backupSettings.backupKeepMs.name] ?? '') !== '';
 }
 
@@ -80,16 +80,16 @@ export async function withBucket<T>(
     }
     if (!(cause instanceof ArchiveError)) throw cause;
     const exitCode = cause.kind === 'invalid-setting' ? EXIT.usage : EXIT.failed;
-    throw new CliFailure(exitCode, `${cause.message}${ADVICE[cause.kind] ?? ''}`, { cause });
+    throw new CliFailure(exitCode, `${cause.message}${FLAG_HINTS[cause.kind] ?? ''}`, { cause });
   }
 }
 
 /** Refuses a state chosen by time if a wrong clock has put the backup's timestamps in the future. */
-export function requireSoundDates({ timelines }: Catalog, { timeline, moment }: Rebuilt): void {
+export function refuseFutureTimestamps({ timelines }: Catalog, { timeline, moment }: RebuildResult): void {
   const endMs = timelines.find(({ id }) => id === timeline)?.latest?.timeMs ?? 0;
-  if (endMs <= Date.now() + AHEAD_MS_MAX) return;
+  if (endMs <= Date.now() + CLOCK_AHEAD_MS_MAX) return;
   // Timestamps never decrease, so every time since the clock's jump would select the state from before the jump.
-  const problem = `the backup ends at ${momentOf(endMs)}, which is in the future, so a member's clock is or was wrong`;
+  const problem = `the backup ends at ${formatLocalTime(endMs)}, which is in the future, so a member's clock is or was wrong`;
   throw new CliFailure(EXIT.failed, `${problem}; use --revision, ${moment.revision} or later`);
 }
 

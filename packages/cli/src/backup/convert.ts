@@ -2,9 +2,9 @@
 import { convertToEtcd } from '@quorate/backup/etcd';
 import { printable } from '@quorate/server/common';
 import type { CliIo } from '../common/io.js';
-import { inspected, withBackup } from './opened-backup.js';
-import { isStandardOutput, outputOf } from './snapshot.js';
-import { passOn, saveStream } from './snapshot-file.js';
+import { inspectBackup, withBackup } from './opened-backup.js';
+import { isStandardOutput, requireBinaryOutput } from './snapshot.js';
+import { pipeAndVerify, saveStream } from './snapshot-file.js';
 
 export interface ConvertOptions {
   readonly skipHashCheck: boolean;
@@ -16,16 +16,16 @@ export async function snapshotConvert(io: CliIo, source: string, file: string, o
   const { skipHashCheck, overwrite, json } = options;
   const isOutput = isStandardOutput(file);
   const { revision, keys, hash } = await withBackup(io, source, 'checking', (backup) =>
-    inspected(backup, source, skipHashCheck),
+    inspectBackup(backup, source, skipHashCheck),
   );
   const losses = await withBackup(io, source, 'loading', async (backup, progress) => {
     const converted = await convertToEtcd(backup.pieces, backup.bytes);
     progress.begin({ label: 'writing', unit: 'bytes' });
-    const pieces = progress.counting(converted.pieces);
+    const pieces = progress.trackBytes(converted.pieces);
     const check = (written: { readonly hash: number }): void => {
       if (written.hash !== hash) throw new Error(`${file} does not hold the keys of ${source}`);
     };
-    if (isOutput) await passOn(pieces, 'standard output', outputOf(io), check);
+    if (isOutput) await pipeAndVerify(pieces, 'standard output', requireBinaryOutput(io), check);
     else await saveStream(pieces, file, { overwrite, check });
     return converted.losses;
   });

@@ -11,11 +11,11 @@ import {
   type SnapshotSummary,
 } from '@quorate/replica';
 import { restoreConverted } from '@quorate/replica/starting';
-import { packingOf } from '@quorate/server/config';
+import { archiveProblemOf } from '@quorate/server/config';
 import { type SnapshotHeader, SnapshotUnframer, WalError } from '@quorate/wal';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { type ProgressLine, withProgress } from '../common/progress.js';
-import { readFileStream, startsAsBolt, understood } from './snapshot-file.js';
+import { isBoltFile, readFileStream, withFileErrors } from './snapshot-file.js';
 
 export interface OpenedBackup {
   readonly format: 'quorate' | 'etcd';
@@ -38,19 +38,19 @@ export function withBackup<T>(
   const work = withProgress(io, { label: 'checking the backup' }, async (progress) => {
     const file = etcdDatabaseIn(source) ?? source;
     const bytes = await sizeOf(file);
-    if (!(await startsAsBolt(file))) {
+    if (!(await isBoltFile(file))) {
       const header = await readHeader(file);
       progress.begin({ label, unit: 'bytes', total: bytes });
-      const pieces = progress.counting(readFileStream(file));
+      const pieces = progress.trackBytes(readFileStream(file));
       const restoreFile: OpenedBackup['restore'] = (options) => restore({ ...options, source: pieces });
       return await use({ format: 'quorate', header, bytes, pieces, restore: restoreFile }, progress);
     }
     const backup = await openEtcdBackup(source);
     try {
       progress.begin({ label, unit: 'bytes' });
-      const pieces = progress.counting(backup.pieces());
+      const pieces = progress.trackBytes(backup.pieces());
       const convert: OpenedBackup['restore'] = (options) =>
-        restoreConverted({ ...options, source: progress.counting(backup.state()) }, backup);
+        restoreConverted({ ...options, source: progress.trackBytes(backup.state()) }, backup);
       const result = await use({ format: 'etcd', header: backup.header, bytes, pieces, restore: convert }, progress);
       for (const warning of backup.warnings()) io.err(`quorate: warning: ${warning}\n`);
       return result;
@@ -58,11 +58,11 @@ export function withBackup<T>(
       await backup.close();
     }
   });
-  return understood(source, work);
+  return withFileErrors(source, work);
 }
 
 /** Reads and checks the whole backup. */
-export async function inspected(
+export async function inspectBackup(
   backup: OpenedBackup,
   source: string,
   skipHashCheck: boolean,
@@ -90,7 +90,7 @@ async function readHeader(file: string): Promise<SnapshotHeader> {
   let packing: string | undefined;
   try {
     for await (const piece of readFileStream(file)) {
-      packing ??= packingOf(piece);
+      packing ??= archiveProblemOf(piece);
       reader.push(piece);
       if (reader.header !== undefined) break;
     }

@@ -39,7 +39,7 @@ const PEER_URL_DEFAULT = 'http://localhost:2380';
 export function planRestore(flags: RestoreFlags, saved: SavedPosition): RestoredClusterPlan {
   const { name, bumpRevision, markCompacted } = flags;
   if (bumpRevision > 0 !== markCompacted) {
-    throw usage('--bump-revision and --mark-compacted need each other: skipped revisions must count as compacted');
+    throw usageError('--bump-revision and --mark-compacted need each other: skipped revisions must count as compacted');
   }
   const advertised = flags.initialAdvertisePeerUrls ?? PEER_URL_DEFAULT;
   const list =
@@ -49,15 +49,15 @@ export function planRestore(flags: RestoreFlags, saved: SavedPosition): Restored
       .map((url) => `${name}=${url}`)
       .join(',');
   const members = parseInitialCluster(list);
-  if (typeof members === 'string') throw usage(members);
+  if (typeof members === 'string') throw usageError(members);
   const own = members.find((member) => member.name === name);
-  if (own === undefined) throw usage(`--initial-cluster does not have "${name}" (--name)`);
+  if (own === undefined) throw usageError(`--initial-cluster does not have "${name}" (--name)`);
   const urls = flags.initialAdvertisePeerUrls
     ?.split(',')
     .map((url) => url.trim().replace(/\/$/, ''))
     .toSorted();
   if (urls !== undefined && urls.join() !== own.peerUrls.toSorted().join()) {
-    throw usage(
+    throw usageError(
       `--initial-cluster has ${own.peerUrls.join(',')} for "${name}", --initial-advertise-peer-urls ${urls.join(',')}`,
     );
   }
@@ -80,10 +80,10 @@ function idsOf(token: string, members: readonly StaticMember[]): StaticIds {
   try {
     return staticIds({ token, members });
   } catch (error) {
-    throw usage(messageOf(error));
+    throw usageError(messageOf(error));
   }
 }
 
-function usage(message: string): CliFailure {
+function usageError(message: string): CliFailure {
   return new CliFailure(EXIT.usage, message);
 }

@@ -12,7 +12,7 @@ import { openEtcdBackup } from '@quorate/backup/etcd';
 import { EtcdFileError, isBolt } from '@quorate/etcd-files/bolt-format';
 import { inspectSnapshot, QuorateError, type SnapshotSummary } from '@quorate/replica';
 import { CliFailure, EXIT } from '../common/io.js';
-import { writeSteadily } from './steady-writer.js';
+import { writeWithPeriodicSync } from './steady-writer.js';
 
 /** Bytes per file read. Large chunks mean fewer waits for the thread pool, which would dominate the time spent on small chunks. */
 const TRANSFER_BYTES = 1024 * 1024;
@@ -41,7 +41,7 @@ export async function* readFileStream(file: string): AsyncGenerator<Buffer> {
 }
 
 /** Whether the file is a database of etcd. */
-export async function startsAsBolt(file: string): Promise<boolean> {
+export async function isBoltFile(file: string): Promise<boolean> {
   const pieces = readFileStream(file);
   try {
     const first = await pieces.next();
@@ -52,7 +52,7 @@ export async function startsAsBolt(file: string): Promise<boolean> {
 }
 
 /** Converts read and restore errors into CLI failures that include the file name. */
-export async function understood<T>(file: string, work: Promise<T>): Promise<T> {
+export async function withFileErrors<T>(file: string, work: Promise<T>): Promise<T> {
   try {
     return await work;
   } catch (error) {
@@ -69,7 +69,7 @@ function isSystemError(error: unknown): error is NodeJS.ErrnoException {
 }
 
 /** Throws if a complete backup must not be kept. */
-type Check = (summary: SnapshotSummary) => void;
+type BackupCheck = (summary: SnapshotSummary) => void;
 
 /**
  * Saves a backup stream, which ends with its own SHA-256 checksum. The file has a temporary name until it is complete, verified and
@@ -78,7 +78,7 @@ type Check = (summary: SnapshotSummary) => void;
 export async function saveStream(
   pieces: AsyncIterable<Uint8Array>,
   given: string,
-  options: { readonly overwrite: boolean; readonly check: Check },
+  options: { readonly overwrite: boolean; readonly check: BackupCheck },
 ): Promise<SnapshotSummary> {
   const present = await stat(given).catch(() => undefined);
   if (present !== undefined && !present.isFile() && !present.isDirectory())
@@ -87,14 +87,14 @@ export async function saveStream(
   // Resolve symlinks, so that the backup replaces the linked file and not the link itself.
   const file = present === undefined ? given : await realpath(given);
   const folder = path.dirname(file);
-  await requireFolder(folder);
+  await requireDirectory(folder);
   const temporary = path.join(folder, `.${path.basename(file)}.${process.pid}.part`);
   try {
-    const summary = await understood(file, writeAndInspect(pieces, temporary));
+    const summary = await withFileErrors(file, writeAndInspect(pieces, temporary));
     requireDigest(file, summary);
     options.check(summary);
-    await understood(file, rename(temporary, file));
-    await syncFolder(folder);
+    await withFileErrors(file, rename(temporary, file));
+    await syncDirectory(folder);
     return summary;
   } finally {
     await rm(temporary, { force: true });
@@ -104,7 +104,7 @@ export async function saveStream(
 async function writeAndInspect(pieces: AsyncIterable<Uint8Array>, file: string): Promise<SnapshotSummary> {
   // Let only the owner read the backup file, because it contains all of the store's data.
   const handle = await open(file, 'wx', 0o600);
-  const written = writeSteadily(pieces, handle);
+  const written = writeWithPeriodicSync(pieces, handle);
   try {
     const next = await written.next();
     const first = next.done === true ? new Uint8Array(0) : next.value;
@@ -151,10 +151,14 @@ async function inspectEtcdFile(file: string): Promise<SnapshotSummary> {
   }
 }
 
-async function writeToDevice(pieces: AsyncIterable<Uint8Array>, file: string, check: Check): Promise<SnapshotSummary> {
-  const handle = await understood(file, open(file, 'w'));
+async function writeToDevice(
+  pieces: AsyncIterable<Uint8Array>,
+  file: string,
+  check: BackupCheck,
+): Promise<SnapshotSummary> {
+  const handle = await withFileErrors(file, open(file, 'w'));
   try {
-    return await passOn(pieces, file, (piece) => handle.writeFile(piece), check);
+    return await pipeAndVerify(pieces, file, (piece) => handle.writeFile(piece), check);
   } finally {
     await handle.close();
   }
@@ -164,11 +168,11 @@ async function writeToDevice(pieces: AsyncIterable<Uint8Array>, file: string, ch
  * Streams a backup to `write` while verifying it. Rejects if the backup is incomplete. `name` identifies the destination in errors. The last
  * piece waits for the checks, so that a refused backup lacks its checksum and cannot be restored by mistake.
  */
-export async function passOn(
+export async function pipeAndVerify(
   pieces: AsyncIterable<Uint8Array>,
   name: string,
   write: (piece: Uint8Array) => Promise<void>,
-  check: Check,
+  check: BackupCheck,
 ): Promise<SnapshotSummary> {
   let last: Uint8Array | undefined;
   async function* written(): AsyncGenerator<Uint8Array> {
@@ -178,15 +182,15 @@ export async function passOn(
       yield piece;
     }
   }
-  const summary = await understood(name, inspectSnapshot(written()));
+  const summary = await withFileErrors(name, inspectSnapshot(written()));
   requireDigest(name, summary);
   check(summary);
-  if (last !== undefined) await understood(name, write(last));
+  if (last !== undefined) await withFileErrors(name, write(last));
   return summary;
 }
 
 /** Fails if the directory does not exist. Creating the directory could hide a mistyped path or an unmounted disk. */
-async function requireFolder(folder: string): Promise<void> {
+async function requireDirectory(folder: string): Promise<void> {
   let isFolder: boolean;
   try {
     isFolder = (await stat(folder)).isDirectory();
@@ -207,7 +211,7 @@ function requireReplaceable(file: string, present: Stats | undefined, overwrite:
 }
 
 /** Syncs the directory to make the file's directory entry durable. Some platforms neither support nor need this. */
-async function syncFolder(folder: string): Promise<void> {
+async function syncDirectory(folder: string): Promise<void> {
   const handle = await open(folder, 'r');
   try {
     await handle.sync();

@@ -6,12 +6,12 @@ import { isBolt } from '@quorate/etcd-files/bolt-format';
 import type { SnapshotSummary } from '@quorate/replica';
 import { memberIdText, printable } from '@quorate/server/common';
 import { letSmallHeapGrow } from '@quorate/server/runtime/heap-growth';
-import { askStatus } from '../cluster/status.js';
+import { fetchStatus } from '../cluster/status.js';
 import { backupWarning } from '../cluster/survivor.js';
 import { CliFailure, type CliIo, EXIT, table } from '../common/io.js';
 import { type ProgressLine, withProgress } from '../common/progress.js';
 import { clientFailure } from '../connection/client.js';
-import type { Reach } from '../connection/client-command.js';
+import type { ConnectionSettings } from '../connection/client-command.js';
 import {
   type BackupExpectation,
   chooseSource,
@@ -19,9 +19,9 @@ import {
   REFUSAL_ADVICE,
   type SourceOptions,
 } from './backup-source.js';
-import { inspected, withBackup } from './opened-backup.js';
+import { inspectBackup, withBackup } from './opened-backup.js';
 import { planRestore, type RestoreFlags } from './restore-plan.js';
-import { passOn, saveStream } from './snapshot-file.js';
+import { pipeAndVerify, saveStream } from './snapshot-file.js';
 
 export interface SaveOptions extends SourceOptions {
   readonly overwrite: boolean;
@@ -32,25 +32,25 @@ export async function snapshotSave(io: CliIo, file: string, options: SaveOptions
   const { timeoutMs, overwrite, json, stale } = options;
   // The received buffers would otherwise cause a full garbage collection every few megabytes.
   letSmallHeapGrow();
-  const { address, client, reach, proofs } = await chooseSource(options);
+  const { address, client, connection, expectations: proofs } = await chooseSource(options);
   const check = (summary: SnapshotSummary): void => {
-    const [problem] = proofs.flatMap((proof) => mismatch(summary, proof) ?? []);
+    const [problem] = proofs.flatMap((expectation) => describeMismatch(summary, expectation) ?? []);
     if (problem === undefined) return;
     throw new CliFailure(EXIT.unavailable, `${address}: ${problem}: try again, or name a member as the endpoint`);
   };
   try {
     const isOutput = isStandardOutput(file);
     const summary = await withProgress(io, { label: 'saving', unit: 'bytes' }, (progress) => {
-      const pieces = counted(client.maintenance.snapshotPieces({ deadlineMs: timeoutMs }), progress);
+      const pieces = trackProgress(client.maintenance.snapshotPieces({ deadlineMs: timeoutMs }), progress);
       return isOutput
-        ? passOn(pieces, 'standard output', (piece) => outputOf(io)(piece), check)
+        ? pipeAndVerify(pieces, 'standard output', (piece) => requireBinaryOutput(io)(piece), check)
         : saveStream(pieces, file, { overwrite, check });
     });
     const text = json ? `${JSON.stringify({ path: file, ...summary })}\n` : `saved ${file}\n${summaryTable(summary)}`;
     // Print the summary to standard error if standard output carries the backup.
     if (isOutput) io.err(text);
     else io.out(text);
-    if (stale) await warnOfLog(io, reach, address, summary);
+    if (stale) await warnIfLogIsAhead(io, connection, address, summary);
   } catch (error) {
     if (stale && isNoLeader(error)) {
       throw new CliFailure(EXIT.unavailable, `${address}: no leader; ${REFUSAL_ADVICE}`, { cause: error });
@@ -61,7 +61,7 @@ export async function snapshotSave(io: CliIo, file: string, options: SaveOptions
   }
 }
 
-async function* counted(pieces: AsyncIterable<SnapshotPiece>, progress: ProgressLine): AsyncGenerator<Buffer> {
+async function* trackProgress(pieces: AsyncIterable<SnapshotPiece>, progress: ProgressLine): AsyncGenerator<Buffer> {
   let done = 0;
   for await (const { bytes, remainingBytes } of pieces) {
     if (done === 0 && isBolt(bytes)) {
@@ -80,21 +80,30 @@ async function* counted(pieces: AsyncIterable<SnapshotPiece>, progress: Progress
  * Describes how the backup differs from what was expected, if it does. A proxy may route the linearizable read and the backup request to
  * different members, even of different clusters.
  */
-function mismatch({ clusterId, revision }: SnapshotSummary, proof: BackupExpectation): string | undefined {
-  if (BigInt(clusterId) !== proof.clusterId) {
-    return `the backup is of cluster ${memberIdText(clusterId)}, but cluster ${proof.clusterId.toString(16)} confirmed that it is current`;
+function describeMismatch(
+  { clusterId, revision }: SnapshotSummary,
+  expectation: BackupExpectation,
+): string | undefined {
+  if (BigInt(clusterId) !== expectation.clusterId) {
+    return `the backup is of cluster ${memberIdText(clusterId)}, but cluster ${expectation.clusterId.toString(16)} confirmed that it is current`;
   }
-  if (revision < proof.revision) return `the backup has revision ${revision}, but the cluster has ${proof.revision}`;
+  if (revision < expectation.revision)
+    return `the backup has revision ${revision}, but the cluster has ${expectation.revision}`;
   return undefined;
 }
 
-async function warnOfLog(io: CliIo, reach: Reach, address: string, summary: SnapshotSummary): Promise<void> {
-  const view = await askStatus(reach, address);
+async function warnIfLogIsAhead(
+  io: CliIo,
+  connection: ConnectionSettings,
+  address: string,
+  summary: SnapshotSummary,
+): Promise<void> {
+  const view = await fetchStatus(connection, address);
   const warning = backupWarning(summary, 'id' in view && view.id === summary.memberId ? view : undefined);
   if (warning !== undefined) io.err(`quorate: warning: ${printable(warning)}\n`);
 }
 
-export function outputOf({ outBytes }: CliIo): (bytes: Uint8Array) => Promise<void> {
+export function requireBinaryOutput({ outBytes }: CliIo): (bytes: Uint8Array) => Promise<void> {
   if (outBytes === undefined) throw new CliFailure(EXIT.failed, 'standard output takes only text here');
   return outBytes;
 }
@@ -116,7 +125,7 @@ export async function snapshotStatus(
 ): Promise<void> {
   const { format, summary } = await withBackup(io, file, 'checking', async (backup) => ({
     format: backup.format,
-    summary: await inspected(backup, file, options.skipHashCheck),
+    summary: await inspectBackup(backup, file, options.skipHashCheck),
   }));
   // The last two names are those of `etcdutl snapshot status`, whose output scripts read.
   const fields = { path: file, format, ...summary, totalKey: summary.keys, totalSize: summary.bytes };

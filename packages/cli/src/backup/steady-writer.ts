@@ -12,7 +12,7 @@ const SYNC_BYTES = 4 * 1024 * 1024;
 export const SYNC_BYTES_MAX: number = 32 * 1024 * 1024;
 
 /** Yields the bytes that it writes, each buffer valid until the caller asks for the next. The file is durable when the generator ends. */
-export async function* writeSteadily(
+export async function* writeWithPeriodicSync(
   pieces: AsyncIterable<Uint8Array>,
   file: Pick<FileHandle, 'writeFile' | 'datasync' | 'sync'>,
 ): AsyncGenerator<Uint8Array, void> {
@@ -25,14 +25,14 @@ export async function* writeSteadily(
     syncing = undefined;
   };
   try {
-    for await (const buffer of gathered(pieces)) {
+    for await (const buffer of coalesceChunks(pieces)) {
       await writing;
       if (unsyncedBytes >= SYNC_BYTES_MAX) await syncing;
       if (unsyncedBytes >= SYNC_BYTES && syncing === undefined) {
         unsyncedBytes = 0;
-        syncing = awaitedLater(sync());
+        syncing = suppressUnhandledRejection(sync());
       }
-      writing = awaitedLater(file.writeFile(buffer));
+      writing = suppressUnhandledRejection(file.writeFile(buffer));
       unsyncedBytes += buffer.length;
       yield buffer;
     }
@@ -45,13 +45,13 @@ export async function* writeSteadily(
 }
 
 /** Keeps an early failure from counting as an unhandled rejection. */
-function awaitedLater(work: Promise<void>): Promise<void> {
+function suppressUnhandledRejection(work: Promise<void>): Promise<void> {
   work.catch(() => {});
   return work;
 }
 
 /** Copies the pieces into two alternating buffers, so that one fills while the other is written. */
-async function* gathered(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
+async function* coalesceChunks(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
   let [buffer, spare] = [new Uint8Array(WRITE_BYTES), new Uint8Array(WRITE_BYTES)];
   let usedBytes = 0;
   for await (const piece of pieces) {

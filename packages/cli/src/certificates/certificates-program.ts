@@ -1,10 +1,10 @@
 /** Defines the options of `quorate certificates`. The implementation is loaded on demand. */
 
-import { meaningOf } from '@quorate/server/config';
+import { stripQuotesAndComment } from '@quorate/server/config';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 
-const DIR = 'certificates';
+const DEFAULT_DIR = 'certificates';
 const DAYS_MAX = 36_500;
 
 interface Flags {
@@ -27,12 +27,12 @@ export function addCertificates(program: Command, io: CliIo): void {
     )
     .addOption(
       new Option('--host <name>', 'host name, wildcard or IP address at which members are reached; may be repeated')
-        .argParser(gather)
+        .argParser(collectList)
         .default([], "this machine's, and localhost"),
     )
     .addOption(
       new Option('--client <user>', 'an additional client, named after its user; may be repeated')
-        .argParser(gather)
+        .argParser(collectList)
         .default([], 'only client.crt, for the user root'),
     )
     .addOption(
@@ -40,7 +40,7 @@ export function addCertificates(program: Command, io: CliIo): void {
     )
     .addOption(
       new Option('--revoke <name>', 'revoke all certificates of a member or a user; may be repeated')
-        .argParser(gather)
+        .argParser(collectList)
         .conflicts(['host', 'client', 'days']),
     )
     .option('--json', 'print JSON')
@@ -55,14 +55,14 @@ export function addCertificates(program: Command, io: CliIo): void {
         if (members.length > 0) throw new CliFailure(EXIT.usage, `give each name its own flag: --revoke ${members[0]}`);
         const { revoke } = await import('./revoke.js');
         // A revocation must reach the directory that the members read.
-        const dir = flags.dir ?? (meaningOf(io.env['QUORATE_TLS_DIR'] ?? '') || DIR);
+        const dir = flags.dir ?? (stripQuotesAndComment(io.env['QUORATE_TLS_DIR'] ?? '') || DEFAULT_DIR);
         await revoke(io, { dir, names: flags.revoke, json });
         return;
       }
       const { certificates } = await import('./certificates.js');
       await certificates(io, {
         ...flags,
-        dir: flags.dir ?? DIR,
+        dir: flags.dir ?? DEFAULT_DIR,
         members,
         hosts: flags.host,
         clients: flags.client,
@@ -71,7 +71,7 @@ export function addCertificates(program: Command, io: CliIo): void {
     });
 }
 
-function gather(value: string, previous: readonly string[] = []): readonly string[] {
+function collectList(value: string, previous: readonly string[] = []): readonly string[] {
   return [...previous, ...value.split(',')];
 }
 

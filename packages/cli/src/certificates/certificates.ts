@@ -8,12 +8,12 @@ import { mkdir } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import path from 'node:path';
 import { type CertificateRequest, type KeyPair, makeCertificate, serialOf } from '@quorate/io/tls';
-import { FOLDER_FILES, meaningOf } from '@quorate/server/config';
+import { stripQuotesAndComment, TLS_DIR_FILES } from '@quorate/server/config';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
-import { type AuthorityFiles, authorityIn, CLIENT_CA, ignoresCase, MEMBER_CA, ROOT, replace } from './folder.js';
+import { type AuthorityFiles, CLIENT_CA, ignoresCase, MEMBER_CA, ROOT_USER, readCa, replaceFile } from './folder.js';
 import { checkedHost } from './hosts.js';
-import { type Issued, issuedIn, subjectOf, unrecorded } from './issued.js';
-import { addToRecord, recordIn } from './record.js';
+import { type IssuedCertificate, readIssuedCertificates, subjectOf, unrecordedCertificates } from './issued.js';
+import { addToRecord, readRecord } from './record.js';
 
 export interface CertificatesOptions {
   readonly dir: string;
@@ -29,37 +29,39 @@ export interface CertificatesOptions {
 }
 
 const DEFAULT_MEMBERS: readonly string[] = ['node1', 'node2', 'node3'];
-const DAYS = 365;
+const DEFAULT_VALIDITY_DAYS = 365;
 const CA_DAYS = 3650;
 const DAY_MS = 86_400_000;
-const OWN_HOSTS: readonly string[] = ['localhost', '127.0.0.1', '::1'];
-const NAME = /^[^./\\\s][^/\\\s]{0,127}$/u;
+const LOOPBACK_HOSTS: readonly string[] = ['localhost', '127.0.0.1', '::1'];
+const VALID_NAME = /^[^./\\\s][^/\\\s]{0,127}$/u;
 
 /** Reserved names that would collide with the certificate files of the CAs, the root user or the peer port. */
-const RESERVED = /^(?:ca|members-ca|client|.*\.member)$/iu;
+const RESERVED_NAME = /^(?:ca|members-ca|client|.*\.member)$/iu;
 
 type Names = Pick<CertificatesOptions, 'members' | 'clients'>;
 
 /** A certificate that the current `quorate certificates` run has written. */
-interface Written extends Pick<Issued, 'hosts' | 'days'> {
+interface WrittenCertificate extends Pick<IssuedCertificate, 'hosts' | 'days'> {
   readonly name: string;
 }
 
 export async function certificates(io: CliIo, options: CertificatesOptions): Promise<void> {
   const { dir, json } = options;
   checkNames(options);
-  const hosts = [...new Set([...OWN_HOSTS, ...[hostname(), ...options.hosts].map(checkedHost)])];
+  const hosts = [...new Set([...LOOPBACK_HOSTS, ...[hostname(), ...options.hosts].map(checkedHost)])];
   try {
     await mkdir(dir, { recursive: true, mode: 0o700 });
-    const record = await recordIn(dir);
-    const issued = await issuedIn(dir, record, listsOfMembers(io));
+    const record = await readRecord(dir);
+    const issued = await readIssuedCertificates(dir, record, crlFilesFromEnv(io));
     const names = namesToIssue(options, issued);
     checkKinds(names, issued);
-    await checkCase(dir, [...names.members, ...names.clients], issued);
-    await addToRecord(dir, unrecorded(issued, record));
+    await checkCaseCollisions(dir, [...names.members, ...names.clients], issued);
+    await addToRecord(dir, unrecordedCertificates(issued, record));
     const written = await issueAll(io, { ...options, ...names, hosts }, issued);
     io.out(
-      json ? `${JSON.stringify({ dir, ...names, ...summaryOf(written, hosts) })}\n` : adviceFor(dir, names, written),
+      json
+        ? `${JSON.stringify({ dir, ...names, ...summaryOf(written, hosts) })}\n`
+        : nextStepsText(dir, names, written),
     );
   } catch (error) {
     if (error instanceof CliFailure) throw error;
@@ -71,22 +73,25 @@ export async function certificates(io: CliIo, options: CertificatesOptions): Pro
  * Builds the JSON summary. It lists the certificates, their shortest validity period, and their hosts. The hosts include both the
  * requested ones and those kept from earlier certificates.
  */
-function summaryOf(written: readonly Written[], given: readonly string[]): object {
+function summaryOf(written: readonly WrittenCertificate[], given: readonly string[]): object {
   const kept = written.flatMap(({ name, hosts }) => hosts.filter((host) => host !== name));
   const days = Math.min(...written.map((one) => one.days));
   return { hosts: [...new Set([...given, ...kept])], days, certificates: written };
 }
 
 /** Returns the revocation lists that the environment names for members. */
-function listsOfMembers({ env }: CliIo): readonly string[] {
-  const files = ['QUORATE_TLS_CRL_FILE', 'QUORATE_PEER_TLS_CRL_FILE'].map((name) => meaningOf(env[name] ?? ''));
+function crlFilesFromEnv({ env }: CliIo): readonly string[] {
+  const files = ['QUORATE_TLS_CRL_FILE', 'QUORATE_PEER_TLS_CRL_FILE'].map((name) =>
+    stripQuotesAndComment(env[name] ?? ''),
+  );
   return files.flatMap((file) => (file ? path.resolve(file) : []));
 }
 
 function checkNames({ members, clients }: Names): void {
   for (const name of [...members, ...clients]) {
-    if (!NAME.test(name)) throw new CliFailure(EXIT.usage, `${JSON.stringify(name)} cannot be the name of a file`);
-    if (RESERVED.test(name)) {
+    if (!VALID_NAME.test(name))
+      throw new CliFailure(EXIT.usage, `${JSON.stringify(name)} cannot be the name of a file`);
+    if (RESERVED_NAME.test(name)) {
       throw new CliFailure(
         EXIT.usage,
         `${name} is reserved: choose any name except ca, members-ca, client and *.member`,
@@ -99,11 +104,14 @@ function checkNames({ members, clients }: Names): void {
  * Chooses the certificates to issue. If the user names no members or clients, renews all that are not revoked. Naming only
  * clients leaves the member certificates alone, unless hosts are given too.
  */
-function namesToIssue({ members, clients, hosts }: CertificatesOptions, issued: ReadonlyMap<string, Issued>): Names {
+function namesToIssue(
+  { members, clients, hosts }: CertificatesOptions,
+  issued: ReadonlyMap<string, IssuedCertificate>,
+): Names {
   if (members.length > 0) return { members, clients };
-  const known = (kind: Issued['kind']): string[] =>
+  const known = (kind: IssuedCertificate['kind']): string[] =>
     [...issued]
-      .filter(([name, one]) => one.kind === kind && one.isRenewable && !RESERVED.test(name))
+      .filter(([name, one]) => one.kind === kind && one.isRenewable && !RESERVED_NAME.test(name))
       .filter(([name, one]) => !one.isRevoked && issued.get(`${name}.member`)?.isRevoked !== true)
       .map(([name]) => name);
   if (known('member').length === 0) {
@@ -121,7 +129,7 @@ function namesToIssue({ members, clients, hosts }: CertificatesOptions, issued: 
   return { members: hosts.length > 0 ? known('member') : [], clients };
 }
 
-function checkKinds({ members, clients }: Names, issued: ReadonlyMap<string, Issued>): void {
+function checkKinds({ members, clients }: Names, issued: ReadonlyMap<string, IssuedCertificate>): void {
   for (const [kind, names] of [['member', members] as const, ['client', clients] as const]) {
     const kindOf = (name: string): string => issued.get(name)?.kind ?? (members.includes(name) ? 'member' : 'client');
     const taken = names.find((name) => kindOf(name) !== kind);
@@ -132,7 +140,11 @@ function checkKinds({ members, clients }: Names, issued: ReadonlyMap<string, Iss
 }
 
 /** Refuses a name whose files would replace those of another name. */
-async function checkCase(dir: string, names: readonly string[], issued: ReadonlyMap<string, Issued>): Promise<void> {
+async function checkCaseCollisions(
+  dir: string,
+  names: readonly string[],
+  issued: ReadonlyMap<string, IssuedCertificate>,
+): Promise<void> {
   const all = [...issued.keys(), ...names];
   for (const name of names) {
     const twin = all.find((other) => other !== name && other.toLowerCase() === name.toLowerCase());
@@ -147,23 +159,23 @@ async function checkCase(dir: string, names: readonly string[], issued: Readonly
 async function issueAll(
   io: CliIo,
   options: CertificatesOptions,
-  issued: ReadonlyMap<string, Issued>,
-): Promise<readonly Written[]> {
+  issued: ReadonlyMap<string, IssuedCertificate>,
+): Promise<readonly WrittenCertificate[]> {
   const { dir, members } = options;
-  const { client, certificate, key, memberCertificate, memberKey } = FOLDER_FILES;
-  const daysOf = (name: string): number => options.days ?? issued.get(name)?.days ?? DAYS;
+  const { client, certificate, key, memberCertificate, memberKey } = TLS_DIR_FILES;
+  const daysOf = (name: string): number => options.days ?? issued.get(name)?.days ?? DEFAULT_VALIDITY_DAYS;
   const daysMax = Math.max(...[...members, ...options.clients].map(daysOf));
-  const ca = await authority(io, dir, CLIENT_CA, daysMax);
-  const memberCa = await authority(io, dir, MEMBER_CA, Math.max(0, ...members.map(daysOf)));
+  const ca = await loadOrCreateCa(io, dir, CLIENT_CA, daysMax);
+  const memberCa = await loadOrCreateCa(io, dir, MEMBER_CA, Math.max(0, ...members.map(daysOf)));
   /** Returns the validity in days, which the CA's expiry may have cut short. */
   const issue = async (request: CertificateRequest, by: KeyPair, file: string, keyFile: string): Promise<number> => {
     const made = makeCertificate(request, by);
     // Record the certificate first, so that none exists which cannot be revoked.
     await addToRecord(dir, [{ file, serial: serialOf(new X509Certificate(made.cert).raw), days: request.days }]);
-    await store(dir, made, file, keyFile);
+    await writeKeyPair(dir, made, file, keyFile);
     return Math.round(daysLeft(made));
   };
-  const written: Written[] = [];
+  const written: WrittenCertificate[] = [];
   for (const name of members) {
     const hosts = [...new Set([name, ...options.hosts, ...(issued.get(name)?.hosts ?? [])])];
     const request: CertificateRequest = { commonName: name, use: 'server', hosts, days: daysOf(name) };
@@ -171,9 +183,9 @@ async function issueAll(
     await issue(request, memberCa, memberCertificate(name), memberKey(name));
     written.push({ name, hosts, days });
   }
-  for (const name of [...(isRootDue(options, issued.get(client), ca) ? [client] : []), ...options.clients]) {
+  for (const name of [...(shouldIssueRootUser(options, issued.get(client), ca) ? [client] : []), ...options.clients]) {
     const request: CertificateRequest = {
-      commonName: name === client ? ROOT : name,
+      commonName: name === client ? ROOT_USER : name,
       use: 'client',
       days: daysOf(name),
     };
@@ -183,18 +195,18 @@ async function issueAll(
 }
 
 /** Whether to write client.crt. It comes with the members' certificates; once revoked, only with `--client root`. */
-function isRootDue({ members, clients }: Names, root: Issued | undefined, ca: KeyPair): boolean {
-  if (root?.isRevoked === true) return clients.includes(ROOT);
+function shouldIssueRootUser({ members, clients }: Names, root: IssuedCertificate | undefined, ca: KeyPair): boolean {
+  if (root?.isRevoked === true) return clients.includes(ROOT_USER);
   return members.length > 0 && (root === undefined || root.isRenewable || root.issuer === subjectOf(ca));
 }
 
 /** Loads or creates a CA that is to sign certificates for `days`, and warns if the CA expires sooner. */
-async function authority(io: CliIo, dir: string, files: AuthorityFiles, days: number): Promise<KeyPair> {
+async function loadOrCreateCa(io: CliIo, dir: string, files: AuthorityFiles, days: number): Promise<KeyPair> {
   const { commonName, certFile, keyFile } = files;
-  const existing = await authorityIn(dir, files);
+  const existing = await readCa(dir, files);
   if (existing === undefined) {
     const made = makeCertificate({ commonName, use: 'ca', days: Math.max(CA_DAYS, days) });
-    await store(dir, made, certFile, keyFile);
+    await writeKeyPair(dir, made, certFile, keyFile);
     return made;
   }
   const date = new Date(new X509Certificate(existing.cert).validTo).toISOString();
@@ -210,17 +222,17 @@ function daysLeft({ cert }: KeyPair): number {
   return (Date.parse(new X509Certificate(cert).validTo) - Date.now()) / DAY_MS;
 }
 
-async function store(dir: string, { cert, key }: KeyPair, certFile: string, keyFile: string): Promise<void> {
-  await replace(dir, keyFile, key);
-  await replace(dir, certFile, cert);
+async function writeKeyPair(dir: string, { cert, key }: KeyPair, certFile: string, keyFile: string): Promise<void> {
+  await replaceFile(dir, keyFile, key);
+  await replaceFile(dir, certFile, cert);
 }
 
-function adviceFor(dir: string, { members, clients }: Names, written: readonly Written[]): string {
+function nextStepsText(dir: string, { members, clients }: Names, written: readonly WrittenCertificate[]): string {
   const names = written.map(({ name }) => name);
-  if (members.length === 0 || !names.includes(FOLDER_FILES.client))
+  if (members.length === 0 || !names.includes(TLS_DIR_FILES.client))
     return `made certificates for ${names.join(', ')} in ${dir}\n`;
   const file = (name: string): string => path.join(dir, name);
-  const { ca, client, certificate, key } = FOLDER_FILES;
+  const { ca, client, certificate, key } = TLS_DIR_FILES;
   return `made certificates for ${[...members, ...clients].join(', ')} and a client in ${dir}
 
 Members and commands take all of them from one setting:
@@ -234,6 +246,6 @@ Revoke a lost one: quorate certificates --revoke NAME
 Other clients:
   etcdctl --endpoints https://... --cacert ${file(ca)} --cert ${file(certificate(client))} --key ${file(key(client))} get a
 
-A member needs ${ca}, ${FOLDER_FILES.memberCa} and the files with its name. Keep ${FOLDER_FILES.caKey} and ${FOLDER_FILES.memberCaKey} off the members' machines.
+A member needs ${ca}, ${TLS_DIR_FILES.memberCa} and the files with its name. Keep ${TLS_DIR_FILES.caKey} and ${TLS_DIR_FILES.memberCaKey} off the members' machines.
 `;
 }

@@ -1,54 +1,54 @@
 /** Reads and writes the files in the directory of `quorate certificates`. */
 import { lchown, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import path from 'node:path';
-import { certificatesIn, privateKeyIn } from '@quorate/api/tls-files';
+import { parseCertificates, parsePrivateKey } from '@quorate/api/tls-files';
 import { CA_KEY_TYPES, type KeyPair, type Revocation, readRevocations } from '@quorate/io/tls';
-import { FOLDER_FILES, USERS_CA } from '@quorate/server/config';
+import { TLS_DIR_FILES, USERS_CA } from '@quorate/server/config';
 
 /** One of the directory's two CAs: its common name and its files. */
 export interface AuthorityFiles {
   readonly commonName: string;
   readonly certFile: string;
   readonly keyFile: string;
-  readonly listFile: string;
+  readonly crlFile: string;
 }
 
 export const CLIENT_CA: AuthorityFiles = {
   commonName: USERS_CA,
-  certFile: FOLDER_FILES.ca,
-  keyFile: FOLDER_FILES.caKey,
-  listFile: FOLDER_FILES.revoked,
+  certFile: TLS_DIR_FILES.ca,
+  keyFile: TLS_DIR_FILES.caKey,
+  crlFile: TLS_DIR_FILES.revoked,
 };
 
 export const MEMBER_CA: AuthorityFiles = {
   commonName: 'Quorate members CA',
-  certFile: FOLDER_FILES.memberCa,
-  keyFile: FOLDER_FILES.memberCaKey,
-  listFile: FOLDER_FILES.revokedMembers,
+  certFile: TLS_DIR_FILES.memberCa,
+  keyFile: TLS_DIR_FILES.memberCaKey,
+  crlFile: TLS_DIR_FILES.revokedMembers,
 };
 
 /** User name in the CLI's default client certificate. */
-export const ROOT = 'root';
+export const ROOT_USER = 'root';
 
 /** DER encoding of the X.509 field "version 3". Only such certificates have extensions. */
 const VERSION_3 = Buffer.from('a003020102', 'hex');
 
 /** Loads a CA. Returns undefined only if both files are missing, because a new CA invalidates all existing certificates. */
-export async function authorityIn(dir: string, { certFile, keyFile }: AuthorityFiles): Promise<KeyPair | undefined> {
-  const [cert, key] = await Promise.all([bytesIn(dir, certFile), bytesIn(dir, keyFile)]);
+export async function readCa(dir: string, { certFile, keyFile }: AuthorityFiles): Promise<KeyPair | undefined> {
+  const [cert, key] = await Promise.all([readOptionalFile(dir, certFile), readOptionalFile(dir, keyFile)]);
   if (cert === undefined && key === undefined) return undefined;
   if (cert === undefined || key === undefined) {
     const [there, missing] = cert === undefined ? [keyFile, certFile] : [certFile, keyFile];
     throw new Error(`${dir} has ${there} without ${missing}: run this where the CA was made, or name another --dir`);
   }
   const [certPath, keyPath] = [path.join(dir, certFile), path.join(dir, keyFile)];
-  const privateKey = privateKeyIn({ name: keyPath, content: key });
+  const privateKey = parsePrivateKey({ name: keyPath, content: key });
   const { asymmetricKeyType = '' } = privateKey;
   if (!CA_KEY_TYPES.includes(asymmetricKeyType)) {
     throw new Error(`${keyPath} is a key of type ${asymmetricKeyType}; allowed: ${CA_KEY_TYPES.join(', ')}`);
   }
   // During CA rotation the file contains several CAs. Pick the one that matches the private key and lasts longest.
-  const [own] = certificatesIn({ name: certPath, content: cert })
+  const [own] = parseCertificates({ name: certPath, content: cert })
     .filter((one) => one.checkPrivateKey(privateKey))
     .toSorted((a, b) => Date.parse(b.validTo) - Date.parse(a.validTo));
   if (own === undefined) throw new Error(`${keyFile} does not belong to ${certFile} in ${dir}`);
@@ -60,8 +60,8 @@ export async function authorityIn(dir: string, { certFile, keyFile }: AuthorityF
 }
 
 /** Returns the entries of a revocation list, keyed as by revocationIdOf(); none if the file does not exist. */
-export async function revokedIn(dir: string, listFile: string): Promise<ReadonlyMap<string, Revocation>> {
-  const list = await bytesIn(dir, listFile);
+export async function readCrl(dir: string, listFile: string): Promise<ReadonlyMap<string, Revocation>> {
+  const list = await readOptionalFile(dir, listFile);
   try {
     return list === undefined ? new Map() : readRevocations(list).revoked;
   } catch (cause) {
@@ -70,7 +70,7 @@ export async function revokedIn(dir: string, listFile: string): Promise<Readonly
 }
 
 /** Returns undefined if the file does not exist. */
-export async function bytesIn(dir: string, name: string): Promise<Buffer | undefined> {
+export async function readOptionalFile(dir: string, name: string): Promise<Buffer | undefined> {
   try {
     return await readFile(path.resolve(dir, name));
   } catch (error) {
@@ -80,7 +80,7 @@ export async function bytesIn(dir: string, name: string): Promise<Buffer | undef
 }
 
 /** Replaces a file atomically, because running members may reload it at any time. */
-export async function replace(dir: string, name: string, content: string): Promise<void> {
+export async function replaceFile(dir: string, name: string, content: string): Promise<void> {
   const file = path.join(dir, name);
   await writeFile(`${file}.new`, content, { mode: name.endsWith('.key') ? 0o600 : 0o644, flush: true });
   // A renewal by root must leave the key readable for the member that owns it.
@@ -94,7 +94,7 @@ export async function ignoresCase(dir: string): Promise<boolean> {
   const name = `.case-${process.pid}`;
   await writeFile(path.join(dir, name), '');
   try {
-    return (await bytesIn(dir, name.toUpperCase())) !== undefined;
+    return (await readOptionalFile(dir, name.toUpperCase())) !== undefined;
   } finally {
     await rm(path.join(dir, name));
   }

@@ -7,14 +7,14 @@ import { CliFailure, EXIT } from '../common/io.js';
 const HOST_NAME = /^(?:\*\.(?=[^.]+\.[^.]))?[^\s/:?#,*[\]]+$/u;
 
 /** Returns the host in the form that clients compare: an IPv6 address short and without brackets, a name in ASCII. */
-export function normalHost(given: string): string {
+export function normalizeHost(given: string): string {
   const address = given.replace(/^\[(.*)\]$/u, '$1');
   if (isIP(address) === 6) return new URL(`http://[${address.replace(/%.*$/u, '')}]`).hostname.slice(1, -1);
   return isIP(address) === 4 ? address : given.replace(/(?<=^(?:\*\.)?)[^*.].*/u, asciiHost);
 }
 
 export function checkedHost(given: string): string {
-  const host = normalHost(given.trim());
+  const host = normalizeHost(given.trim());
   if (isIP(host) !== 0 || HOST_NAME.test(host)) return host;
   throw new CliFailure(
     EXIT.usage,

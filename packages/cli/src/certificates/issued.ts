@@ -3,10 +3,10 @@ import { X509Certificate } from 'node:crypto';
 import { readdir, readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { type KeyPair, revocationIdOf, serialOf } from '@quorate/io/tls';
-import { FOLDER_FILES } from '@quorate/server/config';
-import { CLIENT_CA, revokedIn } from './folder.js';
-import { normalHost } from './hosts.js';
-import type { Recorded } from './record.js';
+import { TLS_DIR_FILES } from '@quorate/server/config';
+import { CLIENT_CA, readCrl } from './folder.js';
+import { normalizeHost } from './hosts.js';
+import type { RecordedCertificate } from './record.js';
 
 const DAY_MS = 86_400_000;
 /** The extended key usage of a TLS server. */
@@ -14,7 +14,7 @@ const SERVER_AUTH = '1.3.6.1.5.5.7.3.1';
 /** The names of the clients' CA in this release and in 0.3.0. */
 const OWN_ISSUERS: ReadonlySet<string> = new Set([`CN=${CLIENT_CA.commonName}`, 'CN=Quorate CA']);
 
-export interface Issued {
+export interface IssuedCertificate {
   readonly kind: 'member' | 'client' | 'authority' | 'other';
   readonly issuer: string;
   /** True if `quorate certificates` renews this certificate when the user gives no names. */
@@ -32,28 +32,28 @@ export interface Issued {
  * Returns the certificates, keyed by file name without `.crt`. Skips damaged files, so that new certificates can replace them.
  * `otherLists` are the absolute paths of revocation lists outside the directory.
  */
-export async function issuedIn(
+export async function readIssuedCertificates(
   dir: string,
-  record: readonly Recorded[],
+  record: readonly RecordedCertificate[],
   otherLists: readonly string[] = [],
-): Promise<ReadonlyMap<string, Issued>> {
+): Promise<ReadonlyMap<string, IssuedCertificate>> {
   const files = (await readdir(dir)).toSorted();
   const lists = await Promise.all(
-    [...files.filter((one) => one.endsWith('.crl')), ...otherLists].map((list) => revokedIn(dir, list)),
+    [...files.filter((one) => one.endsWith('.crl')), ...otherLists].map((list) => readCrl(dir, list)),
   );
-  const issued = new Map<string, Issued>();
+  const issued = new Map<string, IssuedCertificate>();
   for (const file of files.filter((one) => one.endsWith('.crt'))) {
     const name = path.basename(file, '.crt');
-    const certificate = parsed(await readFile(path.join(dir, file)));
+    const certificate = tryParseCertificate(await readFile(path.join(dir, file)));
     if (certificate === undefined) continue;
     const { ca, issuer, keyUsage, raw, subject, subjectAltName, validFrom, validTo } = certificate;
     const hosts =
       subjectAltName
         ?.split(', ')
         .filter((one) => /^(?:DNS|IP Address):/u.test(one))
-        .map((one) => normalHost(one.slice(one.indexOf(':') + 1))) ?? [];
-    const isOwn = subject.replaceAll('\\', '') === `CN=${name}` || name === FOLDER_FILES.client;
-    const isMember = files.includes(FOLDER_FILES.memberCertificate(name));
+        .map((one) => normalizeHost(one.slice(one.indexOf(':') + 1))) ?? [];
+    const isOwn = subject.replaceAll('\\', '') === `CN=${name}` || name === TLS_DIR_FILES.client;
+    const isMember = files.includes(TLS_DIR_FILES.memberCertificate(name));
     // A member is normally recognized by its peer certificate file. In case that file is missing, also check the key usage, so that a
     // member's server certificate is not mistaken for a client certificate.
     const kind = isMember || keyUsage?.includes(SERVER_AUTH) ? 'member' : 'client';
@@ -78,10 +78,13 @@ export async function issuedIn(
 }
 
 /** Returns the directory's certificates that its record lacks: those made by an earlier release, or by hand. */
-export function unrecorded(issued: ReadonlyMap<string, Issued>, record: readonly Recorded[]): readonly Recorded[] {
+export function unrecordedCertificates(
+  issued: ReadonlyMap<string, IssuedCertificate>,
+  record: readonly RecordedCertificate[],
+): readonly RecordedCertificate[] {
   return [...issued]
     .filter(([name, { kind }]) => kind !== 'authority' && !/\s/u.test(name))
-    .map(([name, { serial, days }]) => ({ file: FOLDER_FILES.certificate(name), serial, days }))
+    .map(([name, { serial, days }]) => ({ file: TLS_DIR_FILES.certificate(name), serial, days }))
     .filter(({ file, serial }) => !record.some((one) => one.file === file && one.serial === serial));
 }
 
@@ -89,7 +92,7 @@ export function subjectOf({ cert }: KeyPair): string {
   return new X509Certificate(cert).subject;
 }
 
-function parsed(bytes: Buffer): X509Certificate | undefined {
+function tryParseCertificate(bytes: Buffer): X509Certificate | undefined {
   try {
     return new X509Certificate(bytes);
   } catch {

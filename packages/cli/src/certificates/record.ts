@@ -4,29 +4,29 @@
  */
 import { appendFile } from 'node:fs/promises';
 import path from 'node:path';
-import { FOLDER_FILES } from '@quorate/server/config';
-import { bytesIn } from './folder.js';
+import { TLS_DIR_FILES } from '@quorate/server/config';
+import { readOptionalFile } from './folder.js';
 
-export interface Recorded {
+export interface RecordedCertificate {
   readonly file: string;
   /** Serial number in hexadecimal. */
   readonly serial: string;
   readonly days: number;
 }
 
-export async function recordIn(dir: string): Promise<readonly Recorded[]> {
-  const lines = ((await bytesIn(dir, FOLDER_FILES.issued))?.toString() ?? '').split(/\r?\n/);
+export async function readRecord(dir: string): Promise<readonly RecordedCertificate[]> {
+  const lines = ((await readOptionalFile(dir, TLS_DIR_FILES.issued))?.toString() ?? '').split(/\r?\n/);
   return lines.flatMap((line, index) => {
     if (line === '') return [];
     const [, file, serial, days] = /^(\S+) ((?:[0-9a-f]{2})+) (\d+)$/u.exec(line) ?? [];
     if (file !== undefined && serial !== undefined) return [{ file, serial, days: Number(days) }];
     throw new Error(
-      `line ${index + 1} of ${path.join(dir, FOLDER_FILES.issued)} is damaged: repair or delete that line`,
+      `line ${index + 1} of ${path.join(dir, TLS_DIR_FILES.issued)} is damaged: repair or delete that line`,
     );
   });
 }
 
-export async function addToRecord(dir: string, added: readonly Recorded[]): Promise<void> {
+export async function addToRecord(dir: string, added: readonly RecordedCertificate[]): Promise<void> {
   const lines = added.map(({ file, serial, days }) => `${file} ${serial} ${days}\n`);
-  await appendFile(path.join(dir, FOLDER_FILES.issued), lines.join(''), { flush: true });
+  await appendFile(path.join(dir, TLS_DIR_FILES.issued), lines.join(''), { flush: true });
 }

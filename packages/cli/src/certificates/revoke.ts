@@ -6,11 +6,11 @@ import { rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { makeRevocationList } from '@quorate/io/tls';
-import { FOLDER_FILES } from '@quorate/server/config';
+import { TLS_DIR_FILES } from '@quorate/server/config';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
-import { authorityIn, CLIENT_CA, MEMBER_CA, ROOT, replace, revokedIn } from './folder.js';
-import { issuedIn, subjectOf, unrecorded } from './issued.js';
-import { recordIn } from './record.js';
+import { CLIENT_CA, MEMBER_CA, ROOT_USER, readCa, readCrl, replaceFile } from './folder.js';
+import { readIssuedCertificates, subjectOf, unrecordedCertificates } from './issued.js';
+import { readRecord } from './record.js';
 
 const LOCK_FILE = 'revoke.lock';
 const LOCK_WAIT_MS = 10_000;
@@ -25,10 +25,10 @@ export interface RevokeOptions {
 
 export async function revoke(io: CliIo, { dir, names, json }: RevokeOptions): Promise<void> {
   try {
-    const written = await exclusively(dir, () => writeLists(dir, names));
+    const written = await withLockFile(dir, () => writeRevocationLists(dir, names));
     const lists = written.map((name) => path.join(dir, name));
-    const isMember = written.includes(MEMBER_CA.listFile);
-    io.out(json ? `${JSON.stringify({ dir, revoked: names, lists })}\n` : adviceFor(names, lists, isMember));
+    const isMember = written.includes(MEMBER_CA.crlFile);
+    io.out(json ? `${JSON.stringify({ dir, revoked: names, lists })}\n` : nextStepsText(names, lists, isMember));
   } catch (error) {
     if (error instanceof CliFailure) throw error;
     throw new CliFailure(EXIT.failed, (error as Error).message, { cause: error });
@@ -36,7 +36,7 @@ export async function revoke(io: CliIo, { dir, names, json }: RevokeOptions): Pr
 }
 
 /** Runs `work` under a lock file. Each revocation rewrites a whole list, so two at once would drop an entry. */
-async function exclusively<T>(dir: string, work: () => Promise<T>): Promise<T> {
+async function withLockFile<T>(dir: string, work: () => Promise<T>): Promise<T> {
   const lock = path.join(dir, LOCK_FILE);
   for (let waitedMs = 0; ; waitedMs += LOCK_RETRY_MS) {
     try {
@@ -59,10 +59,10 @@ async function exclusively<T>(dir: string, work: () => Promise<T>): Promise<T> {
 }
 
 /** Returns the names of the written lists. Writes nothing unless every name can be revoked. */
-async function writeLists(dir: string, names: readonly string[]): Promise<readonly string[]> {
-  const record = await recordIn(dir);
-  const issued = await issuedIn(dir, record);
-  const known = [...record, ...unrecorded(issued, record)];
+async function writeRevocationLists(dir: string, names: readonly string[]): Promise<readonly string[]> {
+  const record = await readRecord(dir);
+  const issued = await readIssuedCertificates(dir, record);
+  const known = [...record, ...unrecordedCertificates(issued, record)];
   const chosen = names.flatMap((name) => {
     const own = known.filter(({ file }) => filesOf(name).includes(file));
     if (own.length > 0) return own;
@@ -73,7 +73,7 @@ async function writeLists(dir: string, names: readonly string[]): Promise<readon
   for (const files of [CLIENT_CA, MEMBER_CA]) {
     const own = chosen.filter(({ file }) => file.endsWith('.member.crt') === (files === MEMBER_CA));
     if (own.length === 0) continue;
-    const authority = await authorityIn(dir, files);
+    const authority = await readCa(dir, files);
     if (authority === undefined) throw new Error(`${dir} has no ${files.keyFile}: run this where the CA was made`);
     for (const { file } of own) {
       const present = issued.get(path.basename(file, '.crt'));
@@ -82,23 +82,20 @@ async function writeLists(dir: string, names: readonly string[]): Promise<readon
         throw new Error(`${file} was not issued by ${files.certFile}: revoke it at its own CA`);
       }
     }
-    const before = [...(await revokedIn(dir, files.listFile)).values()];
+    const before = [...(await readCrl(dir, files.crlFile)).values()];
     const all = [...own.map(({ serial }) => ({ serial, atMs: Date.now() })), ...before];
-    lists.set(
-      files.listFile,
-      makeRevocationList([...new Map(all.map((one) => [one.serial, one])).values()], authority),
-    );
+    lists.set(files.crlFile, makeRevocationList([...new Map(all.map((one) => [one.serial, one])).values()], authority));
   }
-  for (const [name, list] of lists) await replace(dir, name, list);
+  for (const [name, list] of lists) await replaceFile(dir, name, list);
   return [...lists.keys()];
 }
 
 function filesOf(name: string): readonly string[] {
-  const { certificate, memberCertificate, client } = FOLDER_FILES;
-  return [certificate(name), memberCertificate(name), ...(name === ROOT ? [certificate(client)] : [])];
+  const { certificate, memberCertificate, client } = TLS_DIR_FILES;
+  return [certificate(name), memberCertificate(name), ...(name === ROOT_USER ? [certificate(client)] : [])];
 }
 
-function adviceFor(names: readonly string[], lists: readonly string[], isMember: boolean): string {
+function nextStepsText(names: readonly string[], lists: readonly string[], isMember: boolean): string {
   return `revoked the certificates of ${names.join(', ')}
 
 Members that run with this directory as QUORATE_TLS_DIR end their connections now. Copy ${lists.join(' and ')} to the directory of every other member.

@@ -2,15 +2,15 @@
 import type { CheckStatus } from '@quorate/replica';
 import { checkProblems, MEMBER_DIFFERS_PAGE, memberIdText, printable } from '@quorate/server/common';
 import { CliFailure, EXIT, print, table } from '../common/io.js';
-import { momentOf } from '../common/moment.js';
+import { formatLocalTime } from '../common/moment.js';
 import { withProgress } from '../common/progress.js';
-import type { Context } from '../connection/client-command.js';
-import { succeed } from '../connection/http.js';
+import type { CommandContext } from '../connection/client-command.js';
+import { requestOrThrow } from '../connection/http.js';
 
-export async function check(context: Context): Promise<void> {
+export async function check(context: CommandContext): Promise<void> {
   // The call may be repeated, because a member that turns out to differ may stop before it responds.
   const call = { method: 'POST', path: '/cluster/check', isRepeatable: true } as const;
-  const body = await withProgress(context.io, { label: 'comparing the members' }, () => succeed(context, call));
+  const body = await withProgress(context.io, { label: 'comparing the members' }, () => requestOrThrow(context, call));
   const status = JSON.parse(body) as CheckStatus;
   const rows = status.members.map(({ id, name, result, hash }) => [
     memberIdText(id),
@@ -20,15 +20,21 @@ export async function check(context: Context): Promise<void> {
   ]);
   const isEqual = status.result === 'equal';
   const summary = isEqual ? `all ${rows.length} members are equal at revision ${status.revision}\n` : '';
-  print(context.io, context, status, table([['ID', 'NAME', 'HASH', 'RESULT'], ...rows]) + summary + copiesNote(status));
-  if (!isEqual) throw new CliFailure(status.result === 'different' ? EXIT.failed : EXIT.unavailable, reasonOf(status));
+  print(
+    context.io,
+    context,
+    status,
+    table([['ID', 'NAME', 'HASH', 'RESULT'], ...rows]) + summary + copiedStateNote(status),
+  );
+  if (!isEqual)
+    throw new CliFailure(status.result === 'different' ? EXIT.failed : EXIT.unavailable, failureMessage(status));
 }
 
 /**
  * Explains why equal hashes form no majority: members that copied their state from one source count as one witness (one vote). Healthy
  * clusters are often such copies too, so the note appears only on a mismatch.
  */
-export function copiesNote({
+export function copiedStateNote({
   result,
   members,
   witnesses,
@@ -38,7 +44,7 @@ export function copiesNote({
   return 'the members with equal hashes are not independent evidence: they may have copied the same damaged state\n';
 }
 
-function reasonOf(status: CheckStatus): string {
+function failureMessage(status: CheckStatus): string {
   if (status.members.length < 2) return 'not checked: this cluster has one member, so there is nothing to compare';
   const problems = checkProblems(status).map(({ title, remedy }) => `${title}: ${remedy}`);
   const undecided = `the members differ, and no majority agrees: the alarm CORRUPT is raised (${MEMBER_DIFFERS_PAGE})`;
@@ -46,8 +52,8 @@ function reasonOf(status: CheckStatus): string {
 }
 
 /** Formats the latest consistency check for `quorate status`. */
-export function checkLine({ result, dateMs, equalDateMs, revision }: CheckStatus): string {
-  const line = `last check: ${result.replace('-', ' ')}, at revision ${revision}, ${momentOf(dateMs, 'seconds')}`;
+export function formatLastCheck({ result, dateMs, equalDateMs, revision }: CheckStatus): string {
+  const line = `last check: ${result.replace('-', ' ')}, at revision ${revision}, ${formatLocalTime(dateMs, 'seconds')}`;
   if (result === 'equal') return line;
-  return `${line}; last equal: ${equalDateMs === undefined ? 'never' : momentOf(equalDateMs, 'seconds')}`;
+  return `${line}; last equal: ${equalDateMs === undefined ? 'never' : formatLocalTime(equalDateMs, 'seconds')}`;
 }

@@ -3,20 +3,20 @@ import type { JoinResult, MemberInfo } from '@quorate/replica';
 import { memberIdText, printable } from '@quorate/server/common';
 import { settings } from '@quorate/server/config';
 import { CliFailure, EXIT, print, table } from '../common/io.js';
-import type { Context } from '../connection/client-command.js';
-import { succeed } from '../connection/http.js';
+import type { CommandContext } from '../connection/client-command.js';
+import { requestOrThrow } from '../connection/http.js';
 
-function named({ name, id }: MemberInfo): string {
+function memberLabel({ name, id }: MemberInfo): string {
   return `${printable(name)} (${memberIdText(id)})`;
 }
 
-export async function rotateKey(context: Context): Promise<void> {
-  await succeed(context, { method: 'POST', path: '/cluster/rotate-token-key' });
+export async function rotateKey(context: CommandContext): Promise<void> {
+  await requestOrThrow(context, { method: 'POST', path: '/cluster/rotate-token-key' });
   print(context.io, context, { rotated: true }, 'tokens are signed with a new key: every client must log in again\n');
 }
 
-export async function memberList(context: Context): Promise<void> {
-  const body = await succeed(context, { method: 'GET', path: '/cluster/members' });
+export async function memberList(context: CommandContext): Promise<void> {
+  const body = await requestOrThrow(context, { method: 'GET', path: '/cluster/members' });
   const { members } = JSON.parse(body) as { readonly members: readonly MemberInfo[] };
   print(context.io, context, { members }, memberTable(members));
 }
@@ -38,7 +38,7 @@ export interface MemberAddFlags {
 }
 
 export async function memberAdd(
-  context: Context,
+  context: CommandContext,
   name: string,
   peerAddress: string,
   options: MemberAddFlags,
@@ -50,32 +50,32 @@ export async function memberAdd(
   }
   const { clientAddress, promote: promoteWhenCaughtUp } = options;
   const body = { name, peerAddress, promoteWhenCaughtUp, ...(clientAddress === undefined ? {} : { clientAddress }) };
-  const response = await succeed(context, { method: 'POST', path: '/cluster/members', body });
+  const response = await requestOrThrow(context, { method: 'POST', path: '/cluster/members', body });
   const result = JSON.parse(response) as JoinResult;
   print(context.io, context, result, `added ${printable(name)} as ${memberIdText(result.memberId)}\n`);
 }
 
-export async function memberPromote(context: Context, idOrName: string): Promise<void> {
+export async function memberPromote(context: CommandContext, idOrName: string): Promise<void> {
   const path = `/cluster/members/${encodeURIComponent(idOrName)}/promote`;
-  const body = await succeed(context, { method: 'POST', path, body: {} });
+  const body = await requestOrThrow(context, { method: 'POST', path, body: {} });
   const { promoted } = JSON.parse(body) as { readonly promoted: MemberInfo };
-  print(context.io, context, { promoted }, `promoted ${named(promoted)}\n`);
+  print(context.io, context, { promoted }, `promoted ${memberLabel(promoted)}\n`);
 }
 
-export async function memberRemove(context: Context, idOrName: string, mayRejoin = false): Promise<void> {
+export async function memberRemove(context: CommandContext, idOrName: string, mayRejoin = false): Promise<void> {
   const path = `/cluster/members/${encodeURIComponent(idOrName)}${mayRejoin ? '?rejoin=true' : ''}`;
-  const body = await succeed(context, { method: 'DELETE', path });
+  const body = await requestOrThrow(context, { method: 'DELETE', path });
   const { removed } = JSON.parse(body) as { readonly removed: MemberInfo };
-  print(context.io, context, { removed }, `removed ${named(removed)}\n`);
+  print(context.io, context, { removed }, `removed ${memberLabel(removed)}\n`);
 }
 
-export async function transferLeadership(context: Context, target: string | undefined): Promise<void> {
+export async function transferLeadership(context: CommandContext, target: string | undefined): Promise<void> {
   const body = target === undefined ? {} : { target };
-  const response = await succeed(context, { method: 'POST', path: '/cluster/transfer-leadership', body });
+  const response = await requestOrThrow(context, { method: 'POST', path: '/cluster/transfer-leadership', body });
   const { leaderId } = JSON.parse(response) as { readonly leaderId: number };
-  const members = await succeed(context, { method: 'GET', path: '/cluster/members?consistency=serializable' });
+  const members = await requestOrThrow(context, { method: 'GET', path: '/cluster/members?consistency=serializable' });
   const { members: all } = JSON.parse(members) as { readonly members: readonly MemberInfo[] };
   const leader = all.find((member) => member.id === leaderId);
-  const text = leader === undefined ? 'leadership was handed over\n' : `the leader is ${named(leader)}\n`;
+  const text = leader === undefined ? 'leadership was handed over\n' : `the leader is ${memberLabel(leader)}\n`;
   print(context.io, context, { leaderId }, text);
 }

@@ -8,7 +8,6 @@ import {
   bestSurvivor,
   checkProblems,
   fileProblems,
-  givingWayProblems,
   isFirstStart,
   lagOf,
   memberIdText,
@@ -17,22 +16,23 @@ import {
   printable,
   quorumOf,
   slowDiskProblems,
-  survivorRemark,
+  splitBrainProblems,
+  survivorAdvice,
 } from '@quorate/server/common';
 import { CliFailure, EXIT, table } from '../common/io.js';
-import type { Context, Reach } from '../connection/client-command.js';
+import type { CommandContext, ConnectionSettings } from '../connection/client-command.js';
 import * as http from '../connection/http.js';
-import { checkLine } from './check.js';
+import { formatLastCheck } from './check.js';
 
 /** Timeout for a status request. Members respond from memory, and a short timeout keeps a dead member from delaying the output. */
 const MEMBER_TIMEOUT_MS = 2000;
 /**
  * Timeout of the second attempt. A member that has just started waits for a leader before it responds, and must not be reported as lost.
  */
-const PATIENT_TIMEOUT_MS = 10_000;
+const RETRY_TIMEOUT_MS = 10_000;
 
 /** The response to `GET /cluster/status`. */
-interface ServedStatus extends MemberStatus {
+interface StatusResponse extends MemberStatus {
   /** Set if the member has stopped serving in favour of a second cluster (split brain): the reason. */
   readonly givesWay?: string;
   readonly lacksJoinAddress?: boolean;
@@ -46,7 +46,7 @@ export interface MemberRow {
   /** The member's address, or '' if it has not reported one. */
   readonly address: string;
   /** Undefined if the member did not respond, in which case `problem` gives the reason. */
-  readonly status: ServedStatus | undefined;
+  readonly status: StatusResponse | undefined;
   readonly problem: string | undefined;
   /** Whether the member responded with an error, which shows that it is not lost. */
   readonly isRefusing?: boolean;
@@ -57,39 +57,43 @@ export interface MemberRow {
 }
 
 /** The reason why an address gave no status. */
-interface NoStatus {
+interface StatusFailure {
   readonly problem: string;
   readonly isRefusing: boolean;
   readonly isOutOfReach?: boolean;
 }
 
 /** The status table's rows, and the problem descriptions to print below the table. */
-interface Report {
+interface StatusReport {
   readonly rows: readonly MemberRow[];
   readonly remarks: readonly string[];
   /** Whether a member has a leader, or a majority has responded. */
   readonly isAlive: boolean;
   /** Whether any endpoint has responded. */
-  readonly isAnswered: boolean;
+  readonly hasResponse: boolean;
   /** Name of the best member to recover from, if the cluster has lost its majority. */
   readonly survivor?: string | undefined;
 }
 
-type Ask = (address: string) => Promise<MemberStatus | NoStatus>;
+type FetchStatus = (address: string) => Promise<MemberStatus | StatusFailure>;
 
 /** Prints the status table. If no endpoint responds, queries `fallbackEndpoints`. With `isStrict`, any problem fails the command. */
-export async function status(context: Context, neighbours: readonly string[], isStrict = false): Promise<void> {
-  const within = (timeoutMs: number): Promise<Report> =>
-    collect((address) => askStatus(context, address, timeoutMs), context.addresses, neighbours);
-  const quick = await within(MEMBER_TIMEOUT_MS);
+export async function status(
+  context: CommandContext,
+  fallbackEndpoints: readonly string[],
+  isStrict = false,
+): Promise<void> {
+  const collectWithin = (timeoutMs: number): Promise<StatusReport> =>
+    collectReport((address) => fetchStatus(context, address, timeoutMs), context.addresses, fallbackEndpoints);
+  const quick = await collectWithin(MEMBER_TIMEOUT_MS);
   const mayMissSurvivor = !quick.isAlive && quick.remarks.some((remark) => remark.endsWith('no response in time'));
-  const { rows, remarks, isAnswered, survivor } = mayMissSurvivor ? await within(PATIENT_TIMEOUT_MS) : quick;
-  if (!isAnswered) throw new CliFailure(EXIT.unavailable, remarks.join('; '));
+  const { rows, remarks, hasResponse, survivor } = mayMissSurvivor ? await collectWithin(RETRY_TIMEOUT_MS) : quick;
+  if (!hasResponse) throw new CliFailure(EXIT.unavailable, remarks.join('; '));
   const check = latestCheck(rows);
   const warnings = warningsOf(rows);
   const lines = [
-    ...(check === undefined ? [] : [checkLine(check)]),
-    backupSummary(viewsOf(rows)) ?? [],
+    ...(check === undefined ? [] : [formatLastCheck(check)]),
+    backupSummary(statusesOf(rows)) ?? [],
     ...remarks,
     ...warnings,
   ].flat();
@@ -102,75 +106,81 @@ export async function status(context: Context, neighbours: readonly string[], is
 }
 
 /** Fetches the member list from the endpoints, then queries each member directly for its status. */
-async function collect(ask: Ask, addresses: readonly string[], neighbours: readonly string[]): Promise<Report> {
-  const asked = await askAll(ask, addresses);
-  const answers = asked.views.length > 0 ? asked : await askAll(ask, neighbours);
-  const [first] = answers.views;
-  if (first === undefined) return { rows: [], remarks: asked.problems, isAlive: false, isAnswered: false };
-  const views = answers.views.filter(({ clusterId }) => clusterId === first.clusterId);
+async function collectReport(
+  fetchOne: FetchStatus,
+  addresses: readonly string[],
+  fallbackEndpoints: readonly string[],
+): Promise<StatusReport> {
+  const asked = await fetchAllStatuses(fetchOne, addresses);
+  const responses = asked.views.length > 0 ? asked : await fetchAllStatuses(fetchOne, fallbackEndpoints);
+  const [first] = responses.views;
+  if (first === undefined) return { rows: [], remarks: asked.problems, isAlive: false, hasResponse: false };
+  const views = responses.views.filter(({ clusterId }) => clusterId === first.clusterId);
   // Use the member list from the member with the highest applied index, which is the most recent.
   const newest = views.toSorted((left, right) => right.appliedIndex - left.appliedIndex)[0] ?? first;
-  const rows = (await Promise.all(newest.members.map((member) => row(ask, member, views)))).map(withWitness);
-  const strangers = answers.views.filter(({ clusterId }) => clusterId !== first.clusterId);
-  const answering = viewsOf(rows);
+  const rows = (await Promise.all(newest.members.map((member) => fetchMemberRow(fetchOne, member, views)))).map(
+    withSeenBy,
+  );
+  const otherClusterMembers = responses.views.filter(({ clusterId }) => clusterId !== first.clusterId);
+  const responding = statusesOf(rows);
   const remarks = [
-    ...(answers === asked ? [] : asked.problems),
-    ...strangers.map(({ name }) => `${name} belongs to another cluster than ${first.name}`),
-    ...givingWayProblems([...answering, ...strangers]).map(remarkOf),
+    ...(responses === asked ? [] : asked.problems),
+    ...otherClusterMembers.map(({ name }) => `${name} belongs to another cluster than ${first.name}`),
+    ...splitBrainProblems([...responding, ...otherClusterMembers]).map(formatProblem),
     ...problemsOf(rows),
   ];
   const voters = newest.members.filter(({ voter }) => voter);
   // Trust a follower that reports a leader: the leader may be unreachable only from here, as behind a forwarded port. Do not trust a
   // learner: it never starts an election, so it keeps reporting a dead leader.
-  const isLed = answering.some(
+  const hasLeader = responding.some(
     ({ id, role, leaderId }) => role === 'leader' || (leaderId !== 0 && voters.some((voter) => voter.id === id)),
   );
   const hasMajority =
-    voters.filter(({ id }) => answering.some((view) => view.id === id)).length >= quorumOf(voters.length);
-  const isAlive = isLed || hasMajority;
-  if (isAlive || answering.length === 0) return { rows, remarks, isAlive, isAnswered: true };
+    voters.filter(({ id }) => responding.some((view) => view.id === id)).length >= quorumOf(voters.length);
+  const isAlive = hasLeader || hasMajority;
+  if (isAlive || responding.length === 0) return { rows, remarks, isAlive, hasResponse: true };
   const running = rows.find(({ isRefusing, seenBy }) => isRefusing === true || seenBy !== undefined);
-  const best = running === undefined ? bestSurvivor(answering) : undefined;
+  const best = running === undefined ? bestSurvivor(responding) : undefined;
   return {
     rows,
-    remarks: [...remarks, survivorRemark(best, running?.name)],
+    remarks: [...remarks, survivorAdvice(best, running?.name)],
     isAlive,
-    isAnswered: true,
+    hasResponse: true,
     survivor: best?.name,
   };
 }
 
-async function askAll(
-  ask: Ask,
+async function fetchAllStatuses(
+  fetchOne: FetchStatus,
   addresses: readonly string[],
 ): Promise<{ readonly views: readonly MemberStatus[]; readonly problems: readonly string[] }> {
-  const answers = await Promise.all(addresses.map(ask));
+  const responses = await Promise.all(addresses.map(fetchOne));
   return {
-    views: answers.flatMap((answer) => ('problem' in answer ? [] : [answer])),
-    problems: answers.flatMap((answer) => ('problem' in answer ? [answer.problem] : [])),
+    views: responses.flatMap((response) => ('problem' in response ? [] : [response])),
+    problems: responses.flatMap((response) => ('problem' in response ? [response.problem] : [])),
   };
 }
 
-function remarkOf({ title, remedy }: Problem): string {
+function formatProblem({ title, remedy }: Problem): string {
   return `${title}: ${remedy}`;
 }
 
 /** One line per problem, with advice. */
 function problemsOf(rows: readonly MemberRow[]): readonly string[] {
-  const views = viewsOf(rows);
+  const views = statusesOf(rows);
   const nameOf = (id: number): string => rows.find((one) => one.id === id)?.name ?? memberIdText(id);
   const remarks = [
     ...alarmProblems(views, nameOf),
     ...fileProblems(views),
     ...backupProblems(views).filter((problem) => !isFirstStart(problem)),
-  ].map(remarkOf);
+  ].map(formatProblem);
   const check = latestCheck(rows);
-  if (check !== undefined) remarks.push(...checkProblems(check).map(remarkOf));
+  if (check !== undefined) remarks.push(...checkProblems(check).map(formatProblem));
   for (const { name, problem, seenBy } of rows) {
     const advice = `; it runs, because ${seenBy} is connected to it: add an address that works from here to --endpoint`;
     if (problem !== undefined) remarks.push(`${name}: ${problem}${seenBy === undefined ? '' : advice}`);
   }
-  if (views.every(({ leaderId }) => leaderId === 0)) remarks.push(remarkOf(NO_LEADER));
+  if (views.every(({ leaderId }) => leaderId === 0)) remarks.push(formatProblem(NO_LEADER));
   const leader = views.find(({ role }) => role === 'leader');
   for (const { name, leaderId, role, term } of views) {
     if (leader === undefined || leaderId !== 0 || role === 'removed' || term > leader.term) continue;
@@ -181,15 +191,15 @@ function problemsOf(rows: readonly MemberRow[]): readonly string[] {
 
 /** A warning does not fail `--strict`, because the cluster itself is healthy. */
 function warningsOf(rows: readonly MemberRow[]): readonly string[] {
-  return viewsOf(rows)
+  return statusesOf(rows)
     .filter(({ lacksJoinAddress }) => lacksJoinAddress === true && rows.length > 1)
     .map(
       ({ name }) =>
         `${name} has no join address, so it could not return after the loss of its disk: list all members in its QUORATE_JOIN`,
     )
     .concat(
-      backupProblems(viewsOf(rows)).filter(isFirstStart).map(remarkOf),
-      slowDiskProblems(viewsOf(rows)).map(remarkOf),
+      backupProblems(statusesOf(rows)).filter(isFirstStart).map(formatProblem),
+      slowDiskProblems(statusesOf(rows)).map(formatProblem),
     );
 }
 
@@ -198,47 +208,57 @@ function warningsOf(rows: readonly MemberRow[]): readonly string[] {
  * that have since left.
  */
 function latestCheck(rows: readonly MemberRow[]): MemberStatus['check'] {
-  const [newest] = viewsOf(rows).toSorted((left, right) => right.appliedIndex - left.appliedIndex);
+  const [newest] = statusesOf(rows).toSorted((left, right) => right.appliedIndex - left.appliedIndex);
   return rows.length < 2 ? undefined : newest?.check;
 }
 
-function viewsOf(rows: readonly MemberRow[]): readonly ServedStatus[] {
+function statusesOf(rows: readonly MemberRow[]): readonly StatusResponse[] {
   return rows.flatMap(({ status: view }) => view ?? []);
 }
 
-async function row(ask: Ask, member: MemberInfo, views: readonly MemberStatus[]): Promise<MemberRow> {
+async function fetchMemberRow(
+  fetchOne: FetchStatus,
+  member: MemberInfo,
+  views: readonly MemberStatus[],
+): Promise<MemberRow> {
   const { id, name, clientAddress: address } = member;
   const known = views.find((view) => view.id === id);
   if (known !== undefined) return { id, name, address, status: known, problem: undefined };
   if (address === '') return { id, name, address, status: undefined, problem: 'its address is not known' };
-  const answer = await ask(address);
-  if ('problem' in answer) return { id, name, address, status: undefined, ...answer };
-  if (answer.id !== id)
-    return { id, name, address, status: undefined, problem: `${address}: member ${memberIdText(answer.id)} is there` };
-  return { id, name, address, status: answer, problem: undefined };
+  const response = await fetchOne(address);
+  if ('problem' in response) return { id, name, address, status: undefined, ...response };
+  if (response.id !== id)
+    return {
+      id,
+      name,
+      address,
+      status: undefined,
+      problem: `${address}: member ${memberIdText(response.id)} is there`,
+    };
+  return { id, name, address, status: response, problem: undefined };
 }
 
 /**
  * Sets `seenBy` on an unreachable member that another member is connected to. Members may advertise addresses that work only in their own
  * network, as in Docker.
  */
-function withWitness(one: MemberRow, _index: number, rows: readonly MemberRow[]): MemberRow {
-  const witness = viewsOf(rows).find(({ connectedTo }) => connectedTo?.includes(one.id));
-  return one.isOutOfReach === true && witness !== undefined ? { ...one, seenBy: witness.name } : one;
+function withSeenBy(one: MemberRow, _index: number, rows: readonly MemberRow[]): MemberRow {
+  const connectedPeer = statusesOf(rows).find(({ connectedTo }) => connectedTo?.includes(one.id));
+  return one.isOutOfReach === true && connectedPeer !== undefined ? { ...one, seenBy: connectedPeer.name } : one;
 }
 
 /** Resolves with a member's status, or with the reason why there is none. */
-export async function askStatus(
-  reach: Reach,
+export async function fetchStatus(
+  connection: ConnectionSettings,
   address: string,
-  timeoutMs: number = PATIENT_TIMEOUT_MS,
-): Promise<MemberStatus | NoStatus> {
-  const limited = { ...reach, timeoutMs: Math.min(timeoutMs, reach.timeoutMs) };
+  timeoutMs: number = RETRY_TIMEOUT_MS,
+): Promise<MemberStatus | StatusFailure> {
+  const limited = { ...connection, timeoutMs: Math.min(timeoutMs, connection.timeoutMs) };
   try {
-    const answer = await http.ask(limited, address, { method: 'GET', path: '/cluster/status' });
-    const value = JSON.parse(answer.body) as MemberStatus & { readonly message?: string };
-    if (answer.status === 200 && Array.isArray(value.members)) return value;
-    return { problem: `${address}: ${value.message ?? `HTTP ${answer.status}`}`, isRefusing: true };
+    const response = await http.requestMember(limited, address, { method: 'GET', path: '/cluster/status' });
+    const value = JSON.parse(response.body) as MemberStatus & { readonly message?: string };
+    if (response.status === 200 && Array.isArray(value.members)) return value;
+    return { problem: `${address}: ${value.message ?? `HTTP ${response.status}`}`, isRefusing: true };
   } catch (error) {
     if (error instanceof RequestFailure)
       return { problem: error.message, isRefusing: false, isOutOfReach: error.kind !== 'lost' && !error.isTlsMismatch };
@@ -255,7 +275,7 @@ function statusTable(rows: readonly MemberRow[]): string {
     const head = [memberIdText(one.id), one.name, one.address === '' ? '-' : one.address];
     if (view === undefined)
       return [...head, one.seenBy === undefined ? 'unreachable' : 'connected', '-', '-', '-', '-', '-'];
-    const numbers = [view.term, view.commitIndex, view.appliedIndex, lagOf(view.appliedIndex, viewsOf(rows))].map(
+    const numbers = [view.term, view.commitIndex, view.appliedIndex, lagOf(view.appliedIndex, statusesOf(rows))].map(
       String,
     );
     return [...head, view.role, ...numbers, nameOf(view.leaderId)];
@@ -275,7 +295,7 @@ function jsonRow(one: MemberRow, _index: number, rows: readonly MemberRow[]): un
     appliedIndex,
     lastTerm: view.lastTerm,
     lastIndex: view.lastIndex,
-    lag: lagOf(view.appliedIndex, viewsOf(rows)),
+    lag: lagOf(view.appliedIndex, statusesOf(rows)),
     leaderId,
     revision: view.revision,
     storeBytes,

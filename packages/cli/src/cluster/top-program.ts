@@ -1,13 +1,18 @@
 /** The definition of `quorate top`. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { CliIo } from '../common/io.js';
-import { type ClientFlags, clientCommand, contextOf, examples, parseDuration } from '../connection/client-command.js';
+import {
+  addExamples,
+  type ClientFlags,
+  clientCommand,
+  contextOf,
+  parseDuration,
+} from '../connection/client-command.js';
 import type { TopOptions } from './top.js';
 
-function countUpTo(most: number): (value: string) => number {
+function countParser(max: number): (value: string) => number {
   return (value) => {
-    if (!/^[1-9]\d*$/.test(value) || Number(value) > most)
-      throw new InvalidArgumentError(`A number from 1 to ${most}.`);
+    if (!/^[1-9]\d*$/.test(value) || Number(value) > max) throw new InvalidArgumentError(`A number from 1 to ${max}.`);
     return Number(value);
   };
 }
@@ -32,11 +37,11 @@ export function addTop(program: Command, io: CliIo): void {
     .addOption(
       new Option('--sort <measure>', 'order of the rows').choices(['requests', 'bytes', 'time']).default('requests'),
     )
-    .option('--depth <number>', 'segments of a key prefix, each ending with / or :', countUpTo(16), 2)
-    .option('--limit <number>', 'rows of each table', countUpTo(50), 10)
+    .option('--depth <number>', 'segments of a key prefix, each ending with / or :', countParser(16), 2)
+    .option('--limit <number>', 'rows of each table', countParser(50), 10)
     .option('--once', 'print one measurement and exit')
     .action(async (options: ClientFlags & TopOptions) =>
       (await import('./top.js')).top(contextOf(io, options), options),
     );
-  examples(command, 'quorate top', 'quorate top --sort bytes --depth 3', 'quorate top --interval 10s --json');
+  addExamples(command, 'quorate top', 'quorate top --sort bytes --depth 3', 'quorate top --interval 10s --json');
 }

@@ -5,8 +5,8 @@ import type { LoadAmounts } from '@quorate/replica/serving';
 import type { ClusterLoad } from '@quorate/server/calling';
 import { printable } from '@quorate/server/common';
 import { CliFailure, EXIT, print, table } from '../common/io.js';
-import type { Context } from '../connection/client-command.js';
-import { succeed } from '../connection/http.js';
+import type { CommandContext } from '../connection/client-command.js';
+import { requestOrThrow } from '../connection/http.js';
 
 export interface TopOptions {
   readonly interval: number;
@@ -22,12 +22,12 @@ const OTHER_LINES = 9;
 const NAME_CHARS_MAX = 48;
 
 /** Refreshes until a signal ends the process. Prints once if the output is not a terminal. */
-export async function top(context: Context, options: TopOptions): Promise<void> {
+export async function top(context: CommandContext, options: TopOptions): Promise<void> {
   const { io, json } = context;
   const screenRows = json || options.once === true ? undefined : io.screenRows;
   if (screenRows === undefined) {
-    const load = selected(await measure(context, options), options.sort, options.limit);
-    print(io, context, load, textOf(load));
+    const load = selectTopRows(await measure(context, options), options.sort, options.limit);
+    print(io, context, load, formatLoad(load));
     return;
   }
   io.out(`measuring for ${options.interval / 1000} s\n`);
@@ -37,7 +37,7 @@ export async function top(context: Context, options: TopOptions): Promise<void> 
       const spare = screenRows() - OTHER_LINES - load.members.filter(({ problem }) => problem !== undefined).length;
       io.out(
         CLEAR_SCREEN +
-          textOf(selected(load, options.sort, Math.max(1, Math.min(options.limit, Math.floor(spare / 3))))),
+          formatLoad(selectTopRows(load, options.sort, Math.max(1, Math.min(options.limit, Math.floor(spare / 3))))),
       );
     } catch (error) {
       // Keep running while the cluster is briefly unavailable, for example during a restart.
@@ -48,10 +48,12 @@ export async function top(context: Context, options: TopOptions): Promise<void> 
   }
 }
 
-async function measure(context: Context, { interval, depth }: TopOptions): Promise<ClusterLoad> {
+async function measure(context: CommandContext, { interval, depth }: TopOptions): Promise<ClusterLoad> {
   const call = { method: 'GET', path: `/cluster/top?seconds=${interval / 1000}&depth=${depth}` } as const;
   try {
-    return JSON.parse(await succeed({ ...context, timeoutMs: context.timeoutMs + interval }, call)) as ClusterLoad;
+    return JSON.parse(
+      await requestOrThrow({ ...context, timeoutMs: context.timeoutMs + interval }, call),
+    ) as ClusterLoad;
   } catch (error) {
     if (error instanceof SyntaxError) throw new CliFailure(EXIT.failed, 'this is not a Quorate member');
     if (!(error instanceof CliFailure)) throw error;
@@ -65,21 +67,21 @@ async function measure(context: Context, { interval, depth }: TopOptions): Promi
   }
 }
 
-function selected(load: ClusterLoad, sort: TopOptions['sort'], limit: number): ClusterLoad {
+function selectTopRows(load: ClusterLoad, sort: TopOptions['sort'], limit: number): ClusterLoad {
   const measure = sort === 'time' ? 'milliseconds' : sort;
   const first = <Row extends LoadAmounts>(rows: readonly Row[]): readonly Row[] =>
     rows.toSorted((one, other) => other[measure] - one[measure]).slice(0, limit);
   return { ...load, callers: first(load.callers), methods: first(load.methods), prefixes: first(load.prefixes) };
 }
 
-function textOf({ seconds, total, members, callers, methods, prefixes }: ClusterLoad): string {
-  const rate = (amount: number): string => compact(amount / seconds);
+function formatLoad({ seconds, total, members, callers, methods, prefixes }: ClusterLoad): string {
+  const rate = (amount: number): string => formatCompact(amount / seconds);
   const row = (name: string, { requests, bytes, milliseconds }: LoadAmounts): readonly string[] => [
-    shortened(name),
+    truncateName(name),
     rate(requests),
     rate(bytes),
     rate(milliseconds),
-    requests === 0 || milliseconds === 0 ? '-' : compact(milliseconds / requests),
+    requests === 0 || milliseconds === 0 ? '-' : formatCompact(milliseconds / requests),
   ];
   const shares = members.flatMap(({ name, requests }) => (requests === undefined ? [] : `${name} ${rate(requests)}`));
   const lines = [
@@ -110,15 +112,15 @@ function section(title: string, rows: readonly (readonly string[])[]): readonly 
   return [[], [title, 'REQUESTS/S', 'BYTES/S', 'MS/S', 'MEAN MS'], ...rows];
 }
 
-function shortened(name: string): string {
+function truncateName(name: string): string {
   const shown = printable(name);
   return shown.length > NAME_CHARS_MAX ? `${shown.slice(0, NAME_CHARS_MAX - 1)}…` : shown;
 }
 
-const COMPACT = new Intl.NumberFormat('en', { maximumSignificantDigits: 3, useGrouping: false });
+const THREE_DIGIT_FORMAT = new Intl.NumberFormat('en', { maximumSignificantDigits: 3, useGrouping: false });
 
 /** Formats a number with three digits, such as 0.52, 840 or 12.3k. */
-function compact(amount: number): string {
+function formatCompact(amount: number): string {
   const power = Math.min(3, Math.floor(Math.log10(Math.max(1, amount)) / 3));
-  return COMPACT.format(amount / 1000 ** power) + (['', 'k', 'M', 'G'][power] ?? '');
+  return THREE_DIGIT_FORMAT.format(amount / 1000 ** power) + (['', 'k', 'M', 'G'][power] ?? '');
 }

@@ -11,9 +11,9 @@ import { CliFailure, EXIT } from './io.js';
 
 const REPLACEMENT = '\ufffd';
 /** Placeholder for a non-UTF-8 byte in a command-line argument, used if the byte's original value cannot be recovered. */
-const UNKNOWN = '\udfff';
+const UNKNOWN_BYTE = '\udfff';
 const ESCAPED_BYTE = /([\udc80-\udcff])/u;
-const ESCAPES_FROM = 0xdc00;
+const ESCAPE_BASE = 0xdc00;
 const SEQUENCE_BYTES_MAX = 4;
 
 /** Arguments of this process after the program's name. */
@@ -24,7 +24,7 @@ export function programArguments(): readonly string[] {
   return decoded.map((text, index) => {
     if (!text.includes(REPLACEMENT)) return text;
     const bytes = raw[index];
-    return bytes?.toString() === text ? textOfBytes(bytes) : text.replaceAll(REPLACEMENT, UNKNOWN);
+    return bytes?.toString() === text ? textOfBytes(bytes) : text.replaceAll(REPLACEMENT, UNKNOWN_BYTE);
   });
 }
 
@@ -47,9 +47,7 @@ export function textOfBytes(bytes: Buffer): string {
   while (at < bytes.length) {
     const length = sequenceLength(bytes, at);
     text +=
-      length === 0
-        ? String.fromCharCode(ESCAPES_FROM + (bytes[at] as number))
-        : bytes.toString('utf8', at, at + length);
+      length === 0 ? String.fromCharCode(ESCAPE_BASE + (bytes[at] as number)) : bytes.toString('utf8', at, at + length);
     at += Math.max(1, length);
   }
   return text;
@@ -65,19 +63,17 @@ function sequenceLength(bytes: Buffer, at: number): number {
 
 /** Returns an argument's original bytes. Throws a CliFailure if they could not be recovered. */
 export function bytesOfArgument(text: string): Buffer {
-  if (text.includes(UNKNOWN)) {
-    const message = `${JSON.stringify(text.replaceAll(UNKNOWN, REPLACEMENT))} contains bytes that are not UTF-8, and this system does not pass such arguments to programs`;
+  if (text.includes(UNKNOWN_BYTE)) {
+    const message = `${JSON.stringify(text.replaceAll(UNKNOWN_BYTE, REPLACEMENT))} contains bytes that are not UTF-8, and this system does not pass such arguments to programs`;
     throw new CliFailure(EXIT.usage, message);
   }
   const parts = text.split(ESCAPED_BYTE);
   return Buffer.concat(
-    parts.map((part, index) =>
-      index % 2 === 0 ? Buffer.from(part) : Buffer.from([part.charCodeAt(0) - ESCAPES_FROM]),
-    ),
+    parts.map((part, index) => (index % 2 === 0 ? Buffer.from(part) : Buffer.from([part.charCodeAt(0) - ESCAPE_BASE]))),
   );
 }
 
 /** Whether the argument is valid UTF-8. */
 export function isText(argument: string): boolean {
-  return !ESCAPED_BYTE.test(argument) && !argument.includes(UNKNOWN);
+  return !ESCAPED_BYTE.test(argument) && !argument.includes(UNKNOWN_BYTE);
 }

@@ -23,14 +23,14 @@ function entriesOf(command: Command, path: readonly string[] = []): readonly Com
   ];
 }
 
-function quoted(text: string): string {
+function shellQuote(text: string): string {
   return `'${text.replaceAll("'", `'\\''`)}'`;
 }
 
 /** Generates the shell functions that list completions for the subcommand before the cursor. Shared by bash and zsh. */
 function wordsFunction(entries: readonly CompletionLevel[]): string {
   const cases = entries.map(
-    ({ path, words }) => `    ${quoted(path)}) echo ${quoted(words.map(({ word }) => word).join(' '))} ;;`,
+    ({ path, words }) => `    ${shellQuote(path)}) echo ${shellQuote(words.map(({ word }) => word).join(' '))} ;;`,
   );
   return `_quorate_words() {
   case "$1" in
@@ -62,7 +62,7 @@ const ZSH = `_quorate() {
 }
 compdef _quorate quorate`;
 
-function fish(entries: readonly CompletionLevel[]): string {
+function fishScript(entries: readonly CompletionLevel[]): string {
   const lines = entries.flatMap(({ path, words }) => {
     const before = path.split(' ').filter((word) => word !== '');
     const isHere =
@@ -71,7 +71,7 @@ function fish(entries: readonly CompletionLevel[]): string {
         : before.map((word) => `__fish_seen_subcommand_from ${word}`).join('; and ');
     return words.map(({ word, about }) => {
       const what = word.startsWith('--') ? `-l ${word.slice(2)}` : `-f -a ${word}`;
-      return `complete -c quorate -n ${quoted(isHere)} ${what} -d ${quoted(about.split('\n')[0] ?? '')}`;
+      return `complete -c quorate -n ${shellQuote(isHere)} ${what} -d ${shellQuote(about.split('\n')[0] ?? '')}`;
     });
   });
   return lines.join('\n');
@@ -80,6 +80,6 @@ function fish(entries: readonly CompletionLevel[]): string {
 /** Returns the script for a shell. */
 export function completionFor(program: Command, shell: Shell): string {
   const entries = entriesOf(program);
-  if (shell === 'fish') return `${fish(entries)}\n`;
+  if (shell === 'fish') return `${fishScript(entries)}\n`;
   return `${wordsFunction(entries)}\n\n${shell === 'bash' ? BASH : ZSH}\n`;
 }

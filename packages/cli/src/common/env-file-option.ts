@@ -1,7 +1,7 @@
 import { InvalidArgumentError, Option } from 'commander';
 
 /** Refuses a second file of settings. Node.js and Docker merge such files, so the settings of the first would be silently lost. */
-export function onlyOnce(option: Option): Option {
+export function refuseRepeated(option: Option): Option {
   return option.argParser((path: string, earlier: string | undefined) => {
     if (earlier === undefined || earlier === path) return path;
     throw new InvalidArgumentError(
@@ -11,5 +11,5 @@ export function onlyOnce(option: Option): Option {
 }
 
 export function envFileOption(description: string): Option {
-  return onlyOnce(new Option('--env-file <path>', description));
+  return refuseRepeated(new Option('--env-file <path>', description));
 }

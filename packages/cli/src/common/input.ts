@@ -13,7 +13,7 @@ export function streamOfFile(file: string): AsyncIterable<Uint8Array> {
     if (statSync(file, { bigint: true }).isDirectory()) throw new Error('it is a directory');
     return createReadStream(file, { fd: openSync(file, 'r') });
   } catch (cause) {
-    throw unreadable(file, cause);
+    throw readError(file, cause);
   }
 }
 
@@ -34,24 +34,24 @@ export async function textOfFile(file: string): Promise<string> {
   return text;
 }
 
-function unreadable(source: string, cause: unknown): CliFailure {
+function readError(source: string, cause: unknown): CliFailure {
   return new CliFailure(EXIT.usage, `${source} cannot be read: ${(cause as Error).message}`, { cause });
 }
 
 /** Returns the secret in the file that the variable `origin` names. Errors omit the path, which may be the secret itself. */
-export function secretOfFile(file: string, origin: string, files: SettingsFiles = new SettingsFiles()): string {
+export function readSecretFile(file: string, origin: string, files: SettingsFiles = new SettingsFiles()): string {
   const source = `the file in ${origin}`;
   let text: string | undefined;
   try {
     text = files.read(file);
     if (text === undefined) throw new Error('there is no such file');
   } catch (cause) {
-    throw unreadable(source, cause);
+    throw readError(source, cause);
   }
   return secretOf(Buffer.from(text), source);
 }
 
-export async function secretOfInput(input: AsyncIterable<Uint8Array>): Promise<string> {
+export async function readSecretFromStdin(input: AsyncIterable<Uint8Array>): Promise<string> {
   const source = 'the password on standard input';
   let bytes = Buffer.alloc(0);
   for await (const piece of input) {

@@ -5,7 +5,7 @@ import { InvalidArgumentError, Option } from 'commander';
 const DAY_MS = 86_400_000;
 const MINUTE_MS = 60_000;
 
-const FORMS = 'Write 14:03, "yesterday 14:03", "2026-03-01 14:03:20", 2026-03-01T13:03:20Z or "10m ago".';
+const TIME_FORMATS_HINT = 'Write 14:03, "yesterday 14:03", "2026-03-01 14:03:20", 2026-03-01T13:03:20Z or "10m ago".';
 
 export const TIME_HELP = `
 A time is 14:03 or 14:03:20 (today), "yesterday 14:03", "2026-03-01 14:03", or "10m ago" (s, m, h, d).
@@ -19,33 +19,35 @@ const ABSOLUTE = new RegExp(`^${DAY}${CLOCK}${ZONE}$`);
 
 /** The option `--at`. Its value is in milliseconds since 1970. */
 export function atOption(description: string): Option {
-  return new Option('--at <time>', description).argParser((text) => parseMoment(text));
+  return new Option('--at <time>', description).argParser((text) => parsePastTime(text));
 }
 
 /** Parses a time in the past into milliseconds since 1970. */
-export function parseMoment(text: string, nowMs: number = Date.now()): number {
+export function parsePastTime(text: string, nowMs: number = Date.now()): number {
   const plain = text.trim().toLowerCase().replace(/\s+/g, ' ');
-  const dateMs = relative(plain, nowMs) ?? absolute(plain, nowMs);
-  if (dateMs === undefined || dateMs < 0) throw new InvalidArgumentError(FORMS);
+  const dateMs = parseRelativeTime(plain, nowMs) ?? parseAbsoluteTime(plain, nowMs);
+  if (dateMs === undefined || dateMs < 0) throw new InvalidArgumentError(TIME_FORMATS_HINT);
   if (dateMs > nowMs) {
-    throw new InvalidArgumentError(`${momentOf(dateMs)} is in the future: it is now ${momentOf(nowMs, 'seconds')}.`);
+    throw new InvalidArgumentError(
+      `${formatLocalTime(dateMs)} is in the future: it is now ${formatLocalTime(nowMs, 'seconds')}.`,
+    );
   }
   return dateMs;
 }
 
-/** Formats a time in this machine's time zone, in a form that parseMoment() reads. Milliseconds appear unless they are 0. */
-export function momentOf(dateMs: number, precision: 'seconds' | 'milliseconds' = 'milliseconds'): string {
+/** Formats a time in this machine's time zone, in a form that parsePastTime() reads. Milliseconds appear unless they are 0. */
+export function formatLocalTime(dateMs: number, precision: 'seconds' | 'milliseconds' = 'milliseconds'): string {
   const offsetMs = localOffsetMs(dateMs);
   const local = new Date(dateMs + offsetMs).toISOString().slice(0, precision === 'seconds' ? 19 : 23);
-  return `${local.replace(/\.000$/, '')}${zoneOf(offsetMs)}`;
+  return `${local.replace(/\.000$/, '')}${formatOffset(offsetMs)}`;
 }
 
-function relative(text: string, nowMs: number): number | undefined {
+function parseRelativeTime(text: string, nowMs: number): number | undefined {
   const agoMs = parseDurationMs(AGO.exec(text)?.[1] ?? '');
   return agoMs === undefined ? undefined : Math.floor(nowMs - agoMs);
 }
 
-function absolute(text: string, nowMs: number): number | undefined {
+function parseAbsoluteTime(text: string, nowMs: number): number | undefined {
   const { date, yesterday, clock, seconds = ':00', fraction = '.', zone } = ABSOLUTE.exec(text)?.groups ?? {};
   if (clock === undefined) return undefined;
   const offsetMs = zone === undefined ? undefined : offsetOfZone(zone);
@@ -67,7 +69,7 @@ function offsetOfWallClock(wallMs: number): number {
   if (offsetMs === undefined) throw new InvalidArgumentError('The clocks of this time zone skipped that time.');
   if (otherMs === undefined) return offsetMs;
   throw new InvalidArgumentError(
-    `The clocks of this time zone showed that time twice: add ${zoneOf(offsetMs)} or ${zoneOf(otherMs)}.`,
+    `The clocks of this time zone showed that time twice: add ${formatOffset(offsetMs)} or ${formatOffset(otherMs)}.`,
   );
 }
 
@@ -81,7 +83,7 @@ function offsetOfZone(zone: string): number {
   return (zone.startsWith('-') ? -minutes : minutes) * MINUTE_MS;
 }
 
-function zoneOf(offsetMs: number): string {
+function formatOffset(offsetMs: number): string {
   if (offsetMs === 0) return 'Z';
   return `${offsetMs < 0 ? '-' : '+'}${new Date(Math.abs(offsetMs)).toISOString().slice(11, 16)}`;
 }

@@ -12,9 +12,9 @@ export interface ProgressStep {
 
 /** Delay before progress appears, so that quick commands show none. */
 const DELAY_MS = 500;
-const DRAW_MS = 200;
+const REDRAW_INTERVAL_MS = 200;
 /** The rate is averaged over this recent window, so that a stall becomes visible. */
-const RATE_MS = 5_000;
+const RATE_WINDOW_MS = 5_000;
 const BYTE_UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB'] as const;
 
 /** Runs `work` with a progress line, and erases the line when `work` ends or fails. Other output may be printed meanwhile. */
@@ -24,7 +24,7 @@ export async function withProgress<T>(
   work: (progress: ProgressLine) => Promise<T>,
 ): Promise<T> {
   const progress = new ProgressLine(io, step);
-  const timer = progress.isShown ? setInterval(() => progress.add(0), DRAW_MS).unref() : undefined;
+  const timer = progress.isShown ? setInterval(() => progress.add(0), REDRAW_INTERVAL_MS).unref() : undefined;
   try {
     return await work(progress);
   } finally {
@@ -44,7 +44,7 @@ export class ProgressLine {
   #step: ProgressStep;
   #done = 0;
   #begunAtMs: number;
-  #drawAtMs: number;
+  #nextDrawAtMs: number;
   /** Progress samples of the last RATE_WINDOW_MS, oldest first. */
   #samples: Sample[];
 
@@ -53,7 +53,7 @@ export class ProgressLine {
     this.#nowMs = nowMs;
     this.#step = step;
     this.#begunAtMs = nowMs();
-    this.#drawAtMs = this.#begunAtMs + DELAY_MS;
+    this.#nextDrawAtMs = this.#begunAtMs + DELAY_MS;
     this.#samples = [{ atMs: this.#begunAtMs, done: 0 }];
   }
 
@@ -85,15 +85,15 @@ export class ProgressLine {
     if (total !== undefined) this.#step = { ...this.#step, total };
     if (this.#show === undefined) return;
     const nowMs = this.#nowMs();
-    if (nowMs < this.#drawAtMs) return;
-    this.#drawAtMs = nowMs + DRAW_MS / 2;
+    if (nowMs < this.#nextDrawAtMs) return;
+    this.#nextDrawAtMs = nowMs + REDRAW_INTERVAL_MS / 2;
     this.#samples.push({ atMs: nowMs, done });
-    while ((this.#samples[1]?.atMs ?? nowMs) <= nowMs - RATE_MS) this.#samples.shift();
-    this.#show(this.#line(nowMs));
+    while ((this.#samples[1]?.atMs ?? nowMs) <= nowMs - RATE_WINDOW_MS) this.#samples.shift();
+    this.#show(this.#formatLine(nowMs));
   }
 
   /** Yields `pieces` unchanged, and adds their lengths to the progress. */
-  async *counting<Piece extends Uint8Array>(pieces: AsyncIterable<Piece>): AsyncGenerator<Piece> {
+  async *trackBytes<Piece extends Uint8Array>(pieces: AsyncIterable<Piece>): AsyncGenerator<Piece> {
     for await (const piece of pieces) {
       this.add(piece.length);
       yield piece;
@@ -105,22 +105,22 @@ export class ProgressLine {
     this.#show = undefined;
   }
 
-  #line(nowMs: number): string {
+  #formatLine(nowMs: number): string {
     const { label, unit, total } = this.#step;
     if (unit === undefined) return `${label}: ${roughDuration(nowMs - this.#begunAtMs)}`;
     const done = this.#done;
     const [first = { atMs: nowMs, done }] = this.#samples;
     const perMs = nowMs > first.atMs ? Math.max(0, done - first.done) / (nowMs - first.atMs) : 0;
-    const rate = `${amountOf(1_000 * perMs, unit)}/s`;
+    const rate = `${formatAmount(1_000 * perMs, unit)}/s`;
     // Show no percentage or time left if the total is unknown or already exceeded.
-    if (total === undefined || total === 0 || total < done) return `${label}: ${amountOf(done, unit)}, ${rate}`;
-    const share = `${Math.floor((100 * done) / total)}% of ${amountOf(total, unit)}`;
+    if (total === undefined || total === 0 || total < done) return `${label}: ${formatAmount(done, unit)}, ${rate}`;
+    const share = `${Math.floor((100 * done) / total)}% of ${formatAmount(total, unit)}`;
     const left = perMs > 0 && done < total ? `, ${roughDuration((total - done) / perMs)} left` : '';
-    return `${label}: ${amountOf(done, unit)}, ${share}, ${rate}${left}`;
+    return `${label}: ${formatAmount(done, unit)}, ${share}, ${rate}${left}`;
   }
 }
 
-export function amountOf(amount: number, unit: string): string {
+export function formatAmount(amount: number, unit: string): string {
   if (unit !== 'bytes') return `${Math.round(amount)} ${unit}`;
   const power = Math.min(BYTE_UNITS.length - 1, Math.floor(Math.log2(Math.max(1, amount)) / 10));
   return `${(amount / 1024 ** power).toFixed(power === 0 ? 0 : 1)} ${BYTE_UNITS[power]}`;

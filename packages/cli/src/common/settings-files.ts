@@ -10,8 +10,8 @@ import { decodeSettings } from '@quorate/server/config';
 const BYTES_MAX = 16 * 1024 * 1024;
 const PIECE_BYTES = 64 * 1024;
 /** Time for the writer of a named pipe to open it again, after Node.js has read it. */
-const WRITER_MS = 3_000;
-const PAUSE_MS = 10;
+const PIPE_WRITER_TIMEOUT_MS = 3_000;
+const POLL_INTERVAL_MS = 10;
 
 const EMPTY_PIPE = 'it is a pipe that gave nothing';
 const DRAINED_PIPE =
@@ -33,17 +33,17 @@ export class SettingsFiles {
   /** Returns the file's text, or undefined if there is no such file. An error omits the path, which may be a misplaced secret. */
   readonly read = (path: string): string | undefined => {
     try {
-      const text = this.#pipes.get(path) ?? this.#readAnew(path);
+      const text = this.#pipes.get(path) ?? this.#readUncached(path);
       this.paths.add(path);
       return text;
     } catch (error) {
-      const problem = problemOf(error as NodeJS.ErrnoException, path);
+      const problem = errorWithoutPath(error as NodeJS.ErrnoException, path);
       if (problem === undefined) return undefined;
       throw problem;
     }
   };
 
-  #readAnew(path: string): string {
+  #readUncached(path: string): string {
     const isEnvFile = path === this.#envFile;
     const isInherited = /^\/(?:dev\/(?:fd\/|stdin)|proc\/)/.test(path);
     // A named pipe whose only writer has finished, for example by serving Node.js, would block the open for ever.
@@ -54,7 +54,7 @@ export class SettingsFiles {
     try {
       const stats = fstatSync(descriptor);
       const mayGetWriter = isEnvFile && stats.isFIFO() && !isInherited;
-      const text = decodeSettings(readAll(descriptor, stats.isFile(), mayGetWriter ? WRITER_MS : 0));
+      const text = decodeSettings(readAll(descriptor, stats.isFile(), mayGetWriter ? PIPE_WRITER_TIMEOUT_MS : 0));
       if (stats.isFile()) return text;
       // An empty device is no error: /dev/null is the usual way to name no file.
       const isPipe = isInherited || !stats.isCharacterDevice() || isatty(descriptor);
@@ -68,7 +68,7 @@ export class SettingsFiles {
 }
 
 /** Returns an error without the system's own message, which holds the path. Returns undefined if there is simply no such file. */
-function problemOf(error: NodeJS.ErrnoException, path: string): Error | undefined {
+function errorWithoutPath(error: NodeJS.ErrnoException, path: string): Error | undefined {
   const { code, message } = error;
   if (code === undefined) return error;
   if (code !== 'ENOENT') return new Error(/^E[A-Z]+: [^,]+/.exec(message)?.[0] ?? code);
@@ -76,17 +76,17 @@ function problemOf(error: NodeJS.ErrnoException, path: string): Error | undefine
 }
 
 /** Reads until EOF. If EOF comes before any data, retries for `timeoutMs`, since a pipe's writer may still connect. */
-function readAll(descriptor: number, isFile: boolean, patienceMs: number): Buffer {
-  const deadlineMs = performance.now() + patienceMs;
+function readAll(descriptor: number, isFile: boolean, timeoutMs: number): Buffer {
+  const deadlineMs = performance.now() + timeoutMs;
   const piece = Buffer.alloc(PIECE_BYTES);
   const pieces: Buffer[] = [];
   let total = 0;
   for (;;) {
     // Read at an explicit offset: /dev/stdin may share its file offset with a descriptor that Node.js has already read.
-    const bytes = readReady(descriptor, piece, isFile ? total : null);
+    const bytes = readNonBlocking(descriptor, piece, isFile ? total : null);
     if (bytes === 0 && (total > 0 || performance.now() >= deadlineMs)) return Buffer.concat(pieces);
     if (bytes === 0 || bytes === undefined) {
-      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, PAUSE_MS);
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, POLL_INTERVAL_MS);
       continue;
     }
     pieces.push(Buffer.from(piece.subarray(0, bytes)));
@@ -96,7 +96,7 @@ function readAll(descriptor: number, isFile: boolean, patienceMs: number): Buffe
 }
 
 /** Returns undefined while the writer of a pipe has not written yet. */
-function readReady(descriptor: number, piece: Buffer, position: number | null): number | undefined {
+function readNonBlocking(descriptor: number, piece: Buffer, position: number | null): number | undefined {
   try {
     return readSync(descriptor, piece, 0, piece.length, position);
   } catch (error) {

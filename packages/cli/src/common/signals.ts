@@ -7,7 +7,7 @@ export type StopSignal = NodeJS.Signals;
  * Signals that arrive within this interval count as one. A single Ctrl-C can arrive twice: once from the terminal, and once forwarded by
  * npm or a shell.
  */
-export const SAME_REQUEST_MS = 1_000;
+export const SIGNAL_DEBOUNCE_MS = 1_000;
 
 /**
  * Calls `stop` when any of `signals` first arrives. A second signal ends the process with exit code 128 + the signal number. Returns a
@@ -21,7 +21,7 @@ export function onStopSignals(signals: readonly StopSignal[], stop: (signal: Sto
       if (askedAtMs === undefined) {
         askedAtMs = nowMs;
         stop(signal);
-      } else if (nowMs - askedAtMs > SAME_REQUEST_MS) process.exit(128 + constants.signals[signal]);
+      } else if (nowMs - askedAtMs > SIGNAL_DEBOUNCE_MS) process.exit(128 + constants.signals[signal]);
     };
     process.on(signal, handler);
     return () => process.off(signal, handler);

@@ -1,6 +1,6 @@
 /** Prints times and durations for people. */
 
-export function timeOf(dateMs: number | undefined): string {
+export function formatUtcTime(dateMs: number | undefined): string {
   const date = new Date(dateMs ?? Number.NaN);
   return Number.isNaN(date.getTime()) ? '-' : date.toISOString().replace(/\.\d+/, '');
 }
@@ -11,7 +11,7 @@ const UNITS = [
   ['s', 1_000],
 ] as const;
 
-export function durationOf(durationMs: number): string {
+export function formatDuration(durationMs: number): string {
   const [unit, unitMs] = UNITS.find(([, ms]) => durationMs > 0 && durationMs % ms === 0) ?? ['ms', 1];
   return `${durationMs / unitMs}${unit}`;
 }

@@ -13,7 +13,7 @@ export const PROXY_FAILURES: ReadonlySet<number> = new Set([502, 503, 504]);
 export class TryNext extends Error {}
 
 /** Builds the error for when every endpoint has failed. `reasons` holds each endpoint's error message. */
-export function noneServed(reasons: readonly string[]): CliFailure {
+export function allEndpointsFailed(reasons: readonly string[]): CliFailure {
   return new CliFailure(EXIT.unavailable, [...reasons.slice(0, -1), withAdvice(reasons.at(-1) ?? '')].join('; '));
 }
 

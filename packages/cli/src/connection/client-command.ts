@@ -1,7 +1,7 @@
 /** Options shared by all commands that connect to a cluster. */
 
 import type { Credentials } from '@quorate/client';
-import { meaningOf, parseDurationMs } from '@quorate/server/config';
+import { parseDurationMs, stripQuotesAndComment } from '@quorate/server/config';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { addUserOption, credentialsOf, type UserFlag } from './credentials.js';
@@ -20,7 +20,7 @@ export interface ClientFlags extends TlsFlags, UserFlag {
 }
 
 /** Settings for connecting to a cluster. */
-export interface Reach {
+export interface ConnectionSettings {
   /** Endpoints as host:port, in the order in which they are tried, or the socket of a shared directory. */
   readonly addresses: readonly string[];
   readonly tls: CommandTls;
@@ -29,7 +29,7 @@ export interface Reach {
 }
 
 /** A command's connection settings and output. */
-export interface Context extends Reach {
+export interface CommandContext extends ConnectionSettings {
   readonly io: CliIo;
   readonly json: boolean;
 }
@@ -52,22 +52,24 @@ export function timeoutOption(description: string, defaultMs: number, shown: str
 }
 
 /** Returns a duration such as `5s` in milliseconds. */
-export function parseDuration(value: string, leastMs: number = 0): number {
+export function parseDuration(value: string, minMs: number = 0): number {
   const durationMs = parseDurationMs(value);
-  if (durationMs === undefined || durationMs < leastMs) {
+  if (durationMs === undefined || durationMs < minMs) {
     throw new InvalidArgumentError('A duration such as 500ms or 5s.');
   }
   return durationMs;
 }
 
-const NO_USER = 'a shared directory takes no --user: whoever can reach its socket has every permission';
+const USER_NOT_ALLOWED = 'a shared directory takes no --user: whoever can reach its socket has every permission';
 
-export function contextOf(io: CliIo, options: ClientFlags): Context {
+export function contextOf(io: CliIo, options: ClientFlags): CommandContext {
   const variable = io.env['QUORATE_ENDPOINTS'];
   const rest = { io, json: options.json === true, timeoutMs: options.timeout };
-  const shared = sharedEndpoint(options.endpoint.length > 0 ? options.endpoint : [meaningOf(variable ?? '')]);
+  const shared = sharedEndpoint(
+    options.endpoint.length > 0 ? options.endpoint : [stripQuotesAndComment(variable ?? '')],
+  );
   if (shared !== undefined) {
-    if (options.user !== undefined) throw new CliFailure(EXIT.usage, NO_USER);
+    if (options.user !== undefined) throw new CliFailure(EXIT.usage, USER_NOT_ALLOWED);
     // The certificates and the password in the environment are meant for a server.
     return { ...rest, addresses: [shared], tls: undefined, credentials: undefined };
   }
@@ -77,6 +79,6 @@ export function contextOf(io: CliIo, options: ClientFlags): Context {
   return { ...rest, addresses, tls, credentials };
 }
 
-export function examples(command: Command, ...lines: readonly string[]): Command {
+export function addExamples(command: Command, ...lines: readonly string[]): Command {
   return command.addHelpText('after', `\nExamples:\n${lines.map((line) => `  ${line}`).join('\n')}`);
 }

@@ -12,13 +12,13 @@ import { SERVICES } from '@quorate/proto';
 import { socketPathIn } from '@quorate/server/common';
 import { withAdvice } from '../common/advice.js';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
-import { type ClientFlags, contextOf, type Reach } from './client-command.js';
+import { type ClientFlags, type ConnectionSettings, contextOf } from './client-command.js';
 import { type CommandGroup, exitCodeOf } from './exit-codes.js';
 
 export const NEEDS_SERVER: string =
   'a shared directory serves only keys, leases and watches: this command needs a server';
 
-export function settingsOf({ addresses, tls, credentials, timeoutMs }: Reach): ClientSettings {
+export function settingsOf({ addresses, tls, credentials, timeoutMs }: ConnectionSettings): ClientSettings {
   return {
     endpoints: tls === undefined ? addresses : addresses.map((address) => `https://${address}`),
     callTimeoutMs: timeoutMs,
@@ -27,7 +27,7 @@ export function settingsOf({ addresses, tls, credentials, timeoutMs }: Reach): C
   };
 }
 
-export function isShared({ addresses }: Reach): boolean {
+export function isSharedDirectory({ addresses }: ConnectionSettings): boolean {
   return addresses.some((address) => socketPathIn(address) !== undefined);
 }
 
@@ -35,10 +35,10 @@ export function isShared({ addresses }: Reach): boolean {
  * Creates a client. For a shared directory, first checks that its host process responds. A killed host leaves its socket behind, where
  * `quorate lock` would wait for ever.
  */
-async function clientOf(reach: Reach): Promise<Client> {
+async function createClient(connection: ConnectionSettings): Promise<Client> {
   const { Range } = SERVICES['etcdserverpb.KV'];
-  const client = new Client(settingsOf(reach));
-  if (!isShared(reach)) return client;
+  const client = new Client(settingsOf(connection));
+  if (!isSharedDirectory(connection)) return client;
   // The call is repeated until the timeout, because another process may be about to take over.
   await client
     .call(Range, { key: Buffer.from('any'), serializable: true, countOnly: true })
@@ -59,7 +59,9 @@ export async function withStore<Result>(
   try {
     const context = contextOf(io, options);
     // connect() asks for a server's status, which the host of a shared directory does not serve.
-    store = isShared(context) ? new ClientStore(await clientOf(context)) : await connect(settingsOf(context));
+    store = isSharedDirectory(context)
+      ? new ClientStore(await createClient(context))
+      : await connect(settingsOf(context));
     return await work(store);
   } catch (error) {
     if (!(error instanceof StoreError)) throw error;
@@ -87,7 +89,7 @@ export async function withClient<Result>(
   options: ClientFlags,
   work: (client: Client) => Promise<Result>,
 ): Promise<Result> {
-  const client = await clientOf(contextOf(io, options));
+  const client = await createClient(contextOf(io, options));
   try {
     return await work(client);
   } catch (error) {

@@ -1,8 +1,8 @@
 /** The --user option, for clusters with authentication enabled. */
 import type { Credentials } from '@quorate/client';
-import { meaningOf, readingsOfPassword, withoutFileMarks } from '@quorate/server/config';
+import { interpretPassword, stripBomAndLineEnd, stripQuotesAndComment } from '@quorate/server/config';
 import { type Command, Option } from 'commander';
-import { secretOfFile } from '../common/input.js';
+import { readSecretFile } from '../common/input.js';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 
 export interface UserFlag {
@@ -28,10 +28,10 @@ export function credentialsOf(flags: UserFlag, io: Pick<CliIo, 'env'>): Credenti
 /** Lists the credentials that the user may mean, the most likely first. Empty if no user is given. */
 export function possibleCredentials(flags: UserFlag, { env }: Pick<CliIo, 'env'>): readonly Credentials[] {
   const given = flags.user ?? env['QUORATE_USER'] ?? '';
-  if (withoutFileMarks(given) === '') return [];
+  if (stripBomAndLineEnd(given) === '') return [];
   const { user, password = passwordIn(env) } = splitUser(given);
   if (user !== '' && password !== undefined) {
-    return readingsOfPassword(password).map((reading) => ({ user, password: reading }));
+    return interpretPassword(password).map((reading) => ({ user, password: reading }));
   }
   const message =
     '--user is name:password; the password may also be in QUORATE_PASSWORD, or in the file QUORATE_PASSWORD_FILE';
@@ -40,19 +40,19 @@ export function possibleCredentials(flags: UserFlag, { env }: Pick<CliIo, 'env'>
 
 function passwordIn(env: CliIo['env']): string | undefined {
   const password = env['QUORATE_PASSWORD'];
-  const file = meaningOf(env['QUORATE_PASSWORD_FILE'] ?? '');
+  const file = stripQuotesAndComment(env['QUORATE_PASSWORD_FILE'] ?? '');
   if (file === '') return password;
   if (password !== undefined && password !== '') {
     throw new CliFailure(EXIT.usage, 'QUORATE_PASSWORD and QUORATE_PASSWORD_FILE are both set: keep one');
   }
-  return secretOfFile(file, 'QUORATE_PASSWORD_FILE');
+  return readSecretFile(file, 'QUORATE_PASSWORD_FILE');
 }
 
 /** Splits `user:password` at the first colon, because only the password may contain colons. */
 export function splitUser(text: string): { readonly user: string; readonly password: string | undefined } {
   const colon = text.indexOf(':');
-  if (colon === -1) return { user: withoutFileMarks(text), password: undefined };
-  return { user: withoutFileMarks(text.slice(0, colon)), password: text.slice(colon + 1) };
+  if (colon === -1) return { user: stripBomAndLineEnd(text), password: undefined };
+  return { user: stripBomAndLineEnd(text.slice(0, colon)), password: text.slice(colon + 1) };
 }
 
 /** Returns the headers that log a single request in, over HTTP or gRPC. */

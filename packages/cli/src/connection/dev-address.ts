@@ -17,58 +17,58 @@ export const DEV_DIRECTORY_PREFIX = 'quorate-dev-';
  * process id and its port.
  */
 export const DEV_LOCK = 'dev.held';
-const FILE = 'dev.json';
+const ADDRESS_FILE = 'dev.json';
 const CONNECT_TIMEOUT_MS = 1_000;
 
-interface Note {
+interface DevAddressFile {
   readonly address: string;
   readonly startedMs: number;
 }
 
-export function noteDevAddress(dir: string, address: string): void {
-  const note: Note = { address, startedMs: Date.now() };
-  writeFileSync(path.join(dir, FILE), JSON.stringify(note));
+export function writeDevAddress(dir: string, address: string): void {
+  const addressFile: DevAddressFile = { address, startedMs: Date.now() };
+  writeFileSync(path.join(dir, ADDRESS_FILE), JSON.stringify(addressFile));
 }
 
 /** Resolves with the address of this user's newest `quorate dev`, unless something listens at the default endpoint. */
 export async function devAddress(): Promise<string | undefined> {
-  const notes = ownNotes().toSorted((left, right) => right.startedMs - left.startedMs);
-  if (notes.length === 0) return undefined;
-  if (!(await isDefaultVacant())) {
-    for (const { dir } of notes) rmSync(path.join(dir, FILE), { force: true });
+  const addressFiles = readOwnAddressFiles().toSorted((left, right) => right.startedMs - left.startedMs);
+  if (addressFiles.length === 0) return undefined;
+  if (!(await isDefaultPortFree())) {
+    for (const { dir } of addressFiles) rmSync(path.join(dir, ADDRESS_FILE), { force: true });
     return undefined;
   }
-  const { isHeldByKernel } = await import('@quorate/io/node');
-  for (const { dir, address } of notes) if (await isHeldByKernel(dir, DEV_LOCK)) return address;
+  const { isKernelLockHeld: isHeldByKernel } = await import('@quorate/io/node');
+  for (const { dir, address } of addressFiles) if (await isHeldByKernel(dir, DEV_LOCK)) return address;
   return undefined;
 }
 
-function ownNotes(): readonly (Note & { readonly dir: string })[] {
+function readOwnAddressFiles(): readonly (DevAddressFile & { readonly dir: string })[] {
   try {
     const names = readdirSync(tmpdir()).filter((name) => name.startsWith(DEV_DIRECTORY_PREFIX));
-    return names.flatMap((name) => noteIn(path.join(tmpdir(), name)) ?? []);
+    return names.flatMap((name) => readAddressFile(path.join(tmpdir(), name)) ?? []);
   } catch {
     return [];
   }
 }
 
-function noteIn(dir: string): (Note & { readonly dir: string }) | undefined {
+function readAddressFile(dir: string): (DevAddressFile & { readonly dir: string }) | undefined {
   try {
     // Ignore other users' directories: a forged address could send this user's keys anywhere.
     if (process.getuid !== undefined && lstatSync(dir).uid !== process.getuid()) return undefined;
-    return { ...(JSON.parse(readFileSync(path.join(dir, FILE), 'utf8')) as Note), dir };
+    return { ...(JSON.parse(readFileSync(path.join(dir, ADDRESS_FILE), 'utf8')) as DevAddressFile), dir };
   } catch {
     return undefined;
   }
 }
 
-export function isDefaultVacant(): Promise<boolean> {
+export function isDefaultPortFree(): Promise<boolean> {
   const { host = '', port = 0 } = parseAddress(DEFAULT_ENDPOINT) ?? {};
-  return isVacant(host, port);
+  return isPortFree(host, port);
 }
 
 /** Whether no address of the host accepts a connection at this port. */
-export function isVacant(host: string, port: number): Promise<boolean> {
+export function isPortFree(host: string, port: number): Promise<boolean> {
   const socket = connect({ host, port, autoSelectFamily: true, timeout: CONNECT_TIMEOUT_MS });
   return new Promise<boolean>((resolve) => {
     socket.once('connect', () => resolve(false));

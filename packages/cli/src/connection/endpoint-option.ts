@@ -14,16 +14,16 @@ export function endpointOption(description = 'member to connect to; may be repea
 }
 
 /** Lets --endpoint precede any subcommand that supports the option. */
-export function takeEndpointsInFront(program: Command): void {
+export function allowEndpointBeforeCommand(program: Command): void {
   program
     .enablePositionalOptions()
     .addOption(endpointOption('member to connect to, before or after the command'))
     .hook('preAction', (_program, command) => {
-      const inFront = endpointsOf(program) ?? [];
-      if (inFront.length === 0) return;
-      const behind = endpointsOf(command);
-      if (behind === undefined) throw new CliFailure(EXIT.usage, `${command.name()} takes no --endpoint`);
-      command.setOptionValue('endpoint', [...inFront, ...behind]);
+      const before = endpointsOf(program) ?? [];
+      if (before.length === 0) return;
+      const after = endpointsOf(command);
+      if (after === undefined) throw new CliFailure(EXIT.usage, `${command.name()} takes no --endpoint`);
+      command.setOptionValue('endpoint', [...before, ...after]);
     });
 }
 

@@ -1,19 +1,20 @@
 /** Determines the endpoints that a command connects to. */
-import { addressList, meaningOf, parseAddress } from '@quorate/server/config';
+import { addressList, parseAddress, stripQuotesAndComment } from '@quorate/server/config';
 import { CliFailure, EXIT } from '../common/io.js';
 
 export const DEFAULT_ENDPOINT = 'localhost:8888';
 export const DEFAULT_TIMEOUT_MS = 30_000;
 /** Addresses of the second and third members that `make cluster` starts. */
-const NEIGHBOURS: readonly string[] = ['localhost:8889', 'localhost:8890'];
+const LOCAL_CLUSTER_ENDPOINTS: readonly string[] = ['localhost:8889', 'localhost:8890'];
 
 /**
  * Returns the addresses to try if the user gave no endpoint and the default endpoint is down. These are the configured join addresses,
  * followed by the addresses of the members that `make cluster` starts.
  */
-export function neighbours(env: Readonly<Record<string, string | undefined>>): readonly string[] {
-  const joined = addressList.parse(meaningOf(env['SERVICE_RAFT_JOIN_ADDR'] ?? env['QUORATE_JOIN'] ?? '')) ?? [];
-  return [...new Set([...joined, ...NEIGHBOURS])];
+export function fallbackEndpoints(env: Readonly<Record<string, string | undefined>>): readonly string[] {
+  const joined =
+    addressList.parse(stripQuotesAndComment(env['SERVICE_RAFT_JOIN_ADDR'] ?? env['QUORATE_JOIN'] ?? '')) ?? [];
+  return [...new Set([...joined, ...LOCAL_CLUSTER_ENDPOINTS])];
 }
 
 /**
@@ -23,7 +24,7 @@ export function neighbours(env: Readonly<Record<string, string | undefined>>): r
  * TLS.
  */
 export function endpointsFrom(flags: readonly string[], variable: string | undefined): readonly string[] {
-  const texts = flags.length > 0 ? flags : [meaningOf(variable ?? '')];
+  const texts = flags.length > 0 ? flags : [stripQuotesAndComment(variable ?? '')];
   const endpoints = texts
     .flatMap((text) => text.split(','))
     .map((text) =>

@@ -5,15 +5,15 @@ import { type ClientResponse, RequestFailure, send } from '@quorate/server/calli
 import { printable, socketPathIn } from '@quorate/server/common';
 import { plainMessage } from '../common/advice.js';
 import { CliFailure } from '../common/io.js';
-import { noneServed, outcomeUnknown, PROXY_FAILURES, TryNext } from './attempts.js';
-import type { Reach } from './client-command.js';
+import { allEndpointsFailed, outcomeUnknown, PROXY_FAILURES, TryNext } from './attempts.js';
+import type { ConnectionSettings } from './client-command.js';
 import { loginHeaders } from './credentials.js';
 import { exitCodeOf } from './exit-codes.js';
 import { callSecurity } from './tls-options.js';
 
 /** Time after which the next endpoint is probed too, as in the client's endpoint selection. */
 const HEAD_START_MS = 500;
-const SILENT = 'no response in time';
+const TIMEOUT_MESSAGE = 'no response in time';
 
 export interface MemberRequest {
   readonly method: 'GET' | 'POST' | 'DELETE';
@@ -27,8 +27,8 @@ export interface MemberRequest {
 }
 
 /** Sends a request to one member, and retries rate-limited requests until the timeout. Rejects with a RequestFailure. */
-export async function ask(
-  { addresses, tls, credentials, timeoutMs }: Reach,
+export async function requestMember(
+  { addresses, tls, credentials, timeoutMs }: ConnectionSettings,
   address: string,
   call: MemberRequest,
 ): Promise<ClientResponse> {
@@ -54,13 +54,16 @@ export async function ask(
  * Resolves with the first address that responds to a probe or refuses it, or with undefined if all stay silent until the timeout. A frozen
  * member accepts a connection, so only a response shows that it is worth a request.
  */
-async function firstAwake(reach: Reach, addresses: readonly string[]): Promise<string | undefined> {
-  const anonymous = { ...reach, credentials: undefined };
+async function firstResponsive(
+  connection: ConnectionSettings,
+  addresses: readonly string[],
+): Promise<string | undefined> {
+  const anonymous = { ...connection, credentials: undefined };
   const probes = addresses.map((address) => ({ address, ending: new AbortController() }));
   const responses = probes.map(async ({ address, ending: { signal } }, index) => {
     await delay(index * HEAD_START_MS, undefined, { signal });
-    await ask(anonymous, address, { method: 'GET', path: '/version', signal }).catch((error: unknown) => {
-      if (error instanceof RequestFailure && error.message.endsWith(SILENT)) throw error;
+    await requestMember(anonymous, address, { method: 'GET', path: '/version', signal }).catch((error: unknown) => {
+      if (error instanceof RequestFailure && error.message.endsWith(TIMEOUT_MESSAGE)) throw error;
     });
     return address;
   });
@@ -74,7 +77,7 @@ async function firstAwake(reach: Reach, addresses: readonly string[]): Promise<s
  * The last endpoint needs no probe unless `probesLast` is set.
  */
 export async function failOver<Result>(
-  reach: Reach,
+  connection: ConnectionSettings,
   attemptAt: (address: string) => Promise<Result>,
   {
     probesLast = false,
@@ -82,9 +85,9 @@ export async function failOver<Result>(
   }: { readonly probesLast?: boolean; readonly reasons?: readonly string[] } = {},
 ): Promise<Result> {
   const reasons = [...earlier];
-  const untried = [...reach.addresses];
+  const untried = [...connection.addresses];
   while (untried.length > 0) {
-    const address = untried.length > 1 || probesLast ? await firstAwake(reach, untried) : untried[0];
+    const address = untried.length > 1 || probesLast ? await firstResponsive(connection, untried) : untried[0];
     if (address === undefined) break;
     untried.splice(untried.indexOf(address), 1);
     try {
@@ -94,22 +97,22 @@ export async function failOver<Result>(
       reasons.push(error.message);
     }
   }
-  throw noneServed([...untried.map((address) => `${address}: ${SILENT}`), ...reasons]);
+  throw allEndpointsFailed([...untried.map((address) => `${address}: ${TIMEOUT_MESSAGE}`), ...reasons]);
 }
 
 /** Resolves with the first definitive response of the endpoints. Rejects with a CliFailure. */
-export function request(reach: Reach, call: MemberRequest): Promise<ClientResponse> {
+export function request(connection: ConnectionSettings, call: MemberRequest): Promise<ClientResponse> {
   const { triesNext = (status) => status === 503 || (call.method === 'GET' && PROXY_FAILURES.has(status)) } = call;
-  return failOver(reach, async (address) => {
-    const response = await attempt(reach, address, call);
+  return failOver(connection, async (address) => {
+    const response = await attempt(connection, address, call);
     if (triesNext(response.status)) throw new TryNext(`${address}: ${errorTextOf(response)}`);
     return response;
   });
 }
 
 /** Like request(), but resolves with the body, and rejects if the response is an error. */
-export async function succeed(reach: Reach, call: MemberRequest): Promise<string> {
-  const response = await request(reach, call);
+export async function requestOrThrow(connection: ConnectionSettings, call: MemberRequest): Promise<string> {
+  const response = await request(connection, call);
   if (response.status >= 200 && response.status <= 299) return response.body;
   const kind = call.method === 'GET' ? 'unavailable' : 'outcome-unknown';
   throw new CliFailure(exitCodeOf('http', { kind, status: response.status }), errorTextOf(response));
@@ -127,9 +130,9 @@ export function errorTextOf({ status, body }: ClientResponse): string {
 }
 
 /** Sends a request to one member. Rejects with TryNext if that is safe, otherwise with a CliFailure. */
-export function attempt(reach: Reach, address: string, call: MemberRequest): Promise<ClientResponse> {
+export function attempt(connection: ConnectionSettings, address: string, call: MemberRequest): Promise<ClientResponse> {
   const { isRepeatable = call.method === 'GET' } = call;
-  return ask(reach, address, call).catch((error: unknown) => {
+  return requestMember(connection, address, call).catch((error: unknown) => {
     if (!(error instanceof RequestFailure)) throw error;
     throw error.kind === 'lost' && !isRepeatable ? outcomeUnknown(error.message, error) : new TryNext(error.message);
   });

@@ -11,7 +11,7 @@ import { possibleCredentials } from './credentials.js';
 
 const LOGIN_TIMEOUT_MS = 5_000;
 
-export function chooseLoginFirst(program: Command, io: CliIo): void {
+export function addLoginHook(program: Command, io: CliIo): void {
   program.hook('preAction', async (_program, command) => {
     if (!command.options.some(({ long }) => long === '--user')) return;
     const options = command.opts<ClientFlags>();

@@ -16,10 +16,10 @@ export function sharedEndpoint(texts: readonly string[]): string | undefined {
   const [given] = texts.flatMap((text) => PATH.exec(text)?.[1] ?? []);
   if (given === undefined) return undefined;
   if (texts.length > 1) throw new CliFailure(EXIT.usage, 'a shared directory must be the only endpoint');
-  return socketEndpoint(shortened(socketAt(path.resolve(given))));
+  return socketEndpoint(shortSocketPath(findSocket(path.resolve(given))));
 }
 
-function socketAt(given: string): string {
+function findSocket(given: string): string {
   const shown = printable(given);
   let socket = given;
   try {
@@ -43,7 +43,7 @@ function socketAt(given: string): string {
  * Returns a path that fits a socket address. It leads through the data directory, because each host process recreates the socket's
  * directory.
  */
-function shortened(socket: string): string {
+function shortSocketPath(socket: string): string {
   if (Buffer.byteLength(socket) <= SOCKET_PATH_BYTES_MAX) return socket;
   if (operatingSystem().hasProc && socket.endsWith(HOST_SOCKET)) {
     return `/proc/self/fd/${openSync(socket.slice(0, -HOST_SOCKET.length), 'r')}${HOST_SOCKET}`;

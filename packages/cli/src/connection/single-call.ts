@@ -5,28 +5,31 @@ import { searchOnce } from '@quorate/client/search';
 import { GRPC_CODES, type MessageInit, type Method } from '@quorate/proto';
 import { plainMessage } from '../common/advice.js';
 import { CliFailure, EXIT } from '../common/io.js';
-import { noneServed, outcomeUnknown, PROXY_FAILURES, TryNext } from './attempts.js';
-import { isShared, settingsOf, storeFailure } from './client.js';
-import type { Reach } from './client-command.js';
+import { allEndpointsFailed, outcomeUnknown, PROXY_FAILURES, TryNext } from './attempts.js';
+import { isSharedDirectory, settingsOf, storeFailure } from './client.js';
+import type { ConnectionSettings } from './client-command.js';
 import { loginHeaders } from './credentials.js';
 
 /** Timeout of the first connection attempt. It grows with each retry, so that a slow member is reached too. */
-const DIAL_MS = 2_000;
+const FIRST_CONNECT_TIMEOUT_MS = 2_000;
 
 /**
  * Returns a connected client, or the reason why there is none. Retries if the only endpoint times out, because it may be a load balancer.
  */
-async function connected(reach: Reach, deadlineMs: number): Promise<Client | string> {
-  for (let connectTimeoutMs = DIAL_MS; ; connectTimeoutMs += DIAL_MS / 2) {
+async function tryConnect(connection: ConnectionSettings, deadlineMs: number): Promise<Client | string> {
+  for (let connectTimeoutMs = FIRST_CONNECT_TIMEOUT_MS; ; connectTimeoutMs += FIRST_CONNECT_TIMEOUT_MS / 2) {
     const begunMs = performance.now();
-    const timeoutMs = Math.max(1, Math.min(reach.timeoutMs, Math.ceil(deadlineMs - begunMs)));
-    const client = new Client({ ...settingsOf({ ...reach, timeoutMs, credentials: undefined }), connectTimeoutMs });
+    const timeoutMs = Math.max(1, Math.min(connection.timeoutMs, Math.ceil(deadlineMs - begunMs)));
+    const client = new Client({
+      ...settingsOf({ ...connection, timeoutMs, credentials: undefined }),
+      connectTimeoutMs,
+    });
     const problem = await searchOnce(client).then(() => undefined, messageOf);
     if (problem === undefined) return client;
     await client.close();
     // A timer may fire a little early.
-    const wasSilent = performance.now() - begunMs > 0.95 * connectTimeoutMs;
-    if (!wasSilent || reach.addresses.length > 1) return problem;
+    const timedOut = performance.now() - begunMs > 0.95 * connectTimeoutMs;
+    if (!timedOut || connection.addresses.length > 1) return problem;
   }
 }
 
@@ -35,19 +38,19 @@ async function connected(reach: Reach, deadlineMs: number): Promise<Client | str
  * applied once. `reasons` are the failures of endpoints that `connection` no longer lists.
  */
 export async function singleCall<Request, Response>(
-  reach: Reach,
+  connection: ConnectionSettings,
   method: Method<Request, Response, 'unary'>,
   request: MessageInit<Request>,
   reasons: readonly string[] = [],
 ): Promise<Response> {
-  const { addresses, credentials } = reach;
-  const deadlineMs = performance.now() + reach.timeoutMs;
-  const client = await connected(reach, deadlineMs);
+  const { addresses, credentials } = connection;
+  const deadlineMs = performance.now() + connection.timeoutMs;
+  const client = await tryConnect(connection, deadlineMs);
   if (typeof client === 'string') {
-    if (isShared(reach)) throw noneServed([`${addresses[0]}: ${client}`]);
+    if (isSharedDirectory(connection)) throw allEndpointsFailed([`${addresses[0]}: ${client}`]);
     const { failOver } = await import('./http.js');
-    const timeoutMs = addresses.length > 1 ? reach.timeoutMs : Math.max(1, deadlineMs - performance.now());
-    const rest = { ...reach, timeoutMs };
+    const timeoutMs = addresses.length > 1 ? connection.timeoutMs : Math.max(1, deadlineMs - performance.now());
+    const rest = { ...connection, timeoutMs };
     // Probe even the last endpoint: connecting may have failed because the member is frozen, and a write sent there would have an unknown
     // outcome.
     return await failOver(rest, (address) => callAsJson(rest, address, method, request), { probesLast: true, reasons });
@@ -62,9 +65,9 @@ export async function singleCall<Request, Response>(
     if (!(failure instanceof TryNext)) throw failure;
     // The client gives up on a timeout or a rate limit. Both apply per endpoint, so try the other endpoints.
     const others = addresses.filter((one) => one.toLowerCase() !== address.toLowerCase());
-    const goesOn = error.grpcName !== 'UNAVAILABLE' && others.length > 0 && others.length < addresses.length;
-    if (!goesOn) throw noneServed([...reasons, failure.message]);
-    return await singleCall({ ...reach, addresses: others }, method, request, [...reasons, failure.message]);
+    const triesOthers = error.grpcName !== 'UNAVAILABLE' && others.length > 0 && others.length < addresses.length;
+    if (!triesOthers) throw allEndpointsFailed([...reasons, failure.message]);
+    return await singleCall({ ...connection, addresses: others }, method, request, [...reasons, failure.message]);
   } finally {
     await client.close();
   }
@@ -72,7 +75,7 @@ export async function singleCall<Request, Response>(
 
 /** Makes the call at the JSON gateway, for an endpoint without HTTP/2, such as a proxy. */
 async function callAsJson<Request, Response>(
-  reach: Reach,
+  connection: ConnectionSettings,
   address: string,
   method: Method<Request, Response>,
   request: MessageInit<Request>,
@@ -85,7 +88,7 @@ async function callAsJson<Request, Response>(
     body: method.request.toJson(request),
     isRepeatable,
   } as const;
-  const { status, body, refusal } = await attempt(reach, address, call);
+  const { status, body, refusal } = await attempt(connection, address, call);
   let failure: { readonly code?: unknown; readonly message?: unknown } = {};
   try {
     if (status === 200) return method.response.fromJson(JSON.parse(body));

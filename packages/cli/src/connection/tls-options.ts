@@ -6,11 +6,11 @@
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import type * as nodeTls from 'node:tls';
-import { unreadable } from '@quorate/api/common';
-import { anchorsIn, checkPair, type TlsFile, unfitness } from '@quorate/api/tls-files';
+import { unreadableFileMessage } from '@quorate/api/common';
+import { checkKeyPair, describeWrongPurpose, parseTrustAnchors, type TlsFile } from '@quorate/api/tls-files';
 import type { TlsOptions } from '@quorate/client';
 import { readRevocations, revocationIdOf } from '@quorate/io/tls';
-import { FOLDER_FILES, meaningOf } from '@quorate/server/config';
+import { stripQuotesAndComment, TLS_DIR_FILES } from '@quorate/server/config';
 import type { CallSecurity } from '@quorate/server/tls/call-security';
 import { type Command, Option } from 'commander';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
@@ -41,29 +41,29 @@ export function addTlsOptions(command: Command): Command {
  * are configured, endpoints without a scheme also use TLS.
  */
 export function commandTls(flags: TlsFlags, io: Pick<CliIo, 'env' | 'err'>, endpoints: readonly string[]): CommandTls {
-  const variable = (name: string): string | undefined => meaningOf(io.env[name] ?? '') || undefined;
+  const variable = (name: string): string | undefined => stripQuotesAndComment(io.env[name] ?? '') || undefined;
   const dir = flags.tlsDir ?? variable('QUORATE_TLS_DIR');
   const inFolder = (file: string): string | undefined => {
     const full = dir === undefined ? undefined : path.join(dir, file);
     return full !== undefined && existsSync(full) ? full : undefined;
   };
   const given = endpoints.join(',');
-  const ca = flags.cacert ?? variable('QUORATE_CACERT') ?? inFolder(FOLDER_FILES.ca);
-  const cert = flags.cert ?? variable('QUORATE_CERT') ?? inFolder(FOLDER_FILES.certificate(FOLDER_FILES.client));
-  const key = flags.key ?? variable('QUORATE_KEY') ?? inFolder(FOLDER_FILES.key(FOLDER_FILES.client));
+  const ca = flags.cacert ?? variable('QUORATE_CACERT') ?? inFolder(TLS_DIR_FILES.ca);
+  const cert = flags.cert ?? variable('QUORATE_CERT') ?? inFolder(TLS_DIR_FILES.certificate(TLS_DIR_FILES.client));
+  const key = flags.key ?? variable('QUORATE_KEY') ?? inFolder(TLS_DIR_FILES.key(TLS_DIR_FILES.client));
   const isInsecure = flags.insecureSkipTlsVerify === true;
   const hasFiles = ca !== undefined || cert !== undefined || isInsecure;
   if (flags.tlsDir !== undefined && !hasFiles)
-    throw new CliFailure(EXIT.usage, `--tls-dir: there is no ${FOLDER_FILES.ca} in ${dir}`);
+    throw new CliFailure(EXIT.usage, `--tls-dir: there is no ${TLS_DIR_FILES.ca} in ${dir}`);
   if (!given.includes('https://') && (!hasFiles || given.includes('http://'))) return undefined;
   if ((cert === undefined) !== (key === undefined))
     throw new CliFailure(EXIT.usage, '--cert and --key need each other');
-  const list = inFolder(FOLDER_FILES.revoked);
+  const list = inFolder(TLS_DIR_FILES.revoked);
   try {
     return {
-      ...(ca !== undefined && { ca: anchorsIn(read(ca)) }),
-      ...(cert !== undefined && key !== undefined && pairIn(read(cert), read(key), io)),
-      ...(list !== undefined && { checkServerIdentity: refusingRevoked(read(list)) }),
+      ...(ca !== undefined && { ca: parseTrustAnchors(read(ca)) }),
+      ...(cert !== undefined && key !== undefined && checkedKeyPair(read(cert), read(key), io)),
+      ...(list !== undefined && { checkServerIdentity: identityCheckWithCrl(read(list)) }),
       ...(isInsecure && { rejectUnauthorized: false }),
     };
   } catch (cause) {
@@ -71,27 +71,31 @@ export function commandTls(flags: TlsFlags, io: Pick<CliIo, 'env' | 'err'>, endp
   }
 }
 
-interface ReadFile extends TlsFile {
+interface LoadedTlsFile extends TlsFile {
   readonly content: Buffer;
 }
 
-function read(name: string): ReadFile {
+function read(name: string): LoadedTlsFile {
   try {
     return { name, content: readFileSync(name) };
   } catch (cause) {
-    throw new Error(unreadable(name, cause), { cause });
+    throw new Error(unreadableFileMessage(name, cause), { cause });
   }
 }
 
-function pairIn(cert: ReadFile, key: ReadFile, io: Pick<CliIo, 'err'>): Pick<TlsOptions, 'cert' | 'key'> {
+function checkedKeyPair(
+  cert: LoadedTlsFile,
+  key: LoadedTlsFile,
+  io: Pick<CliIo, 'err'>,
+): Pick<TlsOptions, 'cert' | 'key'> {
   // A certificate that is unusable for client authentication is only a warning, because a server may not ask for any.
-  const warning = unfitness(cert.name, checkPair(cert, key)[0], 'clientAuth');
+  const warning = describeWrongPurpose(cert.name, checkKeyPair(cert, key)[0], 'clientAuth');
   if (warning !== undefined) io.err(`warning: ${warning}\n`);
   return { cert: cert.content, key: key.content };
 }
 
 /** Adds the directory's revocation list to the usual check of a server, so that a revoked member gets no password or value. */
-function refusingRevoked({ name, content }: ReadFile): typeof nodeTls.checkServerIdentity {
+function identityCheckWithCrl({ name, content }: LoadedTlsFile): typeof nodeTls.checkServerIdentity {
   const { checkServerIdentity } = loadTls();
   try {
     const { revoked } = readRevocations(content);

@@ -6,7 +6,7 @@
  */
 
 import { nearest } from '@quorate/api/common';
-import { boolean, joinedVariables, parseDurationMs, VARIABLES } from '@quorate/server/config';
+import { boolean, mergedVariableErrors, parseDurationMs, VARIABLES } from '@quorate/server/config';
 import { type EtcdFlag, etcdFlags, flagsByName, variableOf } from './flags.js';
 
 export type Arguments =
@@ -15,7 +15,7 @@ export type Arguments =
   | {
       readonly kind: 'values';
       readonly values: FlagValues;
-      readonly places: Places;
+      readonly locations: FlagLocations;
       readonly warnings: readonly string[];
     };
 
@@ -23,9 +23,9 @@ export type Arguments =
 export type FlagValues = ReadonlyMap<string, string>;
 
 /** Maps each flag that did not come from the command line to its variable, or to its file, line and key. */
-export type Places = ReadonlyMap<string, string>;
+export type FlagLocations = ReadonlyMap<string, string>;
 
-export const ALLOWED: Readonly<Partial<Record<EtcdFlag['kind'], string>>> = {
+export const ALLOWED_VALUES: Readonly<Partial<Record<EtcdFlag['kind'], string>>> = {
   boolean: 'true or false',
   integer: 'a whole number',
   natural: 'a whole number from 0 on',
@@ -41,12 +41,12 @@ export function readArguments(argv: readonly string[], env: Readonly<Record<stri
   if (error === 'help') return { kind: 'help' };
   if (error !== undefined) return { kind: 'wrong', errors: [error] };
   const warnings: string[] = [];
-  const errors = [...joinedVariables(env, [...VARIABLES, ...etcdFlags.map(({ name }) => variableOf(name))])];
-  const places = readVariables(env, values, warnings, errors);
+  const errors = [...mergedVariableErrors(env, [...VARIABLES, ...etcdFlags.map(({ name }) => variableOf(name))])];
+  const locations = readVariables(env, values, warnings, errors);
   // A configuration file replaces the other ETCD_* variables, so a wrong one does no harm then.
   const hasFile = (values.get('config-file') ?? '') !== '';
   const harmful = errors.filter((one) => !hasFile || !/^ETCD_(?!CONFIG_FILE)/.test(one));
-  return harmful.length > 0 ? { kind: 'wrong', errors: harmful } : { kind: 'values', values, places, warnings };
+  return harmful.length > 0 ? { kind: 'wrong', errors: harmful } : { kind: 'values', values, locations, warnings };
 }
 
 /** Parses `argv` into `values`, and returns the first error, if any. If a flag is repeated, its last value wins. */
@@ -69,7 +69,7 @@ function readFlags(argv: readonly string[], values: Map<string, string>): string
     if (flag === undefined) return `flag provided but not defined: -${name}${suggestion(name)}`;
     const value = attached ?? (flag.kind === 'boolean' ? 'true' : rest.shift());
     if (value === undefined) return `flag needs an argument: -${name}`;
-    const problem = problemOf(flag, value);
+    const problem = validateFlagValue(flag, value);
     if (problem !== undefined) return `invalid value ${JSON.stringify(value)} for flag -${name}: ${problem}`;
     values.set(name, value);
   }
@@ -80,15 +80,15 @@ function readVariables(
   values: Map<string, string>,
   warnings: string[],
   errors: string[],
-): Places {
-  const places = new Map<string, string>();
+): FlagLocations {
+  const locations = new Map<string, string>();
   const byVariable = new Map(etcdFlags.map((flag) => [variableOf(flag.name), flag]));
   for (const variable of Object.keys(env).toSorted()) {
     const value = env[variable];
     if (!variable.startsWith('ETCD_') || value === undefined || value === '') continue;
     const flag = byVariable.get(variable);
     if (flag === undefined || flag.name === 'version') {
-      const advice = variable.startsWith('ETCD_ROOT_PASSWORD') ? `: ${ENABLES_NOTHING}` : '';
+      const advice = variable.startsWith('ETCD_ROOT_PASSWORD') ? `: ${AUTH_IS_OFF_WARNING}` : '';
       if (!OTHER_VARIABLES.has(variable)) warnings.push(`unrecognized environment variable ${variable}${advice}`);
       continue;
     }
@@ -96,14 +96,14 @@ function readVariables(
       warnings.push(`${variable} is shadowed by the flag --${flag.name}`);
       continue;
     }
-    places.set(flag.name, variable);
-    if (problemOf(flag, value) === undefined) values.set(flag.name, value);
-    else errors.push(`${variable} has an invalid value; allowed: ${ALLOWED[flag.kind]}`);
+    locations.set(flag.name, variable);
+    if (validateFlagValue(flag, value) === undefined) values.set(flag.name, value);
+    else errors.push(`${variable} has an invalid value; allowed: ${ALLOWED_VALUES[flag.kind]}`);
   }
-  return places;
+  return locations;
 }
 
-export function problemOf(flag: EtcdFlag, value: string): string | undefined {
+export function validateFlagValue(flag: EtcdFlag, value: string): string | undefined {
   switch (flag.kind) {
     case 'boolean':
       return boolean.parse(value) === undefined ? 'parse error' : undefined;
@@ -129,6 +129,6 @@ function suggestion(name: string): string {
 }
 
 /** The start script of Bitnami's image reads ETCD_ROOT_PASSWORD, so an operator who replaces that image expects a protected store. */
-const ENABLES_NOTHING =
+const AUTH_IS_OFF_WARNING =
   'authentication is off, and every client has every permission, until you run `etcdctl user add root`, ' +
   '`etcdctl user grant-role root root` and `etcdctl auth enable`';

@@ -2,12 +2,12 @@
 import { boolean, type CheckConfig } from '@quorate/server/config';
 import type { EtcdFlagReader } from './reader.js';
 
-const GATES = ['InitialCorruptCheck', 'CompactHashCheck'] as const;
-type Comparison = Pick<CheckConfig, 'checkIntervalMs' | 'checkAtStart'>;
-type Gates = Partial<Record<(typeof GATES)[number], boolean>>;
+const FEATURE_GATES = ['InitialCorruptCheck', 'CompactHashCheck'] as const;
+type CheckSettings = Pick<CheckConfig, 'checkIntervalMs' | 'checkAtStart'>;
+type FeatureGates = Partial<Record<(typeof FEATURE_GATES)[number], boolean>>;
 
 /** `variables` holds the values of the QUORATE_CHECK_* variables, which apply unless a flag asks for a check. */
-export function readChecks(reader: EtcdFlagReader, variables: Comparison): Comparison {
+export function readChecks(reader: EtcdFlagReader, variables: CheckSettings): CheckSettings {
   const gates = readGates(reader);
   const isCompactChecked = gates.CompactHashCheck ?? reader.boolean('experimental-compact-hash-check-enabled');
   const intervalsMs = [
@@ -21,17 +21,17 @@ export function readChecks(reader: EtcdFlagReader, variables: Comparison): Compa
   };
 }
 
-function readGates(reader: EtcdFlagReader): Gates {
-  const gates: Gates = {};
+function readGates(reader: EtcdFlagReader): FeatureGates {
+  const gates: FeatureGates = {};
   for (const pair of reader.text('feature-gates').split(',')) {
     const [name = '', text = ''] = pair.split('=').map((part) => part.trim());
-    const gate = GATES.find((known) => known === name);
+    const gate = FEATURE_GATES.find((known) => known === name);
     const value = boolean.parse(text);
     if (gate === undefined) {
-      const problem = `is ignored: only ${GATES.join(' and ')} count`;
+      const problem = `is ignored: only ${FEATURE_GATES.join(' and ')} count`;
       if (name !== '') reader.warn('feature-gates', `has a gate that ${problem}`, `--feature-gates=${pair} ${problem}`);
     } else if (value === undefined) {
-      reader.invalid(
+      reader.refuseInvalid(
         'feature-gates',
         `${gate}= with ${boolean.allowed}`,
         `--feature-gates=${pair}: allowed is ${boolean.allowed}`,

@@ -10,7 +10,7 @@ import { runServer } from '../serve/serve.js';
 import { readArguments } from './arguments.js';
 import { helpText } from './help.js';
 import { notifyReady } from './notify.js';
-import { type EtcdCommandPlan, planServer, type UrlDoubt } from './plan.js';
+import { type EtcdCommandPlan, planServer, type UrlMismatch } from './plan.js';
 import { haveSameAddresses } from './same-addresses.js';
 
 /** A directory contains member data if this file exists in it. */
@@ -47,7 +47,7 @@ export async function runEtcdCommand(
     return EXIT.failed;
   }
   const plan = planServer(chosen.values, (dir) => existsSync(path.join(dir, IDENTITY_FILE)), io.env, {
-    places: chosen.places,
+    locations: chosen.locations,
     files,
   });
   const advice = await adviceForEtcdData(plan);
@@ -61,7 +61,7 @@ export async function runEtcdCommand(
     for (const error of errors) io.err(`quorate-etcd: ${error}\n`);
     return EXIT.failed;
   };
-  const errors = plan.ok ? await doubtful(plan.doubt) : plan.errors;
+  const errors = plan.ok ? await checkUrlsByDns(plan.urlMismatch) : plan.errors;
   if (!plan.ok || errors.length > 0) return refuse(errors);
   const readSettings = (): ConfigResult => withSettingsFile(plan.config, files.read);
   const settings = readSettings();
@@ -98,6 +98,8 @@ async function adviceForEtcdData(plan: EtcdCommandPlan): Promise<string | undefi
   return moveAdvice({ dir, database, name, token: cluster.token, listed: cluster.members });
 }
 
-async function doubtful(doubt: UrlDoubt | undefined): Promise<readonly string[]> {
-  return doubt === undefined || (await haveSameAddresses(doubt.listed, doubt.advertised)) ? [] : [doubt.problem];
+async function checkUrlsByDns(urlMismatch: UrlMismatch | undefined): Promise<readonly string[]> {
+  return urlMismatch === undefined || (await haveSameAddresses(urlMismatch.listed, urlMismatch.advertised))
+    ? []
+    : [urlMismatch.problem];
 }

@@ -8,9 +8,9 @@ import { nearest } from '@quorate/api/common';
 import { printable } from '@quorate/server/common';
 import { isDecoded } from '@quorate/server/config';
 import { SettingsFiles } from '../common/settings-files.js';
-import { ALLOWED, type Arguments, type FlagValues, problemOf } from './arguments.js';
+import { ALLOWED_VALUES, type Arguments, type FlagValues, validateFlagValue } from './arguments.js';
 import { type EtcdFlag, flagsByName } from './flags.js';
-import { type Item, parseYaml, type YamlSetting } from './yaml-file.js';
+import { parseYaml, type YamlScalar, type YamlSetting } from './yaml-file.js';
 
 const TLS_KEYS = [
   'cert-file',
@@ -49,7 +49,7 @@ const REFUSED_KEYS: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** Matches the keys that configure certificate checks of clients and peers. */
-const PROTECTING = /(?:transport-security|client-cert-auth|trusted-ca-file|allowed-cn|allowed-hostname|crl-file)$/;
+const SECURITY_KEY = /(?:transport-security|client-cert-auth|trusted-ca-file|allowed-cn|allowed-hostname|crl-file)$/;
 
 const NANOSECONDS_PER_MS = 1e6;
 /** All of etcd's key and section names. */
@@ -57,11 +57,11 @@ const KEY_NAMES: ReadonlySet<string> = new Set(
   [...SECTION_FLAGS.keys(), ...REFUSED_KEYS.keys(), ...flagsByName.keys()].flatMap((key) => key.split('.')),
 );
 
-interface Reading {
+interface ParseState {
   /** The file's name as messages show it. */
   readonly file: string;
   readonly values: Map<string, string>;
-  readonly places: Map<string, string>;
+  readonly locations: Map<string, string>;
   readonly errors: string[];
   readonly warnings: string[];
 }
@@ -73,29 +73,29 @@ export function readConfigFile(
   files: SettingsFiles = new SettingsFiles(),
 ): Exclude<Arguments, { kind: 'help' }> {
   const file = printable(path);
-  const text = textIn(path, files);
+  const text = readText(path, files);
   if (typeof text !== 'string')
     return { kind: 'wrong', errors: [`--config-file ${file} cannot be read: ${text.problem}`] };
   const content = parseYaml(text);
   if (typeof content === 'string') return { kind: 'wrong', errors: [`--config-file ${file} ${content}`] };
-  const reading: Reading = { file, values: new Map(), places: new Map(), errors: [], warnings: [] };
-  readSection(content.entries, '', reading);
-  const { values, places, errors, warnings } = reading;
+  const state: ParseState = { file, values: new Map(), locations: new Map(), errors: [], warnings: [] };
+  readSection(content.entries, '', state);
+  const { values, locations, errors, warnings } = state;
   if (content.restLine !== undefined) {
     warnings.push(
       `${file} line ${content.restLine}: the rest of the file is ignored: etcd reads only the first document`,
     );
   }
-  warnings.push(...commentedKeys(text, reading));
+  warnings.push(...commentedKeys(text, state));
   // Only the command line requires this flag beside --listen-client-urls.
   if (!values.has('advertise-client-urls')) values.set('advertise-client-urls', '');
   const unused = [...given.keys()].filter((name) => name !== 'config-file').map((name) => `--${name}`);
   if (unused.length > 0)
     warnings.push(`--config-file replaces all other flags and ETCD_* variables: ${unused.join(', ')}`);
-  return errors.length > 0 ? { kind: 'wrong', errors } : { kind: 'values', values, places, warnings };
+  return errors.length > 0 ? { kind: 'wrong', errors } : { kind: 'values', values, locations, warnings };
 }
 
-function textIn(path: string, files: SettingsFiles): string | { readonly problem: string } {
+function readText(path: string, files: SettingsFiles): string | { readonly problem: string } {
   try {
     return files.read(path) ?? { problem: 'ENOENT: no such file or directory' };
   } catch (error) {
@@ -104,7 +104,7 @@ function textIn(path: string, files: SettingsFiles): string | { readonly problem
 }
 
 /** Warns if a missing line break has made a TLS key part of a comment. A comment that begins with the key is taken as deliberate. */
-function* commentedKeys(text: string, { file, values }: Reading): Generator<string> {
+function* commentedKeys(text: string, { file, values }: ParseState): Generator<string> {
   const unset = TLS_KEYS.filter((key) => !values.has(key) || !values.has(`peer-${key}`));
   for (const [at, line] of text.split(/\r\n?|\n/).entries()) {
     const comment = /(?:^|\s)#.*/.exec(line.replace(/^[\s#]*#\s*[\w-]+:/, '#'))?.[0] ?? '';
@@ -114,23 +114,23 @@ function* commentedKeys(text: string, { file, values }: Reading): Generator<stri
 }
 
 /** etcd takes the last of two equal keys. It then sorts the keys, and matches them without regard to case. */
-function readSection(entries: readonly YamlSetting[], prefix: string, reading: Reading): void {
+function readSection(entries: readonly YamlSetting[], prefix: string, state: ParseState): void {
   const byName = new Map(entries.map((entry) => [entry.name, entry]));
   for (const { name, line } of entries) {
     const last = byName.get(name)?.line;
-    if (last !== line) reading.warnings.push(`${reading.file} line ${line} is ignored: line ${last} has the same key`);
+    if (last !== line) state.warnings.push(`${state.file} line ${line} is ignored: line ${last} has the same key`);
   }
   for (const entry of [...byName.values()].toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
     const key = `${prefix}${entry.name.toLowerCase()}`;
-    if (isSection(key) && entry.section !== undefined) readSection(entry.section(), `${key}.`, reading);
-    else readEntry(key, entry, reading);
+    if (isSection(key) && entry.section !== undefined) readSection(entry.section(), `${key}.`, state);
+    else readEntry(key, entry, state);
   }
 }
 
-function readEntry(key: string, { name, line, items }: YamlSetting, reading: Reading): void {
-  const { file, values, places, errors, warnings } = reading;
+function readEntry(key: string, { name, line, items }: YamlSetting, state: ParseState): void {
+  const { file, values, locations, errors, warnings } = state;
   const isKnown = key.split('.').every((word) => KEY_NAMES.has(word));
-  const place = `${file} line ${line}: ${isKnown ? key : 'the key'}`;
+  const location = `${file} line ${line}: ${isKnown ? key : 'the key'}`;
   const flag = flagOf(key);
   const visible = name.replace(/[^!-~]/g, '').toLowerCase();
   if (visible !== name.toLowerCase() && KEY_NAMES.has(visible)) {
@@ -140,28 +140,28 @@ function readEntry(key: string, { name, line, items }: YamlSetting, reading: Rea
   // Inside braces, `key:value` or `key=value` is an unknown key that has no value.
   const isJoined = /[:=\s]/.test(name) || key.includes('-transport-security.');
   if (items?.length === 0 && flag === undefined && !REFUSED_KEYS.has(key) && isJoined)
-    errors.push(`${place} is unknown and has no value: put a colon and a space between a key and its value`);
+    errors.push(`${location} is unknown and has no value: put a colon and a space between a key and its value`);
   else if (
     items?.every(({ source }) => /^['"]*$/.test(source)) === true &&
-    PROTECTING.test(key) &&
+    SECURITY_KEY.test(key) &&
     !REFUSED_KEYS.has(key)
   )
-    warnings.push(`${place} is empty, and counts as not set`);
+    warnings.push(`${location} is empty, and counts as not set`);
   if (items?.length === 0) return;
-  const swallowed = items?.flatMap(({ source }) => keysIn(source))[0];
-  if (REFUSED_KEYS.has(key)) errors.push(`${place} is refused: ${REFUSED_KEYS.get(key)}`);
-  else if (isSection(key)) errors.push(`${place} must be a section, with its keys indented below it`);
+  const swallowed = items?.flatMap(({ source }) => findKeyNames(source))[0];
+  if (REFUSED_KEYS.has(key)) errors.push(`${location} is refused: ${REFUSED_KEYS.get(key)}`);
+  else if (isSection(key)) errors.push(`${location} must be a section, with its keys indented below it`);
   else if (swallowed !== undefined) {
     errors.push(
-      `${place} has the key ${swallowed} in its value, so a line end, a quote or a space seems to be missing`,
+      `${location} has the key ${swallowed} in its value, so a line end, a quote or a space seems to be missing`,
     );
-  } else if (flag === undefined) warnings.push(`${place} is ignored: ${whyUnknown(key)}`);
+  } else if (flag === undefined) warnings.push(`${location} is ignored: ${whyUnknown(key)}`);
   else {
-    const read = textOf(flag, items);
-    if (typeof read !== 'string') errors.push(`${place} ${read.problem}`);
+    const read = toFlagValue(flag, items);
+    if (typeof read !== 'string') errors.push(`${location} ${read.problem}`);
     else {
       values.set(flag.name, read);
-      places.set(flag.name, place);
+      locations.set(flag.name, location);
     }
   }
 }
@@ -170,7 +170,7 @@ function readEntry(key: string, { name, line, items }: YamlSetting, reading: Rea
  * Finds etcd key names inside a value, which suggest a missing line break. A colon without a space counts only after a key with a dash,
  * because `proxy:2379` may be a host.
  */
-function keysIn(text: string): readonly string[] {
+function findKeyNames(text: string): readonly string[] {
   const spaced = ` ${text.toLowerCase().replace(/\s/g, ' ')} `;
   return [...KEY_NAMES].filter(
     (key) => spaced.includes(`${key}: `) || (key.includes('-') && spaced.includes(` ${key}:`)),
@@ -187,14 +187,14 @@ function flagOf(key: string): EtcdFlag | undefined {
 }
 
 function whyUnknown(key: string): string {
-  const place = SECTION_KEYS.get(key);
-  if (place !== undefined) return `etcd reads it only as ${place}`;
+  const location = SECTION_KEYS.get(key);
+  if (location !== undefined) return `etcd reads it only as ${location}`;
   const near = nearest(key, [...SECTION_FLAGS.keys(), ...flagsByName.keys()].filter(flagOf));
   return near === undefined ? 'etcd has no such key' : `etcd has no such key; did you mean ${near}?`;
 }
 
 /** Converts a YAML value to the flag's command-line text. */
-function textOf(flag: EtcdFlag, items: YamlSetting['items']): string | { readonly problem: string } {
+function toFlagValue(flag: EtcdFlag, items: YamlSetting['items']): string | { readonly problem: string } {
   if (items === undefined) return { problem: 'has an invalid value; allowed: a value or a list of values' };
   if (!items.every(({ source }) => isDecoded(source))) return { problem: 'is not UTF-8: save the file as UTF-8' };
   const { kind } = flag;
@@ -204,17 +204,17 @@ function textOf(flag: EtcdFlag, items: YamlSetting['items']): string | { readonl
     if (isChanged) return { problem: 'is a text that YAML reads as a number or a boolean: put quotes around it' };
   } else if (items.some(isOctal)) return { problem: 'begins with 0, which makes it octal for etcd: remove the 0' };
   const text = items.map((item) => itemText(flag, item)).join(',');
-  const allowed = kind === 'duration' ? `nanoseconds or ${ALLOWED.duration}` : ALLOWED[kind];
-  return problemOf(flag, text) === undefined ? text : { problem: `has an invalid value; allowed: ${allowed}` };
+  const allowed = kind === 'duration' ? `nanoseconds or ${ALLOWED_VALUES.duration}` : ALLOWED_VALUES[kind];
+  return validateFlagValue(flag, text) === undefined ? text : { problem: `has an invalid value; allowed: ${allowed}` };
 }
 
 /** Whether YAML 1.1, which etcd uses, would read this number as octal and get a different value. */
-function isOctal({ value, source }: Item): boolean {
+function isOctal({ value, source }: YamlScalar): boolean {
   return (typeof value === 'bigint' || source.includes('_')) && /^[+-]?0+[1-7][0-7]+$/.test(source.replaceAll('_', ''));
 }
 
 /** Normalizes one value. etcd reads YAML 1.1, which also accepts yes/no/on/off as booleans, and underscores in numbers. */
-function itemText({ kind }: EtcdFlag, { value }: Item): string {
+function itemText({ kind }: EtcdFlag, { value }: YamlScalar): string {
   const text = String(value);
   if (kind === 'text' || kind === 'urls') return text;
   if (kind === 'boolean') return text.replace(/^(?:y|yes|on)$/i, 'true').replace(/^(?:n|no|off)$/i, 'false');

@@ -21,9 +21,9 @@ export interface EtcdFlag {
   readonly remark: string;
 }
 
-type Row = readonly [name: string, kind: FlagKind, defaultValue: string, remark?: string];
+type FlagRow = readonly [name: string, kind: FlagKind, defaultValue: string, remark?: string];
 
-const SUPPORTED: readonly Row[] = [
+const SUPPORTED: readonly FlagRow[] = [
   ['config-file', 'text', '', 'replaces all other flags and ETCD_* variables; unknown keys cause a warning'],
   ['name', 'text', 'default', 'a data directory keeps its name'],
   ['data-dir', 'text', '', 'default: ${name}.etcd; the format is Quorate’s own'],
@@ -138,7 +138,7 @@ const SUPPORTED: readonly Row[] = [
 
 const NO_DISCOVERY = 'discovery is not supported: name the members in --initial-cluster';
 
-const REFUSED: readonly Row[] = [
+const REFUSED: readonly FlagRow[] = [
   ['unsafe-no-fsync', 'boolean', 'false', 'an acknowledged write is on disk, always'],
   ['discovery', 'text', '', NO_DISCOVERY],
   ['discovery-endpoints', 'text', '', NO_DISCOVERY],
@@ -151,7 +151,7 @@ const REFUSED: readonly Row[] = [
 const NO_BBOLT = 'there is no bbolt backend';
 const NO_V2 = 'the v2 API is not served';
 
-const IGNORED: readonly Row[] = [
+const IGNORED: readonly FlagRow[] = [
   ['wal-dir', 'text', '', 'the log is in --data-dir'],
   ['initial-election-tick-advance', 'boolean', 'true', 'elections do not need it'],
   ['max-snapshots', 'natural', '5', 'one is kept'],
@@ -244,6 +244,6 @@ export function variableOf(name: string): string {
   return `ETCD_${name.toUpperCase().replaceAll('-', '_')}`;
 }
 
-function flag([name, kind, value, remark = '']: Row, support: FlagSupport): EtcdFlag {
+function flag([name, kind, value, remark = '']: FlagRow, support: FlagSupport): EtcdFlag {
   return { name, kind, default: value, support, remark };
 }

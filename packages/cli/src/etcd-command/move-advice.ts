@@ -7,7 +7,7 @@ import { BoltReader } from '@quorate/etcd-files/bolt-reader';
 import { FileWindow } from '@quorate/etcd-files/file-window';
 import type { ListedMember } from '@quorate/server/config';
 
-export interface MovingMember {
+export interface MigratingMember {
   readonly dir: string;
   /** Path of etcd's database. */
   readonly database: string;
@@ -25,8 +25,8 @@ const REFUSAL = [
   'They keep the directory of etcd under a new name. The whole procedure is in docs/operating/moving-from-etcd.md',
   'If the directory is a mount point, mv fails and nothing is lost. Restore into a new subdirectory of it instead, and start on that.',
 ];
-const ALONE = ['Stop whatever restarts this member, run this, and start the member again:'];
-const SEVERAL = [
+const SINGLE_MEMBER_STEPS = ['Stop whatever restarts this member, run this, and start the member again:'];
+const MULTI_MEMBER_STEPS = [
   'The cluster has several members, and all must restore one and the same snapshot file.',
   '1. Start etcd again, and stop all programs that write to it.',
   `2. At one member only, run: etcdctl snapshot save ${SNAPSHOT_FILE}`,
@@ -34,7 +34,7 @@ const SEVERAL = [
   '4. Check that the list below names every member. Run this at each, with its own name and directory, and start them all:',
 ];
 
-export function moveAdvice({ dir: given, database, name, token, listed }: MovingMember): string {
+export function moveAdvice({ dir: given, database, name, token, listed }: MigratingMember): string {
   // Prefer etcd's stored member list: --initial-cluster lists only the members at the time this one joined. On kubeadm's first node, it
   // lists that node alone.
   const stored = storedMembers(database);
@@ -42,7 +42,7 @@ export function moveAdvice({ dir: given, database, name, token, listed }: Moving
   const isAlone = members.length === 1;
   const list = members.flatMap((member) => member.peerUrls.map((url) => `${member.name}=${url}`)).join(',');
   const dir = realpathSync(given);
-  const [restored, kept] = [unused(`${dir}.quorate`), unused(`${dir}.before-quorate`)];
+  const [restored, kept] = [unusedPath(`${dir}.quorate`), unusedPath(`${dir}.before-quorate`)];
   const flags = [
     `--data-dir=${restored}`,
     `--name=${name}`,
@@ -56,8 +56,8 @@ export function moveAdvice({ dir: given, database, name, token, listed }: Moving
     ['mv', dir, kept],
     ['mv', restored, dir],
   ];
-  const comments = [...REFUSAL, ...(isAlone ? ALONE : SEVERAL)].map((line) => `# ${line}\n`);
-  return `${comments.join('')}${commands.map((words) => words.map(quoted).join(' ')).join(' &&\n')}\n`;
+  const comments = [...REFUSAL, ...(isAlone ? SINGLE_MEMBER_STEPS : MULTI_MEMBER_STEPS)].map((line) => `# ${line}\n`);
+  return `${comments.join('')}${commands.map((words) => words.map(shellQuote).join(' ')).join(' &&\n')}\n`;
 }
 
 /** Reads etcd's list of members, sorted by name. Returns none if the database is unreadable; the restore then names the cause. */
@@ -80,12 +80,12 @@ function storedMembers(database: string): readonly ListedMember[] {
 }
 
 /** Returns a path that does not exist yet, because `mv` would move a directory into an existing one. */
-function unused(path: string): string {
+function unusedPath(path: string): string {
   let free = path;
   for (let count = 2; existsSync(free); count++) free = `${path}-${count}`;
   return free;
 }
 
-function quoted(word: string): string {
+function shellQuote(word: string): string {
   return /^[\w./:,=@-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }

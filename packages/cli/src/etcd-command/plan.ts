@@ -12,13 +12,13 @@ import {
   KEY_BYTES_CEILING,
   type ListedMember,
   type LogLevel,
-  meaningOf,
   parseAddress,
   parseDurationMs,
   parseEtcdSettings,
   parseInitialCluster,
   type Setting,
   settings,
+  stripQuotesAndComment,
   TXN_OPERATIONS_CEILING,
   type Url,
   VALUE_BYTES_CEILING,
@@ -26,11 +26,11 @@ import {
 import type { FlagValues } from './arguments.js';
 import { readChecks } from './check-flags.js';
 import { etcdFlags } from './flags.js';
-import { EtcdFlagReader, type Origins, type UrlDoubt } from './reader.js';
+import { EtcdFlagReader, type FlagSources, type UrlMismatch } from './reader.js';
 import { haveSamePorts } from './same-addresses.js';
 import { readTls } from './tls-flags.js';
 
-export type { UrlDoubt } from './reader.js';
+export type { UrlMismatch } from './reader.js';
 
 export type EtcdCommandPlan =
   | {
@@ -42,7 +42,7 @@ export type EtcdCommandPlan =
        * Set if two flags give different peer URLs for this member. The caller must then check by DNS that the URLs point to the same
        * addresses.
        */
-      readonly doubt: UrlDoubt | undefined;
+      readonly urlMismatch: UrlMismatch | undefined;
     }
   | { readonly ok: false; readonly errors: readonly string[]; readonly warnings: readonly string[] };
 
@@ -52,9 +52,9 @@ const BYTES_PER_ENTRY = 1024;
 const ELECTION_MAX_MS = 50_000;
 const HEARTBEAT_MIN_MS = 10;
 const HOUR_MS = 3_600_000;
-const REQUEST_MS = 5_000;
+const BASE_REQUEST_TIMEOUT_MS = 5_000;
 /** The HTTP API at /key must fit etcd's keys and values, and etcd accepts any password. */
-const WIDE_LIMITS = {
+const ETCD_COMPATIBLE_LIMITS = {
   keyBytesMax: KEY_BYTES_CEILING,
   valueBytesMax: VALUE_BYTES_CEILING,
   keysMax: 1_000_000_000,
@@ -77,17 +77,17 @@ export function planServer(
   values: FlagValues,
   hasData: (dir: string) => boolean,
   env: Environment = {},
-  sources: Origins = {},
+  sources: FlagSources = {},
 ): EtcdCommandPlan {
   const reader = new EtcdFlagReader(values, sources);
   checkSupport(reader);
-  refuseSecureStart(reader, env);
+  refuseServeOnlyVariables(reader, env);
   const name = reader.text('name');
   const dir = reader.text('data-dir') === '' ? `${name}.etcd` : reader.text('data-dir');
-  requireMeaning(reader, hasData(dir));
+  refuseStrayCharacters(reader, hasData(dir));
   const urls = readUrls(reader);
   const cluster = readCluster(reader, name, urls.advertisedPeers, hasData(dir));
-  const times = readTimes(reader);
+  const times = readTimeouts(reader);
   const tls = readTls(reader, urls);
   const member = { clientUrls: urls.advertisedClients.map(({ text }) => text), cluster, ...readMember(reader) };
   const limits = readLimits(reader);
@@ -95,7 +95,7 @@ export function planServer(
   const origins = readSetting(reader, settings.origins, 'refuse') ?? [];
   // A wrong list of hosts only causes a warning, so that an upgrade stops no member that runs with one. The default applies.
   const hosts = readSetting(reader, settings.hosts, 'warn');
-  const { authToken, bcryptCost } = readLogins(reader);
+  const { authToken, bcryptCost } = readAuthFlags(reader);
   const variables = parseEtcdSettings({ env, readFile: reader.files.read }, reader);
   const checks = readChecks(reader, variables);
   const logging = readLogging(reader);
@@ -107,7 +107,7 @@ export function planServer(
     ...variables,
     ...checks,
     ...times,
-    ...WIDE_LIMITS,
+    ...ETCD_COMPATIBLE_LIMITS,
     // As in etcd, a threshold of 0 selects the default.
     slowRequestMs: reader.durationMs('warning-unary-request-duration') || variables.slowRequestMs,
     slowApplyMs: reader.durationMs('warning-apply-duration') || variables.slowApplyMs,
@@ -136,7 +136,7 @@ export function planServer(
     settings: limits,
     member,
   };
-  return { ok: true, config, etcdOptions, warnings, doubt: reader.doubt };
+  return { ok: true, config, etcdOptions, warnings, urlMismatch: reader.urlMismatch };
 }
 
 function readMember(reader: EtcdFlagReader): EtcdOptions['member'] {
@@ -157,14 +157,14 @@ function readMember(reader: EtcdFlagReader): EtcdOptions['member'] {
 function readLogging(reader: EtcdFlagReader): Pick<Config, 'logLevel' | 'logFormat'> {
   const level = LOG_LEVELS.get(reader.text('log-level').toLowerCase());
   if (level === undefined)
-    reader.invalid(
+    reader.refuseInvalid(
       'log-level',
       [...LOG_LEVELS.keys()].join(', '),
       `unrecognized log level ${JSON.stringify(reader.text('log-level'))}`,
     );
   const format = reader.text('log-format');
   if (format !== 'json' && format !== 'console')
-    reader.invalid('log-format', 'json or console', `unknown log format ${JSON.stringify(format)}`);
+    reader.refuseInvalid('log-format', 'json or console', `unknown log format ${JSON.stringify(format)}`);
   return { logLevel: level ?? 'info', logFormat: format === 'json' ? 'json' : 'text' };
 }
 
@@ -173,11 +173,11 @@ function addressesOf(urls: readonly Url[]): readonly string[] {
   return [...new Set(urls.map(({ address }) => address))];
 }
 
-function readLogins(reader: EtcdFlagReader): { readonly authToken: string; readonly bcryptCost: number } {
+function readAuthFlags(reader: EtcdFlagReader): { readonly authToken: string; readonly bcryptCost: number } {
   const text = reader.text('auth-token');
   const { kind } = settings.authToken;
   if (kind.parse(text) === undefined)
-    reader.invalid('auth-token', kind.allowed, `--auth-token: allowed is ${kind.allowed}`);
+    reader.refuseInvalid('auth-token', kind.allowed, `--auth-token: allowed is ${kind.allowed}`);
   const { min, max } = BCRYPT_COSTS;
   const bcryptCost = Math.min(Math.max(min, reader.number('bcrypt-cost')), max);
   if (bcryptCost !== reader.number('bcrypt-cost')) {
@@ -193,7 +193,7 @@ function readSetting<T>(
   ifWrong: 'refuse' | 'warn',
 ): T | undefined {
   const flag = etcd.slice(2);
-  const text = reader.given(flag);
+  const text = reader.rawValue(flag);
   const value = text ? kind.parse(text) : undefined;
   if (text && value === undefined) reader[ifWrong](flag, `has an invalid value; allowed: ${kind.allowed}`);
   return value;
@@ -203,7 +203,7 @@ function readSetting<T>(
  * Refuses or warns about security variables that only `quorate serve` supports. Ignoring them silently, like other QUORATE_* variables,
  * would let the operator believe that a port is protected.
  */
-function refuseSecureStart(reader: EtcdFlagReader, env: Environment): void {
+function refuseServeOnlyVariables(reader: EtcdFlagReader, env: Environment): void {
   const givenOf = (secret: string): string[] => [secret, `${secret}_FILE`].filter((name) => env[name] !== undefined);
   for (const name of givenOf(settings.joinToken.name)) {
     reader.warnings.push(
@@ -229,15 +229,15 @@ function advertisedClient({ advertisedClients: [first] }: GivenUrls): string {
 
 /** Adds a warning for each ignored flag and an error for each refused flag. Skips flags that are set to etcd's default. */
 function checkSupport(reader: EtcdFlagReader): void {
-  for (const { name, kind, support, remark, default: normal } of etcdFlags) {
-    const value = reader.given(name);
-    if (support === 'supported' || value === undefined || isSame(kind, value, normal)) continue;
+  for (const { name, kind, support, remark, default: defaultValue } of etcdFlags) {
+    const value = reader.rawValue(name);
+    if (support === 'supported' || value === undefined || equalsDefault(kind, value, defaultValue)) continue;
     const problem = `is ${support}: ${remark}`;
-    const typed = /-(?:password|token)$/.test(name) ? `--${name} ${problem}` : undefined;
-    if (support === 'refused') reader.refuse(name, problem, typed);
-    else reader.warn(name, problem, typed);
+    const commandLineMessage = /-(?:password|token)$/.test(name) ? `--${name} ${problem}` : undefined;
+    if (support === 'refused') reader.refuse(name, problem, commandLineMessage);
+    else reader.warn(name, problem, commandLineMessage);
   }
-  if (reader.given('snapshot-count') !== undefined) {
+  if (reader.rawValue('snapshot-count') !== undefined) {
     const entries = reader.number('snapshot-count');
     reader.warnings.push(
       `--snapshot-count=${entries}: snapshots depend on bytes here: used as ${entries * BYTES_PER_ENTRY} bytes of log, 1 KiB per entry`,
@@ -245,10 +245,10 @@ function checkSupport(reader: EtcdFlagReader): void {
   }
 }
 
-function isSame(kind: string, value: string, normal: string): boolean {
-  if (value === normal || value === '') return true;
-  if (kind === 'boolean') return boolean.parse(value) === boolean.parse(normal);
-  if (kind === 'duration') return parseDurationMs(value) === parseDurationMs(normal);
+function equalsDefault(kind: string, value: string, defaultValue: string): boolean {
+  if (value === defaultValue || value === '') return true;
+  if (kind === 'boolean') return boolean.parse(value) === boolean.parse(defaultValue);
+  if (kind === 'duration') return parseDurationMs(value) === parseDurationMs(defaultValue);
   return false;
 }
 
@@ -257,11 +257,11 @@ function isSame(kind: string, value: string, normal: string): boolean {
  *
  * A member that already has data is not checked, so that it can still start with such a name or path.
  */
-function requireMeaning(reader: EtcdFlagReader, hasData: boolean): void {
+function refuseStrayCharacters(reader: EtcdFlagReader, hasData: boolean): void {
   if (hasData) return;
   const ownName = reader.text('name');
-  if (meaningOf(ownName) === ownName && printable(ownName) !== ownName) {
-    reader.invalid(
+  if (stripQuotesAndComment(ownName) === ownName && printable(ownName) !== ownName) {
+    reader.refuseInvalid(
       'name',
       'a name without control characters',
       `--name is ${JSON.stringify(ownName)}: a member's name must not contain control characters`,
@@ -269,7 +269,7 @@ function requireMeaning(reader: EtcdFlagReader, hasData: boolean): void {
   }
   for (const name of ['name', 'data-dir', 'initial-cluster-token']) {
     const text = reader.text(name);
-    const meaning = meaningOf(text);
+    const meaning = stripQuotesAndComment(text);
     if (meaning === text) continue;
     reader.refuse(
       name,
@@ -291,7 +291,7 @@ function readUrls(reader: EtcdFlagReader): GivenUrls {
   const clients = [...reader.bindUrls('listen-client-urls'), ...reader.bindUrls('listen-client-http-urls')];
   const peers = reader.bindUrls('listen-peer-urls');
   const metrics = reader.bindUrls('listen-metrics-urls');
-  if (reader.given('listen-client-urls') !== undefined && reader.given('advertise-client-urls') === undefined) {
+  if (reader.rawValue('listen-client-urls') !== undefined && reader.rawValue('advertise-client-urls') === undefined) {
     reader.errors.push('--advertise-client-urls is required when --listen-client-urls is set explicitly');
   }
   const advertisedPeers = reader.urls('initial-advertise-peer-urls');
@@ -311,7 +311,7 @@ function readCluster(
   const token = reader.text('initial-cluster-token');
   const state = reader.text('initial-cluster-state');
   if (state !== 'new' && state !== 'existing') {
-    reader.invalid(
+    reader.refuseInvalid(
       'initial-cluster-state',
       'new or existing',
       `invalid value ${JSON.stringify(state)} for flag -initial-cluster-state: new or existing is allowed`,
@@ -321,7 +321,7 @@ function readCluster(
   const list = reader.text('initial-cluster');
   const members = list === '' ? [own] : parseInitialCluster(list);
   if (typeof members === 'string') {
-    reader.invalid('initial-cluster', 'name=http://host:port, separated by commas', members);
+    reader.refuseInvalid('initial-cluster', 'name=http://host:port, separated by commas', members);
     return { token, members: [own], state: 'new' };
   }
   if (!hasData) {
@@ -352,7 +352,7 @@ function membershipProblem(
       `--initial-cluster has ${own.name}=${listed} but missing from --initial-advertise-peer-urls=${advertised}`,
     );
     if (!haveSamePorts(self.peerUrls, own.peerUrls)) return problem;
-    reader.doubt = { listed: self.peerUrls, advertised: own.peerUrls, problem };
+    reader.urlMismatch = { listed: self.peerUrls, advertised: own.peerUrls, problem };
   }
   const all = members.flatMap(({ peerUrls }) => peerUrls);
   return new Set(all).size === all.length
@@ -360,7 +360,7 @@ function membershipProblem(
     : 'initial cluster has duplicate URLs: every peer URL belongs to one member';
 }
 
-function readTimes(
+function readTimeouts(
   reader: EtcdFlagReader,
 ): Pick<Config, 'heartbeatIntervalMs' | 'electionTimeoutMs' | 'raftTimeoutMs'> {
   const heartbeatIntervalMs = reader.number('heartbeat-interval');
@@ -378,7 +378,7 @@ function readTimes(
     reader.errors.push(`--election-timeout[${election}] is too long, and should be set less than ${ELECTION_MAX_MS}ms`);
   }
   // Compute the request timeout with etcd's formula [E15].
-  return { heartbeatIntervalMs, electionTimeoutMs, raftTimeoutMs: REQUEST_MS + 2 * electionTimeoutMs };
+  return { heartbeatIntervalMs, electionTimeoutMs, raftTimeoutMs: BASE_REQUEST_TIMEOUT_MS + 2 * electionTimeoutMs };
 }
 
 type Retention = Pick<
@@ -387,13 +387,13 @@ type Retention = Pick<
 >;
 
 /** Removes the size limit on history. As in etcd, history is then limited only by the retention flags and the quota. */
-const WITHIN_QUOTA = { historyBytesMax: Number.MAX_SAFE_INTEGER } as const;
+const NO_HISTORY_SIZE_LIMIT = { historyBytesMax: Number.MAX_SAFE_INTEGER } as const;
 
 function readRetention(reader: EtcdFlagReader): Retention {
   const mode = reader.text('auto-compaction-mode');
   const retention = reader.text('auto-compaction-retention');
   if (mode !== 'periodic' && mode !== 'revision') {
-    reader.invalid(
+    reader.refuseInvalid(
       'auto-compaction-mode',
       'periodic or revision',
       `unknown auto-compaction-mode ${JSON.stringify(mode)}`,
@@ -405,17 +405,17 @@ function readRetention(reader: EtcdFlagReader): Retention {
   const count = /^\d{1,12}$/.test(retention) ? Number(retention) : undefined;
   const amount = mode === 'revision' ? count : count === undefined ? parseDurationMs(retention) : count * HOUR_MS;
   if (amount === undefined || amount < 0) {
-    reader.invalid(
+    reader.refuseInvalid(
       'auto-compaction-retention',
       'a whole number, or in periodic mode a duration',
       `error parsing CompactionRetention: ${JSON.stringify(retention)}`,
     );
     return {};
   }
-  if (amount === 0) return { historyMode: 'off', ...WITHIN_QUOTA };
+  if (amount === 0) return { historyMode: 'off', ...NO_HISTORY_SIZE_LIMIT };
   return mode === 'revision'
-    ? { historyMode: mode, historyRetentionRevisions: amount, ...WITHIN_QUOTA }
-    : { historyMode: mode, historyRetentionMs: Math.max(1, amount), ...WITHIN_QUOTA };
+    ? { historyMode: mode, historyRetentionRevisions: amount, ...NO_HISTORY_SIZE_LIMIT }
+    : { historyMode: mode, historyRetentionMs: Math.max(1, amount), ...NO_HISTORY_SIZE_LIMIT };
 }
 
 function readLimits(reader: EtcdFlagReader): EtcdOptions['settings'] {

@@ -4,32 +4,32 @@
  */
 import { bindProblem, boolean, parseDurationMs, parseUrls, type Url } from '@quorate/server/config';
 import { SettingsFiles } from '../common/settings-files.js';
-import type { FlagValues, Places } from './arguments.js';
+import type { FlagLocations, FlagValues } from './arguments.js';
 import { flagsByName } from './flags.js';
 
 /** Two lists of peer URLs that must resolve to the same addresses. `problem` is the error message to report if they do not. */
-export interface UrlDoubt {
+export interface UrlMismatch {
   readonly listed: readonly string[];
   readonly advertised: readonly string[];
   readonly problem: string;
 }
 
-export interface Origins {
-  readonly places?: Places;
+export interface FlagSources {
+  readonly locations?: FlagLocations;
   readonly files?: SettingsFiles;
 }
 
 export class EtcdFlagReader {
   readonly errors: string[] = [];
   readonly warnings: string[] = [];
-  doubt: UrlDoubt | undefined;
+  urlMismatch: UrlMismatch | undefined;
   readonly files: SettingsFiles;
   readonly #values: FlagValues;
-  readonly #places: Places;
+  readonly #locations: FlagLocations;
 
-  constructor(values: FlagValues, { places = new Map(), files = new SettingsFiles() }: Origins = {}) {
+  constructor(values: FlagValues, { locations = new Map(), files = new SettingsFiles() }: FlagSources = {}) {
     this.#values = values;
-    this.#places = places;
+    this.#locations = locations;
     this.files = files;
   }
 
@@ -37,27 +37,28 @@ export class EtcdFlagReader {
    * Returns a message about the flags `names`. `problem` continues a sentence that begins with a flag, and must not contain the flag's
    * value. `commandLineMessage` is used instead for a flag on the command line, to match etcd's wording.
    */
-  message(names: string | readonly string[], problem: string, typed?: string): string {
+  message(names: string | readonly string[], problem: string, commandLineMessage?: string): string {
     const [first = '', ...others] = [names].flat();
-    const place = this.#places.get(first) ?? (others.some((name) => this.#places.has(name)) ? `--${first}` : undefined);
-    if (place !== undefined) return `${place} ${problem}`;
-    return typed ?? `--${first}=${this.text(first)} ${problem}`;
+    const location =
+      this.#locations.get(first) ?? (others.some((name) => this.#locations.has(name)) ? `--${first}` : undefined);
+    if (location !== undefined) return `${location} ${problem}`;
+    return commandLineMessage ?? `--${first}=${this.text(first)} ${problem}`;
   }
 
-  refuse(names: string | readonly string[], problem: string, typed?: string): void {
-    this.errors.push(this.message(names, problem, typed));
+  refuse(names: string | readonly string[], problem: string, commandLineMessage?: string): void {
+    this.errors.push(this.message(names, problem, commandLineMessage));
   }
 
-  warn(name: string, problem: string, typed?: string): void {
-    this.warnings.push(this.message(name, problem, typed));
+  warn(name: string, problem: string, commandLineMessage?: string): void {
+    this.warnings.push(this.message(name, problem, commandLineMessage));
   }
 
   /** Refuses a value that is not one of those that `allowed` describes. */
-  invalid(name: string, allowed: string, typed?: string): void {
-    this.refuse(name, `has an invalid value; allowed: ${allowed}`, typed);
+  refuseInvalid(name: string, allowed: string, commandLineMessage?: string): void {
+    this.refuse(name, `has an invalid value; allowed: ${allowed}`, commandLineMessage);
   }
 
-  given(name: string): string | undefined {
+  rawValue(name: string): string | undefined {
     return this.#values.get(name);
   }
 
@@ -79,7 +80,7 @@ export class EtcdFlagReader {
 
   /** Returns the name of a flag if it is given, and otherwise its spelling in etcd 3.5, which begins with `experimental-`. */
   spellingOf(name: string): string {
-    return this.given(name) === undefined ? `experimental-${name}` : name;
+    return this.rawValue(name) === undefined ? `experimental-${name}` : name;
   }
 
   /** Reads a duration flag, with or without the prefix `experimental-`. */
@@ -92,7 +93,7 @@ export class EtcdFlagReader {
     if (list === '') return [];
     const urls = parseUrls(list);
     if (typeof urls !== 'string') return urls;
-    this.invalid(name, 'http://host:port or https://host:port, separated by commas', `--${name}: ${urls}`);
+    this.refuseInvalid(name, 'http://host:port or https://host:port, separated by commas', `--${name}: ${urls}`);
     return [];
   }
 
@@ -101,7 +102,8 @@ export class EtcdFlagReader {
     const urls = this.urls(name);
     for (const url of urls) {
       const problem = bindProblem(url);
-      if (problem !== undefined) this.invalid(name, 'URLs with an IP address or localhost', `--${name}: ${problem}`);
+      if (problem !== undefined)
+        this.refuseInvalid(name, 'URLs with an IP address or localhost', `--${name}: ${problem}`);
     }
     return urls;
   }

@@ -9,13 +9,13 @@ import { type Address, parseAddress } from '@quorate/server/config';
 /** Looks up the IP addresses of a host name. Rejects if the name is unknown. */
 export type Resolve = (host: string) => Promise<readonly string[]>;
 
-const KNOWN_AFTER_MS = 30_000;
-const PAUSE_MS = 1_000;
+const DNS_TIMEOUT_MS = 30_000;
+const RETRY_INTERVAL_MS = 1_000;
 
 export async function haveSameAddresses(
   left: readonly string[],
   right: readonly string[],
-  resolve: Resolve = resolvePatiently,
+  resolve: Resolve = resolveWithRetry,
 ): Promise<boolean> {
   if (!haveSamePorts(left, right)) return false;
   const unmatched = await Promise.all(left.map((url) => addressesOf(url, resolve)));
@@ -51,15 +51,15 @@ async function addressesOf(url: string, resolve: Resolve): Promise<readonly stri
   return addresses.map((address) => `${address} ${port}`);
 }
 
-/** Retries the DNS lookup for up to KNOWN_AFTER_MS, then returns an empty list. */
-async function resolvePatiently(host: string): Promise<readonly string[]> {
-  const deadlineMs = performance.now() + KNOWN_AFTER_MS;
+/** Retries the DNS lookup for up to DNS_TIMEOUT_MS, then returns an empty list. */
+async function resolveWithRetry(host: string): Promise<readonly string[]> {
+  const deadlineMs = performance.now() + DNS_TIMEOUT_MS;
   for (;;) {
     try {
       return (await lookup(host, { all: true })).map(({ address }) => address);
     } catch {
       if (performance.now() > deadlineMs) return [];
-      await delay(PAUSE_MS);
+      await delay(RETRY_INTERVAL_MS);
     }
   }
 }

@@ -1,18 +1,18 @@
 /** etcd's flags for TLS. */
 import type { TlsOptions } from '@quorate/replica';
-import type { AddressOffer, TlsPlan, Url } from '@quorate/server/config';
+import type { AddressProtocols, TlsPlan, Url } from '@quorate/server/config';
 import type { EtcdFlagReader } from './reader.js';
 
 const DAYS_PER_YEAR = 365;
 
-export interface SecureUrls {
+export interface ListenUrls {
   readonly clients: readonly Url[];
   readonly metrics: readonly Url[];
   readonly peers: readonly Url[];
 }
 
-export function readTls(reader: EtcdFlagReader, { clients, metrics, peers }: SecureUrls): TlsPlan {
-  const common = readCommon(reader);
+export function readTls(reader: EtcdFlagReader, { clients, metrics, peers }: ListenUrls): TlsPlan {
+  const common = readVersionsAndCiphers(reader);
   const ofClients = [...clients, ...metrics];
   const forClients = readFiles(reader, 'client', ofClients, clients.find(isPlain), 'auto-tls', [
     'cert-file',
@@ -63,12 +63,12 @@ export function readTls(reader: EtcdFlagReader, { clients, metrics, peers }: Sec
       members: forPeers?.isAutomatic === true,
       days: reader.number('self-signed-cert-validity') * DAYS_PER_YEAR,
     },
-    offers: offersOf(ofClients),
+    offers: protocolsByAddress(ofClients),
   };
 }
 
-function offersOf(urls: readonly Url[]): ReadonlyMap<string, AddressOffer> {
-  const offers = new Map<string, AddressOffer>();
+function protocolsByAddress(urls: readonly Url[]): ReadonlyMap<string, AddressProtocols> {
+  const offers = new Map<string, AddressProtocols>();
   for (const { address, isSecure } of urls) {
     const { tls = false, plain = false } = offers.get(address) ?? {};
     offers.set(address, { tls: tls || isSecure, plain: plain || !isSecure });
@@ -133,12 +133,14 @@ function readFiles(
   return { files, isAutomatic: isAutomatic && !hasFiles };
 }
 
-function readCommon(reader: EtcdFlagReader): Pick<TlsOptions, 'minVersion' | 'maxVersion' | 'cipherSuites'> {
+function readVersionsAndCiphers(
+  reader: EtcdFlagReader,
+): Pick<TlsOptions, 'minVersion' | 'maxVersion' | 'cipherSuites'> {
   const versionOf = (name: string): 'TLSv1.2' | 'TLSv1.3' | undefined => {
     const text = reader.text(name);
     if (text === '') return undefined;
     if (text === 'TLS1.2' || text === 'TLS1.3') return text === 'TLS1.2' ? 'TLSv1.2' : 'TLSv1.3';
-    reader.invalid(
+    reader.refuseInvalid(
       name,
       'TLS1.2 or TLS1.3',
       `unexpected TLS version ${JSON.stringify(text)} for --${name}: TLS1.2 and TLS1.3 are allowed`,

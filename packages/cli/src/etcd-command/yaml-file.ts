@@ -5,7 +5,7 @@
 import { type Document, isAlias, isMap, isScalar, isSeq, LineCounter, parseAllDocuments, type YAMLMap } from 'yaml';
 
 /** A parsed YAML scalar and its source text. */
-export interface Item {
+export interface YamlScalar {
   readonly value: unknown;
   readonly source: string;
 }
@@ -14,7 +14,7 @@ export interface YamlSetting {
   readonly name: string;
   readonly line: number;
   /** The single value, or a list's items. Undefined for anything nested. */
-  readonly items: readonly Item[] | undefined;
+  readonly items: readonly YamlScalar[] | undefined;
   /** Returns the entries of a mapping. Undefined for any other value. */
   readonly section: (() => readonly YamlSetting[]) | undefined;
 }
@@ -59,7 +59,7 @@ function parse(text: string): YamlFile | string {
   );
   if (error !== undefined) {
     const { line, col } = lineCounter.linePos(error.pos[0]);
-    return `is not YAML: ${CAUSES[error.code] ?? 'unexpected text'} at line ${line}, column ${col}`;
+    return `is not YAML: ${ERROR_DESCRIPTIONS[error.code] ?? 'unexpected text'} at line ${line}, column ${col}`;
   }
   try {
     // The conversion refuses aliases that have no anchor or multiply without end, so entriesOf() meets neither.
@@ -76,7 +76,7 @@ function parse(text: string): YamlFile | string {
     : 'must hold lines of the form `name: value`';
 }
 
-const CAUSES: Readonly<Record<string, string>> = {
+const ERROR_DESCRIPTIONS: Readonly<Record<string, string>> = {
   BAD_DQ_ESCAPE: 'an unknown escape between double quotes (single quotes keep a backslash)',
   BAD_INDENT: 'wrong indentation or a missing bracket',
   BAD_SCALAR_START: 'a value that needs quotes',

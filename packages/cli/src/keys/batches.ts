@@ -6,7 +6,7 @@ import { TransactionPacker } from '@quorate/server/common';
 /** Maximum keys per transaction. Stays below the servers' default limit of 128 operations. */
 const KEYS_MAX = 100;
 const BYTES_MAX = 512 * 1024;
-const AT_ONCE_MAX = 8;
+const CONCURRENT_TXNS_MAX = 8;
 /** Maximum number of leases that are granted concurrently for one transaction. */
 const GRANTS_MAX = 8;
 const ATTEMPTS_MAX = 5;
@@ -22,13 +22,13 @@ export interface KeyToWrite {
   readonly modRevision?: number;
 }
 
-export class Batches {
+export class BatchWriter {
   readonly #store: ClientStore;
-  readonly #sent = new Set<Promise<void>>();
+  readonly #inFlight = new Set<Promise<void>>();
   /** Keys that are queued or in flight. Before such a key is written again, all pending writes must finish, so that the last value wins. */
-  readonly #keys = new Set<string>();
+  readonly #pendingKeys = new Set<string>();
   /** Keys that belong to a queue's job groups. They are written last, in job order. */
-  readonly #ofGroups = new Map<string, KeyToWrite>();
+  readonly #queueGroupKeys = new Map<string, KeyToWrite>();
   readonly #packer = new TransactionPacker<KeyToWrite>({
     writesMax: KEYS_MAX,
     bytesMax: BYTES_MAX,
@@ -36,7 +36,7 @@ export class Batches {
     putOf: (entry) => entry,
   });
   #count = 0;
-  #problem: { readonly error: unknown } | undefined;
+  #firstFailure: { readonly error: unknown } | undefined;
 
   constructor(store: ClientStore) {
     this.#store = store;
@@ -45,34 +45,34 @@ export class Batches {
   async add(entry: KeyToWrite): Promise<void> {
     const id = entry.key.toString('latin1');
     if (groupPrefixOf(id) !== undefined) {
-      this.#ofGroups.set(id, entry);
+      this.#queueGroupKeys.set(id, entry);
       return;
     }
-    if (this.#keys.has(id)) await this.#all();
-    this.#keys.add(id);
+    if (this.#pendingKeys.has(id)) await this.#flush();
+    this.#pendingKeys.add(id);
     this.#packer.add(entry);
     if (!this.#packer.isFull) return;
     this.#send();
-    if (this.#sent.size >= AT_ONCE_MAX) await Promise.race(this.#sent);
-    if (this.#problem !== undefined) throw this.#problem.error;
+    if (this.#inFlight.size >= CONCURRENT_TXNS_MAX) await Promise.race(this.#inFlight);
+    if (this.#firstFailure !== undefined) throw this.#firstFailure.error;
   }
 
   /** Resolves with the number of keys when all are written. */
   async end(): Promise<number> {
-    await this.#all();
-    for (const entry of inGroupOrder([...this.#ofGroups.values()], (one) => one)) {
-      if (this.#packer.isFull || this.#packer.wouldReorder(entry)) await this.#all();
+    await this.#flush();
+    for (const entry of inGroupOrder([...this.#queueGroupKeys.values()], (one) => one)) {
+      if (this.#packer.isFull || this.#packer.wouldReorder(entry)) await this.#flush();
       this.#packer.add(entry);
     }
-    await this.#all();
+    await this.#flush();
     return this.#count;
   }
 
-  async #all(): Promise<void> {
+  async #flush(): Promise<void> {
     if (this.#packer.writes.length > 0) this.#send();
-    await Promise.all(this.#sent);
-    this.#keys.clear();
-    if (this.#problem !== undefined) throw this.#problem.error;
+    await Promise.all(this.#inFlight);
+    this.#pendingKeys.clear();
+    if (this.#firstFailure !== undefined) throw this.#firstFailure.error;
   }
 
   #send(): void {
@@ -81,14 +81,14 @@ export class Batches {
       .then(
         () => {
           this.#count += entries.length;
-          for (const { key } of entries) this.#keys.delete(key.toString('latin1'));
+          for (const { key } of entries) this.#pendingKeys.delete(key.toString('latin1'));
         },
         (error: unknown) => {
-          this.#problem ??= { error };
+          this.#firstFailure ??= { error };
         },
       )
-      .finally(() => this.#sent.delete(writing));
-    this.#sent.add(writing);
+      .finally(() => this.#inFlight.delete(writing));
+    this.#inFlight.add(writing);
   }
 
   async #write(entries: readonly KeyToWrite[]): Promise<void> {
@@ -97,7 +97,7 @@ export class Batches {
       return op.put(key, value, ttlMs === undefined ? {} : { ttlMs });
     });
     for (let attempt = 1; ; attempt += 1) {
-      await this.#grant(entries);
+      await this.#grantLeases(entries);
       try {
         await this.#store
           .txn()
@@ -112,7 +112,7 @@ export class Batches {
   }
 
   /** Grants the leases that the entries need. An existing lease keeps its TTL. */
-  async #grant(entries: readonly KeyToWrite[]): Promise<void> {
+  async #grantLeases(entries: readonly KeyToWrite[]): Promise<void> {
     const pending = new Map(entries.map(({ lease, ttlMs }) => [lease, ttlMs])).entries();
     const work = async (): Promise<void> => {
       for (const [id, ttlMs] of pending) {

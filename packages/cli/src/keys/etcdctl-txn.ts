@@ -11,22 +11,22 @@ const ESCAPE = /(\\(?:x[\da-fA-F]{2}|[0-3][0-7]{2}|u[\da-fA-F]{4}|U00(?:0[\da-fA
 const SIMPLE_ESCAPES = 'abtnvfr';
 const FIRST_SIMPLE_ESCAPE = 7;
 
-export function isOfEtcdctl(condition: string): boolean {
+export function isEtcdctlSyntax(condition: string): boolean {
   return TARGET.test(condition);
 }
 
 export function etcdctlCondition(text: string): Condition {
   const [, target = '', quotedKey = '', comparison, quoted = ''] = CONDITION.exec(text) ?? [];
   if (comparison !== '=' && comparison !== '!=' && comparison !== '<' && comparison !== '>') {
-    throw refusal(
+    throw usageError(
       text,
       `is not a condition of etcdctl, such as 'value("key") = "text"': the shell must keep its quotes`,
     );
   }
   const [key, operand] = [unquote(quotedKey), unquote(quoted)];
   if (target.startsWith('val')) return when.value(key, comparison, operand);
-  if (target === 'lease') throw refusal(text, 'compares a lease; allowed: value, version, create and mod');
-  if (!/^\d{1,15}$/.test(operand.toString())) throw refusal(text, 'does not compare with a whole number');
+  if (target === 'lease') throw usageError(text, 'compares a lease; allowed: value, version, create and mod');
+  if (!/^\d{1,15}$/.test(operand.toString())) throw usageError(text, 'does not compare with a whole number');
   const number = Number(operand.toString());
   if (target.startsWith('ver')) return when.version(key, comparison, number);
   return target.startsWith('c')
@@ -40,7 +40,7 @@ export function etcdctlOperation(text: string): Operation | undefined {
   if (name !== 'put' && name !== 'get' && name !== 'del') return undefined;
   const [key, value] = words.map(unquote);
   if (key === undefined || words.length !== (name === 'put' ? 2 : 1)) {
-    throw refusal(text, `is not an operation in etcdctl's syntax: 'put key "a value"', 'get key' or 'del key'`);
+    throw usageError(text, `is not an operation in etcdctl's syntax: 'put key "a value"', 'get key' or 'del key'`);
   }
   if (value !== undefined) return op.put(key, value);
   return name === 'get' ? op.get(key) : op.delete(key);
@@ -51,20 +51,20 @@ function unquote(word: string): Buffer {
   const [, quote, inner = word] = /^(["'`])([^]*)\1$/.exec(word) ?? [];
   if (quote !== '"') return Buffer.from(inner);
   return Buffer.concat(
-    inner.split(ESCAPE).map((part, index) => (index % 2 === 0 ? Buffer.from(part) : unescaped(part))),
+    inner.split(ESCAPE).map((part, index) => (index % 2 === 0 ? Buffer.from(part) : decodeEscape(part))),
   );
 }
 
-function unescaped(sequence: string): Buffer {
+function decodeEscape(sequence: string): Buffer {
   const [kind, digits] = [sequence.charAt(1), sequence.slice(2)];
   if (kind === '"' || kind === '\\') return Buffer.from(kind);
   if (SIMPLE_ESCAPES.includes(kind)) return Buffer.of(FIRST_SIMPLE_ESCAPE + SIMPLE_ESCAPES.indexOf(kind));
-  if (digits === '') throw refusal(sequence, 'is not a valid escape: write a backslash as \\\\');
+  if (digits === '') throw usageError(sequence, 'is not a valid escape: write a backslash as \\\\');
   if (kind === 'x') return Buffer.from(digits, 'hex');
   if (kind === 'u' || kind === 'U') return Buffer.from(String.fromCodePoint(Number.parseInt(digits, 16)));
   return Buffer.of(Number.parseInt(kind + digits, 8));
 }
 
-function refusal(text: string, problem: string): CliFailure {
+function usageError(text: string, problem: string): CliFailure {
   return new CliFailure(EXIT.usage, `"${printable(text)}" ${problem}`);
 }

@@ -1,11 +1,11 @@
 /** `quorate history`: prints a key's retained changes, each with its time and its user. */
 import { bytesOfArgument } from '../common/argument-bytes.js';
 import { CliFailure, EXIT, table } from '../common/io.js';
-import { momentOf } from '../common/moment.js';
-import type { Context } from '../connection/client-command.js';
-import { succeed } from '../connection/http.js';
+import { formatLocalTime } from '../common/moment.js';
+import type { CommandContext } from '../connection/client-command.js';
+import { requestOrThrow } from '../connection/http.js';
 
-interface Answer {
+interface HistoryResponse {
   readonly changes: readonly {
     readonly revision: number;
     readonly change: 'put' | 'delete';
@@ -15,17 +15,17 @@ interface Answer {
   }[];
 }
 
-export async function history(context: Context, key: string): Promise<void> {
+export async function history(context: CommandContext, key: string): Promise<void> {
   if (key === '') throw new CliFailure(EXIT.usage, 'the key is empty');
   const segment = [...bytesOfArgument(key)].map((byte) => `%${byte.toString(16).padStart(2, '0')}`).join('');
-  const body = await succeed(context, { method: 'GET', path: `/key/${segment}?history=true` });
-  const { changes } = JSON.parse(body) as Answer;
+  const body = await requestOrThrow(context, { method: 'GET', path: `/key/${segment}?history=true` });
+  const { changes } = JSON.parse(body) as HistoryResponse;
   const rows = changes.map(({ revision, change, version, user, dateMs }) => [
     String(revision),
     change,
     String(version ?? '-'),
     user ?? '-',
-    dateMs === undefined ? '-' : momentOf(dateMs),
+    dateMs === undefined ? '-' : formatLocalTime(dateMs),
   ]);
   context.io.out(context.json ? `${body}\n` : table([['REVISION', 'CHANGE', 'VERSION', 'USER', 'TIME'], ...rows]));
 }

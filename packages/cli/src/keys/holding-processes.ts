@@ -51,9 +51,9 @@ class SignalledProcesses implements CommandProcesses {
   readonly #child: ChildProcess;
   readonly #marker: string;
   /** Start times of the processes found so far, by process id. */
-  readonly #known = new Map<number, number>();
+  readonly #startTimes = new Map<number, number>();
   /** Whether the last scan could list the system's processes. */
-  #isListed = false;
+  #couldListProcesses = false;
 
   constructor(child: ChildProcess, marker: string) {
     this.#child = child;
@@ -62,33 +62,33 @@ class SignalledProcesses implements CommandProcesses {
 
   /** Sends SIGTERM to the processes, and SIGKILL to any that outlast the grace period. Resolves when no process is left. */
   async end(): Promise<boolean> {
-    const found = this.#find();
+    const found = this.#findPids();
     // Send SIGTERM only once. A process may react by starting cleanup commands, and a second SIGTERM would interrupt those.
-    send(found, 'SIGTERM');
+    sendSignal(found, 'SIGTERM');
     const killAtMs = performance.now() + GRACE_MS;
     // Wait until two consecutive scans find no process. A single scan can miss a process that is in the middle of fork or exec.
     for (let emptyScans = found.length === 0 ? 1 : 0; emptyScans < 2; ) {
       await sleep(POLL_MS);
-      const left = this.#find();
-      if (performance.now() >= killAtMs) send(left, 'SIGKILL');
+      const left = this.#findPids();
+      if (performance.now() >= killAtMs) sendSignal(left, 'SIGKILL');
       emptyScans = left.length === 0 ? emptyScans + 1 : 0;
     }
-    return this.#isListed;
+    return this.#couldListProcesses;
   }
 
   kill(): void {
-    send(this.#find(), 'SIGKILL');
+    sendSignal(this.#findPids(), 'SIGKILL');
   }
 
   /**
    * Returns the process ids of the command and its descendants. The command comes first, so that it is signalled before its children.
    * Otherwise a shell script could see its child die and go on to its next step.
    */
-  #find(): readonly number[] {
+  #findPids(): readonly number[] {
     const { psEnvironmentOption } = operatingSystem();
-    const all = psEnvironmentOption === undefined ? fromProc() : fromPs(psEnvironmentOption);
+    const all = psEnvironmentOption === undefined ? listFromProc() : listFromPs(psEnvironmentOption);
     const self = all.find(({ pid }) => pid === process.pid);
-    this.#isListed = self !== undefined;
+    this.#couldListProcesses = self !== undefined;
     const candidates = all
       .filter(({ started }) => self && started >= self.started)
       .toSorted((one, other) => one.started - other.started || one.pid - other.pid);
@@ -97,16 +97,16 @@ class SignalledProcesses implements CommandProcesses {
     for (let before = -1; before !== found.size; ) {
       before = found.size;
       for (const { pid, parent, started, hasVariable } of candidates) {
-        if (!found.has(parent) && this.#known.get(pid) !== started && !hasVariable(this.#marker)) continue;
+        if (!found.has(parent) && this.#startTimes.get(pid) !== started && !hasVariable(this.#marker)) continue;
         found.add(pid);
-        this.#known.set(pid, started);
+        this.#startTimes.set(pid, started);
       }
     }
     return [...found];
   }
 }
 
-function send(pids: readonly number[], signal: NodeJS.Signals): void {
+function sendSignal(pids: readonly number[], signal: NodeJS.Signals): void {
   for (const pid of pids) {
     try {
       process.kill(pid, signal);
@@ -117,10 +117,10 @@ function send(pids: readonly number[], signal: NodeJS.Signals): void {
 }
 
 /** Lists the processes on Linux, except zombies. Reads /proc, because container images often have no `ps`. */
-function fromProc(): readonly ListedProcess[] {
-  const names = attempt(() => readdirSync('/proc')) ?? [];
+function listFromProc(): readonly ListedProcess[] {
+  const names = tryOrUndefined(() => readdirSync('/proc')) ?? [];
   return names.flatMap((name) => {
-    const read = (file: string): string => attempt(() => readFileSync(`/proc/${name}/${file}`, 'latin1')) ?? '';
+    const read = (file: string): string => tryOrUndefined(() => readFileSync(`/proc/${name}/${file}`, 'latin1')) ?? '';
     const stat = /^\d+$/.test(name) ? read('stat') : '';
     // Skip past the program's name in /proc/PID/stat. The name is in parentheses and may contain any character, so search for the last `)`.
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
@@ -135,7 +135,7 @@ function fromProc(): readonly ListedProcess[] {
 }
 
 /** Lists the processes on macOS and BSD, except zombies. */
-function fromPs(environmentOption: string): readonly ListedProcess[] {
+function listFromPs(environmentOption: string): readonly ListedProcess[] {
   const columns = ['pid', 'ppid', 'stat', 'lstart', 'command'].flatMap((name) => ['-o', `${name}=`]);
   const options = { encoding: 'latin1', env: { LC_ALL: 'C', TZ: 'UTC' }, maxBuffer: Infinity } as const;
   const { stdout } = spawnSync('/bin/ps', ['-Aww', environmentOption, ...columns], options);
@@ -148,7 +148,7 @@ function fromPs(environmentOption: string): readonly ListedProcess[] {
   }));
 }
 
-function attempt<Result>(read: () => Result): Result | undefined {
+function tryOrUndefined<Result>(read: () => Result): Result | undefined {
   try {
     return read();
   } catch {

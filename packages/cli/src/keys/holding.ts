@@ -38,15 +38,16 @@ const STOP_SIGNALS = (
   ] as const
 ).filter((signal) => signal in constants.signals);
 
-const NOT_ENDED = 'the processes that the command has started could not be ended: they may still run without the lock';
+const MAY_STILL_RUN_WARNING =
+  'the processes that the command has started could not be ended: they may still run without the lock';
 
-export interface HoldFlags extends ClientFlags {
+export interface LockFlags extends ClientFlags {
   readonly ttl: number;
   readonly wait?: number;
 }
 
 /** Returns the exit code of the command. */
-export async function lock(io: CliIo, name: string, command: readonly string[], options: HoldFlags): Promise<number> {
+export async function lock(io: CliIo, name: string, command: readonly string[], options: LockFlags): Promise<number> {
   return await withStore(io, options, async (store) => {
     const stopping = new AbortController();
     const remove = onStopSignals(STOP_SIGNALS, () => stopping.abort());
@@ -54,7 +55,7 @@ export async function lock(io: CliIo, name: string, command: readonly string[], 
       const waiting = { ttlMs: options.ttl, ...(options.wait === undefined ? {} : { waitMs: options.wait }) };
       const held = await store.lock(name, { ...waiting, signal: stopping.signal });
       try {
-        return await whileHeld(io, held, command, stopping.signal, options);
+        return await runWhileLocked(io, held, command, stopping.signal, options);
       } finally {
         await held.release();
       }
@@ -64,7 +65,7 @@ export async function lock(io: CliIo, name: string, command: readonly string[], 
   });
 }
 
-export interface ElectOptions extends HoldFlags {
+export interface ElectOptions extends LockFlags {
   readonly as?: string;
   readonly listen?: boolean;
 }
@@ -99,7 +100,7 @@ export async function elect(
       await store.lead(
         name,
         async (leadership) => {
-          code = await whileHeld(io, leadership, command, stopping.signal, options);
+          code = await runWhileLocked(io, leadership, command, stopping.signal, options);
         },
         settings,
       );
@@ -114,7 +115,7 @@ export async function elect(
  * Runs the command while the lock is held, or waits for a signal if no command is given. If the lock is lost, terminates the command and
  * its descendants and waits for them to exit.
  */
-async function whileHeld(
+async function runWhileLocked(
   io: CliIo,
   held: Lock,
   [program, ...words]: readonly string[],
@@ -134,7 +135,7 @@ async function whileHeld(
   // This environment variable identifies the command's processes. Its name is random, so that a nested `quorate lock` cannot overwrite it.
   const marker = `_QUORATE_COMMAND_${randomBytes(12).toString('hex')}`;
   const env = { ...io.env, [marker]: '1', QUORATE_LOCK_KEY: key, QUORATE_LOCK_REVISION: String(revision) };
-  const child = started(program, words, env);
+  const child = startOrThrow(program, words, env);
   const exited = new Promise<readonly [number | null, NodeJS.Signals | null]>((resolve, reject) => {
     child.once('error', (error) => reject(new CliFailure(EXIT.usage, `${printable(program)}: ${error.message}`)));
     child.once('exit', (exitCode, exitSignal) => resolve([exitCode, exitSignal]));
@@ -157,16 +158,16 @@ async function whileHeld(
   if (signal.aborted && !stopping.aborted) {
     throw new CliFailure(
       EXIT.failed,
-      `the lock was lost, ${mayStillRun ? `and ${NOT_ENDED}` : 'so the command was ended'}`,
+      `the lock was lost, ${mayStillRun ? `and ${MAY_STILL_RUN_WARNING}` : 'so the command was ended'}`,
     );
   }
-  if (mayStillRun) io.err(`quorate: warning: ${NOT_ENDED}\n`);
+  if (mayStillRun) io.err(`quorate: warning: ${MAY_STILL_RUN_WARNING}\n`);
   // Follow the shell convention for a process killed by a signal: 128 + the signal number.
   return code ?? 128 + (name === null ? 0 : constants.signals[name]);
 }
 
 /** Starts the command. spawn() throws some errors instead of emitting them, for example for a script that Windows cannot run directly. */
-function started(...given: Parameters<typeof startCommand>): ReturnType<typeof startCommand> {
+function startOrThrow(...given: Parameters<typeof startCommand>): ReturnType<typeof startCommand> {
   try {
     return startCommand(...given);
   } catch (cause) {

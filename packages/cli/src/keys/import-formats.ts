@@ -16,7 +16,7 @@ import type { KeyToWrite } from './batches.js';
 type Fields = Readonly<Record<string, unknown>>;
 
 /** Counts of the data in another system's export that cannot be imported. */
-export interface Omissions {
+export interface SkippedCounts {
   /** Keys that belong to a lease or a session. The export lacks their remaining time, and without it a lock would be held for ever. */
   leased: number;
   /** Keys that were imported without Consul's flags. */
@@ -29,23 +29,25 @@ const FORMATS =
 const VALUE_CHARS_MAX = 400_000_000;
 
 /** Yields the entries, and throws a TextFileError at the first one that is not understood. */
-export async function* entriesOf(lines: AsyncIterable<string>, omissions: Omissions): AsyncGenerator<KeyToWrite> {
-  const values = new JsonValues();
+export async function* entriesOf(lines: AsyncIterable<string>, omissions: SkippedCounts): AsyncGenerator<KeyToWrite> {
+  const values = new JsonStreamParser();
   for await (const text of lines) {
     for (const { value, line } of values.add(text)) {
       // Check a whole document before any of its keys is written.
-      yield* partsOf(value, `line ${line}`).flatMap(([part, place]) => entryOf(part, place, omissions) ?? []);
+      yield* splitEntries(value, `line ${line}`).flatMap(
+        ([part, location]) => entryOf(part, location, omissions) ?? [],
+      );
     }
   }
   values.end();
 }
 
-function wrong(place: string, problem: string): TextFileError {
-  return new TextFileError(`cannot be imported: ${place} ${problem}`);
+function importError(location: string, problem: string): TextFileError {
+  return new TextFileError(`cannot be imported: ${location} ${problem}`);
 }
 
 /** Finds the JSON objects and arrays in a sequence of lines. */
-class JsonValues {
+class JsonStreamParser {
   #line = 0;
   #firstLine = 0;
   #depth = 0;
@@ -62,7 +64,7 @@ class JsonValues {
         if (this.#depth === 0) [from, this.#firstLine] = [at, this.#line];
         this.#depth += 1;
       } else if (this.#depth === 0) {
-        if (char.trim() !== '') throw wrong(`line ${this.#line}`, `is not ${FORMATS}`);
+        if (char.trim() !== '') throw importError(`line ${this.#line}`, `is not ${FORMATS}`);
       } else if (char === '"') {
         at = endOfString(text, at);
       } else if (char === '}' || char === ']') {
@@ -70,29 +72,29 @@ class JsonValues {
         if (this.#depth === 0) values.push({ value: this.#parse(text.slice(from, at + 1)), line: this.#firstLine });
       }
     }
-    if (this.#depth > 0) this.#keep(`${text.slice(from)}\n`);
+    if (this.#depth > 0) this.#append(`${text.slice(from)}\n`);
     return values;
   }
 
   end(): void {
-    if (this.#depth > 0) throw wrong(`line ${this.#firstLine}`, 'is not complete: its JSON has no end');
+    if (this.#depth > 0) throw importError(`line ${this.#firstLine}`, 'is not complete: its JSON has no end');
   }
 
-  #keep(text: string): void {
+  #append(text: string): void {
     if (this.#text.length + text.length > VALUE_CHARS_MAX) {
-      throw wrong(`line ${this.#firstLine}`, 'begins too large a JSON value: export one prefix at a time');
+      throw importError(`line ${this.#firstLine}`, 'begins too large a JSON value: export one prefix at a time');
     }
     this.#text += text;
   }
 
   #parse(end: string): unknown {
-    this.#keep(end);
+    this.#append(end);
     try {
       return JSON.parse(this.#text);
     } catch (error) {
-      const place =
+      const location =
         this.#firstLine === this.#line ? `line ${this.#line}` : `the text of lines ${this.#firstLine} to ${this.#line}`;
-      throw wrong(place, `is not valid JSON: ${(error as Error).message}`);
+      throw importError(location, `is not valid JSON: ${(error as Error).message}`);
     } finally {
       this.#text = '';
     }
@@ -103,94 +105,97 @@ function fieldsOf(value: unknown): Fields {
   return Object(value) as Fields;
 }
 
-function isOfEtcd(fields: Fields): boolean {
+function isEtcdEntry(fields: Fields): boolean {
   return 'mod_revision' in fields && 'create_revision' in fields;
 }
 
-function isOfConsul(fields: Fields): boolean {
+function isConsulEntry(fields: Fields): boolean {
   const flags = fields['flags'] ?? fields['Flags'];
   return typeof flags === 'number' || (typeof flags === 'string' && /^\d+$/.test(flags));
 }
 
 /** Whether Consul cannot have written the entry. Consul also imports entries without flags, so their absence proves nothing. */
-function isOwn({ value }: Fields): boolean {
+function isQuorateEntry({ value }: Fields): boolean {
   return typeof value !== 'string' || value.length % 4 !== 0 || /[^A-Za-z\d+/=]/.test(value);
 }
 
 /** Splits a document into its entries, each with its location for error messages. */
-function partsOf(value: unknown, place: string): readonly (readonly [Fields, string])[] {
+function splitEntries(value: unknown, location: string): readonly (readonly [Fields, string])[] {
   const whole = fieldsOf(value);
-  const isAnswer = !('key' in whole || 'keyBase64' in whole) && ('header' in whole || 'kvs' in whole);
-  const list = isAnswer ? (whole['kvs'] ?? []) : value;
-  if (!Array.isArray(list)) return [[whole, place]];
-  const parts = list.map((one, index) => [fieldsOf(one), `entry ${index + 1} of the JSON in ${place}`] as const);
-  if (isAnswer && (whole['more'] === true || (parts.length === 0 && Number(whole['count']) > 0))) {
-    throw wrong(place, 'lacks keys: export without --limit and --count-only');
+  const isEtcdResponse = !('key' in whole || 'keyBase64' in whole) && ('header' in whole || 'kvs' in whole);
+  const list = isEtcdResponse ? (whole['kvs'] ?? []) : value;
+  if (!Array.isArray(list)) return [[whole, location]];
+  const parts = list.map((one, index) => [fieldsOf(one), `entry ${index + 1} of the JSON in ${location}`] as const);
+  if (isEtcdResponse && (whole['more'] === true || (parts.length === 0 && Number(whole['count']) > 0))) {
+    throw importError(location, 'lacks keys: export without --limit and --count-only');
   }
-  if (isAnswer && parts.length > 0 && parts.every(([fields]) => !('value' in fields))) {
-    throw wrong(place, 'has no values: export without --keys-only');
+  if (isEtcdResponse && parts.length > 0 && parts.every(([fields]) => !('value' in fields))) {
+    throw importError(location, 'has no values: export without --keys-only');
   }
-  const unmarked = parts.filter(([fields]) => !isOfEtcd(fields) && !isOfConsul(fields));
+  const unmarked = parts.filter(([fields]) => !isEtcdEntry(fields) && !isConsulEntry(fields));
   const [first] = unmarked;
-  if (first === undefined || (unmarked.length === parts.length && parts.some(([fields]) => isOwn(fields))))
+  if (first === undefined || (unmarked.length === parts.length && parts.some(([fields]) => isQuorateEntry(fields))))
     return parts;
   const advice = `give it Consul's "flags":0 if it is base64, or write one object a line if it is text (jq -c '.[]')`;
-  throw wrong(first[1], `does not show how its value is encoded: ${advice}`);
+  throw importError(first[1], `does not show how its value is encoded: ${advice}`);
 }
 
 /** Converts one JSON entry. Returns undefined for a key of an etcd lease or Consul session, which is skipped. */
-function entryOf(fields: Fields, place: string, omissions: Omissions): KeyToWrite | undefined {
+function entryOf(fields: Fields, location: string, omissions: SkippedCounts): KeyToWrite | undefined {
   const read = (name: string, isBase64: boolean, absent?: string): Buffer =>
-    bytesOf(fields[name] ?? absent, name, isBase64, place);
+    bytesOf(fields[name] ?? absent, name, isBase64, location);
   // etcd and Consul always write canonical base64. Any other text was decoded by a script, or belongs to an entry with similar fields.
-  const foreign = (name: string, absent?: string): Buffer => {
+  const readBase64Field = (name: string, absent?: string): Buffer => {
     const text = read(name, false, absent).toString();
     const bytes = Buffer.from(text, 'base64');
     if (bytes.toString('base64') === text.replace(/[\r\n]/g, '')) return bytes;
     const advice = `if the entries are text, drop their other fields (jq -c '{key, value}')`;
-    throw wrong(place, `needs base64 as "${name}", because it has the fields of etcd or Consul: ${advice}`);
+    throw importError(location, `needs base64 as "${name}", because it has the fields of etcd or Consul: ${advice}`);
   };
-  const own = (name: string): Buffer =>
+  const readQuorateField = (name: string): Buffer =>
     typeof fields[name] !== 'string' && `${name}Base64` in fields ? read(`${name}Base64`, true) : read(name, false);
   let entry: KeyToWrite;
   let holder: unknown;
-  if (isOfEtcd(fields)) {
-    entry = { key: foreign('key'), value: foreign('value', '') };
+  if (isEtcdEntry(fields)) {
+    entry = { key: readBase64Field('key'), value: readBase64Field('value', '') };
     holder = Number(fields['lease'] ?? 0) || undefined;
-  } else if (isOfConsul(fields)) {
+  } else if (isConsulEntry(fields)) {
     const [key, value, flags] =
       'Flags' in fields ? (['Key', 'Value', 'Flags'] as const) : (['key', 'value', 'flags'] as const);
-    entry = { key: read(key, false), value: foreign(value, '') };
+    entry = { key: read(key, false), value: readBase64Field(value, '') };
     holder = fields['Session'] || undefined;
     if (holder === undefined && Number(fields[flags]) !== 0) omissions.flagged += 1;
   } else {
-    entry = { key: own('key'), value: own('value'), ...expiryOf(fields, place) };
+    entry = { key: readQuorateField('key'), value: readQuorateField('value'), ...expiryOf(fields, location) };
   }
-  if (entry.key.length === 0) throw wrong(place, 'has an empty key');
+  if (entry.key.length === 0) throw importError(location, 'has an empty key');
   const modRevision = Number(fields['order'] ?? fields['mod_revision']);
   if (holder === undefined) return modRevision > 0 ? { ...entry, modRevision } : entry;
   omissions.leased += 1;
   return undefined;
 }
 
-function bytesOf(text: unknown, name: string, isBase64: boolean, place: string): Buffer {
-  if (text === undefined) throw wrong(place, `is not ${FORMATS}: it has no "${name}"`);
-  if (typeof text !== 'string') throw wrong(place, `needs a string as "${name}"`);
+function bytesOf(text: unknown, name: string, isBase64: boolean, location: string): Buffer {
+  if (text === undefined) throw importError(location, `is not ${FORMATS}: it has no "${name}"`);
+  if (typeof text !== 'string') throw importError(location, `needs a string as "${name}"`);
   if (!isBase64) {
-    if (/\p{Surrogate}/u.test(text)) throw wrong(place, `has half of a surrogate pair in "${name}"`);
+    if (/\p{Surrogate}/u.test(text)) throw importError(location, `has half of a surrogate pair in "${name}"`);
     return Buffer.from(text);
   }
   // Validate first: Buffer.from() skips invalid base64 characters, and would silently return wrong bytes.
   const digits = text.replace(/[\r\n]/g, '').replace(/==?$/, '');
-  if (/[^\w+/-]/.test(digits) || digits.length % 4 === 1) throw wrong(place, `needs base64 as "${name}"`);
+  if (/[^\w+/-]/.test(digits) || digits.length % 4 === 1) throw importError(location, `needs base64 as "${name}"`);
   return Buffer.from(digits, 'base64');
 }
 
-function expiryOf({ ttlMs, lease }: Fields, place: string): Pick<KeyToWrite, 'ttlMs' | 'lease'> {
+function expiryOf({ ttlMs, lease }: Fields, location: string): Pick<KeyToWrite, 'ttlMs' | 'lease'> {
   if (ttlMs === undefined && lease === undefined) return {};
   if (typeof ttlMs === 'number' && Number.isSafeInteger(ttlMs) && ttlMs > 0) {
     if (lease === undefined) return { ttlMs };
     if (typeof lease === 'string' && /^-?[1-9]\d{0,19}$/.test(lease)) return { ttlMs, lease: BigInt(lease) };
   }
-  throw wrong(place, 'needs a positive whole number as "ttlMs", and a decimal string as "lease" if it has one');
+  throw importError(
+    location,
+    'needs a positive whole number as "ttlMs", and a decimal string as "lease" if it has one',
+  );
 }

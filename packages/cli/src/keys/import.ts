@@ -6,22 +6,22 @@ import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { withProgress } from '../common/progress.js';
 import { withStore } from '../connection/client.js';
 import type { ClientFlags } from '../connection/client-command.js';
-import { Batches } from './batches.js';
-import { entriesOf, type Omissions } from './import-formats.js';
+import { BatchWriter } from './batches.js';
+import { entriesOf, type SkippedCounts } from './import-formats.js';
 
 export async function importKeys(io: CliIo, file: string | undefined, options: ClientFlags): Promise<void> {
   const isPiped = file === undefined || file === '-';
   const input = isPiped ? io.input?.() : streamOfFile(file);
   if (input === undefined) throw new CliFailure(EXIT.usage, 'give a file, or lines on standard input');
   await withStore(io, options, async (store) => {
-    const batches = new Batches(store);
-    const omissions: Omissions = { leased: 0, flagged: 0 };
+    const batches = new BatchWriter(store);
+    const omissions: SkippedCounts = { leased: 0, flagged: 0 };
     let isBegun = false;
     const step = { label: 'importing', unit: 'bytes', total: isPiped ? undefined : sizeOfFile(file) };
     try {
       await withProgress(io, step, async (progress) => {
         let keys = 0;
-        for await (const entry of entriesOf(decodeLines(progress.counting(input)), omissions)) {
+        for await (const entry of entriesOf(decodeLines(progress.trackBytes(input)), omissions)) {
           isBegun = true;
           await batches.add(entry);
           keys += 1;
@@ -36,11 +36,11 @@ export async function importKeys(io: CliIo, file: string | undefined, options: C
     }
     const count = await batches.end();
     io.out(options.json === true ? `${JSON.stringify({ imported: count })}\n` : `imported ${count} keys\n`);
-    warnOf(io, omissions);
+    warnAboutSkipped(io, omissions);
   });
 }
 
-function warnOf(io: CliIo, { leased, flagged }: Omissions): void {
+function warnAboutSkipped(io: CliIo, { leased, flagged }: SkippedCounts): void {
   if (leased > 0) {
     io.err(
       `quorate: warning: left out ${leased} keys of leases or sessions, whose remaining time is not in the export; \`quorate migrate\` copies an etcd with its leases\n`,

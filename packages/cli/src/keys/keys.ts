@@ -6,18 +6,23 @@ import { messageOf } from '@quorate/api/common';
 import { SERVICES } from '@quorate/proto';
 import { bytesOfArgument } from '../common/argument-bytes.js';
 import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
-import type { Context } from '../connection/client-command.js';
+import type { CommandContext } from '../connection/client-command.js';
 import { singleCall } from '../connection/single-call.js';
-import { revisionOf } from './past.js';
-import type { PastOptions } from './past-options.js';
+import { resolveRevision } from './past.js';
+import type { PointInTimeOptions } from './past-options.js';
 
 const { Range, Txn, DeleteRange } = SERVICES['etcdserverpb.KV'];
 
 /** Delay before telling the user that the command is waiting for standard input. */
-const SILENCE_MS = 1_000;
+const STDIN_HINT_DELAY_MS = 1_000;
 
 /** Writes a key. A string `value` is treated as a command-line argument and converted back to its original bytes. */
-export async function put(context: Context, key: string, value: string | Buffer, createOnly: boolean): Promise<void> {
+export async function put(
+  context: CommandContext,
+  key: string,
+  value: string | Buffer,
+  createOnly: boolean,
+): Promise<void> {
   const keyBytes = keyOf(key);
   const bytes = typeof value === 'string' ? bytesOfArgument(value) : value;
   // One transaction writes the key and tells whether the key existed.
@@ -31,24 +36,24 @@ export async function put(context: Context, key: string, value: string | Buffer,
   );
   const created = createOnly ? succeeded : responses[0]?.responseRange?.count === 0;
   if (createOnly && !created) throw new CliFailure(EXIT.failed, 'key already exists');
-  print(context.io, context, { ...named('key', keyBytes), created }, created ? 'created\n' : 'updated\n');
+  print(context.io, context, { ...jsonField('key', keyBytes), created }, created ? 'created\n' : 'updated\n');
 }
 
-export interface GetFlags extends PastOptions {
+export interface GetFlags extends PointInTimeOptions {
   readonly consistency: string;
   /** Whether to print only the value's bytes, without a line break. */
   readonly raw: boolean;
 }
 
-export async function get(context: Context, key: string, options: GetFlags): Promise<void> {
+export async function get(context: CommandContext, key: string, options: GetFlags): Promise<void> {
   const keyBytes = keyOf(key);
   const serializable = options.consistency === 'serializable';
-  const revision = await revisionOf(context, options);
+  const revision = await resolveRevision(context, options);
   const [found] = (await singleCall(context, Range, { key: keyBytes, serializable, revision })).kvs;
   if (found === undefined) throw notFound();
   const value = Buffer.from(found.value);
   if (context.json) {
-    context.io.out(`${JSON.stringify({ ...named('key', keyBytes), ...named('value', value) })}\n`);
+    context.io.out(`${JSON.stringify({ ...jsonField('key', keyBytes), ...jsonField('value', value) })}\n`);
     return;
   }
   const shown = options.raw ? value : Buffer.concat([value, Buffer.from('\n')]);
@@ -57,15 +62,15 @@ export async function get(context: Context, key: string, options: GetFlags): Pro
   else await context.io.outBytes(shown).catch(() => {});
 }
 
-export async function del(context: Context, key: string): Promise<void> {
+export async function del(context: CommandContext, key: string): Promise<void> {
   const keyBytes = keyOf(key);
   const { deleted } = await singleCall(context, DeleteRange, { key: keyBytes });
   if (deleted === 0) throw notFound();
-  print(context.io, context, { ...named('key', keyBytes), deleted: true }, 'deleted\n');
+  print(context.io, context, { ...jsonField('key', keyBytes), deleted: true }, 'deleted\n');
 }
 
 /** Formats bytes for JSON output: as text if they are valid UTF-8, otherwise as base64 under a different field name. */
-export function named(name: string, bytes: Buffer): Readonly<Record<string, string>> {
+export function jsonField(name: string, bytes: Buffer): Readonly<Record<string, string>> {
   return isUtf8(bytes) ? { [name]: bytes.toString() } : { [`${name}Base64`]: bytes.toString('base64') };
 }
 
@@ -87,8 +92,8 @@ export function valueOfFile(path: string): Buffer {
 }
 
 /** Reads the value from standard input. Empty input is an error, because the user probably forgot the value. */
-export async function valueFrom(io: CliIo, input: AsyncIterable<Uint8Array>): Promise<Buffer> {
-  const hint = setTimeout(() => io.err('quorate: waiting for the value on standard input\n'), SILENCE_MS);
+export async function readValueFromStdin(io: CliIo, input: AsyncIterable<Uint8Array>): Promise<Buffer> {
+  const hint = setTimeout(() => io.err('quorate: waiting for the value on standard input\n'), STDIN_HINT_DELAY_MS);
   const pieces: Uint8Array[] = [];
   for await (const piece of input) {
     clearTimeout(hint);

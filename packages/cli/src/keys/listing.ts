@@ -10,11 +10,11 @@ import { withProgress } from '../common/progress.js';
 import { withStore } from '../connection/client.js';
 import { type ClientFlags, contextOf } from '../connection/client-command.js';
 import type { KeyToWrite } from './batches.js';
-import { named } from './keys.js';
-import { revisionOf } from './past.js';
-import type { PastOptions } from './past-options.js';
+import { jsonField } from './keys.js';
+import { resolveRevision } from './past.js';
+import type { PointInTimeOptions } from './past-options.js';
 
-export type ListOptions = ClientFlags & PastOptions;
+export type ListOptions = ClientFlags & PointInTimeOptions;
 
 /** The keys and the revision to read. Revision 0 is the latest. */
 async function selectionOf(
@@ -22,7 +22,7 @@ async function selectionOf(
   prefix: string,
   options: ListOptions,
 ): Promise<{ prefix: Buffer; revision: number }> {
-  return { prefix: bytesOfArgument(prefix), revision: (await revisionOf(contextOf(io, options), options)) ?? 0 };
+  return { prefix: bytesOfArgument(prefix), revision: (await resolveRevision(contextOf(io, options), options)) ?? 0 };
 }
 
 /** Prints the names of all keys with the prefix. */
@@ -31,7 +31,7 @@ export async function list(io: CliIo, prefix: string, options: ListOptions): Pro
   await withStore(io, options, async (store) => {
     const found = store.kv.scan({ ...selection, keysOnly: true });
     await printLines(io, found, ({ key }) =>
-      options.json === true ? JSON.stringify(named('key', key)) : printable(key.toString()),
+      options.json === true ? JSON.stringify(jsonField('key', key)) : printable(key.toString()),
     );
   });
 }
@@ -43,7 +43,7 @@ export async function getAll(io: CliIo, prefix: string, options: ListOptions & {
   await withStore(io, options, async (store) => {
     const found = store.kv.scan({ ...selection, consistency });
     const count = await printLines(io, found, ({ key, value }) =>
-      options.json === true ? JSON.stringify(pair(key, value)) : shown(key, value),
+      options.json === true ? JSON.stringify(keyValueJson(key, value)) : formatKeyValue(key, value),
     );
     if (count === 0) throw new CliFailure(EXIT.notFound, 'no key has this prefix');
   });
@@ -63,8 +63,8 @@ export async function watch(io: CliIo, name: string, options: WatchCommandOption
     for await (const { type, keyValue } of whileOutputIsOpen(io, changes)) {
       const { key: changed, value, modRevision: revision } = keyValue;
       const isPut = type === 'put';
-      const fields = { type, ...(isPut ? pair(changed, value) : named('key', changed)), revision };
-      const text = `${type} ${isPut ? shown(changed, value) : printable(changed.toString())}`;
+      const fields = { type, ...(isPut ? keyValueJson(changed, value) : jsonField('key', changed)), revision };
+      const text = `${type} ${isPut ? formatKeyValue(changed, value) : printable(changed.toString())}`;
       io.out(`${options.json === true ? JSON.stringify(fields) : text}\n`);
     }
   });
@@ -80,7 +80,7 @@ export async function exportKeys(io: CliIo, prefix: string, options: ListOptions
       if (progress.isShown) progress.set(0, (await store.kv.range({ ...selection, countOnly: true })).count);
       return await printLines(io, withExpiry(store, found, omitted), ({ key, value, ttlMs, lease, modRevision }) => {
         progress.add(1);
-        return JSON.stringify({ ...pair(key, value), ttlMs, lease: lease?.toString(), order: modRevision });
+        return JSON.stringify({ ...keyValueJson(key, value), ttlMs, lease: lease?.toString(), order: modRevision });
       });
     });
     io.err(`exported ${count} keys\n`);
@@ -158,10 +158,10 @@ export async function printLines<Item>(
   return count;
 }
 
-function pair(key: Buffer, value: Buffer): Readonly<Record<string, string>> {
-  return { ...named('key', key), ...named('value', value) };
+function keyValueJson(key: Buffer, value: Buffer): Readonly<Record<string, string>> {
+  return { ...jsonField('key', key), ...jsonField('value', value) };
 }
 
-function shown(key: Buffer, value: Buffer): string {
+function formatKeyValue(key: Buffer, value: Buffer): string {
   return `${printable(key.toString())} ${printable(value.toString())}`;
 }

@@ -2,14 +2,14 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { atOption, TIME_HELP } from '../common/moment.js';
 
-export interface PastOptions {
+export interface PointInTimeOptions {
   readonly revision?: number;
   /** Milliseconds since 1970. */
   readonly at?: number;
 }
 
 /** Adds `--revision` and `--at`. `purpose` begins the description of both, as in `read the state`. */
-export function addPastOptions(command: Command, purpose: string): Command {
+export function addPointInTimeOptions(command: Command, purpose: string): Command {
   return command
     .addOption(
       new Option('--revision <number>', `${purpose} of this revision`).argParser(parseRevision).conflicts('at'),

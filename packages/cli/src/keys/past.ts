@@ -1,23 +1,23 @@
 /** Finds the revision that `--revision` or `--at` names. */
 import { CliFailure, EXIT } from '../common/io.js';
-import { momentOf } from '../common/moment.js';
-import type { Context } from '../connection/client-command.js';
-import type { PastOptions } from './past-options.js';
+import { formatLocalTime } from '../common/moment.js';
+import type { CommandContext } from '../connection/client-command.js';
+import type { PointInTimeOptions } from './past-options.js';
 
 /** The cluster's history does not have the state of that time. */
-export class BeforeHistory extends CliFailure {}
+export class BeforeHistoryFailure extends CliFailure {}
 
 /** Thrown if the member reports that a wrong clock has made its revisions' timestamps unreliable. */
-export class WrongClock extends CliFailure {}
+export class WrongClockFailure extends CliFailure {}
 
-interface Response {
+interface RevisionResponse {
   readonly error?: unknown;
   readonly revision?: unknown;
   readonly earliestMs?: unknown;
 }
 
 /** Rounds down to the second, the resolution of revisions' timestamps. */
-export function wholeSecond(dateMs: number): number {
+export function floorToSecond(dateMs: number): number {
   return dateMs - (dateMs % 1000);
 }
 
@@ -25,9 +25,12 @@ export function wholeSecond(dateMs: number): number {
  * Resolves `--revision` or `--at` to a revision; undefined if neither is given. For `--at`, prints the parsed time and its revision on
  * standard error.
  */
-export async function revisionOf(context: Context, { revision, at }: PastOptions): Promise<number | undefined> {
+export async function resolveRevision(
+  context: CommandContext,
+  { revision, at }: PointInTimeOptions,
+): Promise<number | undefined> {
   if (at === undefined) return revision;
-  const moment = momentOf(wholeSecond(at));
+  const moment = formatLocalTime(floorToSecond(at));
   const { errorTextOf, request } = await import('../connection/http.js');
   const response = await request(context, { method: 'GET', path: `/cluster/revision?at=${at}` });
   const { revision: found, earliestMs, error } = fieldsOf(response.body);
@@ -36,18 +39,21 @@ export async function revisionOf(context: Context, { revision, at }: PastOptions
     return found;
   }
   if (typeof earliestMs === 'number') {
-    throw new BeforeHistory(EXIT.failed, `the history does not reach ${moment}: it begins at ${momentOf(earliestMs)}`);
+    throw new BeforeHistoryFailure(
+      EXIT.failed,
+      `the history does not reach ${moment}: it begins at ${formatLocalTime(earliestMs)}`,
+    );
   }
-  if (error === 'forced') throw new BeforeHistory(EXIT.failed, errorTextOf(response));
+  if (error === 'forced') throw new BeforeHistoryFailure(EXIT.failed, errorTextOf(response));
   // Status 403 may also mean an older release, which requires root for every unknown route.
   const reason = [200, 403, 404].includes(response.status)
     ? `--at needs Quorate 0.6.0 or later, and this server does not report the times of revisions (${response.status === 403 ? errorTextOf(response) : `HTTP ${response.status}`})`
     : errorTextOf(response);
-  const Failure = error === 'wrong-clock' ? WrongClock : CliFailure;
+  const Failure = error === 'wrong-clock' ? WrongClockFailure : CliFailure;
   throw new Failure(EXIT.failed, response.status === 401 ? reason : `${reason}; use --revision`);
 }
 
-function fieldsOf(body: string): Response {
+function fieldsOf(body: string): RevisionResponse {
   try {
     return { ...JSON.parse(body) };
   } catch {

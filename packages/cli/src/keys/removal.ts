@@ -3,9 +3,9 @@ import { bytesOfArgument } from '../common/argument-bytes.js';
 import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
 import { withStore } from '../connection/client.js';
 import { type ClientFlags, contextOf } from '../connection/client-command.js';
-import { named } from './keys.js';
-import { revisionOf } from './past.js';
-import type { PastOptions } from './past-options.js';
+import { jsonField } from './keys.js';
+import { resolveRevision } from './past.js';
+import type { PointInTimeOptions } from './past-options.js';
 
 /** Deletes all keys with the prefix, in one revision. */
 export async function deletePrefix(io: CliIo, argument: string, options: ClientFlags): Promise<void> {
@@ -15,12 +15,12 @@ export async function deletePrefix(io: CliIo, argument: string, options: ClientF
   const { deleted, revision } = await withStore(io, options, (store) => store.kv.deleteRange({ prefix }));
   if (deleted === 0) throw new CliFailure(EXIT.notFound, 'no key has this prefix');
   const text = `deleted ${deleted} keys, which last existed at revision ${revision - 1}\n`;
-  print(io, options, { ...named('prefix', prefix), deleted, revision }, text);
+  print(io, options, { ...jsonField('prefix', prefix), deleted, revision }, text);
 }
 
 /** Discards the history before a revision, by default all of it. */
-export async function compact(io: CliIo, options: ClientFlags & PastOptions): Promise<void> {
-  const given = await revisionOf(contextOf(io, options), options);
+export async function compact(io: CliIo, options: ClientFlags & PointInTimeOptions): Promise<void> {
+  const given = await resolveRevision(contextOf(io, options), options);
   const revision = await withStore(io, options, async ({ kv }) => {
     const first = given ?? (await kv.range({ key: '\0', countOnly: true })).revision;
     await kv.compact(first);

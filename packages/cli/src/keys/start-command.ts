@@ -12,14 +12,14 @@ import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 
 const EXTENSIONS = ['.com', '.exe', '.bat', '.cmd'];
 /** The variable that carries the command line. cmd.exe expands variables once, so a `%` within this one stays text. */
-const LINE = '_QUORATE_COMMAND_LINE';
+const COMMAND_LINE_VARIABLE = '_QUORATE_COMMAND_LINE';
 
 export function startCommand(program: string, words: readonly string[], env: CliIo['env']): ChildProcess {
-  const file = operatingSystem().hasBatchFiles ? fileOf(program) : undefined;
+  const file = operatingSystem().hasBatchFiles ? findExecutable(program) : undefined;
   if (file === undefined || !/\.(?:bat|cmd)$/i.test(file)) return spawn(program, words, { stdio: 'inherit', env });
-  return spawn(windowsProgram('cmd'), [`/d /v:off /s /c "%${LINE}%"`], {
+  return spawn(windowsProgram('cmd'), [`/d /v:off /s /c "%${COMMAND_LINE_VARIABLE}%"`], {
     stdio: 'inherit',
-    env: { ...env, [LINE]: batchLine([file, ...words]) },
+    env: { ...env, [COMMAND_LINE_VARIABLE]: batchLine([file, ...words]) },
     windowsVerbatimArguments: true,
   });
 }
@@ -33,17 +33,17 @@ export function batchLine(words: readonly string[]): string {
   if (words.some((word) => /[\r\n]/.test(word))) {
     throw new CliFailure(EXIT.usage, 'an argument of a batch file cannot contain a line break');
   }
-  return words.map(quoted).join(' ');
+  return words.map(quoteForCmd).join(' ');
 }
 
-function quoted(word: string): string {
+function quoteForCmd(word: string): string {
   if (/^[\w./:\\-]+$/.test(word)) return word;
   // Backslashes before a quote would escape it.
   return `"${word.replaceAll(/\\+(?="|$)/g, '$&$&').replaceAll('"', '""')}"`;
 }
 
 /** Finds the file that Windows would run for this name. */
-function fileOf(program: string): string | undefined {
+function findExecutable(program: string): string | undefined {
   const searched = path.basename(program) === program ? (process.env['PATH'] ?? '').split(path.delimiter) : [];
   const endings = EXTENSIONS.includes(path.extname(program).toLowerCase()) ? [''] : EXTENSIONS;
   return ['.', ...searched]

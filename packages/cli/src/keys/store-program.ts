@@ -1,18 +1,18 @@
 /** Defines the options and help text for the commands in listing.ts, import.ts, removal.ts, holding.ts and transaction.ts. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { CliIo } from '../common/io.js';
-import { type ClientFlags, clientCommand, examples, parseDuration } from '../connection/client-command.js';
-import type { ElectOptions, HoldFlags } from './holding.js';
+import { addExamples, type ClientFlags, clientCommand, parseDuration } from '../connection/client-command.js';
+import type { ElectOptions, LockFlags } from './holding.js';
 import type { ListOptions, WatchCommandOptions } from './listing.js';
-import { addPastOptions, type PastOptions } from './past-options.js';
+import { addPointInTimeOptions, type PointInTimeOptions } from './past-options.js';
 import type { TxnOptions } from './transaction.js';
 
-type Exit = (code: number) => void;
+type SetExitCode = (code: number) => void;
 
-export function addStoreCommands(program: Command, io: CliIo, exit: Exit): void {
+export function addStoreCommands(program: Command, io: CliIo, exit: SetExitCode): void {
   addListing(program, io);
   addCompact(program, io);
-  addHolding(program, io, exit);
+  addLockCommands(program, io, exit);
   addTxn(program, io, exit);
   addCompletion(program, io);
 }
@@ -24,8 +24,8 @@ function addListing(program: Command, io: CliIo): void {
       const listing = await import('./listing.js');
       await listing.list(io, prefix, options);
     });
-  addPastOptions(list, 'read the state');
-  examples(list, 'quorate ls', 'quorate ls users/', 'quorate ls users/ --at "10m ago"');
+  addPointInTimeOptions(list, 'read the state');
+  addExamples(list, 'quorate ls', 'quorate ls users/', 'quorate ls users/ --at "10m ago"');
   const watch = clientCommand(program, 'watch', 'Print the changes of a key, until Ctrl-C.')
     .argument('<key>')
     .option('--prefix', 'all keys that begin with it')
@@ -34,15 +34,15 @@ function addListing(program: Command, io: CliIo): void {
       const listing = await import('./listing.js');
       await listing.watch(io, key, options);
     });
-  examples(watch, 'quorate watch colour', 'quorate watch --prefix users/ --json');
+  addExamples(watch, 'quorate watch colour', 'quorate watch --prefix users/ --json');
   const exported = clientCommand(program, 'export', 'Print keys and values as lines of JSON, all of one revision.')
     .argument('[prefix]', 'beginning of the keys', '')
     .action(async (prefix: string, options: ListOptions) => {
       const listing = await import('./listing.js');
       await listing.exportKeys(io, prefix, options);
     });
-  addPastOptions(exported, 'read the state');
-  examples(exported, 'quorate export > everything.jsonl', 'quorate export users/ | gzip > users.jsonl.gz');
+  addPointInTimeOptions(exported, 'read the state');
+  addExamples(exported, 'quorate export > everything.jsonl', 'quorate export users/ | gzip > users.jsonl.gz');
   exported.addHelpText(
     'after',
     '\nA key that expires has "ttlMs": its remaining time, rounded up to seconds and counted from the import.\nA key of a granted or shared lease also has "lease".',
@@ -53,7 +53,7 @@ function addListing(program: Command, io: CliIo): void {
       const { importKeys } = await import('./import.js');
       await importKeys(io, file, options);
     });
-  examples(
+  addExamples(
     imported,
     'quorate import everything.jsonl',
     'quorate export -e old:2379 | quorate import -e new:2379',
@@ -71,12 +71,12 @@ function addCompact(program: Command, io: CliIo): void {
     program,
     'compact',
     'Discard the history, to free its memory. Current values are kept.',
-  ).action(async (options: ClientFlags & PastOptions) => {
+  ).action(async (options: ClientFlags & PointInTimeOptions) => {
     const { compact } = await import('./removal.js');
     await compact(io, options);
   });
-  addPastOptions(command, 'keep the history from the state');
-  examples(command, 'quorate compact', 'quorate compact --at "10m ago"');
+  addPointInTimeOptions(command, 'keep the history from the state');
+  addExamples(command, 'quorate compact', 'quorate compact --at "10m ago"');
   command.addHelpText(
     'after',
     '\nAfterwards only a backup can undo earlier changes, and watches that are behind fail.',
@@ -99,7 +99,7 @@ When the lock is lost or quorate is stopped, all processes of the command get SI
 If quorate itself gets SIGKILL or crashes, the command goes on beside the next holder.
 Processes that a finished command leaves in the background go on without the lock.`;
 
-function addHolding(program: Command, io: CliIo, exit: Exit): void {
+function addLockCommands(program: Command, io: CliIo, exit: SetExitCode): void {
   const lock = clientCommand(
     program,
     'lock',
@@ -109,11 +109,11 @@ function addHolding(program: Command, io: CliIo, exit: Exit): void {
     .argument('[command...]', 'command and its arguments, after --')
     .addOption(ttlOption())
     .option('--wait <duration>', 'longest time to wait for others (default: no limit)', (value) => parseDuration(value))
-    .action(async (name: string, command: readonly string[], options: HoldFlags) => {
-      const holding = await import('./holding.js');
-      exit(await holding.lock(io, name, command, options));
+    .action(async (name: string, command: readonly string[], options: LockFlags) => {
+      const lockCommands = await import('./holding.js');
+      exit(await lockCommands.lock(io, name, command, options));
     });
-  examples(lock, 'quorate lock nightly-report -- ./report.sh --all', 'quorate lock --wait 0s deploy -- make deploy');
+  addExamples(lock, 'quorate lock nightly-report -- ./report.sh --all', 'quorate lock --wait 0s deploy -- make deploy');
   lock.addHelpText(
     'after',
     "\nThe exit code is that of the command. etcdctl and programs with etcd's package `concurrency` share the lock.",
@@ -129,10 +129,10 @@ function addHolding(program: Command, io: CliIo, exit: Exit): void {
     .option('--as <name>', 'name by which others see this process (default: host and process id)')
     .option('--listen', 'print who leads, and each change')
     .action(async (name: string, command: readonly string[], options: ElectOptions) => {
-      const holding = await import('./holding.js');
-      exit(await holding.elect(io, name, command, options));
+      const lockCommands = await import('./holding.js');
+      exit(await lockCommands.elect(io, name, command, options));
     });
-  examples(elect, 'quorate elect scheduler -- ./scheduler.sh', 'quorate elect --listen scheduler');
+  addExamples(elect, 'quorate elect scheduler -- ./scheduler.sh', 'quorate elect --listen scheduler');
   for (const command of [lock, elect]) command.addHelpText('after', PROCESSES_HELP);
 }
 
@@ -143,7 +143,7 @@ function listOption(flags: string, description: string): Option {
     .default([], 'none');
 }
 
-function addTxn(program: Command, io: CliIo, exit: Exit): void {
+function addTxn(program: Command, io: CliIo, exit: SetExitCode): void {
   const txn = clientCommand(program, 'txn', 'Change several keys at once, if conditions are true.')
     .addOption(listOption('--if <condition>', 'such as "key = value"; may be repeated'))
     .addOption(listOption('--then <operation>', 'runs if all conditions are true; may be repeated'))
@@ -152,7 +152,7 @@ function addTxn(program: Command, io: CliIo, exit: Exit): void {
       const transaction = await import('./transaction.js');
       exit(await transaction.txn(io, options));
     });
-  examples(
+  addExamples(
     txn,
     'quorate txn --if "colour = blue" --then "put colour green" --else "get colour"',
     'quorate txn --if "absent owner" --then "put owner me" --then "put since today"',
@@ -180,5 +180,5 @@ function addCompletion(program: Command, io: CliIo): void {
       if (known === undefined) self.error(`error: unknown shell '${shell}': there are ${SHELLS.join(', ')}`);
       io.out(completionFor(program, known));
     });
-  examples(completion, 'source <(quorate completion bash)', 'quorate completion fish | source');
+  addExamples(completion, 'source <(quorate completion bash)', 'quorate completion fish | source');
 }

@@ -4,8 +4,8 @@ import { printable } from '@quorate/server/common';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { withStore } from '../connection/client.js';
 import type { ClientFlags } from '../connection/client-command.js';
-import { etcdctlCondition, etcdctlOperation, isOfEtcdctl } from './etcdctl-txn.js';
-import { named } from './keys.js';
+import { etcdctlCondition, etcdctlOperation, isEtcdctlSyntax } from './etcdctl-txn.js';
+import { jsonField } from './keys.js';
 
 export interface TxnOptions extends ClientFlags {
   readonly if: readonly string[];
@@ -17,7 +17,7 @@ const CONDITION = /^(?:(exists|absent) ([^]+)|(?:(version|created|changed) )?([^
 
 /** Reads `key = value`, `version key > 3`, `exists key` and the like. */
 export function conditionOf(text: string): Condition {
-  if (isOfEtcdctl(text)) return etcdctlCondition(text);
+  if (isEtcdctlSyntax(text)) return etcdctlCondition(text);
   const [, presence, only = '', target, key = '', comparison, operand = ''] = CONDITION.exec(text) ?? [];
   if (presence !== undefined) return presence === 'exists' ? when.exists(only) : when.absent(only);
   if (comparison !== '=' && comparison !== '!=' && comparison !== '<' && comparison !== '>') {
@@ -52,7 +52,7 @@ export function operationOf(text: string): Operation {
 export async function txn(io: CliIo, options: TxnOptions): Promise<number> {
   const conditions = options.if.map(conditionOf);
   // Quotes are part of a value, unless the transaction was written for etcdctl.
-  const isQuoted = options.if.some(isOfEtcdctl);
+  const isQuoted = options.if.some(isEtcdctlSyntax);
   const read = (text: string): Operation => (isQuoted ? etcdctlOperation(text) : undefined) ?? operationOf(text);
   const [success, failure] = [options.then.map(read), options.else.map(read)];
   if (success.length + failure.length === 0) throw new CliFailure(EXIT.usage, 'a transaction needs --then or --else');
@@ -71,9 +71,9 @@ export async function txn(io: CliIo, options: TxnOptions): Promise<number> {
 
 function fieldsOf(result: OperationResult): unknown {
   if (result.kind === 'delete') return { deleted: result.deleted };
-  if (result.kind === 'put') return result.value === undefined ? {} : named('value', result.value);
+  if (result.kind === 'put') return result.value === undefined ? {} : jsonField('value', result.value);
   const [found] = result.kind === 'range' ? result.keyValues : [];
-  return found === undefined ? {} : { ...named('key', found.key), ...named('value', found.value) };
+  return found === undefined ? {} : { ...jsonField('key', found.key), ...jsonField('value', found.value) };
 }
 
 function lineOf(result: OperationResult): string {

@@ -18,7 +18,7 @@ const OPERATIONS_MAX = 120;
 /** Maximum size of a batch, below etcd's default limit of 1.5 MiB. A change that exceeds this size gets its own transaction. */
 const BYTES_MAX = 1024 * 1024;
 /** Bytes reserved in each request for the progress marker and its condition. */
-const MARK_BYTES_MAX = 1024;
+const MARKER_BYTES_MAX = 1024;
 const REQUEST_BYTES_MAX = 1.5 * 1024 * 1024;
 
 export interface CopiedChange {
@@ -63,12 +63,13 @@ export class CopyBatch {
   async add(change: CopiedChange): Promise<void> {
     const { key, operation, bytes, revision, isOrdered } = change;
     const name = key.toString('latin1');
-    const isApart = (isOrdered || this.#isOrdered) && revision !== this.#lastRevision;
-    const isAlone = operation.requestPut !== undefined && bytes > REQUEST_BYTES_MAX - MARK_BYTES_MAX;
-    if (!this.isEmpty && (isAlone || !this.#packer.fits(change) || isApart || this.#keys.has(name))) await this.flush();
-    if (isAlone && operation.requestPut !== undefined) {
-      await this.#target.applyAlone(operation.requestPut).catch((error: unknown) => {
-        throw isTooLarge(error) ? tooLarge(key, bytes, error) : error;
+    const needsOwnRevision = (isOrdered || this.#isOrdered) && revision !== this.#lastRevision;
+    const needsOwnRequest = operation.requestPut !== undefined && bytes > REQUEST_BYTES_MAX - MARKER_BYTES_MAX;
+    if (!this.isEmpty && (needsOwnRequest || !this.#packer.fits(change) || needsOwnRevision || this.#keys.has(name)))
+      await this.flush();
+    if (needsOwnRequest && operation.requestPut !== undefined) {
+      await this.#target.applyLargePut(operation.requestPut).catch((error: unknown) => {
+        throw isTooLarge(error) ? tooLargeError(key, bytes, error) : error;
       });
       return;
     }
@@ -98,7 +99,7 @@ function isTooLarge(error: unknown): boolean {
   return error instanceof ClientError && error.code === 'request-too-large';
 }
 
-function tooLarge(key: Buffer, bytes: number, cause: unknown): MigrationFailure {
+function tooLargeError(key: Buffer, bytes: number, cause: unknown): MigrationFailure {
   return new MigrationFailure(
     `the key ${printable(key.toString())} has ${bytes} bytes with its value, and the target refuses so large a request ` +
       `(Quorate takes at most ${REQUEST_BYTES_MAX}): shrink or delete it at the source, and run the migration again`,

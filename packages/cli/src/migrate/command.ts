@@ -12,19 +12,19 @@ import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { type ProgressLine, type ProgressStep, withProgress } from '../common/progress.js';
 import { onStopSignals } from '../common/signals.js';
 import { clientFailure, settingsOf } from '../connection/client.js';
-import type { Reach } from '../connection/client-command.js';
+import type { ConnectionSettings } from '../connection/client-command.js';
 import { DEFAULT_TIMEOUT_MS } from '../connection/endpoints.js';
 import { errorTextOf, request } from '../connection/http.js';
 import { MigrationFailure } from './failure.js';
-import { type Grants, grantsOf, revokeOutdated, surplusOf } from './grants.js';
+import { type Grants, grantsOf, revokeOutdated, targetOnlyGrants } from './grants.js';
 import { Migration, type MigrationOptions, type MigrationProgress } from './migration.js';
 import type { TargetReplacement } from './replacement.js';
-import { MARK_KEY, persistently } from './target.js';
+import { PROGRESS_MARKER_KEY, withRetries } from './target.js';
 import { copyUsers } from './users.js';
 
 export interface MigrateOptions {
-  readonly from: Reach;
-  readonly to: Reach;
+  readonly from: ConnectionSettings;
+  readonly to: ConnectionSettings;
   /** Output file for the generated passwords. If undefined, users and roles are not copied. */
   readonly usersFile?: string | undefined;
   readonly untilSynced: boolean;
@@ -35,7 +35,7 @@ export interface MigrateOptions {
   readonly json: boolean;
 }
 
-const REPORT_MS = 1_000;
+const REPORT_INTERVAL_MS = 1_000;
 const STEPS: Readonly<Record<MigrationProgress['phase'], ProgressStep>> = {
   copy: { label: 'copying', unit: 'keys' },
   follow: { label: 'following', unit: 'changes' },
@@ -45,10 +45,10 @@ const STEPS: Readonly<Record<MigrationProgress['phase'], ProgressStep>> = {
  * Number of HTTP failures, while gRPC works, after which the target is assumed to have no HTTP API. Fewer could be caused by a restart
  * between the two requests.
  */
-const SILENCES_MAX = 3;
+const HTTP_FAILURES_MAX = 3;
 /** HTTP statuses with which the target refuses to raise its revision for lack of permission. */
-const DENIALS: ReadonlySet<number> = new Set([401, 403]);
-const RESTART =
+const DENIED_STATUSES: ReadonlySet<number> = new Set([401, 403]);
+const RESTART_CLIENTS_ADVICE =
   'restart all clients of the source, or their watches may wait for ever and a stale compare-and-set may succeed';
 
 export async function migrate(io: CliIo, options: MigrateOptions): Promise<void> {
@@ -64,21 +64,21 @@ export async function migrate(io: CliIo, options: MigrateOptions): Promise<void>
   });
   if (!settings.untilSynced) io.err('copying, then following changes; an interrupt (Ctrl-C) cuts over\n');
   try {
-    const users = usersFile === undefined ? {} : userSteps(io, source, target, usersFile);
+    const users = usersFile === undefined ? {} : userCopyHooks(io, source, target, usersFile);
     const onReplace = ({ deleted, targetKeys }: TargetReplacement): void =>
       io.err(`deletes ${deleted} of the target's ${targetKeys} keys, and overwrites the others\n`);
-    const raise = raiser(target, { ...to, timeoutMs: DEFAULT_TIMEOUT_MS });
+    const raise = createRevisionRaiser(target, { ...to, timeoutMs: DEFAULT_TIMEOUT_MS });
     const raiseRevision = async (above: number): Promise<boolean> => {
       const obstacle = await raise(above);
       if (obstacle === undefined) return true;
       const problem = `the target's revision cannot be raised above the source's (${obstacle})`;
       if (!allowLowerRevisions)
-        throw new MigrationFailure(`${problem}: --allow-lower-revisions copies anyway; then ${RESTART}`);
-      io.err(`${problem}: ${RESTART}\n`);
+        throw new MigrationFailure(`${problem}: --allow-lower-revisions copies anyway; then ${RESTART_CLIENTS_ADVICE}`);
+      io.err(`${problem}: ${RESTART_CLIENTS_ADVICE}\n`);
       return false;
     };
     const result = await withProgress(io, { label: 'listing the keys' }, (display) => {
-      const onProgress = display.isShown ? displayOn(display) : reporter(io);
+      const onProgress = display.isShown ? terminalProgress(display) : logProgress(io);
       const callbacks = { ...users, onProgress, onReplace, raiseRevision };
       return Migration.run({ source, target, cutOver: cutOver.signal, ...callbacks, ...settings });
     });
@@ -101,22 +101,22 @@ export async function migrate(io: CliIo, options: MigrateOptions): Promise<void>
 }
 
 /** A watch reports no change of users and roles, so they are copied again at the cut-over. The first copy makes a wrong login fail early. */
-function userSteps(
+function userCopyHooks(
   io: CliIo,
   source: Client,
   target: Client,
   file: string,
 ): Pick<MigrationOptions, 'onAccepted' | 'onVerified'> {
-  let own: Grants = new Map();
+  let preexisting: Grants = new Map();
   return {
     onAccepted: async () => {
-      own = await grantsOf(target);
+      preexisting = await grantsOf(target);
       await migrateUsers(io, source, target, file);
     },
     onVerified: async () => {
-      await revokeOutdated(source, target, own);
+      await revokeOutdated(source, target, preexisting);
       await migrateUsers(io, source, target, file);
-      for (const grant of await surplusOf(source, target)) {
+      for (const grant of await targetOnlyGrants(source, target)) {
         io.err(`warning: only the target has the ${printable(grant)}: remove it unless it is meant to stay\n`);
       }
     },
@@ -124,7 +124,7 @@ function userSteps(
 }
 
 async function migrateUsers(io: CliIo, source: Client, target: Client, file: string): Promise<void> {
-  const keep = (text: string): void => {
+  const appendToFile = (text: string): void => {
     try {
       appendFileSync(file, text, { mode: 0o600 });
     } catch (cause) {
@@ -133,8 +133,8 @@ async function migrateUsers(io: CliIo, source: Client, target: Client, file: str
     }
   };
   // Check that the password file is writable before adding any user, so that no generated password is lost.
-  keep('');
-  const copied = await copyUsers(source, target, (user, password) => keep(`${user}:${password}\n`));
+  appendToFile('');
+  const copied = await copyUsers(source, target, (user, password) => appendToFile(`${user}:${password}\n`));
   const { added, withoutPassword, roles, isEnabled } = copied;
   const where = added.length === withoutPassword.length ? '' : `; the new passwords are in ${file}`;
   io.err(`copied ${roles} roles and ${added.length} new users${where}\n`);
@@ -147,16 +147,19 @@ async function migrateUsers(io: CliIo, source: Client, target: Client, file: str
 }
 
 /** Returns a function that raises the target's revision. The function resolves with the reason why it cannot, or with undefined. */
-function raiser(target: Client, reach: Reach): (above: number) => Promise<string | undefined> {
+function createRevisionRaiser(
+  target: Client,
+  connection: ConnectionSettings,
+): (above: number) => Promise<string | undefined> {
   let hasHttp = false;
-  let silences = 0;
+  let httpFailures = 0;
   const triesNext = (status: number): boolean => {
     hasHttp = true;
     return status >= 500 || status === 429;
   };
-  const ask = async (above: number): Promise<ClientResponse | undefined> => {
+  const requestRaise = async (above: number): Promise<ClientResponse | undefined> => {
     try {
-      return await request(reach, {
+      return await request(connection, {
         method: 'POST',
         path: '/cluster/raise-revision',
         body: { above },
@@ -164,30 +167,31 @@ function raiser(target: Client, reach: Reach): (above: number) => Promise<string
         triesNext,
       });
     } catch (error) {
-      if (!hasHttp && (await target.maintenance.status().catch(() => undefined)) !== undefined) silences += 1;
-      if (hasHttp || silences < SILENCES_MAX) throw error;
+      if (!hasHttp && (await target.maintenance.status().catch(() => undefined)) !== undefined) httpFailures += 1;
+      if (hasHttp || httpFailures < HTTP_FAILURES_MAX) throw error;
       return undefined;
     }
   };
   return async (above) => {
-    const answer = await persistently(
-      () => ask(above),
+    const response = await withRetries(
+      () => requestRaise(above),
       (error) => error instanceof CliFailure && error.exitCode === EXIT.unavailable,
     ).catch((error: unknown) => {
       if (error instanceof CliFailure) return error;
       throw error;
     });
-    if (answer === undefined) return 'it has no HTTP API';
-    if (answer instanceof CliFailure) return answer.message;
-    if (DENIALS.has(answer.status)) return `${errorTextOf(answer)}; it needs a --to-user who has the role root`;
-    if (answer.status !== 200) return errorTextOf(answer);
+    if (response === undefined) return 'it has no HTTP API';
+    if (response instanceof CliFailure) return response.message;
+    if (DENIED_STATUSES.has(response.status))
+      return `${errorTextOf(response)}; it needs a --to-user who has the role root`;
+    if (response.status !== 200) return errorTextOf(response);
     // A proxy may send HTTP and gRPC to different servers.
-    const { revision } = await persistently(() => target.kv.range({ key: MARK_KEY, countOnly: true }));
+    const { revision } = await withRetries(() => target.kv.range({ key: PROGRESS_MARKER_KEY, countOnly: true }));
     return revision > above ? undefined : 'its HTTP API accepted the request without effect';
   };
 }
 
-function displayOn(display: ProgressLine): (progress: MigrationProgress) => void {
+function terminalProgress(display: ProgressLine): (progress: MigrationProgress) => void {
   let shown: MigrationProgress['phase'] | undefined;
   let changesBefore = 0;
   let changesSoFar = 0;
@@ -205,12 +209,12 @@ function displayOn(display: ProgressLine): (progress: MigrationProgress) => void
 }
 
 /** Prints progress as one log line every REPORT_INTERVAL_MS. Used without a terminal. */
-function reporter(io: CliIo): (progress: MigrationProgress) => void {
-  let saidMs = -Infinity;
+function logProgress(io: CliIo): (progress: MigrationProgress) => void {
+  let reportedAtMs = -Infinity;
   return ({ phase, revision, sourceRevision, changes, keysLeft, leases }) => {
     const nowMs = performance.now();
-    if (phase !== 'verify' && nowMs - saidMs < REPORT_MS) return;
-    saidMs = nowMs;
+    if (phase !== 'verify' && nowMs - reportedAtMs < REPORT_INTERVAL_MS) return;
+    reportedAtMs = nowMs;
     const lag = phase === 'copy' ? `${keysLeft} keys left` : `lag ${Math.max(0, sourceRevision - revision)} revisions`;
     io.err(`${phase}: ${changes} changes, ${leases} leases, revision ${revision} of ${sourceRevision}, ${lag}\n`);
   };

@@ -27,8 +27,8 @@ export class TargetDifference {
   readonly #copiedRevision: number;
   readonly #isRaised: boolean;
   readonly #target: Map<string, TargetKey>;
-  readonly #leased: SourceKey[] = [];
-  readonly #others: SourceKey[] = [];
+  readonly #leasedKeys: SourceKey[] = [];
+  readonly #unleasedKeys: SourceKey[] = [];
 
   /**
    * `target` holds the target cluster's keys by name. An earlier run has already copied the source's changes up to `copiedRevision`.
@@ -44,12 +44,12 @@ export class TargetDifference {
   /** Adds one of the source cluster's keys to the comparison. */
   add(key: SourceKey): void {
     if (key.lease !== 0n) {
-      this.#leased.push(key);
+      this.#leasedKeys.push(key);
       return;
     }
     const found = this.#target.get(key.name);
     this.#target.delete(key.name);
-    if (!this.#isCopied(key, found)) this.#others.push(key);
+    if (!this.#isCopied(key, found)) this.#unleasedKeys.push(key);
   }
 
   /**
@@ -60,9 +60,9 @@ export class TargetDifference {
     const leased: SourceKey[] = [];
     let last = { source: 0, target: 0 };
     let isInOrder = true;
-    for (const key of this.#leased.toSorted((a, b) => a.createRevision - b.createRevision)) {
+    for (const key of this.#leasedKeys.toSorted((a, b) => a.createRevision - b.createRevision)) {
       const found = this.#target.get(key.name);
-      isInOrder &&= found !== undefined && follows(key, found, last);
+      isInOrder &&= found !== undefined && isCreatedInOrder(key, found, last);
       if (!isInOrder || found === undefined) {
         // This key is missing from the target cluster or out of order, so it must be recreated. Leave it in the #target map: the caller
         // first deletes all keys left in that map from the target cluster.
@@ -73,7 +73,7 @@ export class TargetDifference {
       this.#target.delete(key.name);
       if (!this.#isCopied(key, found)) leased.push(key);
     }
-    const others = this.#others.toSorted((a, b) => a.modRevision - b.modRevision);
+    const others = this.#unleasedKeys.toSorted((a, b) => a.modRevision - b.modRevision);
     return { deleted: this.#target.keys(), leased, others };
   }
 
@@ -87,7 +87,7 @@ export class TargetDifference {
  * Whether `key` is in the right order in the target, that is, created after the preceding leased key. `last` holds the preceding key's
  * creation revision in each cluster. The two keys may share a creation revision in the target only if they also share one in the source.
  */
-function follows(
+function isCreatedInOrder(
   key: SourceKey,
   found: TargetKey,
   last: { readonly source: number; readonly target: number },

@@ -31,15 +31,15 @@ export async function grantsOf(client: Client): Promise<Grants> {
 }
 
 /** Revokes the target's grants that the source no longer has, except the `preexisting` ones from before the migration. */
-export async function revokeOutdated(source: Client, target: Client, own: Grants): Promise<void> {
+export async function revokeOutdated(source: Client, target: Client, preexisting: Grants): Promise<void> {
   const wanted = await grantsOf(source);
   for (const [grant, remove] of [...(await grantsOf(target))].toReversed()) {
-    if (!own.has(grant) && !wanted.has(grant)) await remove();
+    if (!preexisting.has(grant) && !wanted.has(grant)) await remove();
   }
 }
 
 /** Describes the grants that only the target has. */
-export async function surplusOf(source: Client, target: Client): Promise<readonly string[]> {
+export async function targetOnlyGrants(source: Client, target: Client): Promise<readonly string[]> {
   const wanted = await grantsOf(source);
   return [...(await grantsOf(target)).keys()].filter((grant) => !wanted.has(grant));
 }

@@ -9,27 +9,27 @@
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { type Client, ClientError } from '@quorate/client';
-import { persistently } from './target.js';
+import { withRetries } from './target.js';
 
-const LOOK_MIN_MS = 500;
+const POLL_INTERVAL_MIN_MS = 500;
 /** Number of times per TTL that a lease is polled at the source. */
-const LOOKS_PER_TTL = 6;
-const AT_ONCE_MAX = 16;
+const POLLS_PER_TTL = 6;
+const CONCURRENCY_MAX = 16;
 
-interface Mirrored {
+interface MirroredLease {
   readonly id: bigint;
   grantedMs: number;
   /** Time at which the lease will expire in the target unless it is renewed. */
-  endsMs: number;
-  lookMs: number;
+  expiresAtMs: number;
+  nextPollAtMs: number;
 }
 
 export class LeaseMirror {
   readonly #source: Client;
   readonly #target: Client;
-  readonly #leases = new Map<bigint, Mirrored>();
+  readonly #leases = new Map<bigint, MirroredLease>();
   /** Whether a lease and its keys have disappeared from the target while the lease still exists in the source. */
-  #hasLost = false;
+  #hasLostLease = false;
 
   constructor(source: Client, target: Client) {
     this.#source = source;
@@ -44,9 +44,9 @@ export class LeaseMirror {
    * Returns whether the target has lost a lease since the last call, and clears that flag. After a loss, the caller must compare the
    * source's and the target's keys again.
    */
-  takeLoss(): boolean {
-    const hasLost = this.#hasLost;
-    this.#hasLost = false;
+  takeLostLeaseFlag(): boolean {
+    const hasLost = this.#hasLostLease;
+    this.#hasLostLease = false;
     return hasLost;
   }
 
@@ -63,12 +63,12 @@ export class LeaseMirror {
    * Returns a map from each leased key in the source (as a latin1 string) to its lease id. This takes one query per lease. A single
    * keys-only range would not do, because etcd 3.7 and later omit the leases from its response.
    */
-  async attachments(): Promise<ReadonlyMap<string, bigint>> {
-    const ids = await persistently(() => this.#source.leases.list());
+  async leasesByKey(): Promise<ReadonlyMap<string, bigint>> {
+    const ids = await withRetries(() => this.#source.leases.list());
     const attached = new Map<string, bigint>();
-    await inTurns(
+    await runInBatches(
       ids.map((id) => async () => {
-        const { keys } = await persistently(() => this.#source.leases.timeToLive(id, { keys: true }));
+        const { keys } = await withRetries(() => this.#source.leases.timeToLive(id, { keys: true }));
         for (const key of keys) attached.set(key.toString('latin1'), id);
       }),
     );
@@ -84,12 +84,14 @@ export class LeaseMirror {
    * Copies the source's new leases to the target, including leases without keys. Also checks each known lease whose polling interval has
    * passed, or every one with `isFinal`, and repeats its renewals in the target.
    */
-  async look(isFinal: boolean = false): Promise<void> {
-    const ids = await persistently(() => this.#source.leases.list());
+  async poll(isFinal: boolean = false): Promise<void> {
+    const ids = await withRetries(() => this.#source.leases.list());
     const dueMs = isFinal ? Infinity : performance.now();
-    await inTurns([
+    await runInBatches([
       ...ids.filter((id) => !this.#leases.has(id)).map((id) => () => this.#copy(id).then(() => undefined)),
-      ...[...this.#leases.values()].filter(({ lookMs }) => lookMs <= dueMs).map((one) => () => this.#follow(one)),
+      ...[...this.#leases.values()]
+        .filter(({ nextPollAtMs: lookMs }) => lookMs <= dueMs)
+        .map((one) => () => this.#mirrorRenewal(one)),
     ]);
   }
 
@@ -97,26 +99,26 @@ export class LeaseMirror {
    * Polls the leases while `work` runs, so that none expires in the target during a long step. Then checks every lease once more, because
    * no later poll would copy the source's latest renewals.
    */
-  async during<T>(work: Promise<T>): Promise<T> {
+  async pollDuring<T>(work: Promise<T>): Promise<T> {
     const ended = Promise.allSettled([work]).then(() => true);
     for (let hasEnded = false; !hasEnded; ) {
-      hasEnded = await Promise.race([ended, delay(LOOK_MIN_MS, false, { ref: false })]);
-      await this.look(hasEnded);
+      hasEnded = await Promise.race([ended, delay(POLL_INTERVAL_MIN_MS, false, { ref: false })]);
+      await this.poll(hasEnded);
     }
     return work;
   }
 
   /** Copies a lease to the target. Returns false if the source no longer has it. */
   async #copy(id: bigint): Promise<boolean> {
-    const { remainingSeconds, grantedSeconds } = await persistently(() => this.#source.leases.timeToLive(id));
+    const { remainingSeconds, grantedSeconds } = await withRetries(() => this.#source.leases.timeToLive(id));
     if (remainingSeconds < 0) return false;
     const { ttlSeconds, renewedMs } = await this.#grant(id, grantedSeconds);
     const grantedMs = ttlSeconds * 1000;
     this.#leases.set(id, {
       id,
       grantedMs,
-      endsMs: renewedMs + grantedMs,
-      lookMs: performance.now() + pauseMs(grantedMs),
+      expiresAtMs: renewedMs + grantedMs,
+      nextPollAtMs: performance.now() + pollIntervalMs(grantedMs),
     });
     return true;
   }
@@ -124,45 +126,45 @@ export class LeaseMirror {
   async #grant(id: bigint, ttl: number): Promise<{ readonly ttlSeconds: number; readonly renewedMs: number }> {
     const renewedMs = performance.now();
     try {
-      const lease = await persistently(() => this.#target.leases.grant(ttl, { id, keepAlive: false }));
+      const lease = await withRetries(() => this.#target.leases.grant(ttl, { id, keepAlive: false }));
       return { ttlSeconds: lease.ttlSeconds, renewedMs };
     } catch (error) {
       if (!(error instanceof ClientError) || error.etcdName !== 'LeaseExists') throw error;
     }
     // The lease already exists in the target, so renew it instead. Either an earlier migration run created the lease, or this run did and
     // the response was lost.
-    const ttlSeconds = await persistently(() => this.#target.leases.keepAliveOnce(id));
+    const ttlSeconds = await withRetries(() => this.#target.leases.keepAliveOnce(id));
     return ttlSeconds > 0 ? { ttlSeconds, renewedMs } : this.#grant(id, ttl);
   }
 
-  async #follow(lease: Mirrored): Promise<void> {
+  async #mirrorRenewal(lease: MirroredLease): Promise<void> {
     const { id } = lease;
     const askedMs = performance.now();
-    lease.lookMs = askedMs + pauseMs(lease.grantedMs);
-    const { remainingSeconds } = await persistently(() => this.#source.leases.timeToLive(id));
+    lease.nextPollAtMs = askedMs + pollIntervalMs(lease.grantedMs);
+    const { remainingSeconds } = await withRetries(() => this.#source.leases.timeToLive(id));
     if (remainingSeconds < 0) {
       this.#leases.delete(id);
       return;
     }
     // Add one second, because the source rounds the remaining TTL down.
     const sourceEndsMs = performance.now() + (remainingSeconds + 1) * 1000;
-    if (sourceEndsMs <= lease.endsMs) return;
-    const ttlSeconds = await persistently(() => this.#target.leases.keepAliveOnce(id));
+    if (sourceEndsMs <= lease.expiresAtMs) return;
+    const ttlSeconds = await withRetries(() => this.#target.leases.keepAliveOnce(id));
     if (ttlSeconds > 0) {
-      lease.endsMs = askedMs + ttlSeconds * 1000;
+      lease.expiresAtMs = askedMs + ttlSeconds * 1000;
       return;
     }
     this.#leases.delete(id);
-    this.#hasLost = true;
+    this.#hasLostLease = true;
   }
 }
 
-async function inTurns(work: readonly (() => Promise<void>)[]): Promise<void> {
-  for (let from = 0; from < work.length; from += AT_ONCE_MAX) {
-    await Promise.all(work.slice(from, from + AT_ONCE_MAX).map((step) => step()));
+async function runInBatches(work: readonly (() => Promise<void>)[]): Promise<void> {
+  for (let from = 0; from < work.length; from += CONCURRENCY_MAX) {
+    await Promise.all(work.slice(from, from + CONCURRENCY_MAX).map((step) => step()));
   }
 }
 
-function pauseMs(grantedMs: number): number {
-  return Math.max(LOOK_MIN_MS, grantedMs / LOOKS_PER_TTL);
+function pollIntervalMs(grantedMs: number): number {
+  return Math.max(POLL_INTERVAL_MIN_MS, grantedMs / POLLS_PER_TTL);
 }

@@ -17,7 +17,7 @@
  * resynchronizes this way if the source compacts unread revisions or the target loses a lease.
  */
 import { setTimeout as delay } from 'node:timers/promises';
-import { patient } from '@quorate/api/common';
+import { withIdleTimeout } from '@quorate/api/common';
 import { groupPrefixOf, sequenceOf } from '@quorate/api/internal';
 import { type Client, ClientError, type KeyValue, op, type WatchBatch, type WatchEvent } from '@quorate/client';
 import { CopyBatch } from './batch.js';
@@ -25,8 +25,8 @@ import { type SourceKey, TargetDifference, type TargetKey } from './difference.j
 import { MigrationFailure } from './failure.js';
 import { LeaseMirror } from './lease-mirror.js';
 import { checkReplacement, type TargetReplacement } from './replacement.js';
-import { isMark, MigrationTarget, persistently } from './target.js';
-import { contentsOf, type StoreDigest } from './verify.js';
+import { isProgressMarker, MigrationTarget, withRetries } from './target.js';
+import { computeDigest, type StoreDigest } from './verify.js';
 
 export interface MigrationProgress {
   readonly phase: 'copy' | 'follow' | 'verify';
@@ -79,8 +79,8 @@ export interface MigrationResult extends StoreDigest {
   readonly writtenSince: boolean;
 }
 
-const VALUES_AT_ONCE = 100;
-const LOOK_MS = 500;
+const VALUES_PER_REQUEST = 100;
+const POLL_INTERVAL_MS = 500;
 /**
  * Number of revisions by which the target must be ahead of the source's last known revision. The margin is needed because clients may have
  * seen slightly newer source revisions than the migration has.
@@ -109,7 +109,7 @@ export class Migration {
     this.#options = options;
     this.#target = target;
     this.#leases = new LeaseMirror(options.source, options.target);
-    this.#mustCompare = target.isFilled;
+    this.#mustCompare = target.hadKeys;
   }
 
   /** Resolves once the target is verified to match the source. Safe to retry after a MigrationFailure or ClientError. */
@@ -130,7 +130,7 @@ export class Migration {
     let raisedAbove = 0;
     const onAccepted = async (): Promise<void> => {
       // Raise the revision first, so that a target that refuses it gets no users and no progress marker.
-      raisedAbove = await raise(options, from.revision);
+      raisedAbove = await raiseTargetRevision(options, from.revision);
       await options.onAccepted?.();
     };
     const target = await MigrationTarget.open(options.target, from.clusterId, mayReplace, onAccepted);
@@ -147,7 +147,7 @@ export class Migration {
         const result = end === undefined ? undefined : await this.#finish(end);
         if (result !== undefined) return result;
       } catch (error) {
-        if (!(error instanceof ClientError) || !isRestart(error)) throw error;
+        if (!(error instanceof ClientError) || !needsResync(error)) throw error;
       }
       // This point is reached if the source compacted revisions that were not copied yet, or if the target lost a lease. Start over by
       // comparing the two clusters.
@@ -164,29 +164,29 @@ export class Migration {
 
   async #copy(): Promise<void> {
     const { source } = this.#options;
-    await this.#leases.look();
-    const { revision } = await persistently(() => source.kv.range({ countOnly: true }));
+    await this.#leases.poll();
+    const { revision } = await withRetries(() => source.kv.range({ countOnly: true }));
     this.#sourceRevision = revision;
-    await this.#stayAbove(revision);
+    await this.#ensureRevisionAbove(revision);
     const batch = new CopyBatch(this.#target);
-    const { leased, others } = await this.#list(revision, batch);
-    const pace = {
+    const { leased, others } = await this.#listKeysToCopy(revision, batch);
+    const progress = {
       startedMs: performance.now(),
       lookedMs: performance.now(),
       copied: 0,
       left: leased.length + others.length,
     };
-    for (const part of parts(leased)) {
-      await this.#copyPart(batch, await this.#values(part, revision));
-      await this.#paced(pace, part.length);
+    for (const part of chunkKeys(leased)) {
+      await this.#copyPart(batch, await this.#fetchValues(part, revision));
+      await this.#reportAndThrottle(progress, part.length);
     }
-    for (const part of parts(others)) {
-      await this.#copyPart(batch, (await this.#values(part, revision)).toSorted(byChange));
+    for (const part of chunkKeys(others)) {
+      await this.#copyPart(batch, (await this.#fetchValues(part, revision)).toSorted(byRevisionAndJobOrder));
       // Mark the copy as complete only up to the revision before this group's last one. The next group (`part`) may hold more keys of that
       // last revision.
       batch.complete((part.at(-1)?.modRevision ?? 1) - 1);
       await batch.flush();
-      await this.#paced(pace, part.length);
+      await this.#reportAndThrottle(progress, part.length);
     }
     batch.complete(revision);
     await batch.flush();
@@ -199,18 +199,18 @@ export class Migration {
   }
 
   /** Reports progress, limits the copy rate to `keysPerSecond`, and polls the leases periodically. */
-  async #paced(pace: Pace, copied: number): Promise<void> {
-    pace.copied += copied;
-    pace.left -= copied;
-    this.#report('copy', pace.left);
-    await this.#throttle(pace.copied, pace.startedMs);
-    if (performance.now() - pace.lookedMs < LOOK_MS) return;
-    await this.#leases.look();
-    pace.lookedMs = performance.now();
+  async #reportAndThrottle(progress: CopyProgress, copied: number): Promise<void> {
+    progress.copied += copied;
+    progress.left -= copied;
+    this.#report('copy', progress.left);
+    await this.#throttle(progress.copied, progress.startedMs);
+    if (performance.now() - progress.lookedMs < POLL_INTERVAL_MS) return;
+    await this.#leases.poll();
+    progress.lookedMs = performance.now();
   }
 
   /** Lists the source keys that must be copied, and deletes the keys that exist only in the target. */
-  async #list(
+  async #listKeysToCopy(
     revision: number,
     batch: CopyBatch,
   ): Promise<Pick<ReturnType<TargetDifference['finish']>, 'leased' | 'others'>> {
@@ -219,13 +219,14 @@ export class Migration {
     if (this.#mustCompare) {
       for await (const keyValue of target.kv.scan({ keysOnly: true })) {
         const { createRevision, modRevision, lease } = keyValue;
-        if (!isMark(keyValue)) there.set(keyValue.key.toString('latin1'), { createRevision, modRevision, lease });
+        if (!isProgressMarker(keyValue))
+          there.set(keyValue.key.toString('latin1'), { createRevision, modRevision, lease });
       }
     }
-    const leases = await this.#leases.attachments();
+    const leases = await this.#leases.leasesByKey();
     const difference = new TargetDifference(there, this.#target.revision, this.#raisedAbove !== Infinity);
     for await (const keyValue of source.kv.scan({ keysOnly: true, revision })) {
-      if (isMark(keyValue)) throw new MigrationFailure('the source is itself being filled by a migration');
+      if (isProgressMarker(keyValue)) throw new MigrationFailure('the source is itself being filled by a migration');
       const { createRevision, modRevision } = keyValue;
       const name = keyValue.key.toString('latin1');
       difference.add({ name, createRevision, modRevision, lease: leases.get(name) ?? keyValue.lease });
@@ -239,17 +240,17 @@ export class Migration {
     return { leased, others };
   }
 
-  async #values(part: readonly SourceKey[], revision: number): Promise<KeyValue[]> {
+  async #fetchValues(part: readonly SourceKey[], revision: number): Promise<KeyValue[]> {
     const { source } = this.#options;
     const gets = part.map(({ name }) => op.range({ key: Buffer.from(name, 'latin1'), revision }));
     const keyValues: KeyValue[] = [];
     while (gets.length > 0) {
-      const some = gets.splice(0, VALUES_AT_ONCE);
-      const { results } = await persistently(() =>
+      const some = gets.splice(0, VALUES_PER_REQUEST);
+      const { results } = await withRetries(() =>
         source.kv
           .txn()
           .do(...some)
-          .commit(patient({})),
+          .commit(withIdleTimeout({})),
       );
       keyValues.push(...results.flatMap((result) => (result.kind === 'range' ? result.keyValues : [])));
     }
@@ -257,12 +258,12 @@ export class Migration {
   }
 
   /** Makes sure that all later writes to the target get a revision above `revision`. */
-  async #stayAbove(revision: number): Promise<void> {
-    if (revision > this.#raisedAbove) this.#raisedAbove = await raise(this.#options, revision);
+  async #ensureRevisionAbove(revision: number): Promise<void> {
+    if (revision > this.#raisedAbove) this.#raisedAbove = await raiseTargetRevision(this.#options, revision);
   }
 
   async #put(batch: CopyBatch, { key, value, modRevision, lease: id }: KeyValue, revision: number): Promise<void> {
-    await this.#stayAbove(modRevision);
+    await this.#ensureRevisionAbove(modRevision);
     const lease = await this.#leases.leaseFor(id);
     const operation = op.put(key, value, { lease });
     await batch.add({ key, operation, bytes: key.length + value.length, revision, isOrdered: id !== 0n });
@@ -284,19 +285,19 @@ export class Migration {
     next.catch(() => undefined);
     try {
       for (;;) {
-        const arrived = await Promise.race([next, delay(LOOK_MS)]);
+        const arrived = await Promise.race([next, delay(POLL_INTERVAL_MS)]);
         if (arrived !== undefined && arrived.value !== undefined) {
           next = batches.next();
           next.catch(() => undefined);
           await this.#apply(batch, arrived.value);
           if (this.#target.revision < this.#sourceRevision) continue;
         }
-        const { revision } = await persistently(() => source.kv.range({ countOnly: true }));
+        const { revision } = await withRetries(() => source.kv.range({ countOnly: true }));
         this.#sourceRevision = revision;
         this.#report('follow', 0);
         if (cutOver.aborted || untilSynced) return await this.#catchUp(batches, next, batch, revision);
-        await this.#leases.look();
-        if (this.#leases.takeLoss()) return undefined;
+        await this.#leases.poll();
+        if (this.#leases.takeLostLeaseFlag()) return undefined;
       }
     } finally {
       stop.abort();
@@ -323,7 +324,7 @@ export class Migration {
 
   /** Applies a batch of watch events, up to and including revision `end`. */
   async #apply(batch: CopyBatch, { events, revision }: WatchBatch, end: number = Infinity): Promise<void> {
-    for (const event of events.toSorted((one, other) => byChange(one.keyValue, other.keyValue))) {
+    for (const event of events.toSorted((one, other) => byRevisionAndJobOrder(one.keyValue, other.keyValue))) {
       const { modRevision } = event.keyValue;
       if (modRevision > end) break;
       batch.complete(modRevision - 1);
@@ -347,20 +348,22 @@ export class Migration {
   async #finish(end: number): Promise<MigrationResult | undefined> {
     const { source, target, onVerified } = this.#options;
     this.#report('verify', 0);
-    const [there, here] = await this.#leases.during(Promise.all([contentsOf(source, end), contentsOf(target)]));
-    if (this.#leases.takeLoss()) return undefined;
+    const [there, here] = await this.#leases.pollDuring(
+      Promise.all([computeDigest(source, end), computeDigest(target)]),
+    );
+    if (this.#leases.takeLostLeaseFlag()) return undefined;
     if (there.keys !== here.keys || there.hash !== here.hash) {
       throw new MigrationFailure(
         `the target is not a copy: ${here.keys} keys (${here.hash.slice(0, 16)}), the source has ${there.keys} (${there.hash.slice(0, 16)}) at revision ${end}; did another client write to the target?`,
       );
     }
-    if (onVerified !== undefined) await this.#leases.during(onVerified());
-    if (this.#leases.takeLoss()) return undefined;
-    const { revision } = await persistently(() => source.kv.range({ countOnly: true }));
+    if (onVerified !== undefined) await this.#leases.pollDuring(onVerified());
+    if (this.#leases.takeLostLeaseFlag()) return undefined;
+    const { revision } = await withRetries(() => source.kv.range({ countOnly: true }));
     // Delete the progress marker last, so that the same command can resume if raising the revision fails.
     if (this.#raisedAbove !== Infinity) await this.#options.raiseRevision?.(revision + REVISION_MARGIN);
     await this.#target.finish();
-    const { revision: targetRevision } = await persistently(() => target.kv.range({ countOnly: true }));
+    const { revision: targetRevision } = await withRetries(() => target.kv.range({ countOnly: true }));
     const leases = this.#leases.size;
     return { ...here, sourceRevision: end, targetRevision, leases, writtenSince: revision > end };
   }
@@ -380,12 +383,12 @@ export class Migration {
 }
 
 /** Raises the target's revision well above `revision`. Resolves with the revision that it exceeds, or Infinity if it cannot be raised. */
-async function raise({ raiseRevision }: MigrationOptions, revision: number): Promise<number> {
+async function raiseTargetRevision({ raiseRevision }: MigrationOptions, revision: number): Promise<number> {
   const above = revision + REVISION_HEADROOM;
   return (await raiseRevision?.(above)) === true ? above : Infinity;
 }
 
-interface Pace {
+interface CopyProgress {
   readonly startedMs: number;
   lookedMs: number;
   copied: number;
@@ -396,7 +399,7 @@ interface Pace {
  * Orders by revision, then by a queue job's position in its group. One revision's changes may be split over several transactions, which
  * must keep the job order.
  */
-function byChange(one: KeyValue, other: KeyValue): number {
+function byRevisionAndJobOrder(one: KeyValue, other: KeyValue): number {
   return one.modRevision - other.modRevision || sequenceOf(one) - sequenceOf(other);
 }
 
@@ -404,11 +407,11 @@ function byChange(one: KeyValue, other: KeyValue): number {
  * Splits the keys into chunks. A queue group's keys of one revision stay in one chunk, because they can only be ordered by their values,
  * which are fetched per chunk.
  */
-function* parts(listed: readonly SourceKey[]): Generator<readonly SourceKey[], void, undefined> {
+function* chunkKeys(listed: readonly SourceKey[]): Generator<readonly SourceKey[], void, undefined> {
   let part: SourceKey[] = [];
   for (const key of listed) {
     const isTied = key.modRevision === part.at(-1)?.modRevision && groupPrefixOf(key.name) !== undefined;
-    if (part.length >= VALUES_AT_ONCE && !isTied) {
+    if (part.length >= VALUES_PER_REQUEST && !isTied) {
       yield part;
       part = [];
     }
@@ -417,6 +420,6 @@ function* parts(listed: readonly SourceKey[]): Generator<readonly SourceKey[], v
   if (part.length > 0) yield part;
 }
 
-function isRestart({ etcdName }: ClientError): boolean {
+function needsResync({ etcdName }: ClientError): boolean {
   return etcdName === 'Compacted' || etcdName === 'LeaseNotFound';
 }

@@ -11,13 +11,13 @@ import { REFUSALS } from '@quorate/proto/refusals';
 import { MigrationFailure } from './failure.js';
 
 /** Key of the progress marker, which exists only during the migration. The source must not have a key of this name. */
-export const MARK_KEY = 'quorate/migration-in-progress';
+export const PROGRESS_MARKER_KEY = 'quorate/migration-in-progress';
 
 const ATTEMPTS_MAX = 60;
 const ATTEMPT_PAUSE_MS = 500;
 
 /** The progress marker's contents. It records that the target has all of the source's changes up to `revision`. */
-export interface MigrationMark {
+export interface ProgressMarker {
   readonly sourceClusterId: string;
   readonly revision: number;
 }
@@ -29,18 +29,18 @@ export class MigrationTarget {
    * Whether the target already had keys when this run started. The keys may be the target's own data or copies from an earlier run. In both
    * cases they must be compared with the source.
    */
-  readonly isFilled: boolean;
+  readonly hadKeys: boolean;
   #revision: number;
-  #markRevision: number;
-  readonly #run: string = randomUUID();
-  #step = 0;
+  #markerRevision: number;
+  readonly #runId: string = randomUUID();
+  #txnCount = 0;
 
-  private constructor(client: Client, mark: MigrationMark, markRevision: number, isFilled: boolean) {
+  private constructor(client: Client, marker: ProgressMarker, markerRevision: number, hadKeys: boolean) {
     this.client = client;
-    this.sourceClusterId = mark.sourceClusterId;
-    this.isFilled = isFilled;
-    this.#revision = mark.revision;
-    this.#markRevision = markRevision;
+    this.sourceClusterId = marker.sourceClusterId;
+    this.hadKeys = hadKeys;
+    this.#revision = marker.revision;
+    this.#markerRevision = markerRevision;
   }
 
   /** Opens the target cluster. If the target already has its own keys, calls `mayReplace`, which can throw to abort the migration. */
@@ -51,24 +51,24 @@ export class MigrationTarget {
     onAccepted?: () => Promise<void>,
   ): Promise<MigrationTarget> {
     const sourceClusterId = String(sourceCluster);
-    const found = await persistently(() => client.kv.get(MARK_KEY));
+    const found = await withRetries(() => client.kv.get(PROGRESS_MARKER_KEY));
     if (found !== undefined) {
-      const mark = JSON.parse(found.value.toString()) as MigrationMark;
-      if (mark.sourceClusterId !== sourceClusterId) {
+      const marker = JSON.parse(found.value.toString()) as ProgressMarker;
+      if (marker.sourceClusterId !== sourceClusterId) {
         throw new MigrationFailure(
-          `the target is being filled from another cluster (${mark.sourceClusterId}); delete its key ${MARK_KEY} to abandon that migration`,
+          `the target is being filled from another cluster (${marker.sourceClusterId}); delete its key ${PROGRESS_MARKER_KEY} to abandon that migration`,
         );
       }
       await onAccepted?.();
-      return new MigrationTarget(client, mark, found.modRevision, true);
+      return new MigrationTarget(client, marker, found.modRevision, true);
     }
-    const { count } = await persistently(() => client.kv.range({ countOnly: true }));
+    const { count } = await withRetries(() => client.kv.range({ countOnly: true }));
     if (count > 0) await mayReplace(count);
     await onAccepted?.();
-    const mark = { sourceClusterId, revision: 0 };
-    const { created, revision } = await client.kv.create(MARK_KEY, JSON.stringify(mark));
+    const marker = { sourceClusterId, revision: 0 };
+    const { created, revision } = await client.kv.create(PROGRESS_MARKER_KEY, JSON.stringify(marker));
     if (!created) throw new MigrationFailure('another migration has begun to fill the target');
-    return new MigrationTarget(client, mark, revision, count > 0);
+    return new MigrationTarget(client, marker, revision, count > 0);
   }
 
   /** Source revision up to which all changes have been copied. */
@@ -83,25 +83,30 @@ export class MigrationTarget {
   async apply(operations: readonly Operation[], revision: number): Promise<void> {
     // Give each transaction a different progress marker. A retry can then tell whether the stored marker comes from its own earlier attempt
     // or from another writer.
-    this.#step += 1;
-    const text = JSON.stringify({ sourceClusterId: this.sourceClusterId, revision, run: this.#run, step: this.#step });
-    await persistently(async () => {
+    this.#txnCount += 1;
+    const text = JSON.stringify({
+      sourceClusterId: this.sourceClusterId,
+      revision,
+      run: this.#runId,
+      step: this.#txnCount,
+    });
+    await withRetries(async () => {
       const result = await this.client.kv
         .txn()
-        .when(when.modRevision(MARK_KEY, '=', this.#markRevision))
-        .do(...operations, op.put(MARK_KEY, text))
-        .otherwise(op.get(MARK_KEY))
+        .when(when.modRevision(PROGRESS_MARKER_KEY, '=', this.#markerRevision))
+        .do(...operations, op.put(PROGRESS_MARKER_KEY, text))
+        .otherwise(op.get(PROGRESS_MARKER_KEY))
         .commit();
       if (result.succeeded) {
-        this.#markRevision = result.revision;
+        this.#markerRevision = result.revision;
         return;
       }
-      const [answer] = result.results;
-      const found = answer?.kind === 'range' ? answer.keyValues[0] : undefined;
+      const [response] = result.results;
+      const found = response?.kind === 'range' ? response.keyValues[0] : undefined;
       if (found?.value.toString() !== text) {
         throw new MigrationFailure('the target was changed by another migration, or its mark was deleted');
       }
-      this.#markRevision = found.modRevision;
+      this.#markerRevision = found.modRevision;
     });
     this.#revision = revision;
   }
@@ -113,22 +118,22 @@ export class MigrationTarget {
    * The write itself does not check the marker, so a delayed attempt could overwrite newer data. The final comparison of source and target
    * would detect such an overwrite.
    */
-  async applyAlone(put: MessageInit<PutRequest>): Promise<void> {
+  async applyLargePut(put: MessageInit<PutRequest>): Promise<void> {
     await this.apply([], this.#revision);
-    await persistently(() => this.client.call(SERVICES['etcdserverpb.KV'].Put, put));
+    await withRetries(() => this.client.call(SERVICES['etcdserverpb.KV'].Put, put));
     await this.apply([], this.#revision);
   }
 
   /** Deletes the progress marker. */
   async finish(): Promise<void> {
-    await persistently(() => this.client.kv.delete(MARK_KEY));
+    await withRetries(() => this.client.kv.delete(PROGRESS_MARKER_KEY));
   }
 }
 
 /** Retries idempotent work after transient errors. Keeps trying for about 30 s or more, long enough for an election or a restart. */
-export async function persistently<T>(
+export async function withRetries<T>(
   work: () => Promise<T>,
-  isTransient: (error: unknown) => boolean = isPassing,
+  isTransient: (error: unknown) => boolean = isTransientError,
 ): Promise<T> {
   for (let attempt = 1; ; attempt += 1) {
     try {
@@ -140,13 +145,13 @@ export async function persistently<T>(
   }
 }
 
-function isPassing(error: unknown): boolean {
+function isTransientError(error: unknown): boolean {
   if (!(error instanceof ClientError)) return false;
   const { grpcName, refusal, outcome } = error;
-  if (refusal === 'RateLimited' || REFUSALS[refusal].passes === 'soon') return true;
+  if (refusal === 'RateLimited' || REFUSALS[refusal].retry === 'soon') return true;
   return outcome !== 'invalid' && ['UNAVAILABLE', 'DEADLINE_EXCEEDED', 'INTERNAL'].includes(grpcName);
 }
 
-export function isMark({ key }: Pick<KeyValue, 'key'>): boolean {
-  return key.toString() === MARK_KEY;
+export function isProgressMarker({ key }: Pick<KeyValue, 'key'>): boolean {
+  return key.toString() === PROGRESS_MARKER_KEY;
 }

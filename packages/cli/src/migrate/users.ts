@@ -29,13 +29,13 @@ export async function copyUsers(
   target: Client,
   keep: (user: string, password: string) => void,
 ): Promise<CopiedUsers> {
-  const isEnabled = await asksForUsers(source);
+  const isEnabled = await isAuthEnabled(source);
   // On etcd, a trial login shows whether a user has a password. If the source is Quorate, skip these logins: they would reveal nothing and
   // would trigger login throttling.
   const mayProbe = isEnabled && !(await isQuorate(source));
   const roles = await source.auth.roles();
   for (const role of roles) {
-    await unless('RoleAlreadyExists', target.auth.addRole(role));
+    await ignoreError('RoleAlreadyExists', target.auth.addRole(role));
     for (const permission of await source.auth.permissionsOf(role)) await grant(target, role, permission);
   }
   const known = new Set(await target.auth.users());
@@ -43,7 +43,7 @@ export async function copyUsers(
   const withoutPassword: string[] = [];
   for (const user of await source.auth.users()) {
     if (!known.has(user)) {
-      const hasNone = mayProbe && (await loginRefusal(source, user)) === 'NoPasswordUser';
+      const hasNone = mayProbe && (await probeLogin(source, user)) === 'NoPasswordUser';
       const password = hasNone ? undefined : randomBytes(PASSWORD_BYTES).toString('base64url');
       if (password === undefined) withoutPassword.push(user);
       else keep(user, password);
@@ -56,12 +56,12 @@ export async function copyUsers(
 }
 
 /** Whether authentication is enabled. etcd 3.4 has no AuthStatus method, so there the state is inferred from a login attempt. */
-async function asksForUsers(source: Client): Promise<boolean> {
+async function isAuthEnabled(source: Client): Promise<boolean> {
   try {
     return (await source.auth.status()).enabled;
   } catch (error) {
     if (!(error instanceof ClientError) || error.grpcName !== 'UNIMPLEMENTED') throw error;
-    return (await loginRefusal(source, '')) !== 'AuthNotEnabled';
+    return (await probeLogin(source, '')) !== 'AuthNotEnabled';
   }
 }
 
@@ -81,7 +81,7 @@ async function isQuorate(source: Client): Promise<boolean> {
  * Tries to log in with an empty password. Returns the error's code, or undefined on success. etcd offers no other way to detect that a user has
  * no password.
  */
-async function loginRefusal(source: Client, name: string): Promise<RefusalCode | undefined> {
+async function probeLogin(source: Client, name: string): Promise<RefusalCode | undefined> {
   try {
     await source.call(SERVICES['etcdserverpb.Auth'].Authenticate, { name });
     return undefined;
@@ -101,7 +101,7 @@ async function grant({ auth }: Client, role: string, { access, key, rangeEnd }: 
   else await auth.grantPermission(role, access, { from: key, to: rangeEnd });
 }
 
-async function unless(name: ClientError['etcdName'], change: Promise<void>): Promise<void> {
+async function ignoreError(name: ClientError['etcdName'], change: Promise<void>): Promise<void> {
   try {
     await change;
   } catch (error) {

@@ -6,7 +6,7 @@ import type { LinkState, MemberActionKind, PlaygroundCalls, ReadConsistency } fr
 import type { PlaygroundCluster } from './cluster.js';
 import type { MemberProcess } from './member.js';
 import { MEMBERS_MAX, MEMBERS_MIN } from './sizes.js';
-import { secondsOf } from './words.js';
+import { formatSeconds } from './words.js';
 
 /** An action that does not fit the cluster's present state. The message says why. */
 export class ActionRefused extends Error {
@@ -20,9 +20,9 @@ export type PlaygroundAction =
   | { readonly kind: 'add' }
   | { readonly kind: 'heal' };
 
-type Say = (text: string, why?: string) => void;
+type Announce = (text: string, why?: string) => void;
 
-const PROCESS_WORDS: Readonly<Record<MemberProcess['process'], string>> = {
+const PROCESS_STATE_TEXT: Readonly<Record<MemberProcess['process'], string>> = {
   starting: 'is starting',
   running: 'is running',
   paused: 'is paused',
@@ -30,23 +30,23 @@ const PROCESS_WORDS: Readonly<Record<MemberProcess['process'], string>> = {
   wiped: 'is stopped and has no data',
 };
 
-const READS: Readonly<Record<ReadConsistency, string>> = {
+const CONSISTENCY_EXPLANATIONS: Readonly<Record<ReadConsistency, string>> = {
   linearizable: 'A member first asks the leader what is committed, and the leader checks that it still leads.',
   serializable: 'A member responds from its own copy at once, even without a leader.',
 };
 
 export class Actions {
   readonly #cluster: PlaygroundCluster;
-  readonly #say: Say;
+  readonly #announce: Announce;
 
-  constructor(cluster: PlaygroundCluster, say: Say) {
+  constructor(cluster: PlaygroundCluster, announce: Announce) {
     this.#cluster = cluster;
-    this.#say = say;
+    this.#announce = announce;
   }
 
   /** Run one action at a time. A removal returns a function that waits for the cluster, so that other actions need not wait with it. */
   async run(action: PlaygroundAction): Promise<(() => Promise<void>) | void> {
-    if ('member' in action) return await this.#onMember[action.kind](this.#find(action.member));
+    if ('member' in action) return await this.#memberActions[action.kind](this.#find(action.member));
     switch (action.kind) {
       case 'add':
         return await this.#add();
@@ -57,55 +57,56 @@ export class Actions {
       case 'reads':
         if (action.consistency === this.#cluster.clients.state.consistency) return undefined;
         this.#cluster.clients.setConsistency(action.consistency);
-        return this.#say(
+        return this.#announce(
           `You made reads ${action.consistency}.`,
-          `${READS[action.consistency]} The verdict starts anew.`,
+          `${CONSISTENCY_EXPLANATIONS[action.consistency]} The verdict starts anew.`,
         );
     }
   }
 
-  readonly #onMember: Readonly<Record<MemberActionKind, (member: MemberProcess) => ReturnType<Actions['run']> | void>> =
-    {
-      kill: async (member) => {
-        expect(member, 'starting', 'running', 'paused');
-        this.#say(`You killed ${member.name}.`, `Process ${member.pid} got SIGKILL. Its data directory stays.`);
-        await member.kill();
-      },
-      start: async (member) => {
-        expect(member, 'stopped', 'wiped');
-        const why = member.status === undefined ? 'It has no data, and asks to join.' : 'It reads its log from disk.';
-        this.#say(`You started ${member.name}.`, why);
-        await this.#cluster.start(member);
-      },
-      pause: (member) => {
-        expect(member, 'running');
-        if (!operatingSystem().hasSignals) throw new ActionRefused('Windows has no signal that pauses a process.');
-        member.setPaused(true);
-        this.#say(
-          `You paused ${member.name}.`,
-          `Process ${member.pid} got SIGSTOP. Its ports stay open, but it does nothing.`,
-        );
-      },
-      resume: (member) => {
-        expect(member, 'paused');
-        member.setPaused(false);
-        this.#say(`You resumed ${member.name}.`, 'It continues where it stopped, with what it knew then.');
-      },
-      wipe: async (member) => {
-        expect(member, 'starting', 'running', 'paused', 'stopped');
-        this.#say(`You wiped ${member.name}.`, 'It is stopped, and its data directory is deleted.');
-        await member.wipe();
-      },
-      isolate: (member) => {
-        this.#setLinks(member, 'cut');
-        this.#say(`You isolated ${member.name}.`, 'All its links to other members are cut. Clients still reach it.');
-      },
-      reconnect: (member) => {
-        this.#setLinks(member, 'normal');
-        this.#say(`You reconnected ${member.name}.`);
-      },
-      remove: (member) => this.#remove(member),
-    };
+  readonly #memberActions: Readonly<
+    Record<MemberActionKind, (member: MemberProcess) => ReturnType<Actions['run']> | void>
+  > = {
+    kill: async (member) => {
+      requireProcessState(member, 'starting', 'running', 'paused');
+      this.#announce(`You killed ${member.name}.`, `Process ${member.pid} got SIGKILL. Its data directory stays.`);
+      await member.kill();
+    },
+    start: async (member) => {
+      requireProcessState(member, 'stopped', 'wiped');
+      const why = member.status === undefined ? 'It has no data, and asks to join.' : 'It reads its log from disk.';
+      this.#announce(`You started ${member.name}.`, why);
+      await this.#cluster.start(member);
+    },
+    pause: (member) => {
+      requireProcessState(member, 'running');
+      if (!operatingSystem().hasSignals) throw new ActionRefused('Windows has no signal that pauses a process.');
+      member.setPaused(true);
+      this.#announce(
+        `You paused ${member.name}.`,
+        `Process ${member.pid} got SIGSTOP. Its ports stay open, but it does nothing.`,
+      );
+    },
+    resume: (member) => {
+      requireProcessState(member, 'paused');
+      member.setPaused(false);
+      this.#announce(`You resumed ${member.name}.`, 'It continues where it stopped, with what it knew then.');
+    },
+    wipe: async (member) => {
+      requireProcessState(member, 'starting', 'running', 'paused', 'stopped');
+      this.#announce(`You wiped ${member.name}.`, 'It is stopped, and its data directory is deleted.');
+      await member.wipe();
+    },
+    isolate: (member) => {
+      this.#setLinks(member, 'cut');
+      this.#announce(`You isolated ${member.name}.`, 'All its links to other members are cut. Clients still reach it.');
+    },
+    reconnect: (member) => {
+      this.#setLinks(member, 'normal');
+      this.#announce(`You reconnected ${member.name}.`);
+    },
+    remove: (member) => this.#remove(member),
+  };
 
   #find(name: string): MemberProcess {
     const { members } = this.#cluster;
@@ -121,8 +122,8 @@ export class Actions {
     if (network.stateOf(from, to) === state) return;
     network.set(from, to, state);
     const verb = { normal: 'healed', slow: 'slowed', cut: 'cut' }[state];
-    const why = state === 'slow' ? `Each message now takes ${secondsOf(delaysMs.slow)}.` : '';
-    this.#say(`You ${verb} the link between ${from} and ${to}.`, why);
+    const why = state === 'slow' ? `Each message now takes ${formatSeconds(delaysMs.slow)}.` : '';
+    this.#announce(`You ${verb} the link between ${from} and ${to}.`, why);
   }
 
   #setLinks({ name }: MemberProcess, state: LinkState): void {
@@ -135,12 +136,12 @@ export class Actions {
       throw new ActionRefused(`The playground has room for ${MEMBERS_MAX} members.`);
     }
     const member = await this.#cluster.create();
-    this.#say(`You added ${member.name}.`, 'It starts with an empty data directory, and asks to join.');
+    this.#announce(`You added ${member.name}.`, 'It starts with an empty data directory, and asks to join.');
     await this.#cluster.start(member);
   }
 
   async #heal(): Promise<void> {
-    this.#say('You healed everything.', 'All links work, and all members run.');
+    this.#announce('You healed everything.', 'All links work, and all members run.');
     for (const member of this.#cluster.members) {
       this.#setLinks(member, 'normal');
       if (member.process === 'paused') member.setPaused(false);
@@ -150,9 +151,9 @@ export class Actions {
 
   async #remove(member: MemberProcess): Promise<(() => Promise<void>) | void> {
     const { name } = member;
-    const { listed, running, state } = this.#cluster;
+    const { listedMembers: listed, running, state } = this.#cluster;
     if (!listed.some((one) => one.name === name)) {
-      this.#say(`You removed ${name}.`, 'It had not joined the cluster yet.');
+      this.#announce(`You removed ${name}.`, 'It had not joined the cluster yet.');
       return await this.#cluster.discard(member);
     }
     if (listed.filter((one) => one.voter && one.name !== name).length < MEMBERS_MIN) {
@@ -163,13 +164,13 @@ export class Actions {
     if (asked === undefined || state.leader === undefined) {
       throw new ActionRefused(`${name} cannot be removed without a leader: a removal is an entry in the log.`);
     }
-    this.#say(`You asked the cluster to remove ${name}.`);
+    this.#announce(`You asked the cluster to remove ${name}.`);
     return () => askToRemove(name, asked.address, 5 * state.electionMs);
   }
 }
 
-function expect({ name, process }: MemberProcess, ...allowed: readonly MemberProcess['process'][]): void {
-  if (!allowed.includes(process)) throw new ActionRefused(`${name} ${PROCESS_WORDS[process]}.`);
+function requireProcessState({ name, process }: MemberProcess, ...allowed: readonly MemberProcess['process'][]): void {
+  if (!allowed.includes(process)) throw new ActionRefused(`${name} ${PROCESS_STATE_TEXT[process]}.`);
 }
 
 async function askToRemove(name: string, address: string, timeoutMs: number): Promise<void> {

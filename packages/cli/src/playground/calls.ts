@@ -1,6 +1,6 @@
 /** The API calls behind the web UI's Playground page. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type BareContext, checks, conflict, type PageCallTable, stream, write } from '@quorate/server/page';
+import { type BaseCallContext, checks, conflict, type PageCallTable, stream, write } from '@quorate/server/page';
 import type { PlaygroundCalls, PlaygroundUpdate } from '@quorate/ui/protocol/playground';
 import { ActionRefused } from './actions.js';
 import type { Playground } from './playground.js';
@@ -8,7 +8,7 @@ import type { Playground } from './playground.js';
 /** Milliseconds between two updates of a page. */
 const UPDATE_MS = 150;
 
-export function callsOf(playground: Playground): PageCallTable<PlaygroundCalls, BareContext> {
+export function callsOf(playground: Playground): PageCallTable<PlaygroundCalls, BaseCallContext> {
   const act = async (action: Parameters<Playground['act']>[0]): Promise<Record<string, never>> => {
     await playground.act(action).catch((error: unknown) => {
       throw error instanceof ActionRefused ? conflict(error.message) : error;
@@ -16,7 +16,7 @@ export function callsOf(playground: Playground): PageCallTable<PlaygroundCalls, 
     return {};
   };
   return {
-    playground: stream<object, PlaygroundUpdate, BareContext>({}, async (_, { signal }, send) => {
+    playground: stream<object, PlaygroundUpdate, BaseCallContext>({}, async (_, { signal }, send) => {
       for (const next = playground.follow(); !signal.aborted; await sleep(UPDATE_MS)) await send(next());
     }),
     'playground/member': write(

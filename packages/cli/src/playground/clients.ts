@@ -4,7 +4,7 @@
  */
 import { type ClientRequest, type ClientResponse, RequestFailure, send } from '@quorate/server/calling';
 import type { PlaygroundClients, ReadConsistency, WriteOutcome } from '@quorate/ui/protocol/playground';
-import { PlaygroundJudge } from './judge.js';
+import { LinearizabilityMonitor } from './judge.js';
 import type { MemberProcess } from './member.js';
 
 const WRITE_EVERY_MS = 750;
@@ -25,25 +25,25 @@ export interface ClientsOptions {
 
 export class Clients {
   readonly #options: ClientsOptions;
-  readonly #judge: PlaygroundJudge;
+  readonly #checker: LinearizabilityMonitor;
   readonly #writes = { acknowledged: 0, refused: 0, unknown: 0 };
   readonly #reads = { succeeded: 0, failed: 0 };
-  readonly #latest: Write[] = [];
+  readonly #latestWrites: Write[] = [];
   readonly #pendingWrites = new Set<Write>();
-  readonly #reading = new Set<MemberProcess>();
+  readonly #membersBeingRead = new Set<MemberProcess>();
   /** Keys that the clients no longer use, waiting to be deleted. */
   readonly #usedKeys: string[] = [];
   #timers: readonly NodeJS.Timeout[] = [];
   #consistency: ReadConsistency = 'linearizable';
-  #keys = 0;
-  readonly #turns = { write: 0, read: 0 };
+  #keyCount = 0;
+  readonly #roundRobin = { write: 0, read: 0 };
   #value = 0;
 
   constructor(options: ClientsOptions) {
     this.#options = options;
-    this.#judge = new PlaygroundJudge({
+    this.#checker = new LinearizabilityMonitor({
       nowMs: () => performance.now(),
-      nextKey: () => `playground/counter-${(this.#keys += 1)}`,
+      nextKey: () => `playground/counter-${(this.#keyCount += 1)}`,
       onDone: (key) => this.#usedKeys.push(key),
       onFirstViolation: (evidence) => options.onViolation(evidence, this.#consistency),
     });
@@ -54,8 +54,8 @@ export class Clients {
       consistency: this.#consistency,
       writes: this.#writes,
       reads: this.#reads,
-      latest: this.#latest,
-      verdict: this.#judge.verdict,
+      latest: this.#latestWrites,
+      verdict: this.#checker.verdict,
     };
   }
 
@@ -63,7 +63,7 @@ export class Clients {
     this.#timers = [
       setInterval(() => void this.#write(), WRITE_EVERY_MS),
       setInterval(() => void this.#read(), READ_EVERY_MS),
-      setInterval(() => this.#judge.check(), CHECK_EVERY_MS),
+      setInterval(() => this.#checker.check(), CHECK_EVERY_MS),
     ];
   }
 
@@ -72,7 +72,7 @@ export class Clients {
   }
 
   setConsistency(consistency: ReadConsistency): void {
-    this.#judge.restart();
+    this.#checker.restart();
     this.#consistency = consistency;
   }
 
@@ -86,13 +86,13 @@ export class Clients {
    * entries. Few writes wait at each member, because the checker's work doubles with each concurrent write.
    */
   #nextWriter(): MemberProcess | undefined {
-    const turn = (this.#turns.write += 1);
+    const count = (this.#roundRobin.write += 1);
     const waitingAt = ({ name }: MemberProcess): number =>
       [...this.#pendingWrites].filter(({ via }) => via === name).length;
     const leaders = this.#reachable().filter((one) => one.status?.role === 'leader' && waitingAt(one) < 2);
     const idle = this.#reachable().filter((one) => waitingAt(one) === 0);
-    const choice = turn % 2 === 0 && leaders.length > 0 ? leaders : idle;
-    return choice[Math.floor(turn / 2) % choice.length];
+    const choice = count % 2 === 0 && leaders.length > 0 ? leaders : idle;
+    return choice[Math.floor(count / 2) % choice.length];
   }
 
   async #write(): Promise<void> {
@@ -100,11 +100,11 @@ export class Clients {
     if (member === undefined) return;
     const write: Write = { value: (this.#value += 1), via: member.name, outcome: 'pending' };
     this.#pendingWrites.add(write);
-    if (this.#latest.push(write) > LATEST_WRITES) this.#latest.shift();
-    const operation = this.#judge.begin(member.name, String(write.value));
+    if (this.#latestWrites.push(write) > LATEST_WRITES) this.#latestWrites.shift();
+    const operation = this.#checker.begin(member.name, String(write.value));
     const body = { value: operation.value };
     const outcome = outcomeOf(await this.#send(member, { method: 'PUT', path: pathOf(operation.key), body }));
-    this.#judge.end(operation, OUTCOMES[outcome]);
+    this.#checker.end(operation, OUTCOMES[outcome]);
     write.outcome = outcome;
     this.#writes[outcome] += 1;
     this.#pendingWrites.delete(write);
@@ -113,16 +113,16 @@ export class Clients {
   }
 
   async #read(): Promise<void> {
-    const idle = this.#reachable().filter((one) => !this.#reading.has(one));
-    const member = idle[(this.#turns.read += 1) % idle.length];
+    const idle = this.#reachable().filter((one) => !this.#membersBeingRead.has(one));
+    const member = idle[(this.#roundRobin.read += 1) % idle.length];
     if (member === undefined) return;
-    this.#reading.add(member);
-    const operation = this.#judge.begin(member.name, null);
+    this.#membersBeingRead.add(member);
+    const operation = this.#checker.begin(member.name, null);
     const path = `${pathOf(operation.key)}?consistency=${this.#consistency}`;
-    const found = foundIn(await this.#send(member, { method: 'GET', path }), operation.key);
-    this.#judge.end(operation, found === undefined ? 'unknown' : 'ok', found);
+    const found = valueFromResponse(await this.#send(member, { method: 'GET', path }), operation.key);
+    this.#checker.end(operation, found === undefined ? 'unknown' : 'ok', found);
     this.#reads[found === undefined ? 'failed' : 'succeeded'] += 1;
-    this.#reading.delete(member);
+    this.#membersBeingRead.delete(member);
   }
 
   async #send(
@@ -150,7 +150,7 @@ function outcomeOf(result: ClientResponse | RequestFailure): WriteOutcome {
 }
 
 /** Returns the value that a read found: null if the key does not exist, undefined if the read failed. */
-function foundIn(result: ClientResponse | RequestFailure, key: string): string | null | undefined {
+function valueFromResponse(result: ClientResponse | RequestFailure, key: string): string | null | undefined {
   if (result instanceof RequestFailure) return undefined;
   if (result.status === 404) return null;
   return result.status === 200 ? (JSON.parse(result.body) as Record<string, string>)[key] : undefined;

@@ -5,10 +5,10 @@ import type { PlaygroundMember, PlaygroundMessage, PlaygroundState } from '@quor
 import { Clients } from './clients.js';
 import type { Position } from './log-terms.js';
 import { type MemberListener, MemberProcess } from './member.js';
-import { lastOf, Narrator, type Tell } from './narrator.js';
-import { PlaygroundNetwork, type Sent } from './network.js';
+import { type Announce, lastLogPosition, Narrator } from './narrator.js';
+import { PlaygroundNetwork, type SentMessage } from './network.js';
 import { MEMBERS_MAX } from './sizes.js';
-import { leaderOf, lossOf, type PlaygroundView, summaryOf } from './summary.js';
+import { describeDataLoss, leaderOf, type PlaygroundView, summaryOf } from './summary.js';
 import type { Workspace } from './workspace.js';
 
 /** Milliseconds between two requests for a member's status. */
@@ -25,7 +25,7 @@ export interface PlaygroundClusterOptions {
   readonly workspace: Workspace;
   readonly size: number;
   readonly electionMs: number;
-  readonly tell: Tell;
+  readonly announce: Announce;
   readonly onMessage: (message: PlaygroundMessage) => void;
 }
 
@@ -37,31 +37,31 @@ export class PlaygroundCluster {
   readonly #options: PlaygroundClusterOptions;
   readonly #narrator: Narrator;
   #members: readonly MemberProcess[] = [];
-  #named = 0;
+  #createdCount = 0;
   /** The member list as of the highest index that any member has applied. */
-  #listed: Pick<MemberStatus, 'appliedIndex' | 'members'> = { appliedIndex: 0, members: [] };
+  #memberList: Pick<MemberStatus, 'appliedIndex' | 'members'> = { appliedIndex: 0, members: [] };
   /** The last entry that any member has reported as committed. */
-  #committed: Position = { index: 0, term: 0 };
+  #lastCommitted: Position = { index: 0, term: 0 };
   #poller: NodeJS.Timeout | undefined;
   #isStarted = false;
   #lastExit = '';
 
   constructor(options: PlaygroundClusterOptions) {
-    const { electionMs, tell } = options;
+    const { electionMs, announce } = options;
     this.#options = options;
-    this.#narrator = new Narrator(tell, electionMs);
+    this.#narrator = new Narrator(announce, electionMs);
     this.delaysMs = { normal: Math.round(electionMs / 15), slow: Math.round(Math.min(electionMs / 3, SLOW_MS_MAX)) };
     this.network = new PlaygroundNetwork({
       delaysMs: this.delaysMs,
-      onSent: (sent) => this.#sent(sent),
-      onDelivered: (sent) => this.#delivered(sent),
+      onSent: (sent) => this.#onSent(sent),
+      onDelivered: (sent) => this.#onDelivered(sent),
     });
     this.clients = new Clients({
       members: () => this.#members,
       electionMs,
       onViolation: (evidence, consistency) => {
         const cause = consistency === 'serializable' ? SERIALIZABLE_CAUSE : LINEARIZABLE_CAUSE;
-        tell('bad', 'The checker has caught a history that is not linearizable.', `${evidence} ${cause}`);
+        announce('bad', 'The checker has caught a history that is not linearizable.', `${evidence} ${cause}`);
       },
     });
   }
@@ -71,8 +71,8 @@ export class PlaygroundCluster {
   }
 
   /** The members as the cluster itself lists them. A new member is missing until it has joined. */
-  get listed(): readonly MemberInfo[] {
-    return this.#listed.members;
+  get listedMembers(): readonly MemberInfo[] {
+    return this.#memberList.members;
   }
 
   /** The running members: first the leader, then its followers, then members without a leader. */
@@ -86,10 +86,10 @@ export class PlaygroundCluster {
     const members = this.#members;
     const view: PlaygroundView = {
       members,
-      voters: this.listed.filter(({ voter }) => voter),
+      voters: this.listedMembers.filter(({ voter }) => voter),
       isCut: (one, other) => this.network.stateOf(one, other) === 'cut',
     };
-    const loss = this.#isStarted ? lossOf(view, this.#committed, this.#narrator.terms) : undefined;
+    const loss = this.#isStarted ? describeDataLoss(view, this.#lastCommitted, this.#narrator.terms) : undefined;
     const leader = leaderOf(members);
     return {
       phase: this.#isStarted ? (loss === undefined ? 'running' : 'lost') : 'starting',
@@ -126,7 +126,7 @@ export class PlaygroundCluster {
 
   /** Adds a member to the playground, without starting it. */
   async create(): Promise<MemberProcess> {
-    const member = new MemberProcess(`node${(this.#named += 1)}`, this.#options.workspace, this.#listener);
+    const member = new MemberProcess(`node${(this.#createdCount += 1)}`, this.#options.workspace, this.#listener);
     member.peerAddress = await this.network.open(member.name, () => member.peerPort);
     this.#members = [...this.#members, member];
     return member;
@@ -138,7 +138,7 @@ export class PlaygroundCluster {
     // The member may have been removed meanwhile.
     if (!this.#members.includes(member)) return;
     const others = new Set([...this.running, ...this.#members].filter((one) => one !== member));
-    this.#narrator.stopped(member.name);
+    this.#narrator.onStopped(member.name);
     member.start({ ...this.#settings([...others]), QUORATE_BOOTSTRAP: 'false' });
   }
 
@@ -146,7 +146,7 @@ export class PlaygroundCluster {
   async discard(member: MemberProcess): Promise<void> {
     this.#members = this.#members.filter((one) => one !== member);
     this.network.close(member.name);
-    this.#narrator.removed(member.name);
+    this.#narrator.onRemoved(member.name);
     await member.wipe();
   }
 
@@ -173,18 +173,18 @@ export class PlaygroundCluster {
   }
 
   readonly #listener: MemberListener = {
-    logged: ({ name }, line) => this.#narrator.logged(name, line),
-    reported: ({ name }, status, before) => {
-      this.#narrator.reported(name, status, before);
-      const term = this.#narrator.terms.termAt(lastOf(status), status.commitIndex);
-      if (status.commitIndex > this.#committed.index && term !== undefined) {
-        this.#committed = { index: status.commitIndex, term };
+    onLogLine: ({ name }, line) => this.#narrator.onLogLine(name, line),
+    onStatus: ({ name }, status, before) => {
+      this.#narrator.onStatus(name, status, before);
+      const term = this.#narrator.terms.termAt(lastLogPosition(status), status.commitIndex);
+      if (status.commitIndex > this.#lastCommitted.index && term !== undefined) {
+        this.#lastCommitted = { index: status.commitIndex, term };
       }
-      if (status.appliedIndex > this.#listed.appliedIndex) this.#list(status);
+      if (status.appliedIndex > this.#memberList.appliedIndex) this.#updateMemberList(status);
     },
-    exited: ({ name }, reason) => {
+    onExit: ({ name }, reason) => {
       this.#lastExit = `${name} has stopped: ${reason}`;
-      this.#options.tell('warn', `${name} has stopped.`, `The member reports: ${reason}.`);
+      this.#options.announce('warn', `${name} has stopped.`, `The member reports: ${reason}.`);
     },
   };
 
@@ -192,31 +192,34 @@ export class PlaygroundCluster {
    * Adopts a newer member list, and discards the members missing from it. They may also have been removed on the Members page or with the
    * CLI.
    */
-  #list(status: MemberStatus): void {
-    const gone = this.#members.filter((member) => has(this.listed, member) && !has(status.members, member));
-    this.#listed = status;
+  #updateMemberList(status: MemberStatus): void {
+    const gone = this.#members.filter(
+      (member) => includesMember(this.listedMembers, member) && !includesMember(status.members, member),
+    );
+    this.#memberList = status;
     this.#narrator.membersChanged(status.members);
     for (const member of gone) void this.discard(member);
   }
 
-  #sent(sent: Sent): void {
-    this.#narrator.sent(sent);
+  #onSent(sent: SentMessage): void {
+    this.#narrator.onSent(sent);
     const { from, to, delayMs, message } = sent;
     const kind = kindOf(message);
     if (kind !== undefined) this.#options.onMessage({ from, to, kind, term: message.term, delayMs });
   }
 
-  #delivered(sent: Sent): void {
-    this.#narrator.delivered(sent);
+  #onDelivered(sent: SentMessage): void {
+    this.#narrator.onDelivered(sent);
     const member = this.#members.find(({ name }) => name === sent.to);
     const { type } = sent.message;
-    if (member !== undefined && (type === 'append' || type === 'heartbeat')) member.heardAtMs = performance.now();
+    if (member !== undefined && (type === 'append' || type === 'heartbeat'))
+      member.leaderContactAtMs = performance.now();
   }
 
-  #describe({ name, process, pid, address, status, heardAtMs }: MemberProcess): PlaygroundMember {
+  #describe({ name, process, pid, address, status, leaderContactAtMs: heardAtMs }: MemberProcess): PlaygroundMember {
     const leader = status?.members.find(({ id }) => id === status.leaderId)?.name;
     const commitIndex = status?.commitIndex ?? 0;
-    const tail = status === undefined ? [] : this.#narrator.terms.tail(lastOf(status), TAIL_ENTRIES);
+    const tail = status === undefined ? [] : this.#narrator.terms.tail(lastLogPosition(status), TAIL_ENTRIES);
     return {
       name,
       process,
@@ -238,11 +241,11 @@ const SERIALIZABLE_CAUSE =
   'A serializable read returns the member’s own copy without asking the leader, and that copy can be behind.';
 const LINEARIZABLE_CAUSE = 'Unless you changed the writer’s key yourself, this is a bug in Quorate.';
 
-function has(list: readonly MemberInfo[], { name }: MemberProcess): boolean {
+function includesMember(list: readonly MemberInfo[], { name }: MemberProcess): boolean {
   return list.some((one) => one.name === name);
 }
 
-function kindOf(message: Sent['message']): PlaygroundMessage['kind'] | undefined {
+function kindOf(message: SentMessage['message']): PlaygroundMessage['kind'] | undefined {
   if (message.type === 'append') return message.entries.length > 0 ? 'entries' : undefined;
   if (message.type === 'vote' || message.type === 'pre-vote') return 'vote-request';
   return 'granted' in message && message.granted ? 'vote' : undefined;

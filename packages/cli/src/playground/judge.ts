@@ -11,7 +11,7 @@ import type { LinearizabilityVerdict } from '@quorate/ui/protocol/playground';
 export const KEY_OPERATIONS_MAX = 200;
 const NO_VERDICT: LinearizabilityVerdict = { kind: 'linearizable', operations: 0, violations: 0 };
 
-export interface JudgeOptions {
+export interface MonitorOptions {
   readonly nowMs: () => number;
   readonly nextKey: () => string;
   /** Called when a key's history has been dropped. */
@@ -19,15 +19,15 @@ export interface JudgeOptions {
   readonly onFirstViolation: (evidence: string) => void;
 }
 
-export class PlaygroundJudge {
-  readonly #options: JudgeOptions;
+export class LinearizabilityMonitor {
+  readonly #options: MonitorOptions;
   readonly #histories = new Map<string, Set<Operation>>();
   #key: string;
   /** Number of successful operations that were checked and dropped. */
-  #dropped = 0;
+  #droppedCount = 0;
   #verdict = NO_VERDICT;
 
-  constructor(options: JudgeOptions) {
+  constructor(options: MonitorOptions) {
     this.#options = options;
     this.#key = options.nextKey();
   }
@@ -42,7 +42,7 @@ export class PlaygroundJudge {
     for (const operations of this.#histories.values()) {
       for (const operation of operations) if (operation.kind === 'get') operations.delete(operation);
     }
-    this.#dropped = 0;
+    this.#droppedCount = 0;
     this.#verdict = NO_VERDICT;
   }
 
@@ -82,20 +82,20 @@ export class PlaygroundJudge {
   check(): void {
     let kept = 0;
     for (const [key, operations] of this.#histories) {
-      const isSound = this.#checkKey(operations);
+      const isCheckable = this.#checkKey(operations);
       const history = [...operations];
       const successes = history.filter(({ outcome }) => outcome === 'ok').length;
       const isOver = key !== this.#key && history.every(({ outcome }) => outcome !== 'pending');
-      if (isSound && !isOver) {
+      if (isCheckable && !isOver) {
         kept += successes;
         continue;
       }
-      this.#dropped += successes;
+      this.#droppedCount += successes;
       this.#histories.delete(key);
       if (key === this.#key) this.#key = this.#options.nextKey();
       this.#options.onDone(key);
     }
-    this.#verdict = { ...this.#verdict, operations: this.#dropped + kept };
+    this.#verdict = { ...this.#verdict, operations: this.#droppedCount + kept };
   }
 
   /** Reports and drops each read that violates linearizability, so that the rest can be checked. Returns false if the rest cannot. */
@@ -108,12 +108,12 @@ export class PlaygroundJudge {
         if (this.#verdict.kind === 'linearizable') this.#verdict = { ...this.#verdict, kind: 'undecided' };
         return false;
       }
-      const [evidence, violations] = [evidenceOf(result.at, history), this.#verdict.violations + 1];
+      const [evidence, violations] = [describeViolation(result.at, history), this.#verdict.violations + 1];
       this.#verdict = { ...this.#verdict, kind: 'violation', violations, evidence };
       if (violations === 1) this.#options.onFirstViolation(evidence);
       if (result.at.kind !== 'get') return false;
       operations.delete(result.at);
-      this.#dropped += 1;
+      this.#droppedCount += 1;
     }
   }
 }
@@ -123,7 +123,7 @@ function valueOf({ kind, value, found }: Operation): string | null | undefined {
 }
 
 /** Describes the operation at which the checker failed, with an earlier operation that proves it stale, if there is one. */
-function evidenceOf(at: Operation, history: readonly Operation[]): string {
+function describeViolation(at: Operation, history: readonly Operation[]): string {
   if (at.kind !== 'get') return `No order of the operations explains the write of ${at.value} through ${at.via}.`;
   const earlier = history.filter((one) => one.outcome === 'ok' && one.endedMs < at.invokedMs);
   // Written values are unique. So if another value was seen after the read's value took effect, the read's value was permanently

@@ -16,18 +16,19 @@ const TERMS_KEPT = 1000;
 
 export class LogTerms {
   /** For each term, the entry before its first one. */
-  readonly #before = new Map<number, Position>([[FIRST_TERM, { index: 0, term: 0 }]]);
+  readonly #entryBeforeTerm = new Map<number, Position>([[FIRST_TERM, { index: 0, term: 0 }]]);
 
-  elected(term: number, last: Position): void {
-    this.#before.set(term, last);
-    for (const old of this.#before.keys()) if (this.#before.size > TERMS_KEPT) this.#before.delete(old);
+  recordElection(term: number, last: Position): void {
+    this.#entryBeforeTerm.set(term, last);
+    for (const old of this.#entryBeforeTerm.keys())
+      if (this.#entryBeforeTerm.size > TERMS_KEPT) this.#entryBeforeTerm.delete(old);
   }
 
   /** Returns the term at `index` of the log that ends with `last`. Undefined if that log has no such entry, or its term is not known. */
   termAt(last: Position, index: number): number | undefined {
     if (index < 1) return undefined;
     for (let end: Position | undefined = last; end !== undefined && index <= end.index; ) {
-      const before = this.#before.get(end.term);
+      const before = this.#entryBeforeTerm.get(end.term);
       if (index === end.index || (before !== undefined && index > before.index)) return end.term;
       end = before;
     }
@@ -36,7 +37,7 @@ export class LogTerms {
 
   /** Returns up to `count` entries from the end of the log, oldest first. */
   tail(last: Position, count: number): readonly Position[] {
-    const indexes = Array.from({ length: count }, (_, place) => last.index - count + 1 + place);
+    const indexes = Array.from({ length: count }, (_, offset) => last.index - count + 1 + offset);
     return indexes.flatMap((index) => {
       const term = this.termAt(last, index);
       return term === undefined ? [] : [{ index, term }];
@@ -44,7 +45,7 @@ export class LogTerms {
   }
 
   /** Counts the entries at the end of the log `before` that the log `after` has replaced with those of a later leader. */
-  replaced(before: Position, after: Position): number {
+  countReplaced(before: Position, after: Position): number {
     if (after.term <= before.term) return 0;
     let { index } = before;
     for (; index > 0; index -= 1) {

@@ -14,11 +14,11 @@ import type { Child, Workspace } from './workspace.js';
 export type LogLine = Readonly<Record<string, unknown>>;
 
 export interface MemberListener {
-  logged(member: MemberProcess, line: LogLine): void;
+  onLogLine(member: MemberProcess, line: LogLine): void;
   /** The member's status has been read. `before` is the previous one of the same data directory. */
-  reported(member: MemberProcess, status: MemberStatus, before: MemberStatus | undefined): void;
+  onStatus(member: MemberProcess, status: MemberStatus, before: MemberStatus | undefined): void;
   /** The process has ended without being killed by the playground. */
-  exited(member: MemberProcess, reason: string): void;
+  onExit(member: MemberProcess, reason: string): void;
 }
 
 export class MemberProcess {
@@ -28,7 +28,7 @@ export class MemberProcess {
   /** The last status that the member reported, unless it has been wiped since. */
   status: MemberStatus | undefined;
   /** performance.now() at which a leader's message last reached the member, or at which its process started. */
-  heardAtMs = 0;
+  leaderContactAtMs = 0;
   readonly #workspace: Workspace;
   readonly #listener: MemberListener;
   readonly #agent = new Agent({ keepAlive: true });
@@ -38,7 +38,7 @@ export class MemberProcess {
   #isPaused = false;
   #isWiped = false;
   #hasReported = false;
-  #isAsked = false;
+  #isPolling = false;
 
   constructor(name: string, workspace: Workspace, listener: MemberListener) {
     this.name = name;
@@ -102,21 +102,21 @@ export class MemberProcess {
       QUORATE_LOG_FORMAT: 'json',
     });
     this.#child = child;
-    this.heardAtMs = performance.now();
+    this.leaderContactAtMs = performance.now();
     this.#isPaused = this.#isWiped = this.#hasReported = false;
     let reason = 'its process ended';
     const { stderr } = child.process;
     if (stderr !== null) {
       createInterface({ input: stderr }).on('line', (text) => {
         const line = parseLine(text);
-        if (line !== undefined && this.#child === child) this.#listener.logged(this, line);
+        if (line !== undefined && this.#child === child) this.#listener.onLogLine(this, line);
         if (text.startsWith('quorate: ')) reason = text.slice('quorate: '.length);
       });
     }
     void child.ended.then(() => {
       if (this.#child !== child) return;
       this.#child = undefined;
-      this.#listener.exited(this, reason);
+      this.#listener.onExit(this, reason);
     });
   }
 
@@ -143,18 +143,18 @@ export class MemberProcess {
   /** Reads the member's status, unless the previous request is still pending. */
   async poll(): Promise<void> {
     const child = this.#child;
-    if (child === undefined || this.#isPaused || this.#isAsked) return;
-    this.#isAsked = true;
-    const status = await this.#askStatus().catch(() => undefined);
-    this.#isAsked = false;
+    if (child === undefined || this.#isPaused || this.#isPolling) return;
+    this.#isPolling = true;
+    const status = await this.#fetchStatus().catch(() => undefined);
+    this.#isPolling = false;
     if (status?.name !== this.name || this.#child !== child) return;
     const before = this.status;
     this.status = status;
     this.#hasReported = true;
-    this.#listener.reported(this, status, before);
+    this.#listener.onStatus(this, status, before);
   }
 
-  #askStatus(): Promise<MemberStatus | undefined> {
+  #fetchStatus(): Promise<MemberStatus | undefined> {
     return new Promise((resolve, reject) => {
       get({ host: HOST, port: this.#clientPort, path: '/cluster/status', agent: this.#agent }, (response) => {
         json(response).then(

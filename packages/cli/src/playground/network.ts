@@ -14,7 +14,7 @@ import { type RelayRules, TcpRelay } from './relay.js';
 
 const RAFT_FRAMES: ReadonlySet<number | undefined> = new Set(Object.values(RAFT_CODES));
 
-export interface Sent {
+export interface SentMessage {
   readonly from: string;
   readonly to: string;
   readonly message: WireMessage;
@@ -24,9 +24,9 @@ export interface Sent {
 export interface NetworkOptions {
   readonly delaysMs: { readonly normal: number; readonly slow: number };
   /** Called when a message enters a link. */
-  readonly onSent: (sent: Sent) => void;
+  readonly onSent: (sent: SentMessage) => void;
   /** Called when a message is handed to its receiver. */
-  readonly onDelivered: (sent: Sent) => void;
+  readonly onDelivered: (sent: SentMessage) => void;
 }
 
 interface Connection extends RelayRules {
@@ -52,16 +52,16 @@ export class PlaygroundNetwork {
 
   close(name: string): void {
     this.#relays.get(name)?.close();
-    for (const other of this.#relays.keys()) this.#states.delete(pairOf(name, other));
+    for (const other of this.#relays.keys()) this.#states.delete(linkKey(name, other));
     this.#relays.delete(name);
   }
 
   stateOf(one: string, other: string): LinkState {
-    return this.#states.get(pairOf(one, other)) ?? 'normal';
+    return this.#states.get(linkKey(one, other)) ?? 'normal';
   }
 
   set(one: string, other: string, state: LinkState): void {
-    this.#states.set(pairOf(one, other), state);
+    this.#states.set(linkKey(one, other), state);
     if (state !== 'cut') return;
     this.#disconnect(one, other);
     this.#disconnect(other, one);
@@ -72,15 +72,15 @@ export class PlaygroundNetwork {
   }
 
   #connectionTo(to: string, cut: () => void): Connection {
-    const tap = new Tap();
+    const tap = new TrafficDecoder();
     const delayMs = (): number => {
       const { from } = connection;
       return this.#options.delaysMs[from !== undefined && this.stateOf(from, to) === 'slow' ? 'slow' : 'normal'];
     };
     const delay = (): Promise<void> => sleep(delayMs(), undefined, { ref: false });
     const connection: Connection = {
-      back: () => ({ due: delay() }),
-      onward: (chunk) => {
+      fromMember: () => ({ due: delay() }),
+      toMember: (chunk) => {
         const messages = tap.read(chunk);
         const from = this.#nameAt(tap.hello?.address);
         if (from === undefined) return { due: delay() };
@@ -103,12 +103,12 @@ export class PlaygroundNetwork {
   }
 }
 
-function pairOf(one: string, other: string): string {
+function linkKey(one: string, other: string): string {
   return one < other ? `${one} ${other}` : `${other} ${one}`;
 }
 
 /** Decodes what the dialling side of a connection sends. */
-class Tap {
+class TrafficDecoder {
   hello: Hello | undefined;
   #handshake: HandshakeReader | undefined = new HandshakeReader(nodePlatform, 'hello', 'query');
   readonly #frames = new FrameParser(nodePlatform, TCP_LIMITS.frameBytesMax);
@@ -120,7 +120,7 @@ class Tap {
       const first = this.#handshake.push(chunk);
       if (first === undefined) return [];
       this.#handshake = undefined;
-      const hello = first.side === 'hello' ? decodeHello(nodePlatform, first.body, VERSIONS) : undefined;
+      const hello = first.type === 'hello' ? decodeHello(nodePlatform, first.body, VERSIONS) : undefined;
       if (hello !== undefined && 'from' in hello) this.hello = hello as Hello;
       ({ rest } = first);
     }

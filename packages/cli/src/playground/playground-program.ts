@@ -2,7 +2,7 @@
 import { parseDurationMs } from '@quorate/server/config';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { CliIo } from '../common/io.js';
-import { examples } from '../connection/client-command.js';
+import { addExamples } from '../connection/client-command.js';
 import type { CommandOptions } from './command.js';
 import { MEMBERS_MAX, MEMBERS_MIN } from './sizes.js';
 
@@ -20,7 +20,7 @@ export function addPlayground(program: Command, io: CliIo, parsePort: (value: st
         .default(3000, '3s'),
     )
     .action(async (options: CommandOptions) => (await import('./command.js')).runPlayground(io, options));
-  examples(command, 'quorate playground', 'quorate playground --members 3 --election-timeout 6s');
+  addExamples(command, 'quorate playground', 'quorate playground --members 3 --election-timeout 6s');
 }
 
 function parseMembers(value: string): number {

@@ -7,7 +7,7 @@ import type {
 } from '@quorate/ui/protocol/playground';
 import { ActionRefused, Actions, type PlaygroundAction } from './actions.js';
 import { PlaygroundCluster } from './cluster.js';
-import type { Tell } from './narrator.js';
+import type { Announce } from './narrator.js';
 import { Workspace } from './workspace.js';
 
 const EVENTS_KEPT = 100;
@@ -30,7 +30,7 @@ export class Playground {
   #lastId = 0;
   #cluster: PlaygroundCluster;
   /** Tail of the action queue: settles when all queued actions have finished. */
-  #busy: Promise<unknown> = Promise.resolve();
+  #actionQueue: Promise<unknown> = Promise.resolve();
 
   constructor(options: PlaygroundOptions) {
     this.#options = options;
@@ -53,7 +53,7 @@ export class Playground {
 
   /** Resolves once the cluster has its first leader. */
   start(): Promise<void> {
-    return this.#inTurn(() => this.#cluster.bootstrap(this.#stop.signal));
+    return this.#enqueue(() => this.#cluster.bootstrap(this.#stop.signal));
   }
 
   /** Returns a function that returns the state, with all that has happened since its previous call. */
@@ -69,10 +69,10 @@ export class Playground {
 
   /** Rejects with ActionRefused if the action does not fit the cluster's state. */
   async act(action: PlaygroundAction | { readonly kind: 'reset' }): Promise<void> {
-    const finish = await this.#inTurn(async () => {
+    const finish = await this.#enqueue(async () => {
       if (action.kind === 'reset') return await this.#reset();
       if (this.state.phase === 'starting') throw new ActionRefused('The cluster did not start. Start afresh.');
-      return await new Actions(this.#cluster, (text, why) => this.#tell('action', text, why)).run(action);
+      return await new Actions(this.#cluster, (text, why) => this.#announce('action', text, why)).run(action);
     });
     await finish?.();
   }
@@ -80,17 +80,17 @@ export class Playground {
   /** Ends all members and deletes their data. */
   async close(): Promise<void> {
     this.#stop.abort();
-    await this.#busy;
+    await this.#actionQueue;
     await this.#cluster.close();
     await this.#workspace.close();
   }
 
-  #inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
-    const result = this.#busy.then(() => {
+  #enqueue<Result>(work: () => Promise<Result>): Promise<Result> {
+    const result = this.#actionQueue.then(() => {
       if (this.#stop.signal.aborted) throw new ActionRefused('The playground is stopping.');
       return work();
     });
-    this.#busy = result.catch(() => {});
+    this.#actionQueue = result.catch(() => {});
     return result;
   }
 
@@ -98,7 +98,7 @@ export class Playground {
     const old = this.#cluster;
     this.#cluster = this.#newCluster();
     await old.close();
-    this.#tell('action', 'You started afresh.', 'The old members and their data are gone. This is a new cluster.');
+    this.#announce('action', 'You started afresh.', 'The old members and their data are gone. This is a new cluster.');
     await this.#cluster.bootstrap(this.#stop.signal);
   }
 
@@ -107,10 +107,10 @@ export class Playground {
     const onMessage = (message: PlaygroundMessage): void => {
       if (this.#messages.push({ id: (this.#lastId += 1), message }) > MESSAGES_KEPT) this.#messages.shift();
     };
-    return new PlaygroundCluster({ workspace: this.#workspace, size, electionMs, tell: this.#tell, onMessage });
+    return new PlaygroundCluster({ workspace: this.#workspace, size, electionMs, announce: this.#announce, onMessage });
   }
 
-  readonly #tell: Tell = (tone, text, why = '') => {
+  readonly #announce: Announce = (tone, text, why = '') => {
     const event = { id: (this.#lastId += 1), atMs: Date.now(), tone, text, why };
     if (this.#events.push(event) > EVENTS_KEPT) this.#events.shift();
   };

@@ -6,10 +6,10 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 
 export const HOST = '127.0.0.1';
 /** The relay pauses a connection while more than this many of its bytes are buffered. */
-const HELD_BYTES_MAX = 1024 * 1024;
+const BUFFERED_BYTES_MAX = 1024 * 1024;
 
 /** When to forward a chunk: once `due` has resolved, and after all earlier chunks. */
-export interface Passage {
+export interface ForwardingPlan {
   readonly due: Promise<unknown> | undefined;
   readonly onWritten?: () => void;
 }
@@ -17,15 +17,15 @@ export interface Passage {
 /** Callbacks that decide when to forward one connection's data. */
 export interface RelayRules {
   /** Schedules a chunk that travels to the member. Throwing ends the connection. */
-  onward(chunk: Buffer): Passage;
-  back(): Passage;
+  toMember(chunk: Buffer): ForwardingPlan;
+  fromMember(): ForwardingPlan;
   /** Returns a promise to wait for before one side's close is passed on to the other. */
   closing?(): Promise<unknown> | undefined;
 }
 
 export class TcpRelay<Rules extends RelayRules = RelayRules> {
   readonly #server = createServer({ noDelay: true });
-  readonly #cuts = new Map<Rules, () => void>();
+  readonly #disconnectors = new Map<Rules, () => void>();
   #address = '';
 
   /** `port` returns the member's own peer port while it has a process. `cut` ends the new connection, and drops the bytes in flight. */
@@ -44,8 +44,8 @@ export class TcpRelay<Rules extends RelayRules = RelayRules> {
     return this.#address;
   }
 
-  cut(isMeant: (route: Rules) => boolean): void {
-    for (const [route, cut] of this.#cuts) if (isMeant(route)) cut();
+  cut(matches: (route: Rules) => boolean): void {
+    for (const [route, cut] of this.#disconnectors) if (matches(route)) cut();
   }
 
   close(): void {
@@ -65,21 +65,21 @@ export class TcpRelay<Rules extends RelayRules = RelayRules> {
       member.destroy();
     };
     const route = routeOf(cut);
-    this.#cuts.set(route, cut);
-    const forget = (): void => void (socket.closed && member.closed && this.#cuts.delete(route));
+    this.#disconnectors.set(route, cut);
+    const forget = (): void => void (socket.closed && member.closed && this.#disconnectors.delete(route));
     socket.on('close', forget);
     member.on('error', () => {}).on('close', forget);
-    forward(member, socket, route, () => route.back());
-    forward(socket, member, route, (chunk) => route.onward(chunk));
+    forward(member, socket, route, () => route.fromMember());
+    forward(socket, member, route, (chunk) => route.toMember(chunk));
   }
 }
 
 /** Copies chunks in order. The target closes after the source's last chunk. */
-function forward(source: Socket, target: Socket, route: RelayRules, plan: (chunk: Buffer) => Passage): void {
-  let heldBytes = 0;
+function forward(source: Socket, target: Socket, route: RelayRules, plan: (chunk: Buffer) => ForwardingPlan): void {
+  let bufferedBytes = 0;
   let previous: Promise<unknown> = Promise.resolve();
   source.on('data', (chunk: Buffer) => {
-    let planned: Passage;
+    let planned: ForwardingPlan;
     try {
       planned = plan(chunk);
     } catch {
@@ -87,14 +87,14 @@ function forward(source: Socket, target: Socket, route: RelayRules, plan: (chunk
       source.destroy();
       return;
     }
-    heldBytes += chunk.length;
-    if (heldBytes > HELD_BYTES_MAX) source.pause();
+    bufferedBytes += chunk.length;
+    if (bufferedBytes > BUFFERED_BYTES_MAX) source.pause();
     previous = Promise.all([previous, planned.due]).then(() => {
       if (!target.writable) return;
       planned.onWritten?.();
       target.write(chunk, () => {
-        heldBytes -= chunk.length;
-        if (heldBytes <= HELD_BYTES_MAX) source.resume();
+        bufferedBytes -= chunk.length;
+        if (bufferedBytes <= BUFFERED_BYTES_MAX) source.resume();
       });
     });
   });

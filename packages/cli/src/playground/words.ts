@@ -2,15 +2,15 @@
 
 const LIST = new Intl.ListFormat('en-GB');
 
-export function listOf(names: readonly string[]): string {
+export function formatList(names: readonly string[]): string {
   return LIST.format(names.toSorted((a, b) => a.localeCompare(b, 'en', { numeric: true })));
 }
 
-export function countOf(count: number, one: string, many = `${one}s`): string {
+export function pluralize(count: number, one: string, many = `${one}s`): string {
   return `${count} ${count === 1 ? one : many}`;
 }
 
-export function secondsOf(durationMs: number): string {
+export function formatSeconds(durationMs: number): string {
   return `${Number((durationMs / 1000).toFixed(2))} s`;
 }
 

@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 
 /** The guard's program. Each line of its input lists all living children, so only the last line counts. */
-const GUARD = `
+const GUARD_SCRIPT = `
 let pids = '';
 require('node:readline').createInterface({ input: process.stdin }).on('line', (line) => { pids = line; }).on('close', () => {
   for (const pid of pids.split(' ').filter(Boolean)) try { process.kill(Number(pid), 'SIGKILL'); } catch {}
@@ -18,7 +18,7 @@ require('node:readline').createInterface({ input: process.stdin }).on('line', (l
 });`;
 
 /** Variables that configure a member. The playground's members must not inherit them from the user's shell. */
-const SETTING = /^(?:QUORATE|SERVER|SERVICE|ROUTER)_/;
+const SETTING_VARIABLE = /^(?:QUORATE|SERVER|SERVICE|ROUTER)_/;
 
 export interface Child {
   readonly process: ChildProcess;
@@ -36,8 +36,8 @@ export class Workspace {
   /** `program` is the path of the program `quorate`. */
   constructor(program: string) {
     this.#program = program;
-    const args = ['--input-type=commonjs', '--eval', GUARD, this.dir];
-    this.#guard = childOf(spawn(process.execPath, args, { ...APART, stdio: ['pipe', 'ignore', 'ignore'] }));
+    const args = ['--input-type=commonjs', '--eval', GUARD_SCRIPT, this.dir];
+    this.#guard = childOf(spawn(process.execPath, args, { ...DETACHED, stdio: ['pipe', 'ignore', 'ignore'] }));
     // Ignore write errors: the playground keeps working if its cleanup process was killed.
     this.#guard.process.stdin?.on('error', () => {});
   }
@@ -45,9 +45,9 @@ export class Workspace {
   /** Starts `quorate serve` with only these settings. */
   serve(settings: Readonly<Record<string, string>>): Child {
     if (this.#isClosed) throw new Error('the playground is stopping');
-    const inherited = Object.entries(process.env).filter(([name]) => !SETTING.test(name));
+    const inherited = Object.entries(process.env).filter(([name]) => !SETTING_VARIABLE.test(name));
     const env = { ...Object.fromEntries(inherited), ...settings };
-    const options = { ...APART, cwd: this.dir, env };
+    const options = { ...DETACHED, cwd: this.dir, env };
     const child = childOf(
       spawn(process.execPath, [this.#program, 'serve'], { ...options, stdio: ['ignore', 'ignore', 'pipe'] }),
     );
@@ -75,7 +75,7 @@ export class Workspace {
 }
 
 /** Children get process groups of their own, so that a terminal's Ctrl-C reaches only the playground. */
-const APART = { detached: true, windowsHide: true } as const;
+const DETACHED = { detached: true, windowsHide: true } as const;
 
 function childOf(process: ChildProcess): Child {
   // A failed spawn emits `error` and then `close`.

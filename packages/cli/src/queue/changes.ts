@@ -5,7 +5,7 @@ import { printable } from '@quorate/server/common';
 import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
 import { withStore } from '../connection/client.js';
 import type { ClientFlags } from '../connection/client-command.js';
-import { changedNumberIn } from './json-numbers.js';
+import { findLossyNumber } from './json-numbers.js';
 import { requireQueue } from './reports.js';
 
 export interface JobAddFlags extends ClientFlags {
@@ -16,13 +16,13 @@ export interface JobAddFlags extends ClientFlags {
   readonly attempts?: number;
 }
 
-export interface ChosenJobs extends ClientFlags {
+export interface JobSelectionFlags extends ClientFlags {
   /** The state of the jobs to change, or true for the only state to which the change applies. */
   readonly all?: JobState | true;
   readonly group?: string;
 }
 
-type Chosen = Pick<QueuedJob<unknown>, 'id' | 'group'>;
+type SelectedJob = Pick<QueuedJob<unknown>, 'id' | 'group'>;
 
 const CHANGES = {
   retry: { state: 'failed', done: 'retried' },
@@ -33,7 +33,7 @@ const CHANGES = {
 const QUEUE_CHANGES = { pause: 'paused', resume: 'resumed', destroy: 'destroyed' } as const;
 
 /** Number of jobs that are changed at a time. */
-const CHANGED_MAX = 16;
+const BATCH_SIZE = 16;
 
 export async function add(io: CliIo, name: string, json: string, options: JobAddFlags): Promise<void> {
   const { id, delay, priority = 0, group, attempts } = options;
@@ -43,7 +43,7 @@ export async function add(io: CliIo, name: string, json: string, options: JobAdd
   } catch {
     throw new CliFailure(EXIT.usage, `the value is not JSON; write a text in double quotes, such as '"hello"'`);
   }
-  const changed = changedNumberIn(json);
+  const changed = findLossyNumber(json);
   if (changed !== undefined) {
     const problem = `the number ${changed} would become ${JSON.stringify(Number(changed))}, because JavaScript cannot hold it`;
     throw new CliFailure(EXIT.usage, `${problem}; put double quotes around it`);
@@ -65,7 +65,7 @@ export async function changeJobs(
   change: keyof typeof CHANGES,
   name: string,
   given: readonly string[],
-  options: ChosenJobs,
+  options: JobSelectionFlags,
 ): Promise<void> {
   const { all, group } = options;
   const { state, done } = CHANGES[change];
@@ -85,7 +85,7 @@ export async function changeJobs(
       chosen === undefined
         ? [...new Set(given)].map((id) => ({ id, group: '' }))
         : queue.jobs({ state: chosen, ...(group !== undefined && { group }) });
-    const apply = ({ id }: Chosen): Promise<boolean> => queue[change](id);
+    const apply = ({ id }: SelectedJob): Promise<boolean> => queue[change](id);
     for await (const batch of batchesOf(jobs)) {
       const results = await (change === 'retry' ? changeInOrder(batch, apply) : Promise.all(batch.map(apply)));
       count += results.filter(Boolean).length;
@@ -98,9 +98,11 @@ export async function changeJobs(
   });
 }
 
-async function* batchesOf(jobs: Iterable<Chosen> | AsyncIterable<Chosen>): AsyncGenerator<readonly Chosen[]> {
-  const batch: Chosen[] = [];
-  for await (const job of jobs) if (batch.push(job) === CHANGED_MAX) yield batch.splice(0);
+async function* batchesOf(
+  jobs: Iterable<SelectedJob> | AsyncIterable<SelectedJob>,
+): AsyncGenerator<readonly SelectedJob[]> {
+  const batch: SelectedJob[] = [];
+  for await (const job of jobs) if (batch.push(job) === BATCH_SIZE) yield batch.splice(0);
   yield batch;
 }
 

@@ -3,11 +3,11 @@
 const STRING_OR_NUMBER = /"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*/g;
 
 /** Returns the first number in valid JSON that would be written back as another one. `1.50` and `1.5` are the same number. */
-export function changedNumberIn(json: string): string | undefined {
-  return json.match(STRING_OR_NUMBER)?.find((token) => !token.startsWith('"') && isChanged(token));
+export function findLossyNumber(json: string): string | undefined {
+  return json.match(STRING_OR_NUMBER)?.find((token) => !token.startsWith('"') && losesPrecision(token));
 }
 
-function isChanged(written: string): boolean {
+function losesPrecision(written: string): boolean {
   const number = Number(written);
   if (!Number.isFinite(number)) return true;
   const digits = digitsOf(written);

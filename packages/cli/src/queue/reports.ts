@@ -10,7 +10,7 @@ import {
 } from '@quorate/client';
 import { printable } from '@quorate/server/common';
 import { CliFailure, type CliIo, EXIT, print, table, whileOutputIsOpen } from '../common/io.js';
-import { durationOf, timeOf } from '../common/times.js';
+import { formatDuration, formatUtcTime } from '../common/times.js';
 import { withStore } from '../connection/client.js';
 import type { ClientFlags } from '../connection/client-command.js';
 
@@ -23,7 +23,7 @@ export interface JobsFlags extends ClientFlags {
 /** Number of characters of a value, a result or an error that a row of a table shows. */
 const CELL_CHARS = 60;
 /** Number of queues that are counted at a time. */
-const COUNTED_MAX = 32;
+const CONCURRENT_COUNTS_MAX = 32;
 const COUNTS_HEAD = ['QUEUE', 'STATE', 'RUNNING', 'WAITING', 'DELAYED', 'FAILED', 'WORKERS', 'DONE', 'READY', 'WAITED'];
 
 type Row = readonly (string | undefined)[];
@@ -33,8 +33,8 @@ export async function list(io: CliIo, prefix: string, options: ClientFlags): Pro
   await withStore(io, options, async (store) => {
     const names = await store.queues({ prefix });
     const summaries: Summary[] = [];
-    for (let from = 0; from < names.length; from += COUNTED_MAX) {
-      const page = names.slice(from, from + COUNTED_MAX);
+    for (let from = 0; from < names.length; from += CONCURRENT_COUNTS_MAX) {
+      const page = names.slice(from, from + CONCURRENT_COUNTS_MAX);
       summaries.push(
         ...(await Promise.all(page.map(async (name) => ({ name, ...(await store.queue(name).counts()) })))),
       );
@@ -49,7 +49,9 @@ export async function show(io: CliIo, name: string, options: ClientFlags): Promi
     const workers = await store.queue(name).workers();
     const head = ['WORKER', 'SINCE', 'PARALLEL', 'ATTEMPTS', 'RETRY AFTER', 'KEEPS FAILED', 'TTL'];
     const more =
-      workers.length === 0 ? '' : `\n${tableWith(head, ['RATE LIMIT', 'KEEPS DONE'], workers.map(workerRow))}`;
+      workers.length === 0
+        ? ''
+        : `\n${tableWithOptionalColumns(head, ['RATE LIMIT', 'KEEPS DONE'], workers.map(workerRow))}`;
     print(io, options, { ...summary, workers }, countsTable([summary]) + more);
   });
 }
@@ -68,16 +70,16 @@ export async function jobs(io: CliIo, name: string, options: JobsFlags): Promise
         break;
       }
       count += 1;
-      if (json === true) io.out(`${JSON.stringify(printed(job))}\n`);
-      else rows.push(jobRow(printed(job)));
+      if (json === true) io.out(`${JSON.stringify(printableJob(job))}\n`);
+      else rows.push(jobRow(printableJob(job)));
     }
-    if (json !== true) io.out(count === 0 ? 'no jobs\n' : tableWith(head, ['GROUP', 'RESULT'], rows));
+    if (json !== true) io.out(count === 0 ? 'no jobs\n' : tableWithOptionalColumns(head, ['GROUP', 'RESULT'], rows));
   });
 }
 
 export async function get(io: CliIo, name: string, id: string, options: ClientFlags): Promise<void> {
   const found = await withStore(io, options, (store) => store.queue(name).get(id));
-  const job = found && printed(found);
+  const job = found && printableJob(found);
   if (job === undefined) throw new CliFailure(EXIT.notFound, `${printable(name)} has no job ${printable(id)}`);
   const fields = {
     id: job.id,
@@ -85,11 +87,11 @@ export async function get(io: CliIo, name: string, id: string, options: ClientFl
     priority: job.priority,
     group: job.group,
     failures: job.attempts === undefined ? job.failures : `${job.failures} of ${job.attempts}`,
-    added: job.addedAt && timeOf(job.addedAt),
-    due: job.dueAt && timeOf(job.dueAt),
+    added: job.addedAt && formatUtcTime(job.addedAt),
+    due: job.dueAt && formatUtcTime(job.dueAt),
     worker: job.process,
-    failed: job.failedAt && timeOf(job.failedAt),
-    done: job.doneAt && timeOf(job.doneAt),
+    failed: job.failedAt && formatUtcTime(job.failedAt),
+    done: job.doneAt && formatUtcTime(job.doneAt),
     error: job.error,
     value: JSON.stringify(job.value),
     result: JSON.stringify(job.result),
@@ -103,11 +105,11 @@ export async function get(io: CliIo, name: string, id: string, options: ClientFl
 /** Returns a queue's counts, and fails for a name that nothing uses, which is most likely misspelt. */
 export async function requireQueue(store: ClientStore, name: string): Promise<QueueCounts> {
   const counts = await store.queue(name).counts();
-  if (Object.values(counts).some(Boolean) || (await mayBeListed(store, name))) return counts;
+  if (Object.values(counts).some(Boolean) || (await queueMayExist(store, name))) return counts;
   throw new CliFailure(EXIT.notFound, `there is no queue ${printable(name)}`);
 }
 
-async function mayBeListed(store: ClientStore, name: string): Promise<boolean> {
+async function queueMayExist(store: ClientStore, name: string): Promise<boolean> {
   try {
     return (await store.queues({ prefix: name })).includes(name);
   } catch (error) {
@@ -120,7 +122,7 @@ async function mayBeListed(store: ClientStore, name: string): Promise<boolean> {
  * Replaces values that JSON.parse() accepted but that are nested too deeply for JSON.stringify(), so that one such job cannot abort a
  * listing.
  */
-function printed(job: QueuedJob<unknown>): QueuedJob<unknown> {
+function printableJob(job: QueuedJob<unknown>): QueuedJob<unknown> {
   const [value, result] = [job.value, job.result].map((one) => {
     try {
       JSON.stringify([[[one]]]);
@@ -136,14 +138,14 @@ function printed(job: QueuedJob<unknown>): QueuedJob<unknown> {
  * An `optional` column appears only if a row has a value for it. These columns come last, so that the others keep their positions for
  * scripts.
  */
-function tableWith(head: readonly string[], optional: readonly string[], rows: readonly Row[]): string {
+function tableWithOptionalColumns(head: readonly string[], optional: readonly string[], rows: readonly Row[]): string {
   const titles = [...head, ...optional];
   const columns = [...titles.keys()].filter((at) => at < head.length || rows.some((row) => row[at] !== undefined));
   return table([titles, ...rows].map((row) => columns.map((at) => row[at] ?? '-')));
 }
 
 function countsTable(summaries: readonly Summary[]): string {
-  return tableWith(COUNTS_HEAD, [], summaries.map(countsRow));
+  return tableWithOptionalColumns(COUNTS_HEAD, [], summaries.map(countsRow));
 }
 
 function countsRow(summary: Summary): Row {
@@ -151,30 +153,39 @@ function countsRow(summary: Summary): Row {
   const state = paused ? 'paused' : workers === 0 && running === 0 ? 'no workers' : 'active';
   const numbers = [running, waiting, delayed, failed, workers, done, ready].map((count) => count?.toString());
   const atLeast = isAgeSampled(summary) ? '>=' : '';
-  return [name, state, ...numbers, oldestReadyMs === undefined ? undefined : atLeast + ageOf(oldestReadyMs)];
+  return [name, state, ...numbers, oldestReadyMs === undefined ? undefined : atLeast + formatAge(oldestReadyMs)];
 }
 
 /** Formats an age in whole hours from 2 h, whole minutes from 2 min, and otherwise seconds. */
-function ageOf(ageMs: number): string {
+function formatAge(ageMs: number): string {
   const unitMs = [3_600_000, 60_000].find((ms) => ageMs >= 2 * ms) ?? 1_000;
-  return ageMs < 1_000 ? '0s' : durationOf(ageMs - (ageMs % unitMs));
+  return ageMs < 1_000 ? '0s' : formatDuration(ageMs - (ageMs % unitMs));
 }
 
 function workerRow(worker: QueueWorker): Row {
   const { process, startedAt, parallel, attempts, retryAfterMs, retryAfterMaxMs, keepFailedMs, ttlMs } = worker;
-  const pauses = [...new Set([retryAfterMs, retryAfterMaxMs])].map(durationOf).join(' to ');
-  const kept = keepFailedMs === undefined ? 'for ever' : durationOf(keepFailedMs);
+  const pauses = [...new Set([retryAfterMs, retryAfterMaxMs])].map(formatDuration).join(' to ');
+  const kept = keepFailedMs === undefined ? 'for ever' : formatDuration(keepFailedMs);
   const { rateLimit, keepDoneMs } = worker;
   const optional = [
-    rateLimit && `${rateLimit.count} per ${durationOf(rateLimit.perMs)}`,
-    keepDoneMs === undefined ? undefined : durationOf(keepDoneMs),
+    rateLimit && `${rateLimit.count} per ${formatDuration(rateLimit.perMs)}`,
+    keepDoneMs === undefined ? undefined : formatDuration(keepDoneMs),
   ];
-  return [process, timeOf(startedAt), String(parallel), String(attempts), pauses, kept, durationOf(ttlMs), ...optional];
+  return [
+    process,
+    formatUtcTime(startedAt),
+    String(parallel),
+    String(attempts),
+    pauses,
+    kept,
+    formatDuration(ttlMs),
+    ...optional,
+  ];
 }
 
 function jobRow({ id, state, addedAt, priority, failures, value, error = '', group, result }: QueuedJob<unknown>): Row {
   const texts = [JSON.stringify(value), error, group, JSON.stringify(result)].map((text) =>
     text !== undefined && text.length > CELL_CHARS ? `${text.slice(0, CELL_CHARS - 3)}...` : text,
   );
-  return [id, state, timeOf(addedAt), String(priority), String(failures), ...texts];
+  return [id, state, formatUtcTime(addedAt), String(priority), String(failures), ...texts];
 }

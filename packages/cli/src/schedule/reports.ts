@@ -2,12 +2,12 @@
 import type { ClientStore, EndedRun, ScheduleProcess, ScheduleStatus } from '@quorate/client';
 import { printable } from '@quorate/server/common';
 import { CliFailure, type CliIo, EXIT, print, table } from '../common/io.js';
-import { durationOf, timeOf } from '../common/times.js';
+import { formatDuration, formatUtcTime } from '../common/times.js';
 import { withStore } from '../connection/client.js';
 import type { ClientFlags } from '../connection/client-command.js';
 
 /** Number of schedules that are read at a time. */
-const READ_MAX = 32;
+const CONCURRENT_READS_MAX = 32;
 const HEAD = ['SCHEDULE', 'STATE', 'PATTERN', 'ZONE', 'LAST RUN', 'RESULT', 'NEXT RUN', 'PROCESSES'];
 const RUNS_HEAD = ['PLANNED', 'STARTED', 'BY', 'ATTEMPT', 'PROCESS', 'DURATION', 'RESULT'];
 const PROCESSES_HEAD = ['PROCESS', 'SINCE', 'PATTERN', 'ZONE', 'ATTEMPTS', 'TTL'];
@@ -16,8 +16,8 @@ export async function list(io: CliIo, prefix: string, options: ClientFlags): Pro
   await withStore(io, options, async (store) => {
     const names = await store.schedules({ prefix });
     const all: ScheduleStatus[] = [];
-    for (let from = 0; from < names.length; from += READ_MAX) {
-      const page = names.slice(from, from + READ_MAX).map((name) => store.scheduled(name).status());
+    for (let from = 0; from < names.length; from += CONCURRENT_READS_MAX) {
+      const page = names.slice(from, from + CONCURRENT_READS_MAX).map((name) => store.scheduled(name).status());
       all.push(...(await Promise.all(page)).filter((status) => status !== undefined));
     }
     print(io, options, all, all.length === 0 ? 'no schedules\n' : table([HEAD, ...all.map(summaryRow)]));
@@ -66,7 +66,7 @@ function summaryRow(status: ScheduleStatus): readonly string[] {
   const { name, pattern = '-', timeZone = '-', nextAt, runs, processes } = status;
   const [last] = runs;
   const result = last === undefined ? '-' : resultOf(last);
-  const times = [timeOf(result === 'missed' ? last?.plannedAt : last?.startedAt), result, timeOf(nextAt)];
+  const times = [formatUtcTime(result === 'missed' ? last?.plannedAt : last?.startedAt), result, formatUtcTime(nextAt)];
   return [name, stateOf(status), pattern, timeZone, ...times, String(processes.length)];
 }
 
@@ -74,21 +74,21 @@ function runRow(run: Partial<EndedRun>, result: string): readonly string[] {
   const { plannedAt, startedAt, triggered, attempt = '-', process = '-', durationMs } = run;
   const by = triggered === true ? 'trigger' : 'pattern';
   return [
-    timeOf(plannedAt),
-    timeOf(attempt === 0 ? undefined : startedAt),
+    formatUtcTime(plannedAt),
+    formatUtcTime(attempt === 0 ? undefined : startedAt),
     by,
     String(attempt),
     process,
-    elapsedOf(durationMs),
+    formatElapsed(durationMs),
     result,
   ];
 }
 
-function elapsedOf(durationMs: number | undefined): string {
+function formatElapsed(durationMs: number | undefined): string {
   if (durationMs === undefined) return '-';
   return durationMs < 1_000 ? `${durationMs}ms` : `${(durationMs / 1_000).toFixed(1)}s`;
 }
 
 function processRow({ process, startedAt, pattern, timeZone, attempts, ttlMs }: ScheduleProcess): readonly string[] {
-  return [process, timeOf(startedAt), pattern, timeZone, String(attempts), durationOf(ttlMs)];
+  return [process, formatUtcTime(startedAt), pattern, timeZone, String(attempts), formatDuration(ttlMs)];
 }

@@ -1,14 +1,14 @@
 /** Defines the options and help text for `quorate schedule`. The implementation is loaded on demand. */
 import type { Command } from 'commander';
 import type { CliIo } from '../common/io.js';
-import { type ClientFlags, clientCommand, examples } from '../connection/client-command.js';
+import { addExamples, type ClientFlags, clientCommand } from '../connection/client-command.js';
 
 export function addSchedules(program: Command, io: CliIo): void {
   const schedule = program.command('schedule').description('Show, trigger and pause schedules.');
   const list = clientCommand(schedule, 'list', 'List the schedules, with their last and next runs.')
     .argument('[prefix]', 'beginning of the names; a user must be allowed to read all keys that begin with it', '')
     .action(async (prefix: string, options: ClientFlags) => (await import('./reports.js')).list(io, prefix, options));
-  examples(list, 'quorate schedule list', 'quorate schedule list app/ --json');
+  addExamples(list, 'quorate schedule list', 'quorate schedule list app/ --json');
   clientCommand(schedule, 'show', 'Show a schedule with its last ten runs and its processes.')
     .argument('<schedule>')
     .action(async (name: string, options: ClientFlags) => (await import('./reports.js')).show(io, name, options));

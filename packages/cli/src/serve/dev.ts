@@ -5,17 +5,17 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { holdByKernel } from '@quorate/io/node';
+import { acquireKernelLock } from '@quorate/io/node';
 import { parseConfig } from '@quorate/server/config';
 import type { ServeModules } from '@quorate/server/running';
-import { listenAtHost, withPort } from '@quorate/transport/tcp';
+import { listenAtHost, withFreePort } from '@quorate/transport/tcp';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import {
   DEV_DIRECTORY_PREFIX,
   DEV_LOCK,
-  isDefaultVacant,
-  isVacant,
-  noteDevAddress,
+  isDefaultPortFree,
+  isPortFree,
+  writeDevAddress,
 } from '../connection/dev-address.js';
 import { runServer } from './serve.js';
 
@@ -24,15 +24,15 @@ const ETCD_PORT = 2379;
 
 export async function dev(io: CliIo, port: string | undefined, load: () => Promise<ServeModules>): Promise<void> {
   const clientPort = port ?? `${(await isFree(ETCD_PORT)) ? ETCD_PORT : 0}`;
-  const mayStandIn = await isDefaultVacant();
+  const canBeDefaultEndpoint = await isDefaultPortFree();
   const dir = mkdtempSync(path.join(tmpdir(), DEV_DIRECTORY_PREFIX));
-  const lock = await holdByKernel(dir, DEV_LOCK);
+  const lock = await acquireKernelLock(dir, DEV_LOCK);
   try {
     const result = parseConfig({
       flags: {
         serverAddress: `localhost:${clientPort}`,
         raftNodeId: 'dev',
-        raftAddress: await withPort('localhost:0'),
+        raftAddress: await withFreePort('localhost:0'),
         raftStoreDir: path.join(dir, 'data'),
         raftLeader: 'true',
         logLevel: 'warn',
@@ -43,8 +43,8 @@ export async function dev(io: CliIo, port: string | undefined, load: () => Promi
     });
     if (!result.ok) throw new CliFailure(EXIT.usage, result.errors.join('\nquorate: '));
     const onServing = (address: string): void => {
-      if (mayStandIn) noteDevAddress(dir, address);
-      io.out(linesFor(address));
+      if (canBeDefaultEndpoint) writeDevAddress(dir, address);
+      io.out(welcomeText(address));
     };
     await runServer(result.config, load, { onServing, offersSample: true });
   } finally {
@@ -56,7 +56,7 @@ export async function dev(io: CliIo, port: string | undefined, load: () => Promi
 /** Whether dev can listen at every address of localhost without taking another server's connections. */
 export async function isFree(port: number): Promise<boolean> {
   // macOS and Windows let dev listen at 127.0.0.1 beside an etcd at 0.0.0.0, and then send etcd's local clients to dev.
-  if (!(await isVacant('localhost', port))) return false;
+  if (!(await isPortFree('localhost', port))) return false;
   try {
     const { servers } = await listenAtHost(() => createServer((socket) => socket.destroy()), {
       host: 'localhost',
@@ -69,7 +69,7 @@ export async function isFree(port: number): Promise<boolean> {
   }
 }
 
-function linesFor(address: string): string {
+function welcomeText(address: string): string {
   return `Quorate serves at ${address}. Its data is gone when you press Ctrl-C.
 
 In a browser, with sample data at a click:

@@ -4,13 +4,19 @@ import path from 'node:path';
 import { WatchedFiles } from '@quorate/io/node';
 import { errorFields } from '@quorate/server/common';
 import { type Config, withDefaults } from '@quorate/server/config';
-import { createLog, DURATION_MARK, type LiveSettings, type Log, logBlockedThread } from '@quorate/server/running';
+import {
+  createLog,
+  DURATION_PLACEHOLDER,
+  type LiveSettings,
+  type Log,
+  logBlockedThread,
+} from '@quorate/server/running';
 
 /** Milliseconds for which an empty settings file is assumed to be still being written. */
-const EMPTY_MS = 30_000;
+const EMPTY_FILE_GRACE_MS = 30_000;
 
 /** Starts both monitors. Returns a function that stops watching the settings file. */
-export function keepWatch(config: Config, live: LiveSettings, log: Log): () => void {
+export function startMonitors(config: Config, live: LiveSettings, log: Log): () => void {
   const { raftStoreDir, settingsFile, diskTimeoutMs, logLevel: level, logFormat: format } = withDefaults(config);
   if (raftStoreDir !== undefined) {
     const write = (line: string): void =>
@@ -20,7 +26,7 @@ export function keepWatch(config: Config, live: LiveSettings, log: Log): () => v
     const fields = {
       directory: path.resolve(raftStoreDir),
       operation: 'write',
-      milliseconds: DURATION_MARK,
+      milliseconds: DURATION_PLACEHOLDER,
       isBlocking: true,
     };
     createLog({ level, format, bindings: log.bindings(), write }).error(fields, 'disk-hangs');
@@ -36,7 +42,7 @@ export function keepWatch(config: Config, live: LiveSettings, log: Log): () => v
 export function isBeingWritten(file: string, dateMs: number = Date.now()): boolean {
   try {
     const { size, mtimeMs } = statSync(file);
-    return size === 0 && Math.abs(dateMs - mtimeMs) < EMPTY_MS;
+    return size === 0 && Math.abs(dateMs - mtimeMs) < EMPTY_FILE_GRACE_MS;
   } catch {
     return false;
   }

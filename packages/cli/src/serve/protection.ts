@@ -4,14 +4,14 @@ import { type Config, declaresRoot, type EtcdOptions, tlsPlan } from '@quorate/s
 /** `optional` means that the port also serves connections without TLS. */
 type TlsState = 'on' | 'optional' | 'off';
 
-export interface Protection {
+export interface SecuritySummary {
   readonly clientTls: TlsState;
   readonly peerTls: TlsState;
   /** Whether authentication is on. Without a root user in the settings, that depends on the cluster's data, which has not been read yet. */
   readonly users: 'on' | 'off unless enabled in the cluster';
 }
 
-export function protectionOf(config: Config, etcdOptions: EtcdOptions | undefined): Protection {
+export function summarizeSecurity(config: Config, etcdOptions: EtcdOptions | undefined): SecuritySummary {
   const { clients, members, selfSigned, offers } = etcdOptions?.tls ?? tlsPlan(config);
   const addresses = [config.serverAddress, ...(etcdOptions?.clientAddresses ?? [])];
   const servesPlain = addresses.some((address) => offers?.get(address)?.plain ?? config.tlsPlain === 'allowed');

@@ -10,7 +10,7 @@ import { loadMemberModules } from './open-member.js';
 
 const STANDARD_STREAMS = [0, 1, 2] as const;
 /** Error codes of a write to a pipe without a reader. Windows may report EOF, and a socket ECONNRESET. */
-const READER_LEFT: ReadonlySet<unknown> = new Set(['EPIPE', 'EOF', 'ECONNRESET']);
+const BROKEN_PIPE_CODES: ReadonlySet<unknown> = new Set(['EPIPE', 'EOF', 'ECONNRESET']);
 
 /** Prompts for one line. The terminal edits the line, and Ctrl-C ends the process. The end of the input gives an empty line. */
 async function ask(question: string): Promise<string> {
@@ -23,7 +23,7 @@ async function ask(question: string): Promise<string> {
 export async function runProgram(
   command: (argv: readonly string[], io: CliIo, loadServe: () => Promise<ServeModules>) => Promise<number>,
 ): Promise<void> {
-  leaveClosedTerminals();
+  closeDeadTerminalsAtExit();
   const output = new AbortController();
   // Errors on stdout are reported at exit, and errors on stderr cannot be reported anywhere.
   process.stdout.on('error', (error) => output.abort(error));
@@ -50,14 +50,14 @@ export async function runProgram(
   process.stdout.write('', () => {
     const failure = (output.signal.reason as Error | undefined) ?? process.stdout.errored;
     // A reader such as `head` may close the pipe early. Do not treat that as an error.
-    if (failure === null || ('code' in failure && READER_LEFT.has(failure.code))) process.exit(exitCode);
+    if (failure === null || ('code' in failure && BROKEN_PIPE_CODES.has(failure.code))) process.exit(exitCode);
     process.stderr.write(`standard output cannot be written: ${failure.message}\n`);
     process.exit(exitCode === EXIT.ok ? EXIT.failed : exitCode);
   });
 }
 
 /** Closes the descriptors of disconnected terminals at exit. Otherwise Node.js aborts when it tries to restore their modes. */
-function leaveClosedTerminals(): void {
+function closeDeadTerminalsAtExit(): void {
   const terminals = STANDARD_STREAMS.filter((descriptor) => isatty(descriptor));
   process.on('exit', () => {
     for (const descriptor of terminals) if (!isatty(descriptor)) closeSync(descriptor);

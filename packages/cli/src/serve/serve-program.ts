@@ -2,12 +2,12 @@
 import { flagName, type Setting, type SettingKey, settingKeys, settings } from '@quorate/server/config';
 import type { ServeModules } from '@quorate/server/running';
 import { type Command, Option } from 'commander';
-import { envFileOption, onlyOnce } from '../common/env-file-option.js';
+import { envFileOption, refuseRepeated } from '../common/env-file-option.js';
 import type { CliIo } from '../common/io.js';
-import { examples } from '../connection/client-command.js';
+import { addExamples } from '../connection/client-command.js';
 
 /** The settings that the help shows first, with the placeholder for each one's value. */
-const COMMON: ReadonlyMap<SettingKey, string> = new Map([
+const COMMON_SETTINGS: ReadonlyMap<SettingKey, string> = new Map([
   ['raftNodeId', '<name>'],
   ['raftStoreDir', '<directory>'],
   ['serverAddress', '<host:port>'],
@@ -27,7 +27,7 @@ export function addServe(program: Command, io: CliIo, loadServe: () => Promise<S
   const command = program.command('serve').description('Run a member.');
   const options = new Map(settingKeys.map((key) => [key, settingOption(key)]));
   const addSettings = (isCommon: boolean): void => {
-    const keys = isCommon ? [...COMMON.keys()] : settingKeys.filter((key) => !COMMON.has(key));
+    const keys = isCommon ? [...COMMON_SETTINGS.keys()] : settingKeys.filter((key) => !COMMON_SETTINGS.has(key));
     for (const option of keys.flatMap((key) => options.get(key) ?? [])) command.addOption(option);
   };
   command.optionsGroup('Common options:');
@@ -43,7 +43,7 @@ export function addServe(program: Command, io: CliIo, loadServe: () => Promise<S
     );
   addSettings(false);
   command.helpOption('-h, --help', 'print this help');
-  examples(
+  addExamples(
     command,
     'quorate serve --name a --data-dir ./a --listen localhost:8888',
     'quorate serve --name a --data-dir ./a --listen :8888 --peer-listen :21001 --peer-advertise a:21001 --bootstrap-expect 3 --join a:8888,b:8888,c:8888',
@@ -81,13 +81,13 @@ export function addServe(program: Command, io: CliIo, loadServe: () => Promise<S
 function settingOption(key: SettingKey): Option {
   const setting: Setting<unknown> = settings[key];
   const { name, variable, flag, kind, doc } = setting;
-  const value = COMMON.get(key) ?? (kind.parse('true') === true ? '[boolean]' : '<value>');
+  const value = COMMON_SETTINGS.get(key) ?? (kind.parse('true') === true ? '[boolean]' : '<value>');
   const unset = setting.default === undefined ? '' : kind.format(setting.default);
   const remark = unset === '' ? '' : ` (default: ${unset})`;
   const option = new Option(`--${flag} ${value}`, `${doc}${remark} [${variable}]`);
   // Commander accepts `short` as a second spelling, and leaves it out of the help, which prints `flags`.
   if (flag !== flagName(name)) option.short = `--${flagName(name)}`;
-  if (key === 'settingsFile') return onlyOnce(option);
+  if (key === 'settingsFile') return refuseRepeated(option);
   // A repeated list flag accumulates its values, except that a later value replaces `*`. Any other flag keeps its last value.
   return option.argParser((text: string, earlier: unknown) => {
     const addsUp = typeof earlier === 'string' && earlier !== '' && earlier !== '*' && Array.isArray(kind.parse(text));

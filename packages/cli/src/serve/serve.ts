@@ -16,30 +16,30 @@ import {
   settings,
 } from '@quorate/server/config';
 import {
-  accessOf,
   completeSettingAside,
   connectionsWithin,
-  type Ending,
-  foundItselfDiffering,
-  foundItselfRemoved,
+  haltedAsCorrupt,
   handleLimit,
   LiveSettings,
   type Log,
+  memberCredentialsOf,
   type OpenMember,
+  type RunOutcome,
   removeAbsentMembers,
   type ServeModules,
   type ServerModules,
   serverLog,
   setAside,
+  startHealthMonitor,
   startServer,
-  watchOver,
+  wasRemovedAtStartup,
 } from '@quorate/server/running';
 import { serverProblem } from '@quorate/server/runtime/node-version';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { SettingsFiles } from '../common/settings-files.js';
 import { onStopSignals, type StopSignal } from '../common/signals.js';
-import { keepWatch } from './keep-watch.js';
-import { protectionOf } from './protection.js';
+import { startMonitors } from './keep-watch.js';
+import { summarizeSecurity } from './protection.js';
 
 export interface ServeOptions {
   readonly flags: Readonly<Partial<Record<SettingKey, string>>>;
@@ -56,20 +56,21 @@ export async function serve(io: CliIo, options: ServeOptions, load: () => Promis
   const isTerminal = isatty(2);
   // Cache the member's name: a reload of the settings must not touch the data directory, whose disk may hang.
   const names = new Map<string, string | undefined>();
-  const nameIn = (dir: string): string | undefined => (names.has(dir) ? names : names.set(dir, memberIn(dir))).get(dir);
+  const nameIn = (dir: string): string | undefined =>
+    (names.has(dir) ? names : names.set(dir, readMemberName(dir))).get(dir);
   const { read: readFile, paths: files } = new SettingsFiles(envFile);
   const read = (): ConfigResult => parseConfig({ flags, env: io.env, envFile, readFile, memberIn: nameIn, isTerminal });
   const result = read();
-  const warnings = result.warnings.map(withFlags);
+  const warnings = result.warnings.map(withFlagNames);
   if (!result.ok || options.printConfig) for (const warning of warnings) io.err(`quorate: warning: ${warning}\n`);
-  if (!result.ok) throw new CliFailure(EXIT.usage, result.errors.map(withFlags).join('\nquorate: '));
+  if (!result.ok) throw new CliFailure(EXIT.usage, result.errors.map(withFlagNames).join('\nquorate: '));
   if (options.printConfig) {
     io.out(options.json ? configJson(result.entries) : configTable(result.entries));
     return;
   }
   if (options.forceNewCluster)
     warnings.push('--force-new-cluster: all other members are removed for good; start without it next time');
-  await runServer(result.config, options.forceNewCluster ? () => load().then(forcing) : load, {
+  await runServer(result.config, options.forceNewCluster ? () => load().then(withForceNewCluster) : load, {
     read,
     files,
     warnings,
@@ -77,7 +78,7 @@ export async function serve(io: CliIo, options: ServeOptions, load: () => Promis
 }
 
 /** Appends `(--flag)` to a message's variable names, for the settings that people often give as flags. */
-function withFlags(message: string): string {
+function withFlagNames(message: string): string {
   let result = message;
   for (const { name, variable, flag } of Object.values(settings)) {
     const isClear = name === variable || new RegExp(`--${flag}(?![\\w-])`).test(message);
@@ -87,7 +88,7 @@ function withFlags(message: string): string {
 }
 
 /** Returns a copy of the modules in which openMember() sets `forceNewCluster`. That option removes all other members from the cluster. */
-function forcing(modules: ServeModules): ServeModules {
+function withForceNewCluster(modules: ServeModules): ServeModules {
   const openMember: OpenMember = (options) => {
     const forced = { forceNewCluster: true };
     return modules.openMember({ ...options, ...forced, place: { ...options.place, ...forced } });
@@ -120,35 +121,35 @@ export async function runServer(
   const problem = serverProblem(process.versions);
   if (problem !== undefined) throw new CliFailure(EXIT.failed, problem);
   const log = serverLog(config);
-  log.info({ files: [...(options.files ?? [])], ...protectionOf(config, options.etcdOptions) }, 'settings read');
+  log.info({ files: [...(options.files ?? [])], ...summarizeSecurity(config, options.etcdOptions) }, 'settings read');
   // Every log level shows these warnings, because a misspelt setting may have left TLS or users off.
   const always = log.child({ source: 'settings' }, { level: 'warn' });
   for (const warning of options.warnings ?? []) always.warn(warning);
   const stop = new AbortController();
   const live = new LiveSettings(config, options.read ?? (() => ({ ok: true, config, entries: [], warnings: [] })), log);
-  const endWatch = keepWatch(config, live, log);
+  const endWatch = startMonitors(config, live, log);
   const removeHandlers = onStopRequest(log, live, (signal) => {
     log.info({ signal }, 'stopping; repeat the signal after a second to exit at once');
     stop.abort(new Error(`stopped by ${signal}`));
   });
   try {
     const modules = { ...(await load()), log, live, signal: stop.signal, offersSample: options.offersSample === true };
-    const limited = { ...config, connectionsMax: connectionsFor(config, log) };
-    const run = (): Promise<Ending> => runMember(live.over(limited), modules, options);
+    const limited = { ...config, connectionsMax: effectiveConnectionLimit(config, log) };
+    const run = (): Promise<RunOutcome> => runMember(live.applyTo(limited), modules, options);
     const { rejoin, raftStoreDir } = config;
     if (raftStoreDir !== undefined) completeSettingAside(raftStoreDir, log);
-    let ending = await run().catch((error: Error): Ending => {
+    let ending = await run().catch((error: Error): RunOutcome => {
       // A member with damaged files learns of its removal before it is open.
       const refused = { error, wasReady: false };
-      if (rejoin && foundItselfRemoved(refused)) return refused;
+      if (rejoin && wasRemovedAtStartup(refused)) return refused;
       throw error;
     });
-    if (rejoin && raftStoreDir !== undefined && foundItselfRemoved(ending)) {
+    if (rejoin && raftStoreDir !== undefined && wasRemovedAtStartup(ending)) {
       setAside(raftStoreDir, log);
       ending = await run();
     }
     // Restart a member whose data differs from the others': the start repairs it, or fails if the last repair was less than a day ago.
-    while (config.repair !== false && foundItselfDiffering(ending) && !stop.signal.aborted) ending = await run();
+    while (config.repair !== false && haltedAsCorrupt(ending) && !stop.signal.aborted) ending = await run();
     const { error } = ending;
     if (error !== undefined) throw new CliFailure(EXIT.failed, error.message, { cause: error });
   } catch (error) {
@@ -170,11 +171,12 @@ async function runMember(
   config: Config,
   modules: ServerModules & { readonly signal: AbortSignal },
   { etcdOptions, onReady, onServing }: ServeRunOptions,
-): Promise<Ending> {
+): Promise<RunOutcome> {
   const { log, signal } = modules;
   const server = await startServer(config, modules, etcdOptions);
   const { electionTimeoutMs: electionMs, raftAdvertiseAddress: peerAddress } = config;
-  if (peerAddress !== undefined) watchOver(server.member, log, { electionMs, peerAddress, access: accessOf(server) });
+  if (peerAddress !== undefined)
+    startHealthMonitor(server.member, log, { electionMs, peerAddress, access: memberCredentialsOf(server) });
   const { removeAbsentAfterMs: afterMs, expect: keep } = config;
   if (afterMs !== undefined) removeAbsentMembers(server.member, log, { afterMs, keep });
   let wasReady = false;
@@ -193,7 +195,7 @@ async function runMember(
 }
 
 /** Returns the configured connection limit, reduced if necessary to fit the process's limit on open files. */
-function connectionsFor({ connectionsMax: wanted }: Config, log: Log): number {
+function effectiveConnectionLimit({ connectionsMax: wanted }: Config, log: Log): number {
   const handlesMax = handleLimit();
   const connectionsMax = connectionsWithin(wanted, handlesMax);
   if (connectionsMax < wanted) {
@@ -227,7 +229,7 @@ function onStopRequest(log: Log, live: LiveSettings, stop: (signal: StopSignal) 
 }
 
 /** Reads the member's name from the identity file in its data directory. */
-function memberIn(dir: string): string | undefined {
+function readMemberName(dir: string): string | undefined {
   try {
     const { name } = JSON.parse(readFileSync(path.join(dir, 'identity.json'), 'utf8')) as { readonly name?: unknown };
     return typeof name === 'string' ? name : undefined;

@@ -1,7 +1,7 @@
 /** The definition of `quorate ui`. */
 import type { Command } from 'commander';
 import type { CliIo } from '../common/io.js';
-import { type ClientFlags, contextOf, examples, timeoutOption } from '../connection/client-command.js';
+import { addExamples, type ClientFlags, contextOf, timeoutOption } from '../connection/client-command.js';
 import { addUserOption } from '../connection/credentials.js';
 import { endpointOption } from '../connection/endpoint-option.js';
 import { DEFAULT_TIMEOUT_MS } from '../connection/endpoints.js';
@@ -19,7 +19,7 @@ export function addUi(program: Command, io: CliIo, parsePort: (value: string) =>
       const { serveUi } = await import('./ui.js');
       await serveUi(contextOf(io, options), { port: Number(options.port ?? 0), isReadOnly: options.readOnly });
     });
-  examples(
+  addExamples(
     command,
     'quorate ui --endpoint 10.0.0.1:8888,10.0.0.2:8888,10.0.0.3:8888',
     'quorate ui --endpoint ./data',

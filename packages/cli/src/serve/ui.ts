@@ -4,11 +4,11 @@ import { CallError, type PageServerOptions, startPageServer } from '@quorate/ser
 import { withAdvice } from '../common/advice.js';
 import { CliFailure, EXIT } from '../common/io.js';
 import { onStopSignals } from '../common/signals.js';
-import type { Context } from '../connection/client-command.js';
+import type { CommandContext } from '../connection/client-command.js';
 import { callSecurity } from '../connection/tls-options.js';
 
 export async function serveUi(
-  { io, addresses, tls, credentials, timeoutMs }: Context,
+  { io, addresses, tls, credentials, timeoutMs }: CommandContext,
   options: Pick<PageServerOptions, 'port' | 'isReadOnly'>,
 ): Promise<void> {
   const onFault = (error: unknown): void => io.err(`quorate: internal error: ${(error as Error).stack}\n`);

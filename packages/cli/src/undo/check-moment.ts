@@ -4,18 +4,18 @@
  */
 import { warn } from '../backup/bucket.js';
 import { CliFailure, EXIT } from '../common/io.js';
-import { momentOf } from '../common/moment.js';
-import type { Context } from '../connection/client-command.js';
-import { BeforeHistory, revisionOf, WrongClock } from '../keys/past.js';
-import type { UndoEvidence } from './evidence.js';
+import { formatLocalTime } from '../common/moment.js';
+import type { CommandContext } from '../connection/client-command.js';
+import { BeforeHistoryFailure, resolveRevision, WrongClockFailure } from '../keys/past.js';
+import type { HistoryAnomalies } from './evidence.js';
 
 /** How long undo warns after --force-new-cluster or a rollback, because the user may still mean a revision from before it. */
-const REMINDER_MS = 7 * 86_400_000;
-const UNPROVEN =
+const WARNING_PERIOD_MS = 7 * 86_400_000;
+const UNVERIFIABLE_BACKUP_WARNING =
   "a later leader could not compare the backup with its own log: if the cluster's disks were copied or rolled back, this state may be that of the other copy";
 
 function isRecent(timeMs: number): boolean {
-  return Date.now() - timeMs < REMINDER_MS;
+  return Date.now() - timeMs < WARNING_PERIOD_MS;
 }
 
 /**
@@ -23,65 +23,66 @@ function isRecent(timeMs: number): boolean {
  * Returns true, after a warning, if clients may have seen another state at that time.
  */
 export async function checkTime(
-  context: Context,
-  evidence: UndoEvidence,
+  context: CommandContext,
+  anomalies: HistoryAnomalies,
   timeMs: number,
   revision: number,
 ): Promise<boolean> {
   const quiet = { ...context, io: { ...context.io, err: () => {} } };
   // Ignore a refusal of these other times: the member then knows of that clock fault itself, and has still accepted `timeMs`.
   const revisionAt = (at: number): Promise<number | undefined> =>
-    revisionOf(quiet, { at }).catch((error: unknown) => {
-      if (error instanceof WrongClock || error instanceof BeforeHistory) return undefined;
+    resolveRevision(quiet, { at }).catch((error: unknown) => {
+      if (error instanceof WrongClockFailure || error instanceof BeforeHistoryFailure) return undefined;
       throw error;
     });
-  const { clocks = [], losses = [], uncompared } = evidence;
-  const caveat = evidence.caveat ?? (timeMs < (uncompared?.timeMs ?? 0) ? UNPROVEN : undefined);
+  const { clockFaults: clocks = [], losses = [], unverifiedUntil } = anomalies;
+  const caveat =
+    anomalies.caveat ?? (timeMs < (unverifiedUntil?.timeMs ?? 0) ? UNVERIFIABLE_BACKUP_WARNING : undefined);
   const lossMs = losses[0]?.timeMs ?? 0;
   if (timeMs < lossMs)
-    throw new BeforeHistory(
+    throw new BeforeHistoryFailure(
       EXIT.failed,
-      `the history lacks writes from before ${momentOf(lossMs)}, when the cluster was forced or rolled back`,
+      `the history lacks writes from before ${formatLocalTime(lossMs)}, when the cluster was forced or rolled back`,
     );
   for (const { fromMs, untilMs } of clocks) {
     if (timeMs > untilMs) continue;
     // A time before the clock fault is unreliable too, unless a correctly timestamped change lies between the two.
     if (timeMs <= fromMs && (await revisionAt(fromMs + 1000)) !== revision) continue;
-    const note = `it showed ${momentOf(fromMs)} when changes were already dated ${momentOf(untilMs)}`;
+    const note = `it showed ${formatLocalTime(fromMs)} when changes were already dated ${formatLocalTime(untilMs)}`;
     throw new CliFailure(
       EXIT.failed,
       `a member's clock is or was wrong: ${note}, so that time names no certain revision; use --revision`,
     );
   }
   if (caveat !== undefined) warn(context.io, [caveat]);
-  const hasRival = await checkRivals(
+  const hasCompetitor = await checkCompetingTimelines(
     context,
-    evidence,
+    anomalies,
     timeMs,
     async (sinceMs) => (await revisionAt(sinceMs)) === revision,
   );
-  return caveat !== undefined || hasRival;
+  return caveat !== undefined || hasCompetitor;
 }
 
 /**
  * Warns, and returns true, if another cluster was running at `timeMs`. That cluster may have kept serving after its last write, for as long
  * as this one received no writes.
  */
-export async function checkRivals(
-  { io }: Context,
-  { rivals = [] }: UndoEvidence,
+export async function checkCompetingTimelines(
+  { io }: CommandContext,
+  { competingTimelines = [] }: HistoryAnomalies,
   timeMs: number,
   wasIdleSince: (sinceMs: number) => boolean | Promise<boolean>,
 ): Promise<boolean> {
-  for (const { id, timeMs: beganMs, latestMs } of rivals) {
+  for (const { id, timeMs: beganMs, latestMs } of competingTimelines) {
     if (timeMs < beganMs) continue;
     if (timeMs <= latestMs || (await wasIdleSince(latestMs))) {
       warn(io, [`timeline ${id} has another state for that time: a restored or copied cluster was running`]);
       return true;
     }
-    if (timeMs - latestMs < REMINDER_MS)
+    if (timeMs - latestMs < WARNING_PERIOD_MS)
       warn(io, [
-        `the cluster of timeline ${id} wrote until ${momentOf(latestMs)}, and clients may still have used it at that time`,
+        `the cluster of timeline ${id} wrote until ${formatLocalTime(latestMs)}, and clients may still have used it at that time`,
       ]);
   }
   return false;
@@ -91,30 +92,31 @@ export async function checkRivals(
  * Warns if the revision number may have been used for two different states. Returns true if the backup confirms that, or cannot rule it
  * out.
  */
-export function checkRevision(context: Context, evidence: UndoEvidence, revision: number): boolean {
-  const { forces = [], losses = [], rivals = [], uncompared } = evidence;
-  const caveat = evidence.caveat ?? (revision < (uncompared?.revision ?? 0) ? UNPROVEN : undefined);
-  const loss = losses.find(({ timeMs, reusedMax }) => {
+export function checkRevision(context: CommandContext, anomalies: HistoryAnomalies, revision: number): boolean {
+  const { forcedRestarts: forces = [], losses = [], competingTimelines = [], unverifiedUntil } = anomalies;
+  const caveat =
+    anomalies.caveat ?? (revision < (unverifiedUntil?.revision ?? 0) ? UNVERIFIABLE_BACKUP_WARNING : undefined);
+  const loss = losses.find(({ timeMs, highestReusedRevision: reusedMax }) => {
     const force = forces.findLast((one) => one.timeMs <= timeMs);
     return (force?.revision ?? 0) < revision && revision <= (reusedMax ?? (isRecent(timeMs) ? revision : 0));
   });
   const force = forces.findLast((one) => one.revision < revision && isRecent(one.timeMs));
   const sinceMs = (loss ?? force)?.timeMs;
   if (sinceMs !== undefined) {
-    const cause = `the cluster was forced or rolled back at ${momentOf(sinceMs)}`;
+    const cause = `the cluster was forced or rolled back at ${formatLocalTime(sinceMs)}`;
     warn(context.io, [
       `${cause}, so revision ${revision} may have named another state before then; --at tells them apart`,
     ]);
   }
-  const caveats = rivals
+  const caveats = competingTimelines
     .filter((rival) => rival.revision < revision && revision <= rival.highestRevision)
     .map(
       ({ id }) => `timeline ${id} has another state at revision ${revision}: a forced or copied cluster was running`,
     );
   if (caveat !== undefined) caveats.push(caveat);
-  else if (uncompared !== undefined && isRecent(uncompared.timeMs))
+  else if (unverifiedUntil !== undefined && isRecent(unverifiedUntil.timeMs))
     warn(context.io, [
-      `if the cluster was rolled back before ${momentOf(uncompared.timeMs)}, revision ${revision} may have named another state before then`,
+      `if the cluster was rolled back before ${formatLocalTime(unverifiedUntil.timeMs)}, revision ${revision} may have named another state before then`,
     ]);
   warn(context.io, caveats);
   return loss !== undefined || caveats.length > 0;

@@ -3,10 +3,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import {
   type Archive,
   type Catalog,
-  type ClockNote,
-  holdsUpload,
-  isEvidence,
-  isUnproven,
+  type ClockSkewNote,
+  containsUpload,
+  hasUnprovenOrigin,
+  isPlausibleClockSkew,
   openArchive,
   REVISION_GAP,
   readCatalog,
@@ -18,40 +18,40 @@ import {
 import type { MemberStatus } from '@quorate/replica';
 import { backupOptions } from '@quorate/server/config';
 import { type BucketFlags, bucketSettings, warn } from '../backup/bucket.js';
-import type { Context } from '../connection/client-command.js';
-import { statusOf, UNCOMPARED } from './from-backup.js';
+import type { CommandContext } from '../connection/client-command.js';
+import { statusOf, UNVERIFIED_BACKUP_WARNING } from './from-backup.js';
 
 /** Timeout for listing the bucket, so that it cannot stall an undo that only needs the cluster's history. */
-const LISTING_MS_MAX = 5000;
+const LISTING_TIMEOUT_MS = 5000;
 /** Timeout for the full listing, needed if the backup has several timelines, or files that no leader has checked against its log. */
-const CATALOG_MS_MAX = 60_000;
+const CATALOG_TIMEOUT_MS = 60_000;
 /** Milliseconds between status polls of a leader that is about to compare the backup with its log. */
-const STARTING_MS = 100;
+const STATUS_POLL_MS = 100;
 
 /** A restore or rollback at which the cluster lost log entries. They remain only in the backup's earlier timeline. */
-export interface Loss {
+export interface LostWrites {
   readonly timeMs: number;
   /** The highest revision that both timelines may have. Undefined if the earlier one is gone or unreadable. */
-  readonly reusedMax: number | undefined;
+  readonly highestReusedRevision: number | undefined;
 }
 
 /**
  * Another cluster's history in the same backup: a timeline that is not an ancestor of this cluster's, or that grew after this one branched
  * off. Clients may have used that cluster instead.
  */
-export interface Rival extends Pick<TimelineRecord, 'id' | 'timeMs' | 'revision'> {
+export interface CompetingTimeline extends Pick<TimelineRecord, 'id' | 'timeMs' | 'revision'> {
   readonly latestMs: number;
   readonly highestRevision: number;
 }
 
-export interface UndoEvidence {
-  readonly forces?: MemberStatus['forces'];
-  readonly clocks?: readonly ClockNote[];
+export interface HistoryAnomalies {
+  readonly forcedRestarts?: MemberStatus['forces'];
+  readonly clockFaults?: readonly ClockSkewNote[];
   /** Restores and rollbacks that lost writes, newest first. */
-  readonly losses?: readonly Loss[];
-  readonly rivals?: readonly Rival[];
+  readonly losses?: readonly LostWrites[];
+  readonly competingTimelines?: readonly CompetingTimeline[];
   /** The point up to which no leader has checked the backup against its log. An earlier rollback would go undetected. */
-  readonly uncompared?: Pick<TimelineRecord, 'timeMs' | 'revision'> | undefined;
+  readonly unverifiedUntil?: Pick<TimelineRecord, 'timeMs' | 'revision'> | undefined;
   /** The reason why the backup cannot show a rollback. */
   readonly caveat?: string | undefined;
 }
@@ -60,9 +60,9 @@ export interface UndoEvidence {
  * Reads the backup's records of wrong clocks and lost writes. A bucket that is down must not stop an undo from the history, so a failure is
  * a warning.
  */
-export async function evidenceOf(context: Context, flags: BucketFlags): Promise<UndoEvidence> {
+export async function findAnomalies(context: CommandContext, flags: BucketFlags): Promise<HistoryAnomalies> {
   const { io } = context;
-  const signal = AbortSignal.timeout(LISTING_MS_MAX);
+  const signal = AbortSignal.timeout(LISTING_TIMEOUT_MS);
   let status = await statusOf(context).catch(() => undefined);
   const { forces } = status ?? {};
   try {
@@ -71,11 +71,15 @@ export async function evidenceOf(context: Context, flags: BucketFlags): Promise<
       const problem = status?.backup?.problem ?? status?.backup?.warning;
       if (problem !== undefined)
         warn(io, [`only the backup's settings show whether the history has lost writes: ${problem}`]);
-      return { forces };
+      return { forcedRestarts: forces };
     }
     const archive = await openArchive(options, { mustExist: true, env: io.env });
-    for (let looks = 0; status?.backup?.state === 'starting' && looks < LISTING_MS_MAX / STARTING_MS / 2; looks++) {
-      await sleep(STARTING_MS);
+    for (
+      let polls = 0;
+      status?.backup?.state === 'starting' && polls < LISTING_TIMEOUT_MS / STATUS_POLL_MS / 2;
+      polls++
+    ) {
+      await sleep(STATUS_POLL_MS);
       status = await statusOf(context);
     }
     const { timeline, writer, uploadedIndex = 0 } = status?.backup ?? {};
@@ -83,68 +87,88 @@ export async function evidenceOf(context: Context, flags: BucketFlags): Promise<
     const own = await archive.readTimeline(timeline, signal);
     if (own === undefined)
       return {
-        forces,
+        forcedRestarts: forces,
         caveat: `${archive.bucket.url} lacks timeline ${timeline}, which this cluster writes, so nothing shows whether the history has lost writes`,
       };
     // The leader may be writing to another location, such as the mount point of an unmounted volume. A leader of release 0.6.0 reports no
     // writer id.
     const upload = { timeline, index: uploadedIndex, writer };
-    const isCompared = uploadedIndex > 0 && (writer === undefined || (await holdsUpload(archive, upload, signal)));
-    return { forces, caveat: isCompared ? undefined : UNCOMPARED, ...(await readEvidence(archive, own, signal)) };
+    const isCompared = uploadedIndex > 0 && (writer === undefined || (await containsUpload(archive, upload, signal)));
+    return {
+      forcedRestarts: forces,
+      caveat: isCompared ? undefined : UNVERIFIED_BACKUP_WARNING,
+      ...(await readAnomalies(archive, own, signal)),
+    };
   } catch (error) {
     warn(io, [`the backup's notes of wrong clocks and lost writes were not read: ${(error as Error).message}`]);
-    return { forces, caveat: status?.backup?.uploadedIndex === 0 ? UNCOMPARED : undefined };
+    return {
+      forcedRestarts: forces,
+      caveat: status?.backup?.uploadedIndex === 0 ? UNVERIFIED_BACKUP_WARNING : undefined,
+    };
   }
 }
 
-async function readEvidence(archive: Archive, own: TimelineRecord, signal: AbortSignal): Promise<UndoEvidence> {
+async function readAnomalies(archive: Archive, own: TimelineRecord, signal: AbortSignal): Promise<HistoryAnomalies> {
   const records = await readTimelines(archive, signal);
   // Collect the timeline's ancestors. A Set ends the loop even if forged records form a cycle.
-  const line = new Set([own]);
-  for (const one of line) line.add(records.find(({ id }) => id === one.parent?.timeline) ?? one);
-  const ids = new Set([...line].flatMap(({ id, parent }) => [id, parent?.timeline ?? id]));
+  const lineage = new Set([own]);
+  for (const one of lineage) lineage.add(records.find(({ id }) => id === one.parent?.timeline) ?? one);
+  const ids = new Set([...lineage].flatMap(({ id, parent }) => [id, parent?.timeline ?? id]));
   const notes = await Promise.all([...ids].map((id) => readNotes(archive, id, signal)));
-  const clocks = notes[0]?.clocks.filter((note) => isEvidence(note, own.timeMs)) ?? [];
-  if (own.parent === undefined && records.length <= 1 && notes[0]?.unprovenIndex === 0) return { clocks };
-  const unchosen = notes.flatMap((one) => one.unchosen);
+  const clocks = notes[0]?.clocks.filter((note) => isPlausibleClockSkew(note, own.timeMs)) ?? [];
+  if (own.parent === undefined && records.length <= 1 && notes[0]?.unprovenIndex === 0) return { clockFaults: clocks };
+  const unchosen = notes.flatMap((one) => one.autoBranches);
   try {
-    const catalog = await readCatalog(archive, AbortSignal.timeout(CATALOG_MS_MAX), {});
+    const catalog = await readCatalog(archive, AbortSignal.timeout(CATALOG_TIMEOUT_MS), {});
     const others = catalog.timelines.filter(({ id }) => !ids.has(id));
-    return { clocks, ...branchesOf(catalog, [...line], unchosen, others), uncompared: uncomparedOf(catalog, ids) };
+    return {
+      clockFaults: clocks,
+      ...branchesOf(catalog, [...lineage], unchosen, others),
+      unverifiedUntil: findUnverifiedEnd(catalog, ids),
+    };
   } catch (error) {
-    return { clocks, caveat: `the backup may show lost writes, but was not read: ${(error as Error).message}` };
+    return {
+      clockFaults: clocks,
+      caveat: `the backup may show lost writes, but was not read: ${(error as Error).message}`,
+    };
   }
 }
 
-function rivalOf({ id, latest, highestRevision }: Timeline, { timeMs, revision }: TimelineRecord): Rival {
+function toCompetingTimeline(
+  { id, latest, highestRevision }: Timeline,
+  { timeMs, revision }: TimelineRecord,
+): CompetingTimeline {
   return { id, timeMs, revision, latestMs: latest?.timeMs ?? timeMs, highestRevision };
 }
 
 function branchesOf(
   { timelines }: Catalog,
-  line: readonly TimelineRecord[],
+  lineage: readonly TimelineRecord[],
   unchosen: readonly string[],
   others: readonly Timeline[],
-): Pick<UndoEvidence, 'losses' | 'rivals'> {
-  const losses: Loss[] = [];
-  const rivals = others.flatMap((other) => (other.record === undefined ? [] : [rivalOf(other, other.record)]));
-  for (const record of line) {
+): Pick<HistoryAnomalies, 'losses' | 'competingTimelines'> {
+  const losses: LostWrites[] = [];
+  const competingTimelines = others.flatMap((other) =>
+    other.record === undefined ? [] : [toCompetingTimeline(other, other.record)],
+  );
+  for (const record of lineage) {
     const { id, timeMs, revision, clusterId, parent: branch } = record;
     if (branch === undefined) continue;
     const parent = timelines.find((timeline) => timeline.id === branch.timeline);
-    if (parent !== undefined && parent.lastIndex > branch.lastIndex) rivals.push(rivalOf(parent, record));
+    if (parent !== undefined && parent.lastIndex > branch.lastIndex)
+      competingTimelines.push(toCompetingTimeline(parent, record));
     // A cluster on copied disks may branch only after writes of its own, so the indexes hide its loss. Only a note in the backup shows it.
     if (branch.index >= branch.lastIndex && !unchosen.includes(id)) continue;
     const isRestored = !unchosen.includes(id) && parent?.record?.clusterId !== clusterId;
     const isRaised = isRestored && revision - (parent?.highestRevision ?? 0) > REVISION_GAP / 2;
-    losses.push({ timeMs, reusedMax: isRaised ? 0 : parent?.latest && parent.highestRevision });
+    losses.push({ timeMs, highestReusedRevision: isRaised ? 0 : parent?.latest && parent.highestRevision });
   }
-  return { losses, rivals };
+  return { losses, competingTimelines };
 }
 
 /** Returns the first full backup after the last files that a leader could not compare with its log. */
-function uncomparedOf({ timelines }: Catalog, ids: ReadonlySet<string>): UndoEvidence['uncompared'] {
+function findUnverifiedEnd({ timelines }: Catalog, ids: ReadonlySet<string>): HistoryAnomalies['unverifiedUntil'] {
   const timeline = timelines.findLast(({ id, notes }) => ids.has(id) && notes.unprovenIndex > 0);
-  const full = timeline?.fulls.find((one) => one.record !== undefined && !isUnproven(one, timeline.notes));
+  const full = timeline?.fulls.find((one) => one.record !== undefined && !hasUnprovenOrigin(one, timeline.notes));
   return timeline && (full?.record ?? { timeMs: Number.POSITIVE_INFINITY, revision: Number.POSITIVE_INFINITY });
 }

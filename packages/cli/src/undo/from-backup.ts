@@ -1,15 +1,15 @@
 /** Reads a past state from the continuous backup, for an undo that goes further back than the history. The state is rebuilt in memory. */
 import { setImmediate } from 'node:timers/promises';
-import { type Archive, type Catalog, holdsUpload, readCatalog, rebuild, type Target } from '@quorate/backup';
+import { type Archive, type Catalog, containsUpload, type RestoreTarget, readCatalog, rebuild } from '@quorate/backup';
 import type { MemberStatus } from '@quorate/replica';
 import { memberIdText } from '@quorate/server/common';
 import { rangeOf, type Store } from '@quorate/store';
 import { keyRangeOf, prefixInterval } from '@quorate/store/keyspace/key-ranges';
-import { type BucketFlags, bucketSettings, requireSoundDates, warn, withBucket } from '../backup/bucket.js';
+import { type BucketFlags, bucketSettings, refuseFutureTimestamps, warn, withBucket } from '../backup/bucket.js';
 import { CliFailure, EXIT } from '../common/io.js';
-import { momentOf } from '../common/moment.js';
+import { formatLocalTime } from '../common/moment.js';
 import type { ProgressLine } from '../common/progress.js';
-import type { Context } from '../connection/client-command.js';
+import type { CommandContext } from '../connection/client-command.js';
 import { request } from '../connection/http.js';
 import type { OrderedKeys } from './plan.js';
 
@@ -18,10 +18,10 @@ const PAGE_KEYS = 1000;
 
 export interface BackupRequest {
   readonly flags: BucketFlags;
-  readonly target: Exclude<Target, { kind: 'latest' }>;
+  readonly target: Exclude<RestoreTarget, { kind: 'latest' }>;
   readonly prefix: Buffer;
   /** Why the cluster's own history cannot provide the state. */
-  readonly shortfall: string;
+  readonly historyProblem: string;
 }
 
 export interface PastState {
@@ -31,34 +31,34 @@ export interface PastState {
   readonly keys: OrderedKeys;
   readonly isEarlierTimeline: boolean;
   /** True if a warning has said that the state may not be this cluster's. */
-  readonly isInDoubt: boolean;
+  readonly isSuspect: boolean;
 }
 
 export async function readBackup(
-  context: Context,
-  { flags, target, prefix, shortfall }: BackupRequest,
+  context: CommandContext,
+  { flags, target, prefix, historyProblem }: BackupRequest,
   progress: ProgressLine,
 ): Promise<PastState> {
   const { io } = context;
   const live = await statusOf(context);
   const timeline = live?.backup?.timeline;
   if (live === undefined || timeline === undefined) {
-    throw new CliFailure(EXIT.failed, `${shortfall}, and this member has no continuous backup`);
+    throw new CliFailure(EXIT.failed, `${historyProblem}, and this member has no continuous backup`);
   }
   const config = bucketSettings(io, flags);
   if (config.backupUrl === undefined) {
     throw new CliFailure(
       EXIT.failed,
-      `${shortfall}; to read the backup, give a member's --env-file, or set QUORATE_BACKUP_URL`,
+      `${historyProblem}; to read the backup, give a member's --env-file, or set QUORATE_BACKUP_URL`,
     );
   }
-  io.err(`${shortfall}; reading the backup\n`);
+  io.err(`${historyProblem}; reading the backup\n`);
   progress.begin({ label: 'reading the backup', unit: 'bytes' });
   const {
     state,
     moment,
     isPastEnd,
-    isInDoubt,
+    isSuspect,
     warnings,
     timeline: read,
   } = await withBucket(io, config, async (archive) => {
@@ -71,17 +71,17 @@ export async function readBackup(
         `${config.backupUrl} is not the backup of this cluster: ${cluster}, which is not there`,
       );
     }
-    await requireNoCopy(context, archive, catalog, config.backupUrl ?? '', live);
+    await requireOwnBackup(context, archive, catalog, config.backupUrl ?? '', live);
     const options = { catalog, timeline, progress: (done: number, total: number) => progress.set(done, total) };
     const rebuilt = await rebuild(archive, target, { ...options, uploaded: live.backup });
-    if (target.kind === 'time') requireSoundDates(catalog, rebuilt);
+    if (target.kind === 'time') refuseFutureTimestamps(catalog, rebuilt);
     return rebuilt;
   });
   const isUncompared = (live.backup?.uploadedIndex ?? 0) === 0;
-  warn(io, isUncompared ? [UNCOMPARED, ...warnings] : warnings);
+  warn(io, isUncompared ? [UNVERIFIED_BACKUP_WARNING, ...warnings] : warnings);
   if (isPastEnd) {
     // The backup may lack writes from before that time, which the undo would then revert too.
-    const end = `${momentOf(moment.timeMs)}, revision ${moment.revision}`;
+    const end = `${formatLocalTime(moment.timeMs)}, revision ${moment.revision}`;
     // Suggest --revision only within the current timeline: the cluster may have reused an earlier timeline's revision numbers.
     const advice =
       read === timeline
@@ -89,17 +89,17 @@ export async function readBackup(
         : 'give an earlier --at, or restore that end elsewhere and export the keys';
     throw new CliFailure(EXIT.failed, `the backup ends before that time, at ${end}; ${advice}`);
   }
-  if (target.kind === 'time') io.err(`at ${momentOf(target.timeMs)}: revision ${moment.revision}\n`);
+  if (target.kind === 'time') io.err(`at ${formatLocalTime(target.timeMs)}: revision ${moment.revision}\n`);
   return {
     timeMs: moment.timeMs,
     revision: moment.revision,
     keys: keysOf(state.store, prefix),
     isEarlierTimeline: read !== timeline,
-    isInDoubt: isInDoubt || isUncompared,
+    isSuspect: isSuspect || isUncompared,
   };
 }
 
-export const UNCOMPARED =
+export const UNVERIFIED_BACKUP_WARNING =
   "the leader has not yet compared the backup with its own log: if the cluster's disks were copied or rolled back, this state may be that of the other copy";
 
 /**
@@ -107,8 +107,8 @@ export const UNCOMPARED =
  * location may have two URLs, and one URL two endpoints. So the backup must have the cluster's last file, and end where the cluster's own
  * does. `before` is the status from before the catalog was read.
  */
-async function requireNoCopy(
-  context: Context,
+async function requireOwnBackup(
+  context: CommandContext,
   archive: Archive,
   { timelines }: Catalog,
   url: string,
@@ -117,7 +117,8 @@ async function requireNoCopy(
   const { url: own = '', timeline = '', writer, uploadedIndex = 0 } = before.backup ?? {};
   const { lastIndex = 0 } = timelines.find(({ id }) => id === timeline) ?? {};
   // A leader of release 0.6.0 reports no writer id.
-  const hasLastFile = writer === undefined || (await holdsUpload(archive, { timeline, index: uploadedIndex, writer }));
+  const hasLastFile =
+    writer === undefined || (await containsUpload(archive, { timeline, index: uploadedIndex, writer }));
   const isInStep = lastIndex >= uploadedIndex && lastIndex <= ((await statusOf(context))?.appliedIndex ?? 0);
   // The status has no URL for a user without the permission `monitor`.
   const writes =
@@ -132,7 +133,7 @@ async function requireNoCopy(
 }
 
 /** Fetches the member's status. Returns undefined for a server that is not Quorate. */
-export async function statusOf(context: Context): Promise<MemberStatus | undefined> {
+export async function statusOf(context: CommandContext): Promise<MemberStatus | undefined> {
   const { status, body } = await request(context, { method: 'GET', path: '/cluster/status' });
   return status === 200 ? (JSON.parse(body) as MemberStatus) : undefined;
 }

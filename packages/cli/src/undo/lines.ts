@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer';
 import { printable } from '@quorate/server/common';
 import { textOfBytes } from '../common/argument-bytes.js';
-import { named } from '../keys/keys.js';
+import { jsonField } from '../keys/keys.js';
 import { SHOWN_BYTES, type UndoPlan, type UndoWrite } from './plan.js';
 
 /** Matches the part of a value that is displayed. SHOWN_BYTES is large enough for more characters than these. */
@@ -43,7 +43,7 @@ export function lineOf({ kind, key, value, present }: UndoWrite): string {
 
 export function jsonOf({ kind, key, value }: UndoWrite): string {
   const hasValue = kind === 'create' || kind === 'change';
-  return JSON.stringify({ kind, ...named('key', key), ...(hasValue && named('value', value)) });
+  return JSON.stringify({ kind, ...jsonField('key', key), ...(hasValue && jsonField('value', value)) });
 }
 
 export function summaryOf({ counts }: UndoPlan): string {

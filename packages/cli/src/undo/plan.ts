@@ -5,10 +5,10 @@
  * state that they come from. It is packed into buffers, so that a million keys take little more memory than their bytes.
  */
 import { dueMsOf, groupPrefixOf, inGroupOrder } from '@quorate/api/internal';
-import { isBelowRecipes, reasonToLeave, TransactionPacker } from '@quorate/server/common';
+import { hasRecipePrefix, reasonToSkip, TransactionPacker } from '@quorate/server/common';
 
 /** A key in one of the two states. */
-export interface Stored {
+export interface StoredKey {
   readonly key: Buffer;
   readonly value: Buffer;
   readonly modRevision: number;
@@ -16,7 +16,7 @@ export interface Stored {
 }
 
 /** The keys of one state, in ascending order. */
-export type OrderedKeys = AsyncIterable<Stored>;
+export type OrderedKeys = AsyncIterable<StoredKey>;
 
 const KINDS = ['create', 'change', 'delete', 'leased', 'recipe'] as const;
 /**
@@ -51,7 +51,7 @@ const BATCH_BYTES_MAX = 512 * 1024;
 export const SHOWN_BYTES = 160;
 /** Fixed bytes of a packed difference: kind u8 | revision f64 | dueMs f64 | key, value and present value, each after its length u32. */
 const HEAD_BYTES = 29;
-const NOTHING = Buffer.alloc(0);
+const EMPTY = Buffer.alloc(0);
 
 export function isWrite({ kind }: UndoWrite): boolean {
   return kind !== 'leased' && kind !== 'recipe';
@@ -61,7 +61,7 @@ export class UndoPlan {
   readonly counts: Record<UndoKind, number> = { create: 0, change: 0, delete: 0, leased: 0, recipe: 0 };
   /** Whether the batches must be written one after another. */
   isOrdered = false;
-  readonly #packed: Buffer[] = [];
+  readonly #packedBatches: Buffer[] = [];
   readonly #packer = new TransactionPacker<UndoWrite>({
     writesMax: BATCH_KEYS_MAX,
     bytesMax: BATCH_BYTES_MAX,
@@ -73,22 +73,22 @@ export class UndoPlan {
   static async of(past: OrderedKeys, present: OrderedKeys, scope: UndoScope, compared: () => void): Promise<UndoPlan> {
     const plan = new UndoPlan();
     // Write the keys of queues' job groups last, because a queue's dispatcher deletes such a key if its job is missing.
-    const ofGroups: { readonly difference: UndoWrite; readonly modRevision: number }[] = [];
-    const [thens, nows] = [past[Symbol.asyncIterator](), present[Symbol.asyncIterator]()];
-    let [then, now] = [await next(thens), await next(nows)];
+    const jobGroupKeys: { readonly difference: UndoWrite; readonly modRevision: number }[] = [];
+    const [pastKeys, presentKeys] = [past[Symbol.asyncIterator](), present[Symbol.asyncIterator]()];
+    let [then, now] = [await next(pastKeys), await next(presentKeys)];
     while (then !== undefined || now !== undefined) {
       const order = then === undefined ? 1 : now === undefined ? -1 : then.key.compare(now.key);
       const difference = differenceOf(order <= 0 ? then : undefined, order >= 0 ? now : undefined, scope);
       if (difference?.kind === 'create' && groupPrefixOf(difference.key) !== undefined)
-        ofGroups.push({ difference, modRevision: (then as Stored).modRevision });
+        jobGroupKeys.push({ difference, modRevision: (then as StoredKey).modRevision });
       else if (difference !== undefined) plan.#add(difference);
       compared();
-      if (order <= 0) then = await next(thens);
-      if (order >= 0) now = await next(nows);
+      if (order <= 0) then = await next(pastKeys);
+      if (order >= 0) now = await next(presentKeys);
     }
-    const ordered = inGroupOrder(ofGroups, ({ difference, modRevision }) => ({ ...difference, modRevision }));
+    const ordered = inGroupOrder(jobGroupKeys, ({ difference, modRevision }) => ({ ...difference, modRevision }));
     for (const { difference } of ordered) plan.#add(difference);
-    plan.isOrdered ||= ofGroups.length > 0;
+    plan.isOrdered ||= jobGroupKeys.length > 0;
     plan.#pack();
     return plan;
   }
@@ -103,7 +103,7 @@ export class UndoPlan {
    * last.
    */
   *batches(): Generator<readonly UndoWrite[], undefined> {
-    for (const packed of this.#packed) yield unpack(packed);
+    for (const packed of this.#packedBatches) yield unpack(packed);
   }
 
   *[Symbol.iterator](): Generator<UndoWrite> {
@@ -112,15 +112,15 @@ export class UndoPlan {
 
   /** All differences in ascending order of keys, including those of queues' job groups. */
   *inKeyOrder(): Generator<UndoWrite> {
-    const ofGroups: UndoWrite[] = [];
-    for (const one of this) if (groupPrefixOf(one.key) !== undefined) ofGroups.push(one);
-    ofGroups.sort((one, other) => other.key.compare(one.key));
+    const jobGroupKeys: UndoWrite[] = [];
+    for (const one of this) if (groupPrefixOf(one.key) !== undefined) jobGroupKeys.push(one);
+    jobGroupKeys.sort((one, other) => other.key.compare(one.key));
     for (const one of this) {
       if (groupPrefixOf(one.key) !== undefined) continue;
-      while (ofGroups.at(-1)?.key.compare(one.key) === -1) yield ofGroups.pop() as UndoWrite;
+      while (jobGroupKeys.at(-1)?.key.compare(one.key) === -1) yield jobGroupKeys.pop() as UndoWrite;
       yield one;
     }
-    yield* ofGroups.toReversed();
+    yield* jobGroupKeys.toReversed();
   }
 
   #add(difference: UndoWrite): void {
@@ -142,11 +142,11 @@ export class UndoPlan {
         at += part.copy(packed, at);
       }
     }
-    this.#packed.push(packed);
+    this.#packedBatches.push(packed);
   }
 }
 
-async function next(keys: AsyncIterator<Stored, unknown>): Promise<Stored | undefined> {
+async function next(keys: AsyncIterator<StoredKey, unknown>): Promise<StoredKey | undefined> {
   const step = await keys.next();
   return step.done === true ? undefined : step.value;
 }
@@ -168,20 +168,24 @@ function unpack(packed: Buffer): UndoWrite[] {
   return differences;
 }
 
-function differenceOf(then: Stored | undefined, now: Stored | undefined, scope: UndoScope): UndoWrite | undefined {
+function differenceOf(
+  then: StoredKey | undefined,
+  now: StoredKey | undefined,
+  scope: UndoScope,
+): UndoWrite | undefined {
   const isSame = then !== undefined && now?.lease === then.lease && now.value.equals(then.value);
   if (isSame || (scope.isOnlyMissing && now !== undefined)) return undefined;
-  const { key } = (then ?? now) as Stored;
-  const skipped = { key, value: NOTHING, present: NOTHING, modRevision: now?.modRevision ?? 0, dueMs: 0 };
+  const { key } = (then ?? now) as StoredKey;
+  const skipped = { key, value: EMPTY, present: EMPTY, modRevision: now?.modRevision ?? 0, dueMs: 0 };
   const dueMs = (then && dueMsOf(then)) ?? 0;
   if (now === undefined && then !== undefined && dueMs > Date.now())
     return { ...skipped, kind: 'create', value: then.value, dueMs };
-  const reason = reasonToLeave({
-    isRecord: isBelowRecipes(key) && !isBelowRecipes(scope.prefix),
+  const reason = reasonToSkip({
+    isRecord: hasRecipePrefix(key) && !hasRecipePrefix(scope.prefix),
     hadLease: (then?.lease ?? 0n) !== 0n,
     hasLease: (now?.lease ?? 0n) !== 0n,
   });
   if (reason !== undefined) return { ...skipped, kind: reason };
   const kind = now === undefined ? 'create' : then === undefined ? 'delete' : 'change';
-  return { ...skipped, kind, value: then?.value ?? NOTHING, present: now?.value.subarray(0, SHOWN_BYTES) ?? NOTHING };
+  return { ...skipped, kind, value: then?.value ?? EMPTY, present: now?.value.subarray(0, SHOWN_BYTES) ?? EMPTY };
 }

@@ -3,7 +3,7 @@ import type { ClientStore } from '@quorate/client';
 import { isWrite, type UndoPlan, type UndoWrite } from './plan.js';
 
 /** Milliseconds for which the command waits for a cluster's status. */
-const STATUS_MS = 3000;
+const STATUS_TIMEOUT_MS = 3000;
 
 export interface ClusterAndTerm {
   readonly clusterId: bigint;
@@ -11,8 +11,8 @@ export interface ClusterAndTerm {
 }
 
 /** Fetches the cluster's id and term. Returns `before` if the cluster is unreachable. */
-export function identityNow({ client }: ClientStore, before: ClusterAndTerm): Promise<ClusterAndTerm> {
-  return client.maintenance.status({ deadlineMs: STATUS_MS }).catch(() => before);
+export function fetchClusterIdentity({ client }: ClientStore, before: ClusterAndTerm): Promise<ClusterAndTerm> {
+  return client.maintenance.status({ deadlineMs: STATUS_TIMEOUT_MS }).catch(() => before);
 }
 
 /**

@@ -8,38 +8,38 @@ import { closeSync, fsyncSync, openSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { CliIo } from '../common/io.js';
-import { named } from '../keys/keys.js';
+import { jsonField } from '../keys/keys.js';
 import type { UndoWrite } from './plan.js';
 
 /**
  * Saves the old values in the format of `quorate export`, and the keys to delete in that of `quorate ls --json`. Prints the files' paths.
  */
-export function save(io: CliIo, revision: number, what: string, differences: Iterable<UndoWrite>): void {
+export function saveUnwritten(io: CliIo, revision: number, what: string, differences: Iterable<UndoWrite>): void {
   const [values, deletions]: [UndoWrite[], UndoWrite[]] = [[], []];
   // Skip the keys that delay jobs: once imported, they would never expire, and the job would never start.
   for (const one of differences) if (one.dueMs === 0) (one.kind === 'delete' ? deletions : values).push(one);
   const name = `quorate-undo-${revision}-${randomBytes(4).toString('hex')}`;
   if (values.length > 0) {
-    const place = store(io, `${name}.jsonl`, values);
+    const location = writeToFileOrStdout(io, `${name}.jsonl`, values);
     const use = '`quorate import` writes them, also over later changes';
-    io.err(`quorate: the old values of ${values.length} keys that ${what} are in ${place}; ${use}\n`);
+    io.err(`quorate: the old values of ${values.length} keys that ${what} are in ${location}; ${use}\n`);
   }
   if (deletions.length > 0) {
-    const place = store(io, `${name}-to-delete.jsonl`, deletions);
+    const location = writeToFileOrStdout(io, `${name}-to-delete.jsonl`, deletions);
     io.err(
-      `quorate: ${deletions.length} keys that ${what} did not exist at revision ${revision}; their names are in ${place}\n`,
+      `quorate: ${deletions.length} keys that ${what} did not exist at revision ${revision}; their names are in ${location}\n`,
     );
   }
 }
 
 function lineOf({ kind, key, value }: UndoWrite): string {
-  return `${JSON.stringify({ ...named('key', key), ...(kind !== 'delete' && named('value', value)) })}\n`;
+  return `${JSON.stringify({ ...jsonField('key', key), ...(kind !== 'delete' && jsonField('value', value)) })}\n`;
 }
 
 /**
  * Writes the differences to a file and returns its path. Falls back to standard output, because a container may have no writable directory.
  */
-function store(io: CliIo, name: string, differences: readonly UndoWrite[]): string {
+function writeToFileOrStdout(io: CliIo, name: string, differences: readonly UndoWrite[]): string {
   for (const directory of ['.', tmpdir()]) {
     try {
       const file = path.resolve(directory, name);

@@ -3,8 +3,8 @@
 import type { Command } from 'commander';
 import { envFileOption } from '../common/env-file-option.js';
 import type { CliIo } from '../common/io.js';
-import { clientCommand, examples } from '../connection/client-command.js';
-import { addPastOptions } from '../keys/past-options.js';
+import { addExamples, clientCommand } from '../connection/client-command.js';
+import { addPointInTimeOptions } from '../keys/past-options.js';
 import type { UndoOptions } from './undo.js';
 
 export function addUndo(program: Command, io: CliIo): void {
@@ -23,8 +23,8 @@ export function addUndo(program: Command, io: CliIo): void {
       const { undo } = await import('./undo.js');
       await undo(io, options);
     });
-  addPastOptions(command, 'go back to the state');
-  examples(
+  addPointInTimeOptions(command, 'go back to the state');
+  addExamples(
     command,
     'quorate undo --prefix config/ --at 14:03',
     'quorate undo --prefix users/ --at "10m ago" --only-missing --dry-run',

@@ -7,17 +7,17 @@ import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
 import { type ProgressLine, withProgress } from '../common/progress.js';
 import { onStopSignals } from '../common/signals.js';
 import { storeFailure, withStore } from '../connection/client.js';
-import { type ClientFlags, type Context, contextOf } from '../connection/client-command.js';
+import { type ClientFlags, type CommandContext, contextOf } from '../connection/client-command.js';
 import { printLines } from '../keys/listing.js';
-import { BeforeHistory, revisionOf, wholeSecond } from '../keys/past.js';
-import type { PastOptions } from '../keys/past-options.js';
+import { BeforeHistoryFailure, floorToSecond, resolveRevision } from '../keys/past.js';
+import type { PointInTimeOptions } from '../keys/past-options.js';
 import { jsonOf, keyText, lineOf, summaryOf } from './lines.js';
 import { isWrite, type OrderedKeys, type UndoKind, UndoPlan, type UndoWrite } from './plan.js';
-import { type ClusterAndTerm, identityNow, missingWrites } from './same-cluster.js';
-import { save } from './saving.js';
-import { Unwritten, write } from './writing.js';
+import { type ClusterAndTerm, fetchClusterIdentity, missingWrites } from './same-cluster.js';
+import { saveUnwritten } from './saving.js';
+import { PendingWrites, write } from './writing.js';
 
-export interface UndoOptions extends ClientFlags, PastOptions {
+export interface UndoOptions extends ClientFlags, PointInTimeOptions {
   readonly prefix: string;
   readonly onlyMissing?: boolean;
   readonly dryRun?: boolean;
@@ -30,13 +30,13 @@ const SHOWN_MAX = 20;
 /** Milliseconds between attempts to write to a store that is full or unreachable. */
 const RETRY_MS = 500;
 /** Timeout of the check whether the target revision is still readable. */
-const PROBE_MS = 3000;
-const FULL = 'the store has reached its quota: raise QUORATE_QUOTA';
-const IN_DOUBT =
+const PROBE_TIMEOUT_MS = 3000;
+const QUOTA_MESSAGE = 'the store has reached its quota: raise QUORATE_QUOTA';
+const SUSPECT_STATE_MESSAGE =
   'nothing was changed: that state is in doubt, as the warning says. To use it anyway, check the keys, and confirm in a terminal, without --yes';
 
-interface Run {
-  readonly context: Context;
+interface UndoContext {
+  readonly context: CommandContext;
   readonly options: UndoOptions;
   readonly store: ClientStore;
   readonly prefix: Buffer;
@@ -50,11 +50,11 @@ interface Comparison {
   /** The revision to go back to. */
   readonly revision: number;
   /** The flag that selects the same state in a rerun. A relative time such as `10m ago` would not. */
-  readonly again: string;
+  readonly rerunFlag: string;
   /** The cluster's revision when the undo was planned. */
   readonly presentRevision: number;
   /** True if the past state may come from another cluster's history. */
-  readonly isInDoubt?: boolean;
+  readonly isSuspect?: boolean;
 }
 
 export async function undo(io: CliIo, options: UndoOptions): Promise<void> {
@@ -66,7 +66,7 @@ export async function undo(io: CliIo, options: UndoOptions): Promise<void> {
     const comparison = await withProgress(io, { label: 'comparing', unit: 'keys' }, (progress) =>
       compare(run, progress),
     );
-    const { plan, source, revision, presentRevision, isInDoubt = false } = comparison;
+    const { plan, source, revision, presentRevision, isSuspect = false } = comparison;
     await show(run, comparison);
     if (options.dryRun === true || plan.writes === 0) {
       const text = plan.writes === 0 ? 'nothing to undo\n' : 'nothing was changed (--dry-run)\n';
@@ -74,10 +74,11 @@ export async function undo(io: CliIo, options: UndoOptions): Promise<void> {
       return;
     }
     await warnOfQueues(run, plan);
-    if (isInDoubt && (options.yes === true || io.ask === undefined)) throw new CliFailure(EXIT.failed, IN_DOUBT);
+    if (isSuspect && (options.yes === true || io.ask === undefined))
+      throw new CliFailure(EXIT.failed, SUSPECT_STATE_MESSAGE);
     if (options.yes !== true) await confirm(io, plan);
     await requireSameCluster(run, comparison);
-    await carryOut(run, comparison);
+    await applyPlan(run, comparison);
   });
 }
 
@@ -85,18 +86,22 @@ export async function undo(io: CliIo, options: UndoOptions): Promise<void> {
  * Checks that the endpoints have not switched to a restored or force-restarted cluster, which may lack acknowledged writes. `skippedWrites`
  * is given once the whole plan was written, and lists the keys reported as skipped.
  */
-async function requireSameCluster(run: Run, comparison: Comparison, named?: readonly UndoWrite[]): Promise<void> {
+async function requireSameCluster(
+  run: UndoContext,
+  comparison: Comparison,
+  skippedWrites?: readonly UndoWrite[],
+): Promise<void> {
   const { context, store, prefix, identity } = run;
   const { plan, source, revision, presentRevision } = comparison;
-  const { clusterId, raftTerm } = await identityNow(store, identity);
+  const { clusterId, raftTerm } = await fetchClusterIdentity(store, identity);
   const isReplaced = clusterId !== identity.clusterId;
-  if (!isReplaced && named === undefined) return;
+  if (!isReplaced && skippedWrites === undefined) return;
   const all = (): UndoWrite[] => [...plan].filter(isWrite);
-  const skipped = new Set(named?.map(({ key }) => key.toString('latin1')));
+  const skipped = new Set(skippedWrites?.map(({ key }) => key.toString('latin1')));
   const found = isReplaced ? all() : await missingWrites(store, prefix, plan, presentRevision).catch(all);
   const missing = found.filter(({ key }) => !skipped.has(key.toString('latin1')));
   if (missing.length === 0) return;
-  if (source === 'history') save(context.io, revision, 'may be missing', missing);
+  if (source === 'history') saveUnwritten(context.io, revision, 'may be missing', missing);
   const problem = `${missing.length} keys may not be as they were at revision ${revision}`;
   if (isReplaced) throw new CliFailure(EXIT.failed, `the cluster has been restored or replaced, so ${problem}`);
   const causes = 'programs have deleted them again, or the cluster is away or has lost writes';
@@ -106,7 +111,7 @@ async function requireSameCluster(run: Run, comparison: Comparison, named?: read
 }
 
 /** A user who may read or write only a part of the prefix is refused at once, instead of half-way. */
-async function checkPermissions({ store, prefix, options }: Run): Promise<void> {
+async function checkPermissions({ store, prefix, options }: UndoContext): Promise<void> {
   const needed = [op.range({ prefix, countOnly: true }), ...(options.dryRun === true ? [] : [op.delete({ prefix })])];
   try {
     // A server checks the permissions of both branches, and a transaction without conditions never runs the second.
@@ -122,12 +127,12 @@ async function checkPermissions({ store, prefix, options }: Run): Promise<void> 
   }
 }
 
-async function compare({ context, options, store, prefix }: Run, progress: ProgressLine): Promise<Comparison> {
-  const against = async (
+async function compare({ context, options, store, prefix }: UndoContext, progress: ProgressLine): Promise<Comparison> {
+  const compareWith = async (
     source: Comparison['source'],
     revision: number,
     past: OrderedKeys,
-    again = `--revision ${revision}`,
+    rerunFlag = `--revision ${revision}`,
   ): Promise<Comparison> => {
     progress.begin({ label: 'comparing', unit: 'keys' });
     const { revision: presentRevision } = await store.kv.range({ prefix, limit: 1, keysOnly: true });
@@ -137,25 +142,25 @@ async function compare({ context, options, store, prefix }: Run, progress: Progr
       plan: await UndoPlan.of(past, present, scope, () => progress.add(1)),
       source,
       revision,
-      again,
+      rerunFlag,
       presentRevision,
     };
   };
-  const { checkRevision, checkRivals, checkTime } = await import('./check-moment.js');
+  const { checkRevision, checkCompetingTimelines: checkRivals, checkTime } = await import('./check-moment.js');
   const flags = { envFile: options.envFile };
-  const evidence = await (await import('./evidence.js')).evidenceOf(context, flags);
-  const timeMs = options.at === undefined ? undefined : wholeSecond(options.at);
-  let isInDoubt = options.revision !== undefined && checkRevision(context, evidence, options.revision);
+  const anomalies = await (await import('./evidence.js')).findAnomalies(context, flags);
+  const timeMs = options.at === undefined ? undefined : floorToSecond(options.at);
+  let isSuspect = options.revision !== undefined && checkRevision(context, anomalies, options.revision);
   let revision: number | undefined;
-  let shortfall: string;
+  let historyProblem: string;
   try {
-    revision = (await revisionOf(context, options)) as number;
-    if (timeMs !== undefined) isInDoubt = await checkTime(context, evidence, timeMs, revision);
-    return { ...(await against('history', revision, store.kv.scan({ prefix, revision }))), isInDoubt };
+    revision = (await resolveRevision(context, options)) as number;
+    if (timeMs !== undefined) isSuspect = await checkTime(context, anomalies, timeMs, revision);
+    return { ...(await compareWith('history', revision, store.kv.scan({ prefix, revision }))), isSuspect };
   } catch (error) {
-    if (error instanceof BeforeHistory) [shortfall, revision] = [error.message, undefined];
+    if (error instanceof BeforeHistoryFailure) [historyProblem, revision] = [error.message, undefined];
     else if (error instanceof StoreError && error.code === 'compacted')
-      shortfall = `revision ${revision} has been compacted`;
+      historyProblem = `revision ${revision} has been compacted`;
     else throw error;
   }
   const { readBackup } = await import('./from-backup.js');
@@ -163,20 +168,20 @@ async function compare({ context, options, store, prefix }: Run, progress: Progr
     revision === undefined
       ? ({ kind: 'time', timeMs: timeMs ?? 0 } as const)
       : ({ kind: 'revision', revision } as const);
-  const past = await readBackup(context, { flags, target, prefix, shortfall }, progress);
+  const past = await readBackup(context, { flags, target, prefix, historyProblem }, progress);
   if (timeMs !== undefined)
-    isInDoubt ||= await checkRivals(context, evidence, timeMs, (sinceMs) => past.timeMs < sinceMs);
+    isSuspect ||= await checkRivals(context, anomalies, timeMs, (sinceMs) => past.timeMs < sinceMs);
   // The cluster's own timeline may have other writes under an earlier timeline's revision.
   const byTime =
     past.isEarlierTimeline && target.kind === 'time' ? `--at ${new Date(target.timeMs).toISOString()}` : undefined;
   return {
-    ...(await against('backup', past.revision, past.keys, byTime)),
-    isInDoubt: isInDoubt || past.isInDoubt,
+    ...(await compareWith('backup', past.revision, past.keys, byTime)),
+    isSuspect: isSuspect || past.isSuspect,
   };
 }
 
 async function show(
-  { context: { io }, options }: Run,
+  { context: { io }, options }: UndoContext,
   { plan, source, revision, presentRevision }: Comparison,
 ): Promise<void> {
   if (options.json === true) {
@@ -199,7 +204,7 @@ function* firstOfEachKind(plan: UndoPlan): Generator<UndoWrite> {
   }
 }
 
-async function warnOfQueues({ context, store, prefix }: Run, plan: UndoPlan): Promise<void> {
+async function warnOfQueues({ context, store, prefix }: UndoContext, plan: UndoPlan): Promise<void> {
   // The warning is optional, so skip it if the user may not list the queues.
   const names = await store.queues({ prefix: prefix.toString() }).catch(() => []);
   if (names.length === 0) return;
@@ -221,12 +226,15 @@ async function confirm(io: CliIo, plan: UndoPlan): Promise<void> {
 }
 
 /** Whether a rerun could still read the target revision. `unknown` means that the check failed. */
-type Past = 'readable' | 'compacted' | 'unknown';
+type RevisionAvailability = 'readable' | 'compacted' | 'unknown';
 
-async function pastOf({ store, prefix }: Run, { source, revision }: Comparison): Promise<Past> {
+async function probeTargetRevision(
+  { store, prefix }: UndoContext,
+  { source, revision }: Comparison,
+): Promise<RevisionAvailability> {
   if (source === 'backup') return 'readable';
   try {
-    await store.kv.range({ prefix, revision, limit: 1, keysOnly: true, deadlineMs: PROBE_MS });
+    await store.kv.range({ prefix, revision, limit: 1, keysOnly: true, deadlineMs: PROBE_TIMEOUT_MS });
     return 'readable';
   } catch (error) {
     return error instanceof StoreError && error.code === 'compacted' ? 'compacted' : 'unknown';
@@ -238,24 +246,24 @@ async function pastOf({ store, prefix }: Run, { source, revision }: Comparison):
  * command therefore retries every transient failure, unless a rerun is safe: nothing has been written, and the target revision is still
  * readable.
  */
-function waiting(run: Run, comparison: Comparison, hasWritten: () => boolean) {
-  let said: string | undefined;
+function createRetryPolicy(run: UndoContext, comparison: Comparison, hasWritten: () => boolean) {
+  let lastReported: string | undefined;
   return async (error: unknown): Promise<boolean> => {
     if (!(error instanceof StoreError)) return false;
     const isFull = error.code === 'no-space';
     if (isFull ? comparison.source === 'backup' : error.kind !== 'unavailable' && error.kind !== 'outcome-unknown')
       return false;
-    const hasBegun = said !== undefined || hasWritten() || error.kind === 'outcome-unknown';
+    const hasBegun = lastReported !== undefined || hasWritten() || error.kind === 'outcome-unknown';
     if (!hasBegun) {
-      const past = await pastOf(run, comparison);
+      const past = await probeTargetRevision(run, comparison);
       if (past === 'readable' || (past === 'unknown' && !isFull)) return false;
     }
     const awaited = isFull ? 'room' : 'the cluster';
-    if (said !== awaited) {
-      said = awaited;
+    if (lastReported !== awaited) {
+      lastReported = awaited;
       const reason =
         comparison.source === 'history' ? ', because this command may have the last copy of the old values' : '';
-      run.context.io.err(`quorate: ${isFull ? FULL : error.message}; waiting for ${awaited}${reason}\n`);
+      run.context.io.err(`quorate: ${isFull ? QUOTA_MESSAGE : error.message}; waiting for ${awaited}${reason}\n`);
     }
     await sleep(RETRY_MS);
     return true;
@@ -263,32 +271,32 @@ function waiting(run: Run, comparison: Comparison, hasWritten: () => boolean) {
 }
 
 /** Tells the user how to finish an incomplete undo. */
-function adviceOf(past: Past, isSaved: boolean, { revision, again }: Comparison): string {
+function adviceOf(past: RevisionAvailability, isSaved: boolean, { revision, rerunFlag }: Comparison): string {
   if (past === 'compacted')
     return `revision ${revision} has been compacted, so the rest is only in what was saved above`;
-  const rerun = `for the rest, run this command again with ${again}`;
+  const rerun = `for the rest, run this command again with ${rerunFlag}`;
   return isSaved ? `${rerun}, or use what was saved above if that revision has been compacted` : rerun;
 }
 
 function failureOf(cause: StoreError, rest: string): CliFailure {
   const { exitCode, message } = storeFailure(cause);
   // The usual advice for a full store is a compaction, which would discard the state needed to finish the undo.
-  const reason = cause.code === 'no-space' ? `${FULL}, and do not compact` : message;
+  const reason = cause.code === 'no-space' ? `${QUOTA_MESSAGE}, and do not compact` : message;
   // The exit code for an unreachable cluster promises that nothing was changed, but an earlier attempt may have lost its response.
   return new CliFailure(exitCode === EXIT.unavailable ? EXIT.failed : exitCode, `${reason}. ${rest}`, { cause });
 }
 
-async function carryOut(run: Run, comparison: Comparison): Promise<void> {
+async function applyPlan(run: UndoContext, comparison: Comparison): Promise<void> {
   const { context, options, store } = run;
   const { io } = context;
-  const { plan, again, source, revision, presentRevision } = comparison;
-  const unwritten = new Unwritten(plan);
+  const { plan, rerunFlag, source, revision, presentRevision } = comparison;
+  const unwritten = new PendingWrites(plan);
   const [conflicts, tooLarge]: [UndoWrite[], UndoWrite[]] = [[], []];
   let [written, isStopped] = [0, false];
   const saveRest = (): void => {
-    save(io, revision, 'were not put back', unwritten.drain());
-    save(io, revision, 'are too large', tooLarge);
-    save(io, revision, 'were changed meanwhile', conflicts);
+    saveUnwritten(io, revision, 'were not put back', unwritten.drain());
+    saveUnwritten(io, revision, 'are too large', tooLarge);
+    saveUnwritten(io, revision, 'were changed meanwhile', conflicts);
   };
   const removeHandlers = onStopSignals(['SIGINT', 'SIGTERM', 'SIGHUP'], () => {
     isStopped = true;
@@ -299,23 +307,23 @@ async function carryOut(run: Run, comparison: Comparison): Promise<void> {
   await withProgress(io, { label: 'writing', unit: 'keys', total: plan.writes }, (progress) =>
     write(store, unwritten, {
       isStopped: () => isStopped,
-      wrote: (count, changed) => {
+      onWritten: (count, changed) => {
         written += count;
         conflicts.push(...changed);
         progress.add(count + changed.length);
         for (const { key } of changed) io.err(`! ${keyText(key)}  skipped: changed meanwhile\n`);
       },
-      tooLarge: (one) => {
+      onTooLarge: (one) => {
         tooLarge.push(one);
         io.err(`! ${keyText(one.key)}  skipped: too large for a transaction\n`);
       },
-      mayRetry: waiting(run, comparison, () => written > 0),
+      mayRetry: createRetryPolicy(run, comparison, () => written > 0),
     }),
   ).catch((cause: unknown) => {
     failure = { cause };
   });
   const isUnfinished = written + conflicts.length + tooLarge.length < plan.writes;
-  const past = written < plan.writes ? await pastOf(run, comparison) : 'readable';
+  const past = written < plan.writes ? await probeTargetRevision(run, comparison) : 'readable';
   // Save even if the target revision is still readable: the undo's own writes may trigger its compaction a moment later.
   const isAtRisk = source === 'history' && (written > 0 || isStopped || conflicts.length > 0);
   const isSaved = past !== 'readable' || (isAtRisk && (isUnfinished || tooLarge.length + conflicts.length > 0));
@@ -334,7 +342,7 @@ async function carryOut(run: Run, comparison: Comparison): Promise<void> {
   if (tooLarge.length > 0) {
     const values = isSaved
       ? `their values of --revision ${revision} were saved above`
-      : `${again} --dry-run --json lists their values`;
+      : `${rerunFlag} --dry-run --json lists their values`;
     throw new CliFailure(
       EXIT.failed,
       `${tooLarge.length} keys are too large for a transaction, and need a plain put; ${values}`,

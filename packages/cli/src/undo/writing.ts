@@ -3,16 +3,16 @@ import { ttlMsUntil } from '@quorate/api/internal';
 import { ClientError, type ClientStore, type Condition, type Operation, op, StoreError, when } from '@quorate/client';
 import { isWrite, type UndoPlan, type UndoWrite } from './plan.js';
 
-const AT_ONCE_MAX = 8;
+const CONCURRENT_TXNS_MAX = 8;
 const ATTEMPTS_MAX = 5;
 
 export interface WritingListener {
   /** Whether to begin no further transaction. */
   isStopped(): boolean;
   /** Called for each transaction, with the number of reverted keys, and the keys that somebody has changed meanwhile. */
-  wrote(count: number, conflicts: readonly UndoWrite[]): void;
+  onWritten(count: number, conflicts: readonly UndoWrite[]): void;
   /** Called for a key whose value fits into a put, but not into a transaction with its comparison. */
-  tooLarge(difference: UndoWrite): void;
+  onTooLarge(difference: UndoWrite): void;
   /** Called after an error, when no transaction is in progress. Resolves to true if the writing is to go on. */
   mayRetry(error: unknown): Promise<boolean>;
 }
@@ -20,36 +20,36 @@ export interface WritingListener {
 type Batch = readonly UndoWrite[];
 
 /** The writes of a plan that are not known to be done. */
-export class Unwritten {
+export class PendingWrites {
   /**
    * Maximum number of concurrent transactions; 1 if order matters. The key that delays a job sorts before the job, and must be written
    * first.
    */
-  readonly atOnceMax: number;
+  readonly concurrency: number;
   readonly #batches: Iterator<Batch, undefined>;
-  readonly #returned: Batch[] = [];
-  readonly #taken = new Set<Batch>();
+  readonly #requeued: Batch[] = [];
+  readonly #inFlight = new Set<Batch>();
 
   constructor(plan: UndoPlan) {
-    this.atOnceMax = plan.isOrdered ? 1 : AT_ONCE_MAX;
+    this.concurrency = plan.isOrdered ? 1 : CONCURRENT_TXNS_MAX;
     this.#batches = plan.batches();
   }
 
   take(): Batch | undefined {
-    const batch = this.#returned.pop() ?? this.#batches.next().value?.filter(isWrite);
-    if (batch !== undefined) this.#taken.add(batch);
+    const batch = this.#requeued.pop() ?? this.#batches.next().value?.filter(isWrite);
+    if (batch !== undefined) this.#inFlight.add(batch);
     return batch;
   }
 
   /** Ends a batch that was taken. The parts in `rest` are still to be written. */
   settle(batch: Batch, ...rest: readonly Batch[]): void {
-    this.#taken.delete(batch);
-    this.#returned.push(...rest);
+    this.#inFlight.delete(batch);
+    this.#requeued.push(...rest);
   }
 
   /** Yields all writes, including those in progress, and leaves none. */
   *drain(): Generator<UndoWrite> {
-    for (const batch of this.#taken) this.settle(batch, batch);
+    for (const batch of this.#inFlight) this.settle(batch, batch);
     for (let batch = this.take(); batch !== undefined; batch = this.take()) {
       this.settle(batch);
       yield* batch;
@@ -58,14 +58,14 @@ export class Unwritten {
 }
 
 /** Writes all pending batches. Settles only when no transaction is in progress any more. */
-export async function write(store: ClientStore, unwritten: Unwritten, listener: WritingListener): Promise<void> {
+export async function write(store: ClientStore, unwritten: PendingWrites, listener: WritingListener): Promise<void> {
   const errors: unknown[] = [];
   const writeBatch = async (changes: readonly UndoWrite[]): Promise<void> => {
-    const refused = await unmet(store, changes, (one) => op.txn([isUnchanged(one)], [operationOf(one)]));
+    const refused = await commitConditionally(store, changes, (one) => op.txn([isUnchanged(one)], [operationOf(one)]));
     // An attempt whose response was lost may have written the key.
-    const conflicts = await unmet(store, refused, (one) => op.txn([isDone(one)], []));
+    const conflicts = await commitConditionally(store, refused, (one) => op.txn([isDone(one)], []));
     unwritten.settle(changes);
-    listener.wrote(changes.length - conflicts.length, conflicts);
+    listener.onWritten(changes.length - conflicts.length, conflicts);
   };
   const failed = (changes: readonly UndoWrite[], error: unknown): void => {
     const half = changes.length >> 1;
@@ -75,7 +75,7 @@ export async function write(store: ClientStore, unwritten: Unwritten, listener: 
     } else if (half > 0) unwritten.settle(changes, changes.slice(half), changes.slice(0, half));
     else {
       unwritten.settle(changes);
-      for (const one of changes) listener.tooLarge(one);
+      for (const one of changes) listener.onTooLarge(one);
     }
   };
   const work = async (): Promise<void> => {
@@ -86,7 +86,7 @@ export async function write(store: ClientStore, unwritten: Unwritten, listener: 
     }
   };
   for (;;) {
-    await Promise.all(Array.from({ length: unwritten.atOnceMax }, work));
+    await Promise.all(Array.from({ length: unwritten.concurrency }, work));
     if (errors.length === 0) return;
     const [error] = errors.splice(0);
     if (!(await listener.mayRetry(error))) throw error;
@@ -99,7 +99,7 @@ function exceedsLimit(error: unknown): boolean {
 }
 
 /** Runs a conditional transaction for each difference, all in one revision. Returns the differences whose condition was false. */
-async function unmet(
+async function commitConditionally(
   store: ClientStore,
   differences: readonly UndoWrite[],
   transactionOf: (difference: UndoWrite) => Operation,

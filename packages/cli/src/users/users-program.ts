@@ -1,7 +1,7 @@
 /** Defines the options and help text for `quorate user`, `role` and `auth`. The implementations are loaded on demand. */
 import { type Command, Option } from 'commander';
 import type { CliIo } from '../common/io.js';
-import { type ClientFlags, clientCommand, contextOf, examples } from '../connection/client-command.js';
+import { addExamples, type ClientFlags, clientCommand, contextOf } from '../connection/client-command.js';
 import type { KeyArguments, KeyFlags } from './users.js';
 
 export function addUsers(program: Command, io: CliIo): void {
@@ -14,7 +14,7 @@ function addAuth(auth: Command, io: CliIo): void {
   const enable = clientCommand(auth, 'enable', 'Require a user for every request. The user root must exist.').action(
     async (options: ClientFlags) => (await import('./users.js')).enable(io, options),
   );
-  examples(enable, 'quorate user add root', 'quorate auth enable');
+  addExamples(enable, 'quorate user add root', 'quorate auth enable');
   clientCommand(auth, 'disable', 'Allow all requests without a user.').action(async (options: ClientFlags) =>
     (await import('./users.js')).disable(io, options),
   );
@@ -33,7 +33,7 @@ function addUser(user: Command, io: CliIo): void {
     .action(async (name: string, options: ClientFlags & { readonly password: boolean }) =>
       (await import('./users.js')).addUser(io, name, options),
     );
-  examples(add, 'quorate user add anna < password.txt', 'quorate user add --no-password backup');
+  addExamples(add, 'quorate user add anna < password.txt', 'quorate user add --no-password backup');
   clientCommand(user, 'passwd', "Change a user's password, and invalidate the user's tokens.")
     .argument('<name[:password]>', 'default: the password is read from standard input')
     .action(async (name: string, options: ClientFlags) =>
@@ -54,7 +54,7 @@ function addUser(user: Command, io: CliIo): void {
     .action(async (name: string, role: string, options: ClientFlags) =>
       (await import('./users.js')).grantRole(io, name, role, options),
     );
-  examples(grant, 'quorate user grant-role anna writer');
+  addExamples(grant, 'quorate user grant-role anna writer');
   clientCommand(user, 'revoke-role', 'Revoke a role from a user.')
     .argument('<name>')
     .argument('<role>')
@@ -71,10 +71,10 @@ function addUser(user: Command, io: CliIo): void {
     .action(async (name: string, options: ClientFlags) =>
       (await import('./user-leases.js')).revokeLeases(io, name, options),
     );
-  examples(revoke, 'quorate user leases', 'quorate user revoke-leases guest');
+  addExamples(revoke, 'quorate user leases', 'quorate user revoke-leases guest');
 }
 
-function withKeys(command: Command, key: string, description: string): Command {
+function addKeyRangeArguments(command: Command, key: string, description: string): Command {
   return command
     .argument(key, description)
     .argument('[end]', 'the first key after the range')
@@ -106,7 +106,7 @@ function addRole(role: Command, io: CliIo): void {
   clientCommand(role, 'get', 'Show the permissions of a role.')
     .argument('<role>')
     .action(async (name: string, options: ClientFlags) => (await import('./users.js')).showRole(io, name, options));
-  const grant = withKeys(
+  const grant = addKeyRangeArguments(
     clientCommand(role, 'grant-permission', 'Grant a role a permission on keys, or on the cluster.')
       .argument('<role>')
       .argument('<access>', 'read, write or readwrite; without a key: backup or monitor'),
@@ -121,13 +121,13 @@ function addRole(role: Command, io: CliIo): void {
       options: ClientFlags & KeyFlags,
     ) => (await import('./users.js')).grantPermission(io, name, access, keysOf(key, end, options), options),
   );
-  examples(
+  addExamples(
     grant,
     'quorate role grant-permission writer readwrite --prefix jobs/',
     "quorate role grant-permission auditor read --prefix ''",
     'quorate role grant-permission operator monitor',
   );
-  withKeys(
+  addKeyRangeArguments(
     clientCommand(role, 'revoke-permission', 'Revoke a permission from a role, with the same keys as in the grant.')
       .argument('<role>')
       .addOption(

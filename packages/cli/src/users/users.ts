@@ -1,14 +1,14 @@
 /** `quorate auth`, `user` and `role`. */
 import { type Access, ClientError, type KeySelection, type Permission } from '@quorate/client';
 import { printable } from '@quorate/server/common';
-import { withoutFileMarks } from '@quorate/server/config';
+import { stripBomAndLineEnd } from '@quorate/server/config';
 import {
   CLUSTER_PERMISSIONS,
   type ClusterPermission,
   clusterPermissionKey,
   clusterPermissionOf,
 } from '@quorate/store/auth/cluster-permissions';
-import { secretOfInput } from '../common/input.js';
+import { readSecretFromStdin } from '../common/input.js';
 import { CliFailure, type CliIo, EXIT, print, table } from '../common/io.js';
 import { withClient } from '../connection/client.js';
 import type { ClientFlags } from '../connection/client-command.js';
@@ -81,7 +81,7 @@ export async function changePassword(io: CliIo, given: string, options: ClientFl
 async function passwordOf(io: CliIo, given: string): Promise<string> {
   const { password } = splitUser(given);
   if (password !== undefined) {
-    const line = withoutFileMarks(password);
+    const line = stripBomAndLineEnd(password);
     if (line !== password) io.err('quorate: the password is stored without its line end or byte order mark\n');
     return line;
   }
@@ -89,7 +89,7 @@ async function passwordOf(io: CliIo, given: string): Promise<string> {
   if (input === undefined) {
     throw new CliFailure(EXIT.usage, 'no password: give name:password, or the password on standard input');
   }
-  return await secretOfInput(input);
+  return await readSecretFromStdin(input);
 }
 
 export async function deleteUser(io: CliIo, user: string, options: ClientFlags): Promise<void> {

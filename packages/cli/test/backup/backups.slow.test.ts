@@ -8,11 +8,11 @@ import { type TestContext, test } from 'node:test';
 import { Client } from '@quorate/client';
 import type { Failure, MemberDoor } from '@quorate/replica';
 import { bestSurvivor } from '@quorate/server/common';
-import { nobodyAt, quorate as plainQuorate } from '@quorate/testkit/servers/command-line';
+import { quorate as plainQuorate, unusedAddress } from '@quorate/testkit/servers/command-line';
 import { Link } from '@quorate/testkit/servers/link';
 import { testModes } from '@quorate/testkit/servers/modes';
 import { doorWith, runEtcd as runPlain } from '@quorate/testkit/servers/server';
-import { passOn, saveStream } from '../../src/backup/snapshot-file.js';
+import { pipeAndVerify, saveStream } from '../../src/backup/snapshot-file.js';
 import { backupWarning } from '../../src/cluster/survivor.js';
 
 const NO_LEADER: Failure = { ok: false, code: 'no-leader', outcome: 'rejected', message: 'no leader' };
@@ -39,7 +39,7 @@ testModes('a backup comes from the next endpoint if a member is cut off, or fail
   const [behind, current] = [await runEtcd(t, { door: cutOff }), await runEtcd(t)];
   await current.member.kv.put('new', 'x');
   const save = ['snapshot', 'save', backupFile(t), '--json', '-e', behind.address];
-  const failed = await quorate([...save, '-e', await nobodyAt(), '--timeout', '500ms']);
+  const failed = await quorate([...save, '-e', await unusedAddress(), '--timeout', '500ms']);
   assert.equal(failed.code, 4, failed.err);
   assert.match(failed.err, /no member could confirm that its data is current.* --stale/);
   assert.equal(existsSync(save[2] ?? ''), false);
@@ -114,7 +114,7 @@ test('a backup that fails its check stays incomplete in a pipe, so that it canno
   const written: Uint8Array[] = [];
   const write = (piece: Uint8Array): Promise<void> => Promise.resolve(void written.push(piece));
   await assert.rejects(
-    passOn(client.maintenance.snapshot(), 'the pipe', write, () => assert.fail('too old')),
+    pipeAndVerify(client.maintenance.snapshot(), 'the pipe', write, () => assert.fail('too old')),
     /too old/,
   );
   const file = backupFile(t);

@@ -17,10 +17,10 @@ import { it, type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { brotliDecompressSync } from 'node:zlib';
 import { DirectoryBucket } from '@quorate/backup';
-import { systemCalendar } from '@quorate/io/node';
+import { systemWallClock } from '@quorate/io/node';
 import { type MemberStore, type OpenOptions, open } from '@quorate/replica';
 import { waitUntil } from '@quorate/testkit';
-import { quorate, type Ran } from '@quorate/testkit/servers/command-line';
+import { type CliResult, quorate } from '@quorate/testkit/servers/command-line';
 
 /** The place of the flags in a file's header. */
 const FLAGS_AT = 9;
@@ -73,7 +73,7 @@ class Site {
     });
   }
 
-  run(line: string, ...more: readonly string[]): Promise<Ran> {
+  run(line: string, ...more: readonly string[]): Promise<CliResult> {
     return quorate(['backup', ...line.split(' '), ...more, '--env-file', this.at('env')]);
   }
 
@@ -203,7 +203,7 @@ it('writes nothing in a dry run, over data, or from a backup that it cannot read
 it('restores no time from a backup that a wrong clock has dated', async (t) => {
   const site = new Site(t);
   await site.member('old', async ({ kv }) => {
-    t.mock.method(systemCalendar, 'dateMs', () => Date.now() + 3_600_000);
+    t.mock.method(systemWallClock, 'dateMs', () => Date.now() + 3_600_000);
     await kv.put('a', '1');
   });
   const { code, err } = await site.run('restore --at', '0s ago');
@@ -311,7 +311,7 @@ it("prunes by the members' retention, and does not guess it", async (t) => {
   await site.member('new', async () => {}, { backup });
   const laterMs = Date.now() + 8 * 86_400_000;
   t.mock.method(Date, 'now', () => laterMs);
-  const prune = (): Promise<Ran> => quorate(['backup', 'prune', '--url', site.url, '--key-file', site.keyFile]);
+  const prune = (): Promise<CliResult> => quorate(['backup', 'prune', '--url', site.url, '--key-file', site.keyFile]);
   assert.equal((await prune()).out, 'no timeline is old enough to be deleted\n');
   for (const { id } of (await site.json<Listing>('list')).timelines)
     rmSync(path.join(site.bucket, id, '_notes'), { recursive: true });

@@ -24,7 +24,7 @@ import { Client } from '@quorate/client';
 import type { EtcdServers } from '@quorate/testkit';
 import { WITHOUT_LINKS, WITHOUT_SOCKET_FILES } from '@quorate/testkit/common/abilities';
 import { skipWithout } from '@quorate/testkit/common/tools';
-import type { Ran } from '@quorate/testkit/servers/command-line';
+import type { CliResult } from '@quorate/testkit/servers/command-line';
 import { PASSWORD } from '@quorate/testkit/servers/guarded-server';
 import { type Mode, PROCESS_MODES } from '@quorate/testkit/servers/modes';
 
@@ -33,7 +33,7 @@ const QUORATE = fileURLToPath(new URL('../../../../server/dist/programs/quorate.
 for (const mode of PROCESS_MODES) describe(`quorate snapshot (${mode.name})`, () => suite(mode));
 
 function suite(mode: Mode): void {
-  const quorate = (...argv: readonly string[]): Promise<Ran> => mode.quorate(argv);
+  const quorate = (...argv: readonly string[]): Promise<CliResult> => mode.quorate(argv);
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-snapshot-'));
   const backup = path.join(folder, 'backup.db');
   let servers: EtcdServers;

@@ -4,15 +4,15 @@ import { randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
-import { SYNC_BYTES_MAX, writeSteadily } from '../../src/backup/steady-writer.js';
+import { SYNC_BYTES_MAX, writeWithPeriodicSync } from '../../src/backup/steady-writer.js';
 
 const MIB = Buffer.alloc(1024 * 1024);
 const mebibytes = (length: number): Buffer[] => Array.from({ length }, () => MIB);
 const succeed = (): Promise<void> => Promise.resolve();
 
-async function write(pieces: Buffer[], file: Partial<Parameters<typeof writeSteadily>[1]>): Promise<void> {
+async function write(pieces: Buffer[], file: Partial<Parameters<typeof writeWithPeriodicSync>[1]>): Promise<void> {
   const whole = { writeFile: succeed, datasync: succeed, sync: succeed, ...file };
-  for await (const buffer of writeSteadily(Readable.from(pieces), whole)) assert.ok(buffer.length > 0);
+  for await (const buffer of writeWithPeriodicSync(Readable.from(pieces), whole)) assert.ok(buffer.length > 0);
 }
 
 test('no buffer changes while it is written', async () => {

@@ -9,7 +9,7 @@ import { type TestContext, test } from 'node:test';
 import type { TlsOptions } from '@quorate/io';
 import { makeCertificate, readRevocations, revocationIdOf, TlsAcceptor, TlsCredentials } from '@quorate/io/tls';
 import { checkTlsRelations, formatAddress } from '@quorate/server/config';
-import { ServerTls, statusAt } from '@quorate/server/internal';
+import { fetchMemberStatus, ServerTls } from '@quorate/server/internal';
 import { TestCa } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { run } from '@quorate/testkit/servers/http-servers';
@@ -91,8 +91,8 @@ test('a member gets the status of another over TLS, and none without TLS or with
   const asked = await memberTls(t, dir, 'a');
   const { server, member } = await run(t, { tls: asked.http ?? assert.fail('the port has no TLS') });
   const address = formatAddress(await server.listen('localhost:0', asked.offerAt('localhost:0')));
-  const ask = (tls?: ServerTls): ReturnType<typeof statusAt> =>
-    statusAt({ address, security: tls?.calls, timeoutMs: 30_000 });
+  const ask = (tls?: ServerTls): ReturnType<typeof fetchMemberStatus> =>
+    fetchMemberStatus({ address, security: tls?.calls, timeoutMs: 30_000 });
   assert.deepEqual((await ask(await memberTls(t, dir, 'b')))?.members, member.members);
   assert.equal(await ask(), undefined);
   assert.equal(await ask(await memberTls(t, otherDir, 'b')), undefined);

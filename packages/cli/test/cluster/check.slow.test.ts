@@ -10,7 +10,7 @@ import { Metrics } from '@quorate/server/running';
 import { STEADY_ELECTION_MS, waitUntil } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { runEtcd } from '@quorate/testkit/servers/server';
-import { copiesNote } from '../../src/cluster/check.js';
+import { copiedStateNote } from '../../src/cluster/check.js';
 
 async function openThree(t: TestContext): Promise<readonly [Member, Member, Member]> {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-check-'));
@@ -49,7 +49,7 @@ test('a lone member is not checked', async (t) => {
 
 function noteOf(witnesses: number, ...hashes: number[]): string {
   const result = new Set(hashes).size > 1 ? 'different' : 'equal';
-  return copiesNote({ result, witnesses, members: hashes.map((hash, id) => ({ id, name: '', result, hash })) });
+  return copiedStateNote({ result, witnesses, members: hashes.map((hash, id) => ({ id, name: '', result, hash })) });
 }
 
 test('equal hashes come with a note if they are one witness against another hash', () => {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type BackupStatus, openStandalone } from '@quorate/replica';
 import { quorate } from '@quorate/testkit/servers/command-line';
-import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/guarded-server';
 import { runEtcd } from '@quorate/testkit/servers/server';
 
 const COUNTS = { uploadedIndex: 1, pendingMs: 0, uploads: 1, uploadedBytes: 1, errors: 0, gaps: 0 };
@@ -14,7 +14,7 @@ test('--strict fails for a failing backup, whose place only a user who may monit
   let backup: BackupStatus = { url: 's3://vault/app', state: 'ok', ...COUNTS };
   const cluster = { ...alone.cluster, status: () => ({ ...alone.cluster.status(), backup }) };
   const server = await runEtcd(t, { cluster });
-  await guard(server);
+  await setUpAuth(server);
   const status = (user: string, ...flags: string[]) =>
     quorate(['status', '-e', server.address, '--user', `${user}:${PASSWORD}`, ...flags]);
   assert.equal((await status('root', '--strict')).code, 0);

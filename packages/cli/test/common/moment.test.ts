@@ -1,7 +1,7 @@
 /** Tests how the time of `--at` is read and printed. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { momentOf, parseMoment } from '../../src/common/moment.js';
+import { formatLocalTime, parsePastTime } from '../../src/common/moment.js';
 
 const NOW_MS = Date.parse('2026-12-01T23:30:00Z');
 
@@ -30,10 +30,10 @@ test('a time is read in the local zone unless it names one, and is printed in a 
       ['10m ago', '2026-12-02T00:20:00+01:00'],
       ['1d1h30m ago', '2026-11-30T23:00:00+01:00'],
     ] as const) {
-      const dateMs = parseMoment(text, NOW_MS);
-      assert.equal(momentOf(dateMs), expected);
+      const dateMs = parsePastTime(text, NOW_MS);
+      assert.equal(formatLocalTime(dateMs), expected);
       assert.equal(dateMs, Date.parse(expected));
-      assert.equal(parseMoment(expected, NOW_MS), dateMs);
+      assert.equal(parsePastTime(expected, NOW_MS), dateMs);
     }
   });
 });
@@ -54,7 +54,7 @@ test('a time that is malformed, impossible, ambiguous or in the future is refuse
       ['2026-10-25 02:30', /twice: add \+02:00 or \+01:00/],
       ['14:03', /2026-12-02T14:03:00\+01:00 is in the future: it is now 2026-12-02T00:30:00\+01:00/],
     ] as const) {
-      assert.throws(() => parseMoment(text, NOW_MS), cause, text);
+      assert.throws(() => parsePastTime(text, NOW_MS), cause, text);
     }
   });
 });

@@ -9,8 +9,8 @@ import { makeCertificate } from '@quorate/io/tls';
 import { SERVICES } from '@quorate/proto';
 import { Admission, JOIN_TOKEN_HEADER, statusTokenOf } from '@quorate/server/internal';
 import { quorate } from '@quorate/testkit/servers/command-line';
-import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
-import { bytes, call, postJson, runEtcd, Watching } from '@quorate/testkit/servers/server';
+import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/guarded-server';
+import { bytes, call, postJson, runEtcd, WatchCall } from '@quorate/testkit/servers/server';
 import { copyUsers } from '../../src/migrate/users.js';
 
 const { Authenticate } = SERVICES['etcdserverpb.Auth'];
@@ -43,20 +43,20 @@ test('the status token is valid only for status requests', () => {
   );
 });
 
-const isRefused = async (stream: Watching): Promise<boolean> => {
+const isRefused = async (stream: WatchCall): Promise<boolean> => {
   stream.create({ key: bytes('mine') });
   return (await stream.next()).canceled;
 };
 
 test('a password change ends the watches of old tokens only', async (t) => {
   const server = await runEtcd(t);
-  const { reader, root } = await guard(server);
-  const old = new Watching(server, { token: reader });
+  const { reader, root } = await setUpAuth(server);
+  const old = new WatchCall(server, { token: reader });
   assert.equal(await isRefused(old), false);
   const login = { name: 'reader', password: 'another password' };
   await postJson(server, '/v3/auth/user/changepw', login, { authorization: root });
   assert.equal(await isRefused(old), true);
-  const fresh = new Watching(server, { token: (await call(server, Authenticate, login)).token });
+  const fresh = new WatchCall(server, { token: (await call(server, Authenticate, login)).token });
   assert.equal(await isRefused(fresh), false);
   await server.member.kv.put('mine', '1');
   assert.deepEqual([(await old.next()).canceled, (await fresh.next()).events.length], [true, 1]);
@@ -64,7 +64,7 @@ test('a password change ends the watches of old tokens only', async (t) => {
 
 test('the audit log omits unknown login names, and only permitted backups begin', async (t) => {
   const server = await runEtcd(t, { isAudited: true });
-  const { reader, root } = await guard(server);
+  const { reader, root } = await setUpAuth(server);
   await assert.rejects(call(server, Authenticate, { name: 'secret' }));
   await postJson(server, '/v3/kv/range', { key: 'YQ==' }, { authorization: `Basic ${btoa('secret:')}` });
   assert.doesNotMatch(JSON.stringify(server.entries), /secret/u);
@@ -80,7 +80,7 @@ test('the audit log omits unknown login names, and only permitted backups begin'
 
 test('copying users causes no failed logins at a Quorate source', async (t) => {
   const [from, to] = [await runEtcd(t, { isAudited: true }), await runEtcd(t)];
-  await guard(from);
+  await setUpAuth(from);
   const source = new Client({ endpoints: [from.address], auth: { user: 'root', password: PASSWORD } });
   const target = new Client({ endpoints: [to.address] });
   t.after(() => Promise.all([source.close(), target.close()]));

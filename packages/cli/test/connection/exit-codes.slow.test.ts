@@ -5,7 +5,7 @@ import path from 'node:path';
 import { test } from 'node:test';
 import type { Failure } from '@quorate/replica';
 import { quorate } from '@quorate/testkit/servers/command-line';
-import { guard } from '@quorate/testkit/servers/guarded-server';
+import { setUpAuth } from '@quorate/testkit/servers/guarded-server';
 import { doorWith, runEtcd } from '@quorate/testkit/servers/server';
 
 const READS = [['ls'], ['get', 'a'], ['user', 'list'], ['snapshot', 'save', path.join(tmpdir(), 'missing', 'backup')]];
@@ -17,7 +17,7 @@ async function codesOf(...flags: readonly string[]): Promise<readonly number[]> 
 
 test('a missing login is a wrong argument only for an administrative command', async (t) => {
   const server = await runEtcd(t);
-  await guard(server);
+  await setUpAuth(server);
   assert.deepEqual(await codesOf('-e', server.address), [1, 1, 2, 1]);
 });
 

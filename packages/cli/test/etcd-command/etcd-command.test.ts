@@ -307,8 +307,8 @@ describe('peer URLs that are written in two ways', () => {
 
   it('are looked up before the start', async () => {
     const line = '--initial-advertise-peer-urls http://127.0.0.1:1 --initial-cluster default=http://localhost:1';
-    assert.deepEqual(planned(line).doubt?.listed, ['http://localhost:1']);
-    assert.equal(planned('--initial-cluster default=http://localhost:2380').doubt, undefined);
+    assert.deepEqual(planned(line).urlMismatch?.listed, ['http://localhost:1']);
+    assert.equal(planned('--initial-cluster default=http://localhost:2380').urlMismatch, undefined);
   });
 });
 

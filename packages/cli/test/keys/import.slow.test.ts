@@ -5,14 +5,14 @@ import { Readable } from 'node:stream';
 import { type TestContext, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { decodeLines } from '@quorate/server/config';
-import type { Ran } from '@quorate/testkit/servers/command-line';
+import type { CliResult } from '@quorate/testkit/servers/command-line';
 import { type Mode, testModes } from '@quorate/testkit/servers/modes';
 import * as fc from 'fast-check';
 
 interface Importer {
   /** Imports into an empty store. `stored` is what the store has afterwards. */
-  readonly load: (input: string | Buffer) => Promise<Ran & { readonly stored: Readonly<Record<string, string>> }>;
-  readonly run: (...argv: readonly string[]) => Promise<Ran>;
+  readonly load: (input: string | Buffer) => Promise<CliResult & { readonly stored: Readonly<Record<string, string>> }>;
+  readonly run: (...argv: readonly string[]) => Promise<CliResult>;
 }
 
 async function importer(t: TestContext, { quorate, runEtcd }: Mode): Promise<Importer> {

@@ -10,8 +10,8 @@ import { type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import type { Failure, MemberDoor } from '@quorate/replica';
-import { nobodyAt, quorate as plainQuorate, runHangingUp } from '@quorate/testkit/servers/command-line';
-import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import { quorate as plainQuorate, startHangUpServer, unusedAddress } from '@quorate/testkit/servers/command-line';
+import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/guarded-server';
 import { Link } from '@quorate/testkit/servers/link';
 import { Mode, testModes } from '@quorate/testkit/servers/modes';
 import { doorWith, runEtcd as runPlainEtcd } from '@quorate/testkit/servers/server';
@@ -136,7 +136,7 @@ testModes(
   'endpoints come from flags or QUORATE_ENDPOINTS; the next one is asked when nobody listens',
   async (t, { login, quorate, runEtcd }) => {
     const { address } = await runEtcd(t);
-    const nobody = await nobodyAt();
+    const nobody = await unusedAddress();
     assert.equal((await quorate(['put', 'a', 'b', '-e', nobody, '-e', address])).code, 0);
     assert.equal(
       (
@@ -266,7 +266,7 @@ testModes('a serializable read needs no leader, not even to log in', async (t, {
 
 test('a change after too many failed logins is refused, and its outcome is known', async (t) => {
   const server = await runPlainEtcd(t);
-  await guard(server);
+  await setUpAuth(server);
   // The date moves only here, so that the wait grows beyond the command's timeout.
   let nowMs = Date.now();
   t.mock.method(Date, 'now', () => nowMs);
@@ -359,7 +359,7 @@ test("a proxy's own error leaves a change's outcome open, and sends a read to th
 
 test('put, get and del work through a proxy that speaks only HTTP/1.1', async (t) => {
   const server = await runPlainEtcd(t);
-  await guard(server);
+  await setUpAuth(server);
   const proxy = createServer((request, response) => {
     const { url, method, headers } = request;
     const forwarded = httpRequest(`http://${server.address}${url}`, { method, headers, agent: false });
@@ -385,8 +385,8 @@ test('put, get and del work through a proxy that speaks only HTTP/1.1', async (t
 testModes(
   'a change that is lost over HTTP/1.1 is not sent again either',
   async (t, { quorate, runEtcd, serverPair }) => {
-    const [hangingUp, { address }] = [await runHangingUp(t, serverPair), await runEtcd(t)];
-    assert.equal((await quorate(['put', 'a', 'b', '-e', hangingUp, '-e', await nobodyAt()])).code, 5);
+    const [hangingUp, { address }] = [await startHangUpServer(t, serverPair), await runEtcd(t)];
+    assert.equal((await quorate(['put', 'a', 'b', '-e', hangingUp, '-e', await unusedAddress()])).code, 5);
     assert.equal((await quorate(['get', 'a', '-e', hangingUp, '-e', address])).code, 3);
   },
 );

@@ -3,15 +3,15 @@ import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
-import { momentAt } from '@quorate/server/common';
+import { revisionAtTime } from '@quorate/server/common';
 import { RevisionDates } from '@quorate/store/write/revision-dates';
 import { waitUntil } from '@quorate/testkit/common/waiting';
-import { quorate, type Ran } from '@quorate/testkit/servers/command-line';
+import { type CliResult, quorate } from '@quorate/testkit/servers/command-line';
 import { runEtcd } from '@quorate/testkit/servers/server';
 
 test('the time of a deletion reads the keys from before it, until a compaction', async (t) => {
   const { address } = await runEtcd(t);
-  const run = (...argv: readonly string[]): Promise<Ran> => quorate([...argv, '-e', address]);
+  const run = (...argv: readonly string[]): Promise<CliResult> => quorate([...argv, '-e', address]);
   for (const key of ['a/1', 'a/2', 'b']) await run('put', key, 'old');
   const second = Math.floor(Date.now() / 1000);
   await waitUntil(() => Date.now() >= 1000 * (second + 1));
@@ -63,23 +63,23 @@ test('--at fails clearly at a server without times', async (t) => {
 
 test('a time has no revision without dates, or if the changes after it are dated in the future', () => {
   const dates = new RevisionDates();
-  const errorAt = (dateMs: number): unknown => Reflect.get(momentAt({ dates, revision: 9 }, dateMs), 'error');
+  const errorAt = (dateMs: number): unknown => Reflect.get(revisionAtTime({ dates, revision: 9 }, dateMs), 'error');
   assert.equal(errorAt(5_000), 'no-dates');
-  dates.note(1, { revision: 1, compactRevision: 0 });
-  dates.note(10, { revision: 3, compactRevision: 0 });
-  dates.note(Math.floor(Date.now() / 1000) + 86_400, { revision: 5, compactRevision: 0 });
+  dates.record(1, { revision: 1, compactRevision: 0 });
+  dates.record(10, { revision: 3, compactRevision: 0 });
+  dates.record(Math.floor(Date.now() / 1000) + 86_400, { revision: 5, compactRevision: 0 });
   assert.deepEqual([500, 5_000, 20_000].map(errorAt), ['compacted', undefined, 'wrong-clock']);
 });
 
 test('a time has no revision if the next change has the date of a clock that was corrected later', () => {
   const dates = new RevisionDates();
-  const at = (second: number): unknown => Object.values(momentAt({ dates, revision: 9 }, 1000 * second))[0];
+  const at = (second: number): unknown => Object.values(revisionAtTime({ dates, revision: 9 }, 1000 * second))[0];
   // The clock jumps from 20 to 90, and is corrected at 30. The leader at 100 is only a little behind the one before.
   for (const [revision, second] of [1, 10, 90, 30, 31, 95, 101, 100].entries()) {
-    dates.note(second, { revision: revision + 1, compactRevision: 0 });
+    dates.record(second, { revision: revision + 1, compactRevision: 0 });
   }
   assert.deepEqual([10, 11, 31, 90, 91, 101].map(at), [2, 'wrong-clock', 'wrong-clock', 'wrong-clock', 6, 7]);
-  dates.note(40, { revision: 9, compactRevision: 9 });
-  dates.note(50, { revision: 9, compactRevision: 9 });
+  dates.record(40, { revision: 9, compactRevision: 9 });
+  dates.record(50, { revision: 9, compactRevision: 9 });
   assert.equal(dates.doubtOf(50_000), undefined, 'dates that begin again are sound');
 });

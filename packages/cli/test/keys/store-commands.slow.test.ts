@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { quorate as plainQuorate, type Ran } from '@quorate/testkit/servers/command-line';
+import { type CliResult, quorate as plainQuorate } from '@quorate/testkit/servers/command-line';
 import { testModes } from '@quorate/testkit/servers/modes';
 
 const BIN = fileURLToPath(new URL('../../../../server/dist/programs/quorate.js', import.meta.url));
@@ -24,7 +24,7 @@ async function* pieces(...texts: readonly string[]): AsyncGenerator<Buffer> {
 
 testModes('listings, exports and imports keep every byte', async (t, { quorate, runEtcd }) => {
   const { address } = await runEtcd(t);
-  const run = (...argv: readonly string[]): Promise<Ran> => quorate([...argv, '-e', address]);
+  const run = (...argv: readonly string[]): Promise<CliResult> => quorate([...argv, '-e', address]);
   await quorate(['put', 'a/1', '-', '-e', address], {}, { input: () => pieces('from ', 'input') });
   const file = path.join(folder, 'value');
   writeFileSync(file, Buffer.from([0xff, 0x0a]));
@@ -57,7 +57,7 @@ testModes('listings, exports and imports keep every byte', async (t, { quorate, 
 
 testModes('transactions', async (t, { quorate, runEtcd }) => {
   const { address } = await runEtcd(t);
-  const run = (...argv: readonly string[]): Promise<Ran> => quorate(['txn', ...argv, '-e', address]);
+  const run = (...argv: readonly string[]): Promise<CliResult> => quorate(['txn', ...argv, '-e', address]);
   const first = ['--if', 'absent owner', '--then', 'put owner the first one', '--else', 'get owner'];
   assert.deepEqual(await run(...first), { code: 0, out: 'then\nput\n', err: '' });
   assert.deepEqual(await run(...first), { code: 1, out: 'else\nthe first one\n', err: '' });
@@ -71,7 +71,7 @@ testModes('transactions', async (t, { quorate, runEtcd }) => {
 
 testModes('transactions as etcdctl spells them', async (t, { quorate, runEtcd }) => {
   const { address, member } = await runEtcd(t);
-  const run = (...argv: readonly string[]): Promise<Ran> => quorate(['txn', ...argv, '-e', address]);
+  const run = (...argv: readonly string[]): Promise<CliResult> => quorate(['txn', ...argv, '-e', address]);
   await run('--if', 'create("a key") = "0"', '--then', String.raw`put "a key" "say \"\303\xbc\u00df\"\n"`);
   assert.equal((await member.kv.get('a key'))?.value.toString(), 'say "üß"\n');
   for (const [condition, code] of [
@@ -100,7 +100,7 @@ testModes('a command runs while the lock is held, and its exit code is passed on
   const script = `const { appendFileSync } = require('node:fs');
     appendFileSync(${JSON.stringify(file)}, 'begin ');
     setTimeout(() => { appendFileSync(${JSON.stringify(file)}, 'end '); process.exit(Number(process.env.QUORATE_LOCK_REVISION) > 0 ? 7 : 1); }, 50);`;
-  const run = (): Promise<Ran> => quorate(['lock', '-e', address, 'job', '--', process.execPath, '-e', script]);
+  const run = (): Promise<CliResult> => quorate(['lock', '-e', address, 'job', '--', process.execPath, '-e', script]);
   assert.deepEqual(
     (await Promise.all([run(), run(), run()])).map(({ code }) => code),
     [7, 7, 7],

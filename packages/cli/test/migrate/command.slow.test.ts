@@ -5,7 +5,7 @@ import { Client } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
 import { CONDITION_TIMEOUT_MS, EtcdServers, QUORATE_ETCD, skipWithoutEtcd, waitUntil } from '@quorate/testkit';
 import { Migration, type MigrationOptions, type MigrationProgress } from '../../src/migrate/migration.js';
-import { MARK_KEY } from '../../src/migrate/target.js';
+import { PROGRESS_MARKER_KEY } from '../../src/migrate/target.js';
 
 const skip = skipWithoutEtcd();
 
@@ -90,7 +90,7 @@ describe('quorate migrate', { skip, timeout: 4 * CONDITION_TIMEOUT_MS }, () => {
       assert.equal(result.writtenSince, false);
       assert.deepEqual(await contents(target), await contents(source));
       assert.equal(result.keys, (await contents(source)).length);
-      assert.equal(await target.kv.get(MARK_KEY), undefined);
+      assert.equal(await target.kv.get(PROGRESS_MARKER_KEY), undefined);
       const { remainingSeconds, keys } = await target.leases.timeToLive(kept.id, { keys: true });
       assert.ok(remainingSeconds > 10 && remainingSeconds <= 30, `${remainingSeconds} s remain`);
       assert.deepEqual(keys.map(String), ['kept']);

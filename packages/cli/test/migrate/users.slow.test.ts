@@ -8,9 +8,9 @@ import { Client, ClientError } from '@quorate/client';
 import { ETCD_ERRORS, SERVICES } from '@quorate/proto';
 import { EtcdServers, QUORATE_ETCD } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
-import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/guarded-server';
 import { call, runEtcd, until } from '@quorate/testkit/servers/server';
-import { MARK_KEY } from '../../src/migrate/target.js';
+import { PROGRESS_MARKER_KEY } from '../../src/migrate/target.js';
 import { copyUsers } from '../../src/migrate/users.js';
 
 /** Starts a real member, because all members of runEtcd() share one cluster id, which a migration refuses. */
@@ -24,7 +24,7 @@ async function otherCluster(t: TestContext): Promise<{ readonly address: string;
 
 test('users and roles are copied, and a second time nothing changes', async (t) => {
   const [from, to] = [await runEtcd(t), await runEtcd(t)];
-  await guard(from);
+  await setUpAuth(from);
   const source = new Client({ endpoints: [from.address], auth: { user: 'root', password: PASSWORD } });
   const target = new Client({ endpoints: [to.address] });
   t.after(() => Promise.all([source.close(), target.close()]));
@@ -70,7 +70,7 @@ test('the cut-over brings the changes of users and roles since the start, and na
   const words = ['migrate', '--from', from.address, '--to', to.address, '--users', path.join(dir, 'users')];
   const others = process.listeners('SIGINT');
   const migrated = quorate(words);
-  await until(async () => (await target.kv.get(MARK_KEY)) !== undefined, 'the progress marker is written');
+  await until(async () => (await target.kv.get(PROGRESS_MARKER_KEY)) !== undefined, 'the progress marker is written');
   await source.auth.deleteUser('anna');
   await source.auth.deleteRole('gone');
   await source.auth.revokeRole('ben', 'app');

@@ -1,13 +1,13 @@
 /** Tests how the playground feeds the linearizability checker: what it reports, and that its memory is bounded. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { KEY_OPERATIONS_MAX, PlaygroundJudge } from '../../src/playground/judge.js';
+import { KEY_OPERATIONS_MAX, LinearizabilityMonitor } from '../../src/playground/judge.js';
 
 /** Makes a judge whose clock advances by 10 ms at each reading. */
 function setUp() {
   let [nowMs, keys] = [0, 0];
   const [done, reported]: [string[], string[]] = [[], []];
-  const judge = new PlaygroundJudge({
+  const judge = new LinearizabilityMonitor({
     nowMs: () => (nowMs += 10),
     nextKey: () => `key${(keys += 1)}`,
     onDone: (key) => done.push(key),
@@ -17,7 +17,7 @@ function setUp() {
     judge.end(judge.begin('node1', String(value)), outcome);
   const read = (found: number | null, via = 'node2'): void =>
     judge.end(judge.begin(via, null), 'ok', found === null ? null : String(found));
-  const verdict = (): PlaygroundJudge['verdict'] => {
+  const verdict = (): LinearizabilityMonitor['verdict'] => {
     judge.check();
     return judge.verdict;
   };

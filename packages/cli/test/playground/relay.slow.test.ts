@@ -14,7 +14,7 @@ test('a member that pauses gets all that was sent before the sender closed', asy
   await once(member.listen(0, HOST), 'listening');
   const relay = await TcpRelay.open(
     () => (member.address() as AddressInfo).port,
-    () => ({ onward: atOnce, back: atOnce }),
+    () => ({ toMember: atOnce, fromMember: atOnce }),
   );
   t.after(() => [relay.close(), member.close()]);
   // One of the sizes is a little more than the kernel's buffers take, so that the relay holds the rest when the sender closes.

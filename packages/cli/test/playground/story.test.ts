@@ -4,28 +4,29 @@ import { test } from 'node:test';
 import type { MemberInfo, MemberStatus } from '@quorate/replica';
 import { LogTerms } from '../../src/playground/log-terms.js';
 import { Narrator } from '../../src/playground/narrator.js';
-import type { Sent } from '../../src/playground/network.js';
-import { lossOf, type PlaygroundView, summaryOf } from '../../src/playground/summary.js';
+import type { SentMessage } from '../../src/playground/network.js';
+import { describeDataLoss, type PlaygroundView, summaryOf } from '../../src/playground/summary.js';
 
 const listed = (id: number, name = `node${id}`, voter = true): MemberInfo => ({ id, name, voter }) as MemberInfo;
 const THREE = [listed(1), listed(2), listed(3)];
 const status = (fields: Partial<MemberStatus>): MemberStatus => fields as MemberStatus;
-const sent = (from: string, to: string, message: Partial<Sent['message']>): Sent => ({ from, to, message }) as Sent;
+const sent = (from: string, to: string, message: Partial<SentMessage['message']>): SentMessage =>
+  ({ from, to, message }) as SentMessage;
 
 function narrated(electionMs = 60_000) {
   const told: string[] = [];
   const narrator = new Narrator((_tone, text) => told.push(text), electionMs);
   narrator.membersChanged(THREE);
   const role = (name: string, to: string, term: number, leader = '0'): void =>
-    narrator.logged(name, { msg: 'role', role: to, term, leader });
+    narrator.onLogLine(name, { msg: 'role', role: to, term, leader });
   return { narrator, role, told };
 }
 
 /** Term 2 begins at entry 4. Its leader goes on alone after entry 6, and term 4 begins at entry 7. */
 function forked(): LogTerms {
   const terms = new LogTerms();
-  terms.elected(2, { index: 3, term: 1 });
-  terms.elected(4, { index: 6, term: 2 });
+  terms.recordElection(2, { index: 3, term: 1 });
+  terms.recordElection(4, { index: 6, term: 2 });
   return terms;
 }
 
@@ -40,22 +41,22 @@ test('the terms of a log follow from its last entry', () => {
   assert.equal(tailOf(8, 4), '11122244');
   assert.equal(tailOf(2, 1), '11');
   assert.equal(tailOf(20, 5), '5', 'an unknown term is not guessed');
-  assert.equal(terms.replaced({ index: 9, term: 2 }, { index: 7, term: 4 }), 3);
-  assert.equal(terms.replaced({ index: 5, term: 2 }, { index: 9, term: 4 }), 0);
-  assert.equal(terms.replaced({ index: 9, term: 2 }, { index: 20, term: 5 }), 0);
+  assert.equal(terms.countReplaced({ index: 9, term: 2 }, { index: 7, term: 4 }), 3);
+  assert.equal(terms.countReplaced({ index: 5, term: 2 }, { index: 9, term: 4 }), 0);
+  assert.equal(terms.countReplaced({ index: 9, term: 2 }, { index: 20, term: 5 }), 0);
 });
 
 test('an election is told with the votes that reached the winner in its term', () => {
   const { narrator, role, told } = narrated();
   role('node1', 'leader', 2);
   role('node3', 'pre-candidate', 2);
-  narrator.delivered(sent('node2', 'node3', { type: 'pre-vote-response', granted: false, term: 2 }));
+  narrator.onDelivered(sent('node2', 'node3', { type: 'pre-vote-response', granted: false, term: 2 }));
   role('node2', 'candidate', 3);
   for (const to of ['node1', 'node3'])
-    narrator.sent(sent('node2', to, { type: 'vote', term: 3, lastIndex: 9, lastTerm: 2 }));
-  narrator.delivered(sent('node1', 'node2', { type: 'vote-response', granted: true, term: 2 }));
-  narrator.delivered(sent('node1', 'node2', { type: 'vote-response', granted: false, term: 3 }));
-  narrator.delivered(sent('node3', 'node2', { type: 'vote-response', granted: true, term: 3 }));
+    narrator.onSent(sent('node2', to, { type: 'vote', term: 3, lastIndex: 9, lastTerm: 2 }));
+  narrator.onDelivered(sent('node1', 'node2', { type: 'vote-response', granted: true, term: 2 }));
+  narrator.onDelivered(sent('node1', 'node2', { type: 'vote-response', granted: false, term: 3 }));
+  narrator.onDelivered(sent('node3', 'node2', { type: 'vote-response', granted: true, term: 3 }));
   role('node2', 'leader', 3);
   role('node1', 'follower', 3, '2');
   assert.deepEqual(told.slice(1), [
@@ -70,7 +71,7 @@ test('an election is told with the votes that reached the winner in its term', (
 
 test('a follower that finds its leader gone is told', () => {
   const { narrator, told } = narrated();
-  narrator.logged('node2', { msg: 'leader-gone', leader: '1', term: 2 });
+  narrator.onLogLine('node2', { msg: 'leader-gone', leader: '1', term: 2 });
   assert.deepEqual(told, ['node2 has lost its connections to node1, and a new one is refused.']);
 });
 
@@ -79,7 +80,7 @@ test('a leader without links steps down, and its term stays', () => {
   role('node1', 'leader', 2);
   role('node1', 'follower', 2);
   role('node1', 'pre-candidate', 2);
-  for (const _ of [1, 2]) narrator.reported('node1', status({ term: 2 }), undefined);
+  for (const _ of [1, 2]) narrator.onStatus('node1', status({ term: 2 }), undefined);
   assert.deepEqual(told.slice(1), [
     'node1 steps down in term 2.',
     'node1 hears from no leader, and asks whether it could win an election.',
@@ -116,7 +117,7 @@ test('the summary counts only voters that the leader reaches, and says what a wi
   assert.match(summaryOf(viewOf([{}, {}, undefined], 'node1')).text, /no majority/);
 
   const loss = (...statuses: readonly (Partial<MemberStatus> | undefined)[]): string | undefined =>
-    lossOf(viewOf(statuses), { index: 9, term: 4 }, forked())?.why;
+    describeDataLoss(viewOf(statuses), { index: 9, term: 4 }, forked())?.why;
   assert.equal(loss({}, {}, undefined), undefined);
   assert.match(
     loss({ lastIndex: 9, lastTerm: 4, commitIndex: 8 }, undefined, undefined) ?? '',

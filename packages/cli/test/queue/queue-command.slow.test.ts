@@ -3,13 +3,13 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { connect } from '@quorate/client';
 import { waitUntil } from '@quorate/testkit';
-import type { Ran } from '@quorate/testkit/servers/command-line';
+import type { CliResult } from '@quorate/testkit/servers/command-line';
 import { testModes } from '@quorate/testkit/servers/modes';
-import { changedNumberIn } from '../../src/queue/json-numbers.js';
+import { findLossyNumber } from '../../src/queue/json-numbers.js';
 
 testModes('the queue commands show and change jobs', async (t, mode) => {
   const { address } = await mode.runEtcd(t);
-  const run = (...argv: readonly string[]): Promise<Ran> => mode.quorate(['queue', ...argv, '-e', address]);
+  const run = (...argv: readonly string[]): Promise<CliResult> => mode.quorate(['queue', ...argv, '-e', address]);
   const out = async (...argv: readonly string[]): Promise<string> => (await run(...argv)).out;
   const store = await connect(mode.clientOptions([address]));
   try {
@@ -76,7 +76,7 @@ testModes('the queue commands show groups, the rate limit and kept results', asy
 
 testModes('the queue commands refuse mistakes, and print stored text as text', async (t, mode) => {
   const { address } = await mode.runEtcd(t);
-  const run = (...argv: readonly string[]): Promise<Ran> => mode.quorate(['queue', ...argv, '-e', address]);
+  const run = (...argv: readonly string[]): Promise<CliResult> => mode.quorate(['queue', ...argv, '-e', address]);
   assert.deepEqual(await run('pause', 'mial'), { code: 3, out: '', err: 'quorate: there is no queue mial\n' });
   assert.equal((await run('get', 'mail', 'a')).code, 3);
   assert.match((await run('add', 'q', '1', '--group', '')).err, /group.*1 to 256/);
@@ -106,8 +106,8 @@ testModes('the queue commands refuse mistakes, and print stored text as text', a
 
 test('a number counts as changed only if its value is', () => {
   for (const number of ['9007199254740993', '1e400', '1e-400', '0.12345678901234567890']) {
-    assert.equal(changedNumberIn(`{"a":[1,${number}]}`), number);
+    assert.equal(findLossyNumber(`{"a":[1,${number}]}`), number);
   }
   const kept = '[0,-0.0,1.50,1E3,1e21,9007199254740992,0.10000000000000001,"\\"1234567890123456789"]';
-  assert.equal(changedNumberIn(kept), undefined);
+  assert.equal(findLossyNumber(kept), undefined);
 });

@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict';
 import { connect } from '@quorate/client';
 import { waitUntil } from '@quorate/testkit';
-import type { Ran } from '@quorate/testkit/servers/command-line';
+import type { CliResult } from '@quorate/testkit/servers/command-line';
 import { testModes } from '@quorate/testkit/servers/modes';
 
 testModes('the schedule commands show and change a schedule, and print stored text as text', async (t, mode) => {
   const { address } = await mode.runEtcd(t);
-  const run = (...argv: readonly string[]): Promise<Ran> => mode.quorate(['schedule', ...argv, '-e', address]);
+  const run = (...argv: readonly string[]): Promise<CliResult> => mode.quorate(['schedule', ...argv, '-e', address]);
   const out = async (...argv: readonly string[]): Promise<string> => (await run(...argv)).out;
   assert.equal(await out('list'), 'no schedules\n');
   assert.deepEqual(await run('trigger', 'x'), { code: 3, out: '', err: 'quorate: there is no schedule x\n' });

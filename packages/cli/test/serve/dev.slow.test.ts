@@ -9,7 +9,7 @@ import path from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { nobodyAt, quorate } from '@quorate/testkit/servers/command-line';
+import { quorate, unusedAddress } from '@quorate/testkit/servers/command-line';
 
 const BIN = fileURLToPath(new URL('../../../../server/dist/programs/quorate.js', import.meta.url));
 
@@ -53,7 +53,7 @@ test('a command without an endpoint finds quorate dev, but never in place of a m
   const note = `quorate: using \`quorate dev\` at ${address}\n`;
   assert.deepEqual(await run('put', 'a', 'b'), { stdout: 'created\n', stderr: note });
   assert.equal((await quorate(['get', 'a', '-e', address])).out, 'b\n');
-  await assert.rejects(run('get', 'a', '-e', await nobodyAt()), { code: 4 });
+  await assert.rejects(run('get', 'a', '-e', await unusedAddress()), { code: 4 });
   await assert.rejects(run('snapshot', 'save', path.join(dir, 'backup.db'), '--timeout', '200ms'), { code: 4 });
   await listen();
   await assert.rejects(run('put', 'a', 'b'), { stderr: 'quorate: this is not a Quorate member\n' });

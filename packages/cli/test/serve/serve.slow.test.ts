@@ -17,10 +17,10 @@ import {
 import { statusTokenOf } from '@quorate/server/internal';
 import { openWith } from '@quorate/server/run/defaults';
 import {
-  accessOf,
   createLog,
   joinCluster,
   type Log,
+  memberCredentialsOf,
   type OpenMember,
   type RunningServer,
   startServer,
@@ -202,35 +202,35 @@ test('a member that stops itself stops the server, and says why', async (t) => {
 test('a stop finishes requests under way before the member stops', async (t) => {
   const member = new FakeMember();
   const server = await start(t, {}, () => Promise.resolve(member));
-  member.trouble = 'slow';
+  member.failureMode = 'slow';
   const answer = ask(server.address, '/key', 'POST', { key: 'a', value: 'b' });
-  await waitFor(() => member.waiting === 1);
+  await waitFor(() => member.delayedCalls === 1);
   const closing = server.close();
   assert.equal(server.close(), closing);
   await assert.rejects(ask(server.address, '/hello'), { kind: 'refused' });
-  assert.equal(member.closed, 0);
+  assert.equal(member.closeCount, 0);
   member.release();
   assert.equal((await answer).status, 201);
   await closing;
-  assert.equal(member.closed, 1);
+  assert.equal(member.closeCount, 1);
   assert.equal(await server.stopped, undefined);
 });
 
 test('a request that cannot be finished does not hold up the stop', async (t) => {
   const member = new FakeMember();
   const server = await start(t, { shutdownTimeoutMs: '40ms' }, () => Promise.resolve(member));
-  member.trouble = 'slow';
+  member.failureMode = 'slow';
   member.close = () => {
-    member.closed += 1;
+    member.closeCount += 1;
     member.settleStopped(undefined);
     return Promise.resolve();
   };
   const connection = await RawConnection.open(server.address);
   connection.write('GET /key/a HTTP/1.1\r\nHost: x\r\n\r\n');
-  await waitFor(() => member.waiting === 1);
+  await waitFor(() => member.delayedCalls === 1);
   await server.close();
   await connection.ended;
-  assert.equal(member.closed, 1);
+  assert.equal(member.closeCount, 1);
 });
 
 test('joining asks each address in turn until one takes the member in', async (t) => {
@@ -244,11 +244,11 @@ test('joining asks each address in turn until one takes the member in', async (t
 
 test('joining goes on until the cluster has a leader', async (t) => {
   const leader = new FakeMember();
-  leader.trouble = 'no-leader';
+  leader.failureMode = 'no-leader';
   const server = await start(t, {}, () => Promise.resolve(leader));
   const joining = joinCluster(request, { addresses: [server.address], found: false, timeoutMs: 10_000, log });
   assert.equal((await ask(server.address, '/key', 'POST', { key: 'a' })).status, 503);
-  leader.trouble = 'none';
+  leader.failureMode = 'none';
   assert.equal(((await joining) as JoinResult).memberId, 2);
 });
 
@@ -395,7 +395,7 @@ test('questions for the status of other members carry a token derived from the j
     return member;
   });
   await waitFor(() => tokens.length >= 2);
-  assert.equal(accessOf(server).token, token);
+  assert.equal(memberCredentialsOf(server).token, token);
   await server.close();
   const stop = new AbortController();
   const options = { addresses: [address], found: false, expect: 3, timeoutMs: 5000, log, token, signal: stop.signal };

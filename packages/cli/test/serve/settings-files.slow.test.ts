@@ -11,7 +11,7 @@ import * as fc from 'fast-check';
 import { SettingsFiles } from '../../src/common/settings-files.js';
 import { readConfigFile } from '../../src/etcd-command/config-file.js';
 import { planServer } from '../../src/etcd-command/plan.js';
-import { protectionOf } from '../../src/serve/protection.js';
+import { summarizeSecurity } from '../../src/serve/protection.js';
 
 const SECRET = 'Zq7hushWv4Kp9Lm2xx';
 const ENV_LINES = [
@@ -170,7 +170,7 @@ test('a source that may have lost its settings is refused, and /dev/null is not'
 function summaryOf(env: Record<string, string>): unknown {
   const all = { SERVER_ADDRESS: 'a:1', SERVICE_DEBUG: 'true', ...env };
   const result = parseConfig({ flags: {}, env: all, readFile: () => undefined });
-  return result.ok && Object.values(protectionOf(result.config, undefined));
+  return result.ok && Object.values(summarizeSecurity(result.config, undefined));
 }
 
 test('the summary for the log tells whether TLS and users are on', () => {

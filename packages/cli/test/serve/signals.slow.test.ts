@@ -8,7 +8,7 @@ import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { waitUntil } from '@quorate/testkit';
-import { SAME_REQUEST_MS } from '../../src/common/signals.js';
+import { SIGNAL_DEBOUNCE_MS } from '../../src/common/signals.js';
 import { isBeingWritten } from '../../src/serve/keep-watch.js';
 
 const BIN = fileURLToPath(new URL('../../../../server/dist/programs/quorate.js', import.meta.url));
@@ -53,7 +53,7 @@ test('a signal after that moment ends the process at once', { skip: POSIX }, asy
     performance.now = () => nowMs;
     for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => {
       console.error('outlived the signal at ' + nowMs);
-      nowMs += ${SAME_REQUEST_MS};
+      nowMs += ${SIGNAL_DEBOUNCE_MS};
     });
     setInterval(() => {}, 1000);
     console.error('waits');
@@ -63,7 +63,7 @@ test('a signal after that moment ends the process at once', { skip: POSIX }, asy
   child.kill('SIGINT');
   await logged(child, 'asked by SIGINT');
   child.kill('SIGTERM');
-  await logged(child, `outlived the signal at ${SAME_REQUEST_MS}`);
+  await logged(child, `outlived the signal at ${SIGNAL_DEBOUNCE_MS}`);
   child.kill('SIGTERM');
   assert.deepEqual(await once(child, 'exit'), [143, null]);
 });

@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { Archive, ContinuousBackup, noteUnchosen, noteUnproven, openArchive } from '@quorate/backup';
-import { systemCalendar } from '@quorate/io/node';
+import { Archive, ContinuousBackup, openArchive, recordAutoBranch, recordUnprovenOrigin } from '@quorate/backup';
+import { systemWallClock } from '@quorate/io/node';
 import { open } from '@quorate/replica';
 import { createLog, parseConfig } from '@quorate/server';
 import { openWith } from '@quorate/server/run/defaults';
@@ -14,7 +14,7 @@ import { startServer } from '@quorate/server/running';
 import { RevisionDates } from '@quorate/store/write/revision-dates';
 import { waitUntil } from '@quorate/testkit/common/waiting';
 import { freePorts } from '@quorate/testkit/processes/free-ports';
-import { quorate, type Ran } from '@quorate/testkit/servers/command-line';
+import { type CliResult, quorate } from '@quorate/testkit/servers/command-line';
 
 /** Starts a cluster of one, from the backup `restored` if that is given, and waits for its first full backup. */
 async function backedUp(t: TestContext, restored?: { QUORATE_BACKUP_URL: string }) {
@@ -55,7 +55,7 @@ async function nextSecond(): Promise<number> {
 
 test("an undo reads the cluster's own backup once the history is compacted, and no other backup", async (t) => {
   const [{ address, backup, cluster }, other] = await Promise.all([backedUp(t), backedUp(t)]);
-  const run = (env: Record<string, string>, ...argv: readonly string[]): Promise<Ran> =>
+  const run = (env: Record<string, string>, ...argv: readonly string[]): Promise<CliResult> =>
     quorate([...argv, '-e', address], env);
   for (const key of ['a/1', 'a/\udcff', 'b']) await run({}, 'put', key, 'old');
   const before = (await run({}, 'export', 'a/')).out;
@@ -105,7 +105,7 @@ for (const lastIndex of [2, 1]) {
   const evidence = lastIndex === 2 ? 'its record' : 'a note';
   test(`an undo doubts the times and revisions of a cluster that has lost writes by ${evidence}`, async (t) => {
     const { address, backup, cluster } = await backedUp(t);
-    const run = (...argv: readonly string[]): Promise<Ran> => quorate([...argv, '-e', address], backup);
+    const run = (...argv: readonly string[]): Promise<CliResult> => quorate([...argv, '-e', address], backup);
     await run('put', 'a/1', 'old');
     const at = new Date(await nextSecond()).toISOString();
     await run('put', 'a/1', 'good');
@@ -113,7 +113,8 @@ for (const lastIndex of [2, 1]) {
     await waitUntil(() => (cluster.status().backup?.uploadedIndex ?? 0) >= appliedIndex);
     const id = status?.timeline ?? '';
     const parent = { timeline: '1'.repeat(16), index: 1, lastIndex };
-    if (lastIndex === 1) await noteUnchosen(await openArchive({ url: backup.QUORATE_BACKUP_URL }), parent.timeline, id);
+    if (lastIndex === 1)
+      await recordAutoBranch(await openArchive({ url: backup.QUORATE_BACKUP_URL }), parent.timeline, id);
     const forced = { id, clusterId, parent, timeMs: Date.now() + 1_000, revision: 2 };
     t.mock.method(Archive.prototype, 'readTimeline', async () => forced);
     const { err } = await run('undo', '--prefix', 'a/', '--at', at, '--dry-run');
@@ -148,7 +149,7 @@ test('an undo doubts a history that the backup does not confirm', async (t) => {
   assert.match(await undo(backup), /has not yet compared .*\n.*nothing was changed/);
   failing.mock.restore();
   const archive = await openArchive({ url: backup.QUORATE_BACKUP_URL });
-  await noteUnproven(archive, status?.timeline ?? '', cluster.status().appliedIndex);
+  await recordUnprovenOrigin(archive, status?.timeline ?? '', cluster.status().appliedIndex);
   assert.match(await undo(backup), /a later leader could not compare .*nothing was changed/s);
   const parent = { timeline: status?.timeline ?? '', index: 1, lastIndex: 1 };
   const child = { id: '2'.repeat(16), clusterId: 1, parent, timeMs: atMs, revision: 1 };
@@ -163,8 +164,8 @@ test('an undo doubts a history that the backup does not confirm', async (t) => {
 
 test('an undo takes no time from a backup that a wrong clock has dated', async (t) => {
   const { address, backup, cluster } = await backedUp(t);
-  const run = (...argv: readonly string[]): Promise<Ran> => quorate([...argv, '-e', address], backup);
-  const ahead = t.mock.method(systemCalendar, 'dateMs', () => Date.now() + 3_600_000);
+  const run = (...argv: readonly string[]): Promise<CliResult> => quorate([...argv, '-e', address], backup);
+  const ahead = t.mock.method(systemWallClock, 'dateMs', () => Date.now() + 3_600_000);
   await run('put', 'a/1', 'good');
   ahead.mock.restore();
   const nextMs = await nextSecond();
@@ -185,13 +186,13 @@ test('an undo takes no time from a backup that a wrong clock has dated', async (
 
 test('an undo takes no time from the history that a wrong clock has dated, by the memory of the member or the notes of the backup', async (t) => {
   const { address, backup } = await backedUp(t);
-  const run = (env: Record<string, string>, ...argv: readonly string[]): Promise<Ran> =>
+  const run = (env: Record<string, string>, ...argv: readonly string[]): Promise<CliResult> =>
     quorate([...argv, '-e', address], env);
-  const undoAt = (dateMs: number, env: Record<string, string>): Promise<Ran> =>
+  const undoAt = (dateMs: number, env: Record<string, string>): Promise<CliResult> =>
     run(env, 'undo', '--prefix', 'a/', '--at', new Date(dateMs).toISOString(), '--dry-run');
   const soundMs = await nextSecond();
   await run({}, 'put', 'a/first', '');
-  const ahead = t.mock.method(systemCalendar, 'dateMs', () => Date.now() + 3_600_000);
+  const ahead = t.mock.method(systemWallClock, 'dateMs', () => Date.now() + 3_600_000);
   await run({}, 'put', 'a/good', '');
   ahead.mock.restore();
   const checks = t.mock.method(RevisionDates.prototype, 'clockShows');

@@ -5,12 +5,12 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, type TestContext, test } from 'node:test';
 import { type ClientStore, connect, op, StoreError } from '@quorate/client';
-import { quorate, type Ran } from '@quorate/testkit/servers/command-line';
+import { type CliResult, quorate } from '@quorate/testkit/servers/command-line';
 import { CHEAP_HASH, PASSWORD } from '@quorate/testkit/servers/guarded-server';
 import { runEtcd, type TestEtcdOptions } from '@quorate/testkit/servers/server';
 import type { CliIo } from '../../src/common/io.js';
 import { UndoPlan } from '../../src/undo/plan.js';
-import { Unwritten, write } from '../../src/undo/writing.js';
+import { PendingWrites, write } from '../../src/undo/writing.js';
 
 // An undo saves what it has not written in the current directory.
 const directory = mkdtempSync(path.join(tmpdir(), 'quorate-undo-'));
@@ -29,7 +29,12 @@ async function started(t: TestContext, options: TestEtcdOptions = {}) {
   const running = await runEtcd(t, options);
   const store = await connect({ endpoints: [running.address] });
   t.after(() => store.close());
-  const undo = (revision: number, flags: readonly string[], io: Partial<CliIo> = {}, prefix = 'a/'): Promise<Ran> =>
+  const undo = (
+    revision: number,
+    flags: readonly string[],
+    io: Partial<CliIo> = {},
+    prefix = 'a/',
+  ): Promise<CliResult> =>
     quorate(['undo', '--prefix', prefix, '--revision', String(revision), ...flags, '-e', running.address], {}, io);
   const alarm = (action: 'activate' | 'deactivate'): void =>
     running.member.door.execute(
@@ -345,8 +350,13 @@ test('an interrupted undo finishes its transactions, and a lost response is no c
   };
   let written = 0;
   const wrote = (count: number): void => void (written += count);
-  const listener = { isStopped: () => written > 0, wrote, tooLarge: () => {}, mayRetry: async () => false };
-  await write(losing as ClientStore, new Unwritten(plan), listener);
+  const listener = {
+    isStopped: () => written > 0,
+    onWritten: wrote,
+    onTooLarge: () => {},
+    mayRetry: async () => false,
+  };
+  await write(losing as ClientStore, new PendingWrites(plan), listener);
   assert.deepEqual([written, await contents(store)], [800, many(800)]);
   assert.match((await undo(revision, ['--yes'])).out, /put back 200 keys/);
 });
@@ -366,9 +376,9 @@ test('a user must be allowed to write the whole prefix, and may ask for times', 
   ] as const) {
     member.door.execute({ operation: { kind: 'auth', ...change }, limits: undefined }, () => {});
   }
-  const anna = (...argv: readonly string[]): Promise<Ran> =>
+  const anna = (...argv: readonly string[]): Promise<CliResult> =>
     quorate([...argv, '-e', address], { QUORATE_USER: 'anna', QUORATE_PASSWORD: PASSWORD });
-  const undo = (prefix: string, flag: string): Promise<Ran> =>
+  const undo = (prefix: string, flag: string): Promise<CliResult> =>
     anna('undo', '--prefix', prefix, '--revision', `${revision}`, flag);
   assert.match((await undo('', '--dry-run')).err, /allowed to read every key below ""/);
   assert.match((await undo('a/', '--yes')).err, /allowed to read and write every key below "a\/"; nothing was changed/);

@@ -6,18 +6,18 @@ import path from 'node:path';
 import { Readable } from 'node:stream';
 import { type TestContext, test } from 'node:test';
 import { decodeSecret } from '@quorate/server/config';
-import { quorate, type Ran } from '@quorate/testkit/servers/command-line';
-import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import { type CliResult, quorate } from '@quorate/testkit/servers/command-line';
+import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/guarded-server';
 import { runEtcd } from '@quorate/testkit/servers/server';
 
 const SECRET = 'grüne Wiese 7';
 const ROOT = { QUORATE_USER: `root:${PASSWORD}` };
 
-type Run = (argv: readonly string[], env: Record<string, string>, input?: Buffer) => Promise<Ran>;
+type Run = (argv: readonly string[], env: Record<string, string>, input?: Buffer) => Promise<CliResult>;
 
 async function guarded(t: TestContext): Promise<Run> {
   const server = await runEtcd(t);
-  await guard(server);
+  await setUpAuth(server);
   return (argv, env, input) =>
     quorate([...argv, '-e', server.address], env, { input: () => input && Readable.from([input]) });
 }
@@ -66,7 +66,8 @@ test('the password of a login may be in a file, or in a variable with a line end
   t.after(() => rmSync(dir, { recursive: true }));
   const file = path.join(dir, 'password');
   writeFileSync(file, `\ufeff${PASSWORD}\r\n`);
-  const get = (env: Record<string, string>): Promise<Ran> => run(['get', 'mine'], { QUORATE_USER: 'reader', ...env });
+  const get = (env: Record<string, string>): Promise<CliResult> =>
+    run(['get', 'mine'], { QUORATE_USER: 'reader', ...env });
   for (const env of [
     { QUORATE_PASSWORD_FILE: file },
     { QUORATE_PASSWORD: `${PASSWORD}\n` },
@@ -93,7 +94,7 @@ test('the password of a login may be in a file, or in a variable with a line end
 
 test('a password that was stored with its line end still logs in', async (t) => {
   const server = await runEtcd(t);
-  const { root } = await guard(server);
+  const { root } = await setUpAuth(server);
   const body = JSON.stringify({ name: 'reader', password: `${SECRET}\n` });
   await fetch(`http://${server.address}/v3/auth/user/changepw`, {
     method: 'POST',

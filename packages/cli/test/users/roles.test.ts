@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { quorate } from '@quorate/testkit/servers/command-line';
-import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/guarded-server';
 import { runEtcd } from '@quorate/testkit/servers/server';
 
 test('a grant says which keys it covers', async (t) => {
   const server = await runEtcd(t);
-  await guard(server);
+  await setUpAuth(server);
   const role = (words: string) =>
     quorate(['role', ...words.split(' '), '-e', server.address], { QUORATE_USER: `root:${PASSWORD}` });
   await role('add bank');

@@ -1,10 +1,10 @@
 /** The options of a client, their defaults and their limits. */
-import type { Check, Table } from '@quorate/api/arguments';
+import type { Check, OptionChecks } from '@quorate/api/arguments';
 import { invalidRequest } from '../common/errors.js';
 import type { Password, PasswordSource } from '../common/password.js';
 import { originsOf } from './endpoints.js';
 import { checks, optionsOf } from './kinds.js';
-import { type Security, securityOf, TLS, type TlsOptions } from './tls-options.js';
+import { TLS_CHECKS, type TlsConnectOptions, type TlsOptions, tlsConnectOptionsOf } from './tls-options.js';
 
 export type { TlsOptions } from './tls-options.js';
 
@@ -67,9 +67,9 @@ const DEFAULTS: Settings = {
 /** Maximum delay that a Node.js timer supports. */
 export const DURATION_MAX_MS: number = 2 ** 31 - 1;
 
-const setting: Check<number> = checks.integer(1, DURATION_MAX_MS);
+const checkSetting: Check<number> = checks.integer(1, DURATION_MAX_MS);
 
-const credentials: Check<PasswordSource> = (_, value) => {
+const checkCredentials: Check<PasswordSource> = (_, value) => {
   const { user, password } = (value ?? {}) as Partial<Credentials>;
   // Error messages omit the value, which may contain a password.
   if (typeof user !== 'string' || password === undefined || !['string', 'function'].includes(typeof password))
@@ -77,35 +77,35 @@ const credentials: Check<PasswordSource> = (_, value) => {
   return { user, password };
 };
 
-const CLIENT: Table<ClientOptions<Password>> = {
+const CLIENT_OPTION_CHECKS: OptionChecks<ClientOptions<Password>> = {
   endpoints: (_, value) => originsOf(value),
-  tls: (name, value) => optionsOf(name, value, TLS),
-  auth: credentials,
-  callTimeoutMs: setting,
-  connectTimeoutMs: setting,
-  keepAliveMs: setting,
-  keepAliveTimeoutMs: setting,
-  backoffMs: setting,
-  backoffMaxMs: setting,
-  callsMax: setting,
-  messageBytesMax: setting,
+  tls: (name, value) => optionsOf(name, value, TLS_CHECKS),
+  auth: checkCredentials,
+  callTimeoutMs: checkSetting,
+  connectTimeoutMs: checkSetting,
+  keepAliveMs: checkSetting,
+  keepAliveTimeoutMs: checkSetting,
+  backoffMs: checkSetting,
+  backoffMaxMs: checkSetting,
+  callsMax: checkSetting,
+  messageBytesMax: checkSetting,
 };
 
 /** Validated client options, with defaults filled in. */
 export interface ClientConfig {
   readonly origins: readonly string[];
   /** TLS connection options. */
-  readonly security: Security;
+  readonly security: TlsConnectOptions;
   readonly auth: PasswordSource | undefined;
   readonly settings: Settings;
 }
 
 export function configOf(options: unknown): ClientConfig {
-  const { endpoints, tls, auth, ...settings } = optionsOf('Client', options, CLIENT);
+  const { endpoints, tls, auth, ...settings } = optionsOf('Client', options, CLIENT_OPTION_CHECKS);
   const given = Object.fromEntries(Object.entries(settings).filter(([, value]) => value !== undefined));
   return {
     origins: endpoints ?? originsOf(undefined),
-    security: tls === undefined ? {} : securityOf(tls),
+    security: tls === undefined ? {} : tlsConnectOptionsOf(tls),
     auth,
     settings: { ...DEFAULTS, ...given },
   };

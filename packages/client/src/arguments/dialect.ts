@@ -2,14 +2,14 @@
 import { Dialect } from '@quorate/api/arguments';
 import { ClientError, invalidRequest } from '../common/errors.js';
 import { checks } from './kinds.js';
-import { CALL } from './options.js';
+import { CALL_CHECKS } from './options.js';
 
 /** Checks throw ClientErrors. Calls take `metadata` and `endpoint`, but not the options that only a store has. */
 export const DIALECT: Dialect = new Dialect(
   (error) => (error instanceof ClientError ? error : invalidRequest(error.message, error.cause)),
-  (owner, { fence: _fence, once: _once, deadlineMs: _deadlineMs, ...table }) => {
-    if (owner === 'watch') return { ...table, requireLeader: checks.flag };
+  (apiName, { fence: _fence, once: _once, deadlineMs: _deadlineMs, ...table }) => {
+    if (apiName === 'watch') return { ...table, requireLeader: checks.flag };
     const { ttlMs: _ttlMs, ...withoutTtl } = table;
-    return { ...CALL, ...(owner === 'grant' ? withoutTtl : table) };
+    return { ...CALL_CHECKS, ...(apiName === 'grant' ? withoutTtl : table) };
   },
 );

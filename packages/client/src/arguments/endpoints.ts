@@ -11,7 +11,7 @@ const LOCAL_ENDPOINT = /^unix:(?:\/\/|(?!\/\/|\d+\/?$))(.+)$/s;
 
 export function originsOf(endpoints: unknown): readonly string[] {
   if (!Array.isArray(endpoints))
-    throw checks.wrong('endpoints', endpoints, "a list of host:port, such as ['127.0.0.1:2379']");
+    throw checks.invalidValue('endpoints', endpoints, "a list of host:port, such as ['127.0.0.1:2379']");
   if (endpoints.length < 1 || endpoints.length > ENDPOINTS_MAX) {
     throw invalidRequest(`from 1 to ${ENDPOINTS_MAX} endpoints are needed, not ${endpoints.length}`);
   }
@@ -23,7 +23,7 @@ export function originOf(name: string, endpoint: unknown): string {
   const [, scheme = 'http', address] = (typeof endpoint === 'string' && ENDPOINT.exec(endpoint)) || [];
   const port = Number(address?.split(':').at(-1));
   if (address === undefined || port < 1 || port > 65_535)
-    throw checks.wrong(name, endpoint, '[http://]host:port or unix:PATH');
+    throw checks.invalidValue(name, endpoint, '[http://]host:port or unix:PATH');
   return `${scheme}://${address}`;
 }
 

@@ -11,7 +11,7 @@ export const memberId: Check<bigint> = checks.kind(
 );
 
 /** Wraps a function of @quorate/api so that its validation errors are thrown as ClientErrors. */
-export function asClient<Arguments extends readonly unknown[], Result>(
+export function withClientErrors<Arguments extends readonly unknown[], Result>(
   check: (...args: Arguments) => Result,
 ): (...args: Arguments) => Result {
   return (...args) => {
@@ -24,10 +24,12 @@ export function asClient<Arguments extends readonly unknown[], Result>(
   };
 }
 
-/** Applies asClient() to each function of an object, so that the functions throw ClientErrors. */
-export function allAsClient<Functions extends object>(functions: Functions): Functions {
-  const made = Object.entries(functions).map(([name, one]) => [name, asClient(one as Check<unknown>)]);
+/** Applies withClientErrors() to each function of an object, so that the functions throw ClientErrors. */
+export function allWithClientErrors<Functions extends object>(functions: Functions): Functions {
+  const made = Object.entries(functions).map(([name, one]) => [name, withClientErrors(one as Check<unknown>)]);
   return Object.fromEntries(made) as Functions;
 }
 /** Checks options against a table, which may hold checks of @quorate/api. */
-export const optionsOf: Checks['optionsOf'] = asClient((owner, given, table) => checks.optionsOf(owner, given, table));
+export const optionsOf: Checks['optionsOf'] = withClientErrors((owner, given, table) =>
+  checks.optionsOf(owner, given, table),
+);

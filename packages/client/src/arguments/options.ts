@@ -1,5 +1,5 @@
 /** The options that every call of the client has. */
-import type { Check, Table } from '@quorate/api/arguments';
+import type { Check, OptionChecks } from '@quorate/api/arguments';
 import { invalidRequest } from '../common/errors.js';
 import { originOf } from './endpoints.js';
 import { checks } from './kinds.js';
@@ -23,11 +23,12 @@ const METADATA_VALUE = /^[\x20-\x7e]*$/;
 
 const metadata: Check<Readonly<Record<string, string>>> = (name, value) => {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) {
-    throw checks.wrong(name, value, "an object of strings, such as { hasleader: 'true' }");
+    throw checks.invalidValue(name, value, "an object of strings, such as { hasleader: 'true' }");
   }
   const entries = Object.entries(value);
   for (const [header, content] of entries) {
-    if (!METADATA_NAME.test(header)) throw checks.wrong(`a name in ${name}`, header, 'letters, digits, and . _ -');
+    if (!METADATA_NAME.test(header))
+      throw checks.invalidValue(`a name in ${name}`, header, 'letters, digits, and . _ -');
     // Error messages omit the value, which may be a password.
     if (!METADATA_VALUE.test(checks.text(`${name}.${header}`, content))) {
       throw invalidRequest(`${name}.${header} has characters beyond printable ASCII`);
@@ -38,12 +39,13 @@ const metadata: Check<Readonly<Record<string, string>>> = (name, value) => {
 
 /** Validates a timeout. Negative values are allowed and make the call fail with DEADLINE_EXCEEDED. */
 const milliseconds: Check<number> = (name, value) => {
-  if (typeof value !== 'number' || Number.isNaN(value)) throw checks.wrong(name, value, 'a number of milliseconds');
+  if (typeof value !== 'number' || Number.isNaN(value))
+    throw checks.invalidValue(name, value, 'a number of milliseconds');
   return value;
 };
 
 /** Validators for the options common to all calls. */
-export const CALL: Table<CallOptions> = {
+export const CALL_CHECKS: OptionChecks<CallOptions> = {
   deadlineMs: milliseconds,
   signal: checks.signal,
   metadata,

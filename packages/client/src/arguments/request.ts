@@ -38,12 +38,12 @@ function fieldsOf(message: string): ReadonlyMap<string, FieldCheck> | undefined 
 }
 
 const integer: Check<number> = (name, value) => {
-  if (!Number.isInteger(value)) throw checks.wrong(name, value, 'a whole number');
+  if (!Number.isInteger(value)) throw checks.invalidValue(name, value, 'a whole number');
   return value as number;
 };
 
 const bigInteger: Check<bigint> = (name, value) => {
-  if (typeof value !== 'bigint') throw checks.wrong(name, value, 'a bigint, such as 5n');
+  if (typeof value !== 'bigint') throw checks.invalidValue(name, value, 'a bigint, such as 5n');
   return value;
 };
 
@@ -51,7 +51,7 @@ const SCALARS: Readonly<Record<string, Check<unknown>>> = {
   bool: checks.flag,
   string: checks.text,
   bytes: (name, value) => {
-    if (typeof value === 'string') throw checks.wrong(name, value, 'a Uint8Array, such as Buffer.from(text)');
+    if (typeof value === 'string') throw checks.invalidValue(name, value, 'a Uint8Array, such as Buffer.from(text)');
     return checks.sharedBytes(name, value);
   },
 };
@@ -66,7 +66,7 @@ function checkOf({ type, bigint }: Field): FieldCheck {
 
 function listCheckOf(check: FieldCheck): FieldCheck {
   return (name, value, depth) => {
-    if (!Array.isArray(value)) throw checks.wrong(name, value, 'a list');
+    if (!Array.isArray(value)) throw checks.invalidValue(name, value, 'a list');
     for (let at = 0; at < value.length; at += 1) check(name && `${name}[${at}]`, value[at], depth);
   };
 }
@@ -77,7 +77,7 @@ export function checkMessage(name: string, given: unknown, message: string, dept
   if (fields === undefined) return;
   if (depth > MAX_DEPTH) throw invalidRequest(`${name}: messages are nested deeper than ${MAX_DEPTH}`);
   if (typeof given !== 'object' || given === null || Array.isArray(given))
-    throw checks.wrong(name, given, `one ${message}`);
+    throw checks.invalidValue(name, given, `one ${message}`);
   for (const property in given) {
     const check = fields.get(property);
     if (check === undefined) throw checks.unknownName(`${name}: ${message} has no field`, property, [...fields.keys()]);
@@ -96,7 +96,7 @@ export function checkRequest(given: unknown, message: string): void {
 }
 
 /** Validates a message and returns a copy, so that the caller can safely modify the original afterwards. */
-export function messageCopied<Message>(name: string, given: unknown, codec: Codec<Message>): Message {
+export function checkAndCopyMessage<Message>(name: string, given: unknown, codec: Codec<Message>): Message {
   checkMessage(name, given, codec.name);
   try {
     return codec.decode(codec.encode(given as Parameters<typeof codec.encode>[0]));
@@ -106,11 +106,12 @@ export function messageCopied<Message>(name: string, given: unknown, codec: Code
 }
 
 /** Checks that the value is a method from SERVICES and has one of the allowed kinds. */
-export function checkMethod(owner: string, given: unknown, ...kinds: readonly MethodKind[]): void {
+export function checkMethod(apiName: string, given: unknown, ...kinds: readonly MethodKind[]): void {
   const { path, kind, request, response } = (given ?? {}) as Partial<AnyMethod>;
   const isMethod = typeof path === 'string' && typeof request === 'object' && typeof response === 'object';
-  if (!isMethod) throw checks.wrong('method', given, "one of SERVICES, such as SERVICES['etcdserverpb.KV'].Range");
+  if (!isMethod)
+    throw checks.invalidValue('method', given, "one of SERVICES, such as SERVICES['etcdserverpb.KV'].Range");
   if (kind !== undefined && !kinds.includes(kind)) {
-    throw invalidRequest(`${path} is a ${kind} method; ${owner} takes those that are ${kinds.join(' or ')}`);
+    throw invalidRequest(`${path} is a ${kind} method; ${apiName} takes those that are ${kinds.join(' or ')}`);
   }
 }

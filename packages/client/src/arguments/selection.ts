@@ -1,7 +1,7 @@
 /** Key selections from @quorate/api, wrapped to throw ClientErrors. */
 import * as checks from '@quorate/api/arguments';
-import { asClient } from './kinds.js';
+import { withClientErrors } from './kinds.js';
 
 export type { KeySelection, Selecting, SelectingKeys, SelectionOptions } from '@quorate/api/arguments';
 
-export const rangeOfKeys: typeof checks.rangeOfKeys = asClient(checks.rangeOfKeys);
+export const rangeOfKeys: typeof checks.rangeOfKeys = withClientErrors(checks.rangeOfKeys);

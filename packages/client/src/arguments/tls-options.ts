@@ -2,14 +2,20 @@
 
 import { readFileSync } from 'node:fs';
 import { type ConnectionOptions, createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
-import { shown, type Table } from '@quorate/api/arguments';
+import { describeValue, type OptionChecks } from '@quorate/api/arguments';
 import { messageOf } from '@quorate/api/common';
-import { anchorsIn, certificatesIn, checkPair, type TlsFile, unfitness } from '@quorate/api/tls-files';
+import {
+  checkKeyPair,
+  describeWrongPurpose,
+  parseCertificates,
+  parseTrustAnchors,
+  type TlsFile,
+} from '@quorate/api/tls-files';
 import { invalidRequest } from '../common/errors.js';
 import { checks } from './kinds.js';
 
 /** The node:tls options for certificates and ciphers. */
-type Trust =
+type SecureContextOptionName =
   | 'ca'
   | 'cert'
   | 'key'
@@ -22,7 +28,9 @@ type Trust =
   | 'minVersion'
   | 'maxVersion';
 
-export interface TlsOptions extends Pick<SecureContextOptions, Trust>, Pick<ConnectionOptions, 'checkServerIdentity'> {
+export interface TlsOptions
+  extends Pick<SecureContextOptions, SecureContextOptionName>,
+    Pick<ConnectionOptions, 'checkServerIdentity'> {
   /** Path of a PEM file with trusted CAs, instead of `ca`. This file, `certFile` and `keyFile` are reread for each new connection. */
   readonly caFile?: string;
   /** PEM file with the client's certificate, in place of `cert`. */
@@ -35,67 +43,67 @@ export interface TlsOptions extends Pick<SecureContextOptions, Trust>, Pick<Conn
   readonly servername?: string;
 }
 
-/** A validator that accepts any value. Node.js validates these TLS options itself, when securityOf() loads them. */
-const asGiven = (_: string, value: unknown): never => value as never;
+/** A validator that accepts any value. Node.js validates these TLS options itself, when tlsConnectOptionsOf() loads them. */
+const acceptAny = (_: string, value: unknown): never => value as never;
 
-export const TLS: Table<TlsOptions> = {
-  ca: asGiven,
-  cert: asGiven,
-  key: asGiven,
-  passphrase: asGiven,
-  pfx: asGiven,
-  crl: asGiven,
-  ciphers: asGiven,
-  ecdhCurve: asGiven,
-  sigalgs: asGiven,
-  minVersion: asGiven,
-  maxVersion: asGiven,
+export const TLS_CHECKS: OptionChecks<TlsOptions> = {
+  ca: acceptAny,
+  cert: acceptAny,
+  key: acceptAny,
+  passphrase: acceptAny,
+  pfx: acceptAny,
+  crl: acceptAny,
+  ciphers: acceptAny,
+  ecdhCurve: acceptAny,
+  sigalgs: acceptAny,
+  minVersion: acceptAny,
+  maxVersion: acceptAny,
   caFile: checks.text,
   certFile: checks.text,
   keyFile: checks.text,
   rejectUnauthorized: checks.flag,
   servername: checks.text,
   checkServerIdentity: (name, value) => {
-    if (typeof value !== 'function') throw checks.wrong(name, value, 'a function');
-    return guarded(value as Verify);
+    if (typeof value !== 'function') throw checks.invalidValue(name, value, 'a function');
+    return safeIdentityCheck(value as IdentityCheck);
   },
 };
 
-type Verify = NonNullable<TlsOptions['checkServerIdentity']>;
+type IdentityCheck = NonNullable<TlsOptions['checkServerIdentity']>;
 
 /** Wraps the caller's `checkServerIdentity`, so that an exception fails the connection instead of crashing the process. */
-function guarded(verify: Verify): Verify {
+function safeIdentityCheck(verify: IdentityCheck): IdentityCheck {
   return (host, certificate) => {
     try {
-      const answer: unknown = verify(host, certificate);
-      if (answer === undefined || answer instanceof Error) return answer;
-      return checks.wrong('the result of checkServerIdentity', answer, 'undefined or an Error');
+      const result: unknown = verify(host, certificate);
+      if (result === undefined || result instanceof Error) return result;
+      return checks.invalidValue('the result of checkServerIdentity', result, 'undefined or an Error');
     } catch (error) {
-      return error instanceof Error ? error : new Error(`checkServerIdentity threw ${shown(error)}`);
+      return error instanceof Error ? error : new Error(`checkServerIdentity threw ${describeValue(error)}`);
     }
   };
 }
 
-export interface Security extends ConnectionOptions {
+export interface TlsConnectOptions extends ConnectionOptions {
   /** The reason why the client's certificate is unusable, if any. It explains why a server closes the connection. */
-  readonly unfitness?: string | undefined;
+  readonly certificateProblem?: string | undefined;
   /** The common name of the client's certificate, which a server takes as the user. */
   readonly commonName?: string | undefined;
 }
 
 /** Builds the TLS connection options. Loads the certificate and key eagerly, so that invalid files fail in the Client constructor. */
-export function securityOf(options: TlsOptions): Security {
+export function tlsConnectOptionsOf(options: TlsOptions): TlsConnectOptions {
   const { rejectUnauthorized, servername, checkServerIdentity, caFile, certFile, keyFile, ...material } = options;
   if (material.crl !== undefined && ('bun' in process.versions || 'deno' in process.versions)) {
     throw invalidRequest('tls.crl needs Node.js: Bun and Deno would accept a revoked certificate');
   }
-  const context = new FreshContext(material, { ca: caFile, cert: certFile, key: keyFile });
+  const context = new ReloadingSecureContext(material, { ca: caFile, cert: certFile, key: keyFile });
   return {
     get secureContext(): SecureContext {
       return context.get();
     },
-    get unfitness(): string | undefined {
-      return context.unfitness;
+    get certificateProblem(): string | undefined {
+      return context.certificateProblem;
     },
     get commonName(): string | undefined {
       return context.commonName;
@@ -109,8 +117,8 @@ export function securityOf(options: TlsOptions): Security {
 type Files = Readonly<Record<'ca' | 'cert' | 'key', string | undefined>>;
 
 /** A TLS context that reloads when its files change. If the files are invalid (half-written, say), the last good context is kept. */
-class FreshContext {
-  unfitness: string | undefined;
+class ReloadingSecureContext {
+  certificateProblem: string | undefined;
   commonName: string | undefined;
   readonly #material: SecureContextOptions;
   readonly #files: readonly (readonly [name: string, file: string])[];
@@ -122,7 +130,7 @@ class FreshContext {
     this.#files = Object.entries(files).flatMap(([name, file]) => (file === undefined ? [] : [[name, file] as const]));
     try {
       this.#contents = this.#read();
-      this.#context = this.#make(this.#contents);
+      this.#context = this.#createContext(this.#contents);
     } catch (error) {
       throw invalidRequest(`tls: ${messageOf(error)}`, error);
     }
@@ -133,7 +141,7 @@ class FreshContext {
     try {
       const contents = this.#read();
       if (contents.some((content, index) => !content.equals(this.#contents[index] ?? content))) {
-        this.#context = this.#make(contents);
+        this.#context = this.#createContext(contents);
         this.#contents = contents;
       }
     } catch {
@@ -146,15 +154,15 @@ class FreshContext {
     return this.#files.map(([, file]) => readFileSync(file));
   }
 
-  #make(contents: readonly Buffer[]): SecureContext {
+  #createContext(contents: readonly Buffer[]): SecureContext {
     const fromFiles = Object.fromEntries(this.#files.map(([name], index) => [name, contents[index]]));
     const material: SecureContextOptions = { ...this.#material, ...fromFiles };
-    const [ca, cert, key] = (['ca', 'cert', 'key'] as const).map((option) => this.#named(option, material[option]));
-    const leaf = cert && (key ? checkPair(cert, key, material.passphrase) : certificatesIn(cert))[0];
-    const anchors = { ...(ca && { ca: anchorsIn(ca) }), allowPartialTrustChain: true };
+    const [ca, cert, key] = (['ca', 'cert', 'key'] as const).map((option) => this.#tlsFileOf(option, material[option]));
+    const leaf = cert && (key ? checkKeyPair(cert, key, material.passphrase) : parseCertificates(cert))[0];
+    const anchors = { ...(ca && { ca: parseTrustAnchors(ca) }), allowPartialTrustChain: true };
     // OpenSSL can check revocation lists only along a chain that ends at a root.
     const context = createSecureContext({ ...material, ...(material.crl === undefined && anchors) });
-    this.unfitness = cert && leaf && unfitness(cert.name, leaf, 'clientAuth');
+    this.certificateProblem = cert && leaf && describeWrongPurpose(cert.name, leaf, 'clientAuth');
     // A server takes the last of several common names. A certificate may also have no subject at all.
     this.commonName = [leaf?.toLegacyObject().subject?.CN].flat().at(-1);
     return context;
@@ -164,7 +172,7 @@ class FreshContext {
    * Returns a TLS option's content, with a file or option name for error messages. Returns undefined for forms that only Node.js validates,
    * such as several keys.
    */
-  #named(option: keyof Files, value: unknown): TlsFile | undefined {
+  #tlsFileOf(option: keyof Files, value: unknown): TlsFile | undefined {
     const file = this.#files.find(([name]) => name === option)?.[1];
     const parts: readonly unknown[] = option === 'ca' && Array.isArray(value) ? value : [value];
     if (!parts.every((part) => typeof part === 'string' || Buffer.isBuffer(part))) return undefined;

@@ -15,7 +15,7 @@ import type { ErrorStatus } from '@quorate/proto/refusal-texts';
 import { needsNewToken, REFUSAL_TRAILER } from '@quorate/proto/refusals';
 import { isRead, needsVoter } from '../calls/reads.js';
 import { explainDenial } from '../common/denials.js';
-import { ClientError, clientError, isPassing, oversizeOf } from '../common/errors.js';
+import { ClientError, clientError, isTransient, tooLargeErrorOf } from '../common/errors.js';
 import { type Password, passwordOf } from '../common/password.js';
 
 export interface HttpOptions<Secret = string> {
@@ -29,7 +29,7 @@ export interface HttpOptions<Secret = string> {
   readonly callTimeoutMs?: number;
 }
 
-interface Answer {
+interface GatewayResponse {
   readonly result?: unknown;
   readonly error?: unknown;
   readonly code?: unknown;
@@ -39,15 +39,15 @@ interface Answer {
 }
 
 /** A call in progress. */
-interface Exchange {
+interface HttpCall {
   readonly method: Pick<AnyMethod, 'path' | 'httpPaths'>;
   readonly body: string;
-  readonly isQuestion: boolean;
+  readonly isReadOnly: boolean;
   readonly signal: AbortSignal;
   /** The call's deadline, in milliseconds of systemClock. A rate-limited call is retried only until then. */
   readonly endMs: number;
   /** Index of the endpoint used by the latest attempt. */
-  position?: number;
+  endpointIndex?: number;
 }
 
 const CALL_TIMEOUT_MS = 10_000;
@@ -59,9 +59,9 @@ export class HttpCalls {
   readonly #closing = new AbortController();
   #token: Promise<string | undefined> | undefined;
   #isLoggingIn = false;
-  #hasMetVoter = false;
+  #hasReachedVoter = false;
   /** Index of the endpoint that the next call tries first. */
-  #present = 0;
+  #currentIndex = 0;
 
   constructor(options: HttpOptions<Password>) {
     this.#options = options;
@@ -82,29 +82,29 @@ export class HttpCalls {
   ): Promise<Response> {
     const { deadlineMs = this.callTimeoutMs, signal } = options;
     const onProgress = onProgressOf(options);
-    const isQuestion = isRead(method, request);
+    const isReadOnly = isRead(method, request);
     const limits = { deadlineMs, ...(signal === undefined ? {} : { signal }) };
     const ended = new AbortController();
     const exchange = {
       method,
       body: JSON.stringify(method.request.toJson(request)),
-      isQuestion,
+      isReadOnly,
       signal: ended.signal,
       endMs: systemClock.nowMs() + deadlineMs,
     };
     try {
-      return await bounded(systemClock, limits, isQuestion ? 'rejected' : 'unknown', (restart) =>
+      return await bounded(systemClock, limits, isReadOnly ? 'rejected' : 'unknown', (restart) =>
         this.#send(exchange, async (response) => {
           let text = '';
-          for await (const piece of piecesOf(response, isQuestion)) {
+          for await (const piece of textChunksOf(response, isReadOnly)) {
             text += piece;
             if (onProgress === undefined) continue;
             restart?.();
             onProgress(text.length);
           }
           const [line = ''] = text.split('\n');
-          this.#hasMetVoter ||= needsVoter(method, request);
-          return read(method.response, line, response.url);
+          this.#hasReachedVoter ||= needsVoter(method, request);
+          return decodeResponse(method.response, line, response.url);
         }),
       );
     } catch (error) {
@@ -125,16 +125,16 @@ export class HttpCalls {
     signal: AbortSignal,
   ): AsyncGenerator<Response, void, undefined> {
     const body = requests.map((request) => JSON.stringify(method.request.toJson(request))).join('\n');
-    const exchange = { method, body, isQuestion: true, signal, endMs: 0 };
+    const exchange = { method, body, isReadOnly: true, signal, endMs: 0 };
     const limits = { deadlineMs: this.callTimeoutMs, signal };
     try {
       const response = await bounded(systemClock, limits, 'rejected', () => this.#send(exchange, async (same) => same));
-      this.#hasMetVoter = true;
+      this.#hasReachedVoter = true;
       let rest = '';
-      for await (const piece of piecesOf(response, true)) {
+      for await (const piece of textChunksOf(response, true)) {
         const lines = (rest + piece).split('\n');
         rest = lines.pop() ?? '';
-        for (const line of lines) if (line !== '') yield read(method.response, line, response.url);
+        for (const line of lines) if (line !== '') yield decodeResponse(method.response, line, response.url);
       }
       throw new ClientError(GRPC_CODES.UNAVAILABLE, 'rejected', 'the stream has ended', { endpoint: response.url });
     } catch (error) {
@@ -144,7 +144,7 @@ export class HttpCalls {
   }
 
   /** Discards the auth token if the error says that it is invalid. Returns true if the request can be retried with a new token. */
-  renewsToken(error: unknown): boolean {
+  discardInvalidToken(error: unknown): boolean {
     if (this.#options.auth === undefined || !(error instanceof ClientError) || !needsNewToken(error.refusal))
       return false;
     // Many calls may fail with the same stale token. If a login is already in progress, do not start another one.
@@ -153,26 +153,26 @@ export class HttpCalls {
   }
 
   /** Makes later calls use the next endpoint. If several calls fail on the same endpoint, only the first failure causes a switch. */
-  #failOver({ position, signal }: Exchange, error: unknown): void {
-    if (signal.aborted || position !== this.#present || !(error instanceof StoreError)) return;
-    if (error.code === 'timeout' || error.code === 'busy' || (error instanceof ClientError && isPassing(error))) {
-      this.#present = (position + 1) % this.#options.endpoints.length;
+  #failOver({ endpointIndex: position, signal }: HttpCall, error: unknown): void {
+    if (signal.aborted || position !== this.#currentIndex || !(error instanceof StoreError)) return;
+    if (error.code === 'timeout' || error.code === 'busy' || (error instanceof ClientError && isTransient(error))) {
+      this.#currentIndex = (position + 1) % this.#options.endpoints.length;
     }
   }
 
   /** Sends the request and passes the response to `consume`. Tries the next endpoint, or a new token, when a retry is safe. */
-  async #send<Result>(exchange: Exchange, consume: (response: Response) => Promise<Result>): Promise<Result> {
+  async #send<Result>(exchange: HttpCall, consume: (response: Response) => Promise<Result>): Promise<Result> {
     const { endpoints } = this.#options;
     const isLogin = exchange.method.path === SERVICES['etcdserverpb.Auth'].Authenticate.path;
     let mayRenew = !isLogin;
     for (let failures = 0; ; ) {
       // Log in before choosing the endpoint, because a login switches to the next endpoint if the current one is down.
-      const token = isLogin ? undefined : await this.#authenticated();
-      exchange.position ??= this.#present;
+      const token = isLogin ? undefined : await this.#getToken();
+      exchange.endpointIndex ??= this.#currentIndex;
       try {
-        return await consume(await this.#ask(endpoints[exchange.position] ?? '', exchange, token));
+        return await consume(await this.#post(endpoints[exchange.endpointIndex] ?? '', exchange, token));
       } catch (error) {
-        if (mayRenew && this.renewsToken(error)) {
+        if (mayRenew && this.discardInvalidToken(error)) {
           mayRenew = false;
           continue;
         }
@@ -184,28 +184,28 @@ export class HttpCalls {
           await pause(systemClock, RATE_LIMIT_MS, exchange.signal);
         }
         this.#failOver(exchange, error);
-        exchange.position = (exchange.position + 1) % endpoints.length;
+        exchange.endpointIndex = (exchange.endpointIndex + 1) % endpoints.length;
       }
     }
   }
 
-  async #ask(endpoint: string, { method, body, isQuestion, signal }: Exchange, token?: string): Promise<Response> {
+  async #post(endpoint: string, { method, body, isReadOnly, signal }: HttpCall, token?: string): Promise<Response> {
     if (this.#closing.signal.aborted) {
       throw new ClientError(GRPC_CODES.UNAVAILABLE, 'rejected', 'the store was closed');
     }
     const headers = token === undefined ? {} : { authorization: token };
     const sent = fetch(`${endpoint}${method.httpPaths[0]}`, { method: 'POST', body, signal, headers });
-    const response = await overNetwork(sent, isQuestion, endpoint);
+    const response = await wrapNetworkError(sent, isReadOnly, endpoint);
     if (response.ok) return response;
-    const answer = answerOf(await overNetwork(response.text(), isQuestion, endpoint));
-    const failure: ErrorStatus = failureOf(answer) ??
-      oversizeOf(response.status) ?? { grpcCode: GRPC_CODES.UNAVAILABLE, message: `HTTP ${response.status}` };
-    const expectsVoter = this.#hasMetVoter || this.#options.endpoints.length > 1;
+    const parsed = parseResponse(await wrapNetworkError(response.text(), isReadOnly, endpoint));
+    const failure: ErrorStatus = failureOf(parsed) ??
+      tooLargeErrorOf(response.status) ?? { grpcCode: GRPC_CODES.UNAVAILABLE, message: `HTTP ${response.status}` };
+    const expectsVoter = this.#hasReachedVoter || this.#options.endpoints.length > 1;
     const refusal = response.headers.get(REFUSAL_TRAILER) ?? failure.refusal;
-    throw clientError({ ...failure, refusal, stage: 'answered', expectsVoter }, isQuestion, endpoint);
+    throw clientError({ ...failure, refusal, stage: 'answered', expectsVoter }, isReadOnly, endpoint);
   }
 
-  #authenticated(): Promise<string | undefined> {
+  #getToken(): Promise<string | undefined> {
     const { auth } = this.#options;
     if (auth === undefined) return Promise.resolve(undefined);
     if (this.#token !== undefined) return this.#token;
@@ -230,50 +230,50 @@ export class HttpCalls {
 }
 
 /** Yields the text of a response as it arrives. React Native's fetch() has no `body`. */
-async function* piecesOf(response: Response, isQuestion: boolean): AsyncGenerator<string, void, undefined> {
+async function* textChunksOf(response: Response, isReadOnly: boolean): AsyncGenerator<string, void, undefined> {
   const reader = response.body?.getReader();
   if (reader === undefined) {
-    yield await overNetwork(response.text(), isQuestion, response.url);
+    yield await wrapNetworkError(response.text(), isReadOnly, response.url);
     return;
   }
   for (const decoder = new TextDecoder(); ; ) {
-    const { value, done } = await overNetwork(reader.read(), isQuestion, response.url);
+    const { value, done } = await wrapNetworkError(reader.read(), isReadOnly, response.url);
     if (done) return;
     yield decoder.decode(value, { stream: true });
   }
 }
 
 /** Decodes one response. In a stream, each line wraps its message in a `result` field. */
-function read<Response>(codec: Codec<Response>, line: string, endpoint: string): Response {
-  const answer = answerOf(line);
-  if (answer.error !== undefined) {
-    const { grpcCode, message, refusal } = failureOf(answer) ?? { grpcCode: GRPC_CODES.UNKNOWN, message: line };
+function decodeResponse<Response>(codec: Codec<Response>, line: string, endpoint: string): Response {
+  const parsed = parseResponse(line);
+  if (parsed.error !== undefined) {
+    const { grpcCode, message, refusal } = failureOf(parsed) ?? { grpcCode: GRPC_CODES.UNKNOWN, message: line };
     throw new ClientError(grpcCode, 'rejected', message, { endpoint, refusal });
   }
-  return codec.fromJson(answer.result ?? answer);
+  return codec.fromJson(parsed.result ?? parsed);
 }
 
 /** Extracts the error from a gateway response, if any. Streaming responses wrap the error in an `error` field. */
-function failureOf(answer: Answer): ErrorStatus | undefined {
-  const failure: Answer = typeof answer.error === 'object' && answer.error !== null ? answer.error : answer;
+function failureOf(parsed: GatewayResponse): ErrorStatus | undefined {
+  const failure: GatewayResponse = typeof parsed.error === 'object' && parsed.error !== null ? parsed.error : parsed;
   const { code: grpcCode = failure.grpc_code, message, refusal } = failure;
   return typeof grpcCode === 'number' && typeof message === 'string' ? { grpcCode, message, refusal } : undefined;
 }
 
 /** Turns a failure of fetch(), or of reading its response, into a ClientError. */
-async function overNetwork<Result>(work: Promise<Result>, isQuestion: boolean, endpoint: string): Promise<Result> {
+async function wrapNetworkError<Result>(work: Promise<Result>, isReadOnly: boolean, endpoint: string): Promise<Result> {
   try {
     return await work;
   } catch (cause) {
     // Assume that the request was sent, because browsers do not report whether it was.
     const message = messageOf(cause);
-    throw clientError({ grpcCode: GRPC_CODES.UNAVAILABLE, message, stage: 'sent', cause }, isQuestion, endpoint);
+    throw clientError({ grpcCode: GRPC_CODES.UNAVAILABLE, message, stage: 'sent', cause }, isReadOnly, endpoint);
   }
 }
 
-function answerOf(text: string): Answer {
+function parseResponse(text: string): GatewayResponse {
   try {
-    return Object(parseJson(text)) as Answer;
+    return Object(parseJson(text)) as GatewayResponse;
   } catch {
     return {};
   }

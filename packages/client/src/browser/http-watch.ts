@@ -19,22 +19,22 @@ export async function* watchOf(
   range: KeyRange,
   settings: WatchSettings,
 ): AsyncGenerator<WatchBatch, void, undefined> {
-  const inbox = new Inbox(watches, range, settings);
-  onAbort(settings.signal, () => inbox.leave());
+  const buffer = new WatchBuffer(watches, range, settings);
+  onAbort(settings.signal, () => buffer.unsubscribe());
   while (!settings.signal.aborted) {
-    const batch = inbox.take();
-    if (batch === undefined) await inbox.wait();
+    const batch = buffer.take();
+    if (batch === undefined) await buffer.wait();
     else yield batch;
   }
 }
 
 /** Buffers the batches of one watch, so that a slow reader does not delay the other watches. */
-class Inbox implements Subscriber {
+class WatchBuffer implements Subscriber {
   readonly #watches: HttpWatches;
   readonly #range: KeyRange;
   readonly #settings: WatchSettings;
   readonly #unread: WatchBatch[] = [];
-  readonly #cluster = new ClusterGuard();
+  readonly #clusterGuard = new ClusterGuard();
   #unreadBytes = 0;
   /** First revision that has not been received, or 0 if not yet known. */
   #nextRevision: number;
@@ -67,7 +67,7 @@ class Inbox implements Subscriber {
     });
   }
 
-  leave(): void {
+  unsubscribe(): void {
     this.#isSubscribed = false;
     this.#watches.remove(this);
     this.#wake();
@@ -83,9 +83,9 @@ class Inbox implements Subscriber {
 
   receive(response: WatchResponse): void {
     const { header, created, events } = response;
-    const error = this.#cluster.errorOf(response);
+    const error = this.#clusterGuard.errorOf(response);
     if (error !== undefined) {
-      this.leave();
+      this.unsubscribe();
       this.fail(error);
       return;
     }
@@ -99,14 +99,19 @@ class Inbox implements Subscriber {
     this.#unread.push(batch);
     this.#unreadBytes += bytesOf(batch);
     // Pause the watch only if several batches are unread. A single large batch does not mean that the reader is slow.
-    if (this.#unread.length > 1 && this.#unreadBytes >= UNREAD_BYTES_MAX) this.leave();
+    if (this.#unread.length > 1 && this.#unreadBytes >= UNREAD_BYTES_MAX) this.unsubscribe();
     this.#wake();
   }
 
   async #checkRewind(response: WatchResponse): Promise<void> {
-    const rewind = await this.#cluster.rewindOf(response, this.#watches.calls, this.#range, this.#settings.signal);
+    const rewind = await this.#clusterGuard.checkRewind(
+      response,
+      this.#watches.calls,
+      this.#range,
+      this.#settings.signal,
+    );
     if (rewind === undefined) return;
-    this.leave();
+    this.unsubscribe();
     if (rewind !== 'unknown') this.fail(rewind);
   }
 

@@ -11,7 +11,7 @@
 import { StoreError, systemClock } from '@quorate/api';
 import { backoffMs } from '@quorate/api/common';
 import { type MessageInit, SERVICES, type WatchCreateRequest, type WatchResponse } from '@quorate/proto';
-import { ClientError, isPassing } from '../common/errors.js';
+import { ClientError, isTransient } from '../common/errors.js';
 import { cancellationOf } from '../common/watch-messages.js';
 import type { HttpCalls } from './http-calls.js';
 
@@ -82,7 +82,7 @@ export class HttpWatches {
   remove(subscriber: Subscriber): void {
     this.#starting.delete(subscriber);
     this.#waiting.delete(subscriber);
-    if (this.#waiting.size === 0) this.#stopPause();
+    if (this.#waiting.size === 0) this.#stopRetryTimer();
     for (const stream of this.#streams) {
       if (stream.subscribers.delete(subscriber) && stream.subscribers.size === 0) this.#close(stream);
     }
@@ -130,7 +130,7 @@ export class HttpWatches {
       (a, b) => a.startRevision - b.startRevision,
     );
     if (oldest === undefined) return false;
-    const isGone = (revision: number): Promise<boolean> =>
+    const isCompacted = (revision: number): Promise<boolean> =>
       this.calls
         .call(
           SERVICES['etcdserverpb.KV'].Range,
@@ -141,11 +141,11 @@ export class HttpWatches {
           () => false,
           (error: unknown) =>
             (error instanceof StoreError && ['compacted', 'timeout', 'busy'].includes(error.code)) ||
-            (error instanceof ClientError && isPassing(error)),
+            (error instanceof ClientError && isTransient(error)),
         );
     // Avoid reading at `startRevision` if possible: that revision may not exist yet, and browsers log every failed read to the console. Try
     // the revision before it first. If that one is not compacted, neither is `startRevision`.
-    return (await isGone(Math.max(1, oldest.startRevision - 1))) && (await isGone(oldest.startRevision));
+    return (await isCompacted(Math.max(1, oldest.startRevision - 1))) && (await isCompacted(oldest.startRevision));
   }
 
   /** Opens a stream for the waiting watches. Resolves when the server has accepted or refused every watch, or the stream has ended. */
@@ -212,12 +212,12 @@ export class HttpWatches {
     this.#waiting.add(subscriber);
     this.#cancelRetry ??= systemClock.after(backoffMs(this.#retries, PAUSE_MS, PAUSE_MS_MAX), () => {
       this.#retries += 1;
-      this.#stopPause();
+      this.#stopRetryTimer();
       void this.#update();
     });
   }
 
-  #stopPause(): void {
+  #stopRetryTimer(): void {
     this.#cancelRetry?.();
     this.#cancelRetry = undefined;
   }
@@ -227,7 +227,9 @@ export class HttpWatches {
     // A rate limit fails a new watch, but must not end one that only moves to another stream.
     if (error.code === 'busy' && this.#established.has(subscriber)) return true;
     return (
-      error.code === 'timeout' || (error instanceof ClientError && isPassing(error)) || this.calls.renewsToken(error)
+      error.code === 'timeout' ||
+      (error instanceof ClientError && isTransient(error)) ||
+      this.calls.discardInvalidToken(error)
     );
   }
 }

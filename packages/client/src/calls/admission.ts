@@ -14,29 +14,29 @@ interface Waiter {
   next: Waiter | undefined;
 }
 
-export class CallAdmission {
-  readonly #placesMax: number;
+export class ConcurrencyLimiter {
+  readonly #slotsMax: number;
   #calls = 0;
   #streams = 0;
   #first: Waiter | undefined;
   #last: Waiter | undefined;
 
-  constructor(placesMax: number) {
-    this.#placesMax = placesMax;
+  constructor(slotsMax: number) {
+    this.#slotsMax = slotsMax;
   }
 
   get isFullOfStreams(): boolean {
-    return this.#streams >= this.#placesMax;
+    return this.#streams >= this.#slotsMax;
   }
 
   get refusal(): CallFailure {
-    const message = `the client already has ${this.#placesMax} calls (callsMax)`;
+    const message = `the client already has ${this.#slotsMax} calls (callsMax)`;
     return { grpcCode: GRPC_CODES.RESOURCE_EXHAUSTED, message, stage: 'unsent' };
   }
 
   /** Takes a slot for a call, if one is free. */
-  tryCall(): boolean {
-    if (this.#calls + this.#streams >= this.#placesMax) return false;
+  tryBeginCall(): boolean {
+    if (this.#calls + this.#streams >= this.#slotsMax) return false;
     this.#calls += 1;
     return true;
   }
@@ -72,7 +72,7 @@ export class CallAdmission {
 
   #admit(): void {
     for (let waiter = this.#first; waiter !== undefined; waiter = this.#first) {
-      if (waiter.admit !== undefined && !this.tryCall()) return;
+      if (waiter.admit !== undefined && !this.tryBeginCall()) return;
       this.#first = waiter.next;
       if (this.#first === undefined) this.#last = undefined;
       waiter.admit?.();

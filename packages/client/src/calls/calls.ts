@@ -5,33 +5,39 @@
  * been applied.
  */
 
-import { type NumberedWrite, Numbering, systemClock } from '@quorate/api';
-import { messageOf, numbered, onProgressOf } from '@quorate/api/common';
-import { type CallFacts, decide, inDoubtIf, isMemberUnfit, mayLeave } from '@quorate/api/internal';
+import { type DeduplicatedWrite, RequestIdIssuer, systemClock } from '@quorate/api';
+import { messageOf, onProgressOf, tagAsDeduplicated } from '@quorate/api/common';
+import {
+  decideRetry,
+  mayAbandonMember,
+  preserveUnknownOutcome,
+  type RetryContext,
+  shouldTryOtherMember,
+} from '@quorate/api/internal';
 import { GRPC_CODES, type MessageInit, type Method, SERVICES, type StatusResponse } from '@quorate/proto';
 import { refusalOf } from '@quorate/proto/refusal-texts';
-import { TICKET_PATHS } from '@quorate/proto/tickets';
+import { REQUEST_ID_PATHS } from '@quorate/proto/tickets';
 import type { ClientConfig, Settings } from '../arguments/client-options.js';
 import type { CallOptions } from '../arguments/options.js';
 import { explainDenial } from '../common/denials.js';
 import { type CallFailure, type ClientError, invalidRequest } from '../common/errors.js';
 import { Backoff } from '../transport/backoff.js';
-import type { Connection, ConnectionOwner, LeaseClock } from '../transport/connection.js';
+import type { Connection, ConnectionDependencies, LeaseClock } from '../transport/connection.js';
 import { Endpoints } from '../transport/endpoints.js';
-import { frameOf, withTicket } from '../transport/framing.js';
-import { type GrpcCall, type GrpcRequest, leave, type OnSilence } from '../transport/grpc-call.js';
+import { frameOf, withRequestId } from '../transport/framing.js';
+import { abandonCall, type GrpcCall, type GrpcRequest, type OnUnresponsive } from '../transport/grpc-call.js';
 import { metadataOf } from '../transport/request-headers.js';
 import { LARGE_REQUEST_BYTES } from '../transport/silence.js';
-import { CallAdmission } from './admission.js';
-import { HighWater, headerOf, isBehind } from './high-water.js';
+import { ConcurrencyLimiter } from './admission.js';
+import { headerOf, isBehind, RevisionHighWater } from './high-water.js';
 import { Logins } from './logins.js';
-import { OwnWatches } from './own-watches.js';
+import { WatchedRanges } from './own-watches.js';
 import { type PendingCall, PendingCalls } from './pending.js';
 import { isRead, type LocalRead, localReadOf, needsVoter } from './reads.js';
 import { ClientStream } from './stream.js';
-import { type Token, Tokens } from './tokens.js';
+import { type Token, TokenCache } from './tokens.js';
 import { tracedError } from './traced-error.js';
-import { AttemptFailure, exchange } from './unary.js';
+import { AttemptFailure, sendUnary } from './unary.js';
 import { WriteRouter } from './write-router.js';
 
 /**
@@ -50,7 +56,7 @@ interface UnaryOptions extends CallOptions {
 
 interface StreamOptions extends CallOptions {
   /** Called when the member is unresponsive. Set it to abandon the stream only if the caller will reopen the stream. */
-  readonly onSilence?: OnSilence | undefined;
+  readonly onUnresponsive?: OnUnresponsive | undefined;
 }
 
 export class Calls {
@@ -60,42 +66,44 @@ export class Calls {
    * certificate.
    */
   readonly user: (metadata?: ReadonlyMap<string, string>) => string | undefined;
-  readonly highWater: HighWater = new HighWater();
-  readonly numbering: Numbering = new Numbering(systemClock);
-  readonly watches: OwnWatches = new OwnWatches();
+  readonly highWater: RevisionHighWater = new RevisionHighWater();
+  readonly requestIds: RequestIdIssuer = new RequestIdIssuer(systemClock);
+  readonly watches: WatchedRanges = new WatchedRanges();
   /** Sends writes directly to the leader. Undefined for a client with one endpoint. */
   readonly router: WriteRouter | undefined;
   /** The connection and member that served the last read. The object is replaced whenever either changes. */
   readSource: { readonly connection: Connection; readonly memberId: bigint | undefined } | undefined;
   /** Returns the reason why no member responds, if the code that created the client knows it. Used in error messages. */
-  outage: (() => string | undefined) | undefined;
-  hasMetVoter = false;
+  outageReason: (() => string | undefined) | undefined;
+  hasReachedVoter = false;
   hasAskedForFeatures = false;
   readonly #endpoints: Endpoints;
   readonly #hasSeveralEndpoints: boolean;
-  readonly #tokens: Tokens;
+  readonly #tokens: TokenCache;
   readonly #pending = new PendingCalls();
   readonly #closing = new AbortController();
   #isClosed = false;
-  #learning: Promise<void> | undefined;
+  #featureDetection: Promise<void> | undefined;
   /** Enforces `callsMax`. Login requests are exempt. */
-  readonly #admission: CallAdmission;
+  readonly #limiter: ConcurrencyLimiter;
 
   constructor({ origins, security, auth, settings }: ClientConfig, leaseClock: LeaseClock) {
     this.settings = settings;
     this.user = (metadata) =>
       auth?.user ?? (metadata?.has('token') || metadata?.has('authorization') ? undefined : security.commonName);
-    const owner: ConnectionOwner = { settings, security, leaseClock, probe: (one) => this.#probe(one) };
-    this.#endpoints = new Endpoints(origins, owner);
-    this.router = origins.length > 1 ? new WriteRouter(origins, owner, (one) => this.#statusForRoute(one)) : undefined;
-    this.#admission = new CallAdmission(settings.callsMax);
+    const deps: ConnectionDependencies = { settings, security, leaseClock, probe: (one) => this.#probe(one) };
+    this.#endpoints = new Endpoints(origins, deps);
+    this.router = origins.length > 1 ? new WriteRouter(origins, deps, (one) => this.#statusForRoute(one)) : undefined;
+    this.#limiter = new ConcurrencyLimiter(settings.callsMax);
     this.#hasSeveralEndpoints = origins.length > 1;
     const logins = auth && new Logins(auth, settings.callTimeoutMs, this.closing);
     // A login has its own deadline, because several calls may be waiting for the same token.
-    this.#tokens = new Tokens(
+    this.#tokens = new TokenCache(
       logins &&
         ((connection) =>
-          logins.next((login) => this.#ask(connection, AUTHENTICATE, login, undefined, settings.callTimeoutMs))),
+          logins.logIn((login) =>
+            this.#internalCall(connection, AUTHENTICATE, login, undefined, settings.callTimeoutMs),
+          )),
     );
   }
 
@@ -117,56 +125,65 @@ export class Calls {
     method: Method<Request, Response>,
     request: MessageInit<Request>,
     options: UnaryOptions = NO_OPTIONS,
-    onSend?: (isInDoubt: boolean) => void,
+    onSend?: (isOutcomeUnknown: boolean) => void,
   ): Promise<Response> {
     const frame = encode(method, request);
     const isRepeatable = isRead(method, request);
-    const isAnywhere = options.endpoint === undefined;
-    const local = isAnywhere && isRepeatable ? localReadOf(method, request) : undefined;
-    if (local?.revision === 0) this.router?.stayHomeForGood();
+    const isAnyEndpoint = options.endpoint === undefined;
+    const local = isAnyEndpoint && isRepeatable ? localReadOf(method, request) : undefined;
+    if (local?.revision === 0) this.router?.disableLeaderRoute();
     const metadata = metadataOf(options.metadata);
     const call = this.#begin(options.deadlineMs ?? this.settings.callTimeoutMs, options.signal);
     const onProgress = onProgressOf(options);
-    if (onProgress !== undefined) call.bePatient(onProgress);
-    if (!this.#admission.tryCall() && !(await this.#admission.wait(call))) {
+    if (onProgress !== undefined) call.useIdleTimeout(onProgress);
+    if (!this.#limiter.tryBeginCall() && !(await this.#limiter.wait(call))) {
       this.#pending.delete(call);
       const failure = call.interruption as CallFailure;
-      throw tracedError(failure.grpcCode === GRPC_CODES.DEADLINE_EXCEEDED ? this.#admission.refusal : failure, false);
+      throw tracedError(failure.grpcCode === GRPC_CODES.DEADLINE_EXCEEDED ? this.#limiter.refusal : failure, false);
     }
-    const write = !isRepeatable && TICKET_PATHS.has(method.path) ? this.numbering.begin() : undefined;
-    const facts = this.#factsOf(options, isRepeatable, write);
-    const onSilence = isAnywhere ? this.#onSilenceOf(facts, frame.length, options) : undefined;
-    const router = isAnywhere && write !== undefined ? this.router : undefined;
+    const write = !isRepeatable && REQUEST_ID_PATHS.has(method.path) ? this.requestIds.begin() : undefined;
+    const facts = this.#retryContextOf(options, isRepeatable, write);
+    const onUnresponsive = isAnyEndpoint ? this.#failoverHandlerOf(facts, frame.length, options) : undefined;
+    const router = isAnyEndpoint && write !== undefined ? this.router : undefined;
     /** Id of the cluster that may have applied the write. After a restore, the same endpoints lead to a different cluster. */
     let clusterId = 0n;
     try {
       for (;;) {
         try {
-          const connection = this.#ready(options) ?? (await this.#connect(call, options));
+          const connection = this.#readyConnection(options) ?? (await this.#connect(call, options));
           if (!maySend(call, connection)) continue;
-          const [ticket, isInDoubt] = [write?.ticket, write?.isInDoubt === true];
-          onSend?.(isInDoubt);
-          if (!isInDoubt) clusterId = this.highWater.mark?.clusterId ?? 0n;
-          const hasTicket = ticket !== undefined;
-          const head = { path: method.path, metadata, token: this.#tokens.current, limits: call, onSilence, hasTicket };
-          const message = hasTicket ? withTicket(frame, ticket, isInDoubt ? clusterId : 0n) : frame;
-          const send = (to: Connection): Promise<Response> => exchange(to, head, message, method.response);
+          const [requestId, isOutcomeUnknown] = [write?.requestId, write?.isOutcomeUnknown === true];
+          onSend?.(isOutcomeUnknown);
+          if (!isOutcomeUnknown) clusterId = this.highWater.highest?.clusterId ?? 0n;
+          const hasRequestId = requestId !== undefined;
+          const head = {
+            path: method.path,
+            metadata,
+            token: this.#tokens.current,
+            limits: call,
+            onUnresponsive,
+            hasRequestId,
+          };
+          const message = hasRequestId ? withRequestId(frame, requestId, isOutcomeUnknown ? clusterId : 0n) : frame;
+          const send = (to: Connection): Promise<Response> => sendUnary(to, head, message, method.response);
           let response: Response | undefined;
           if (router !== undefined) {
             // Use the preferred endpoint instead of the leader if the write cannot be retried, so that it depends on one member only, or if
             // `metadata` may hold credentials, which the leader would verify again.
-            const needsHome =
-              write?.isRecognised !== true || metadata !== undefined || this.watches.maySee(method, request);
-            response = await router.send(connection, call, needsHome, send);
+            const needsPreferred =
+              write?.isDeduplicated !== true || metadata !== undefined || this.watches.mayOverlapWrite(method, request);
+            response = await router.send(connection, call, needsPreferred, send);
             if (response === undefined) continue;
           } else {
             const sent = send(connection);
-            response = await (local === undefined ? sent : this.#notBehind(sent, connection, head, method, local));
+            response = await (local === undefined
+              ? sent
+              : this.#ensureMonotonicRead(sent, connection, head, method, local));
             connection.memberId = headerOf(response)?.memberId ?? connection.memberId;
-            if (isAnywhere && isRepeatable) this.#noteSource(connection);
+            if (isAnyEndpoint && isRepeatable) this.#recordReadSource(connection);
           }
-          if (isAnywhere) this.highWater.see(headerOf(response));
-          this.hasMetVoter ||= needsVoter(method, request);
+          if (isAnyEndpoint) this.highWater.observe(headerOf(response));
+          this.hasReachedVoter ||= needsVoter(method, request);
           write?.succeeded();
           return response;
         } catch (error) {
@@ -175,11 +192,11 @@ export class Calls {
       }
     } catch (error) {
       const explained = explainDenial(error, this.user(metadata), request as object);
-      throw write?.isRecognised === true ? numbered(explained) : explained;
+      throw write?.isDeduplicated === true ? tagAsDeduplicated(explained) : explained;
     } finally {
       write?.end();
       this.#pending.delete(call);
-      this.#admission.endCall();
+      this.#limiter.endCall();
     }
   }
 
@@ -194,18 +211,18 @@ export class Calls {
   ): Promise<ClientStream<Request, Response>> {
     const metadata = metadataOf(options.metadata);
     const call = this.#begin(openingMs, options.signal);
-    this.#admission.beginStream();
+    this.#limiter.beginStream();
     try {
       for (;;) {
         try {
-          const connection = this.#ready(options) ?? (await this.#connect(call, options));
+          const connection = this.#readyConnection(options) ?? (await this.#connect(call, options));
           if (!maySend(call, connection)) continue;
           if (options.deadlineMs === undefined) call.deadlineMs = Infinity;
           const head = { path: method.path, metadata, token: this.#tokens.current, limits: call };
-          const request = { ...head, onSilence: options.onSilence, isLasting: true };
+          const request = { ...head, onUnresponsive: options.onUnresponsive, isLongLived: true };
           return this.#openStream(connection, method, request, call, this.#expectsVoter(options));
         } catch (error) {
-          await this.#prepareRetry(call, options, error, this.#factsOf(options, true));
+          await this.#prepareRetry(call, options, error, this.#retryContextOf(options, true));
         }
       }
     } catch (error) {
@@ -215,16 +232,16 @@ export class Calls {
   }
 
   /** Makes one attempt to open a stream on a dedicated connection, where it cannot queue behind other calls' data. */
-  async streamApart<Request, Response>(
+  async dedicatedStream<Request, Response>(
     method: Method<Request, Response>,
     options: Pick<CallOptions, 'metadata' | 'signal'>,
   ): Promise<ClientStream<Request, Response>> {
-    const connection = await this.#endpoints.apart();
+    const connection = await this.#endpoints.openDedicated();
     try {
-      if (!this.#tokens.isKnown) await this.#tokens.fetch(connection);
-      if (!connection.isOpen) throw notOpen(connection);
+      if (!this.#tokens.isUsable) await this.#tokens.fetch(connection);
+      if (!connection.isOpen) throw notOpenFailure(connection);
       const call = this.#begin(Infinity, options.signal);
-      this.#admission.beginStream();
+      this.#limiter.beginStream();
       const head = {
         path: method.path,
         metadata: metadataOf(options.metadata),
@@ -238,15 +255,15 @@ export class Calls {
   }
 
   /** Discards the cached auth token if the error says that it is invalid. Returns true if the call can be retried with a new token. */
-  renewsToken({ refusal }: ClientError): boolean {
-    return this.#tokens.renew(refusal);
+  discardInvalidToken({ refusal }: ClientError): boolean {
+    return this.#tokens.discardIfInvalid(refusal);
   }
 
   /** Tries each endpoint once, and rejects if none is reachable. See search.ts. */
   async searchOnce(): Promise<void> {
     const call = this.#begin(this.settings.callTimeoutMs, undefined);
-    const found = await call.within(this.#endpoints.any()).finally(() => this.#pending.delete(call));
-    if (found === undefined) throw interrupted(call);
+    const found = await call.waitFor(this.#endpoints.any()).finally(() => this.#pending.delete(call));
+    if (found === undefined) throw interruptionFailure(call);
   }
 
   /** Makes later calls fail over to another member, if `endpoint` is the current endpoint. */
@@ -256,14 +273,14 @@ export class Calls {
   }
 
   /** Asks whether the cluster deduplicates retried writes. Concurrent callers share one request. `metadata` may hold credentials. */
-  learnFeatures(metadata?: CallOptions['metadata']): Promise<void> {
+  detectFeatures(metadata?: CallOptions['metadata']): Promise<void> {
     this.hasAskedForFeatures = true;
-    this.#learning ??= this.call(STATUS, { tickets: true }, metadata && { metadata })
-      .then(({ tickets }) => (tickets ? this.numbering.accepted() : this.numbering.unsupported()))
+    this.#featureDetection ??= this.call(STATUS, { tickets: true }, metadata && { metadata })
+      .then(({ tickets }) => (tickets ? this.requestIds.markSupported() : this.requestIds.markUnsupported()))
       .finally(() => {
-        this.#learning = undefined;
+        this.#featureDetection = undefined;
       });
-    return this.#learning;
+    return this.#featureDetection;
   }
 
   /** Ends all calls. Resolves when every socket is closed and nothing keeps the process alive. Idempotent. */
@@ -274,41 +291,42 @@ export class Calls {
   }
 
   #begin(timeoutMs: number, signal: AbortSignal | undefined): PendingCall {
-    if (this.#isClosed) throw tracedError(unsent(GRPC_CODES.CANCELED, 'the client is closed'), false);
-    if (this.#admission.isFullOfStreams) throw tracedError(this.#admission.refusal, false);
-    if (timeoutMs <= 0) throw tracedError(unsent(GRPC_CODES.DEADLINE_EXCEEDED, 'the deadline has passed'), false);
+    if (this.#isClosed) throw tracedError(unsentFailure(GRPC_CODES.CANCELED, 'the client is closed'), false);
+    if (this.#limiter.isFullOfStreams) throw tracedError(this.#limiter.refusal, false);
+    if (timeoutMs <= 0)
+      throw tracedError(unsentFailure(GRPC_CODES.DEADLINE_EXCEEDED, 'the deadline has passed'), false);
     return this.#pending.add(timeoutMs, signal);
   }
 
   #endStream(call: PendingCall): void {
     this.#pending.delete(call);
-    this.#admission.endStream();
+    this.#limiter.endStream();
   }
 
-  #factsOf(
+  #retryContextOf(
     { endpoint, isRepeatedByCaller = false }: UnaryOptions,
     isRepeatable: boolean,
-    write?: NumberedWrite,
-  ): CallFacts {
+    write?: DeduplicatedWrite,
+  ): RetryContext {
     const expectsVoter = this.#expectsVoter(endpoint === undefined ? NO_OPTIONS : { endpoint });
     return { isRepeatable, isRepeatedByCaller, write, expectsVoter };
   }
 
-  #onSilenceOf(facts: CallFacts, requestBytes: number, { metadata }: CallOptions): OnSilence {
+  #failoverHandlerOf(facts: RetryContext, requestBytes: number, { metadata }: CallOptions): OnUnresponsive {
     let hasMoved = false;
     const move = (attempt: GrpcCall): void => {
       // Fail a large request over only once. On a very slow link, every upload would look like an unresponsive member, and none would
       // finish.
       const mayBeUploading = hasMoved && attempt.stage === 'sent' && requestBytes > LARGE_REQUEST_BYTES;
-      if (mayBeUploading || !mayLeave(attempt.stage, facts)) return;
+      if (mayBeUploading || !mayAbandonMember(attempt.stage, facts)) return;
       hasMoved ||= attempt.stage === 'sent';
-      leave(attempt);
+      abandonCall(attempt);
     };
     return (attempt) => {
       move(attempt);
-      if (attempt.isOver || facts.write?.ticket === undefined || facts.write.isRecognised) return;
+      if (attempt.isOver || facts.write?.requestId === undefined || facts.write.isDeduplicated) return;
       // At its first write, the client does not know whether the cluster deduplicates retries. Ask a responsive member, then decide again.
-      this.learnFeatures(metadata).then(
+      this.detectFeatures(metadata).then(
         () => move(attempt),
         () => undefined,
       );
@@ -316,10 +334,10 @@ export class Calls {
   }
 
   #expectsVoter({ endpoint }: Pick<CallOptions, 'endpoint'>): boolean {
-    return endpoint === undefined && (this.#hasSeveralEndpoints || this.hasMetVoter);
+    return endpoint === undefined && (this.#hasSeveralEndpoints || this.hasReachedVoter);
   }
 
-  #noteSource(connection: Connection): void {
+  #recordReadSource(connection: Connection): void {
     const { memberId } = connection;
     if (this.readSource?.connection !== connection || this.readSource.memberId !== memberId)
       this.readSource = { connection, memberId };
@@ -329,50 +347,50 @@ export class Calls {
    * Returns the response to a serializable read. If the member lags behind a revision that the client has seen, repeats the read
    * linearizably.
    */
-  async #notBehind<Request, Response>(
+  async #ensureMonotonicRead<Request, Response>(
     sent: Promise<Response>,
     connection: Connection,
     head: GrpcRequest,
     method: Method<Request, Response>,
     read: LocalRead,
   ): Promise<Response> {
-    const { mark } = this.highWater;
-    if (mark === undefined) return await sent;
+    const { highest } = this.highWater;
+    if (highest === undefined) return await sent;
     try {
       const response = await sent;
-      if (read.revision > 0 || !isBehind(headerOf(response), mark)) return response;
+      if (read.revision > 0 || !isBehind(headerOf(response), highest)) return response;
     } catch (error) {
       const isFuture = error instanceof AttemptFailure && refusalOf(error.failure) === 'FutureRevision';
-      if (!isFuture || read.revision > mark.revision) throw error;
+      if (!isFuture || read.revision > highest.revision) throw error;
     }
-    if (!connection.isOpen) throw notOpen(connection);
-    const fresh = await exchange(
+    if (!connection.isOpen) throw notOpenFailure(connection);
+    const fresh = await sendUnary(
       connection,
       head,
       encode(method, read.linearizable() as MessageInit<Request>),
       method.response,
     );
-    this.highWater.correct(mark, headerOf(fresh));
+    this.highWater.reset(highest, headerOf(fresh));
     return fresh;
   }
 
   /** Resolves when the call may make its next attempt. Throws the call's error if the call must not be retried. */
-  #prepareRetry(call: PendingCall, options: CallOptions, error: unknown, facts: CallFacts): Promise<void> {
+  #prepareRetry(call: PendingCall, options: CallOptions, error: unknown, facts: RetryContext): Promise<void> {
     if (!(error instanceof AttemptFailure)) throw error;
     const { connection } = error;
-    const message = (connection === undefined && this.outage?.()) || error.failure.message;
+    const message = (connection === undefined && this.outageReason?.()) || error.failure.message;
     const failure = { ...error.failure, message, expectsVoter: this.#expectsVoter(options) };
     const own = tracedError(failure, facts.isRepeatable, connection?.origin);
-    const isRenewed = call.tokenRenewals < TOKEN_RENEWALS_MAX && this.renewsToken(own);
+    const isRenewed = call.tokenRenewals < TOKEN_RENEWALS_MAX && this.discardInvalidToken(own);
     if (isRenewed) call.tokenRenewals += 1;
     const { verdict, failure: whole } = isRenewed
-      ? { verdict: 'resend', failure: inDoubtIf(facts.write, failure) }
-      : decide(failure, facts);
+      ? { verdict: 'resend', failure: preserveUnknownOutcome(facts.write, failure) }
+      : decideRetry(failure, facts);
     const clientFailure = whole === failure ? own : tracedError(whole, false, connection?.origin);
     // After a timeout, switch endpoints for the next call, because the member may still be unresponsive.
     const timedOut = failure.grpcCode === GRPC_CODES.DEADLINE_EXCEEDED;
-    const moved =
-      connection && (timedOut || isMemberUnfit(failure, facts)) ? this.#endpoints.avoid(connection) : undefined;
+    const failedOver =
+      connection && (timedOut || shouldTryOtherMember(failure, facts)) ? this.#endpoints.avoid(connection) : undefined;
     // If the deadline passes before a retry is sent, report the previous attempt's error, which is more useful. A backoff does the same.
     if (timedOut && failure.stage === 'unsent' && call.lastError !== undefined) throw call.lastError;
     if (verdict === 'fail' || verdict === 'unknown') throw clientFailure;
@@ -382,29 +400,30 @@ export class Calls {
     const backoffMs = isRenewed ? 0 : call.backoff.nextMs(connection === undefined || options.endpoint !== undefined);
     // A write with an unknown outcome ignores `retry-after`, which is rounded up. Retrying sooner may settle the outcome before the
     // deadline.
-    const askedMs = moved === undefined && facts.write?.isInDoubt !== true ? failure.retryAfterMs : undefined;
+    const askedMs =
+      failedOver === undefined && facts.write?.isOutcomeUnknown !== true ? failure.retryAfterMs : undefined;
     const pauseMs = askedMs ?? backoffMs;
     if (pauseMs >= call.deadlineMs - performance.now()) throw clientFailure;
-    return call.pause(pauseMs, clientFailure, moved);
+    return call.pause(pauseMs, clientFailure, failedOver);
   }
 
   /** Returns an open connection, or undefined if the call must first wait for a connection or an auth token. */
-  #ready({ endpoint }: CallOptions): Connection | undefined {
-    return this.#tokens.isKnown ? this.#endpoints.ready(endpoint) : undefined;
+  #readyConnection({ endpoint }: CallOptions): Connection | undefined {
+    return this.#tokens.isUsable ? this.#endpoints.ready(endpoint) : undefined;
   }
 
   /** Waits for a connection and a token. */
   async #connect(call: PendingCall, options: CallOptions): Promise<Connection> {
     const { endpoint } = options;
     const opening = endpoint === undefined ? this.#endpoints.any() : this.#endpoints.one(endpoint);
-    const connection = await call.within(opening).catch((error: unknown) => {
-      throw new AttemptFailure(unsent(GRPC_CODES.UNAVAILABLE, messageOf(error), error), undefined);
+    const connection = await call.waitFor(opening).catch((error: unknown) => {
+      throw new AttemptFailure(unsentFailure(GRPC_CODES.UNAVAILABLE, messageOf(error), error), undefined);
     });
-    if (connection === undefined) throw interrupted(call);
-    if (this.#tokens.isKnown) return connection;
+    if (connection === undefined) throw interruptionFailure(call);
+    if (this.#tokens.isUsable) return connection;
     if (!maySend(call, connection)) return await this.#connect(call, options);
     try {
-      await call.within(this.#tokens.fetch(connection));
+      await call.waitFor(this.#tokens.fetch(connection));
     } catch (error) {
       if (!(error instanceof AttemptFailure)) throw error;
       const { failure } = error;
@@ -418,13 +437,13 @@ export class Calls {
   }
 
   #status(connection: Connection): Promise<StatusResponse> {
-    return this.#ask(connection, STATUS, {}, this.#tokens.current, this.settings.connectTimeoutMs);
+    return this.#internalCall(connection, STATUS, {}, this.#tokens.current, this.settings.connectTimeoutMs);
   }
 
   #statusForRoute(connection: Connection): Promise<StatusResponse | undefined> {
     return this.#status(connection).catch((error: unknown) => {
       if (error instanceof AttemptFailure)
-        this.#tokens.refresh(refusalOf(error.failure), () => this.#ready(NO_OPTIONS));
+        this.#tokens.refresh(refusalOf(error.failure), () => this.#readyConnection(NO_OPTIONS));
       return undefined;
     });
   }
@@ -437,23 +456,23 @@ export class Calls {
     } catch (error) {
       // A member that only rejects the auth token, or denies permission, is healthy.
       const failure = error instanceof AttemptFailure ? error.failure : undefined;
-      return failure?.stage === 'answered' && !isMemberUnfit(failure, this.#factsOf(NO_OPTIONS, true));
+      return failure?.stage === 'answered' && !shouldTryOtherMember(failure, this.#retryContextOf(NO_OPTIONS, true));
     }
   }
 
   /** Makes one attempt at an internal request: a login or a status request. */
-  async #ask<Request, Response>(
+  async #internalCall<Request, Response>(
     connection: Connection,
     method: Method<Request, Response>,
     request: MessageInit<Request>,
     token: Token,
     timeoutMs: number,
   ): Promise<Response> {
-    if (!connection.isOpen) throw notOpen(connection);
+    if (!connection.isOpen) throw notOpenFailure(connection);
     const call = this.#pending.add(timeoutMs, undefined);
     try {
-      const head = { path: method.path, metadata: undefined, token, limits: call, onSilence: leave };
-      return await exchange(connection, head, encode(method, request), method.response);
+      const head = { path: method.path, metadata: undefined, token, limits: call, onUnresponsive: abandonCall };
+      return await sendUnary(connection, head, encode(method, request), method.response);
     } finally {
       this.#pending.delete(call);
     }
@@ -474,8 +493,9 @@ export class Calls {
       onClose: (failure) => {
         this.#endStream(call);
         if (failure === undefined) return;
-        this.#tokens.renew(refusalOf(failure));
-        if (isMemberUnfit(failure, this.#factsOf(NO_OPTIONS, true))) void this.#endpoints.avoid(connection);
+        this.#tokens.discardIfInvalid(refusalOf(failure));
+        if (shouldTryOtherMember(failure, this.#retryContextOf(NO_OPTIONS, true)))
+          void this.#endpoints.avoid(connection);
       },
     });
   }
@@ -486,24 +506,24 @@ export class Calls {
  * Returns false if other calls have filled the connection with streams, so that the call must connect again.
  */
 function maySend(call: PendingCall, connection: Connection): boolean {
-  if (call.interruption !== undefined) throw interrupted(call);
+  if (call.interruption !== undefined) throw interruptionFailure(call);
   if (connection.isOpen) return true;
-  if (connection.isCrowded) return false;
-  throw notOpen(connection);
+  if (connection.isSaturated) return false;
+  throw notOpenFailure(connection);
 }
 
-function notOpen(connection: Connection): AttemptFailure {
-  return new AttemptFailure(unsent(GRPC_CODES.UNAVAILABLE, 'the connection is not open'), connection);
+function notOpenFailure(connection: Connection): AttemptFailure {
+  return new AttemptFailure(unsentFailure(GRPC_CODES.UNAVAILABLE, 'the connection is not open'), connection);
 }
 
 /** Returns the failure of a call that was interrupted before it was sent. */
-function interrupted(call: PendingCall): AttemptFailure {
+function interruptionFailure(call: PendingCall): AttemptFailure {
   const failure = call.interruption as CallFailure;
   const isLate = failure.grpcCode === GRPC_CODES.DEADLINE_EXCEEDED;
   return new AttemptFailure(isLate ? { ...failure, message: 'no connection before the deadline' } : failure, undefined);
 }
 
-function unsent(grpcCode: number, message: string, cause?: unknown): CallFailure {
+function unsentFailure(grpcCode: number, message: string, cause?: unknown): CallFailure {
   return { grpcCode, message, stage: 'unsent', cause };
 }
 

@@ -20,42 +20,43 @@ const PAUSE_MS_MAX = 1_000;
 type Authenticate = (request: { name: string; password: string }) => Promise<{ readonly token: string }>;
 
 export class Logins {
-  readonly #login: PasswordSource;
+  readonly #credentials: PasswordSource;
   readonly #limits: { readonly deadlineMs: number; readonly signal: AbortSignal };
-  #hasWorked = false;
+  #hasLoggedIn = false;
   /** Number of failures since the last success. */
   #failures = 0;
-  #dueMs = 0;
+  #nextLoginAtMs = 0;
 
   constructor(login: PasswordSource, deadlineMs: number, closing: AbortSignal) {
-    this.#login = login;
+    this.#credentials = login;
     this.#limits = { deadlineMs, signal: closing };
   }
 
-  async next(authenticate: Authenticate): Promise<Token> {
-    const waitMs = this.#dueMs - performance.now();
+  async logIn(authenticate: Authenticate): Promise<Token> {
+    const waitMs = this.#nextLoginAtMs - performance.now();
     if (waitMs > 0) await pause(systemClock, waitMs, this.#limits.signal);
     let token: Token;
     try {
       ({ token } = await authenticate({
-        name: this.#login.user,
-        password: await passwordOf(this.#login, this.#limits),
+        name: this.#credentials.user,
+        password: await passwordOf(this.#credentials, this.#limits),
       }));
     } catch (error) {
       const refusal = error instanceof AttemptFailure ? refusalOf(error.failure) : undefined;
-      if (refusal === undefined || refusal === 'AuthFailed') throw this.#failed(error);
+      if (refusal === undefined || refusal === 'AuthFailed') throw this.#recordFailure(error);
       if (refusal !== 'AuthNotEnabled') throw error;
     }
-    this.#hasWorked = true;
+    this.#hasLoggedIn = true;
     this.#failures = 0;
     return token;
   }
 
   /** Records a wrong or missing password, delays the next login, and returns the error for the waiting calls. */
-  #failed(cause: unknown): unknown {
-    this.#dueMs = performance.now() + backoffMs(this.#failures++, PAUSE_MS, PAUSE_MS_MAX);
-    if (!this.#hasWorked || typeof this.#login.password === 'string' || this.#limits.signal.aborted) return cause;
-    const message = `the user ${JSON.stringify(this.#login.user)} waits for a valid password: ${messageOf(cause)}`;
+  #recordFailure(cause: unknown): unknown {
+    this.#nextLoginAtMs = performance.now() + backoffMs(this.#failures++, PAUSE_MS, PAUSE_MS_MAX);
+    if (!this.#hasLoggedIn || typeof this.#credentials.password === 'string' || this.#limits.signal.aborted)
+      return cause;
+    const message = `the user ${JSON.stringify(this.#credentials.user)} waits for a valid password: ${messageOf(cause)}`;
     // Emit a warning, because a program that only watches has no failing call to report the bad password.
     if (this.#failures === 1) process.emitWarning(message, { code: 'QUORATE_BACKGROUND' });
     return new AttemptFailure({ grpcCode: GRPC_CODES.UNAVAILABLE, message, stage: 'unsent' }, undefined);

@@ -4,17 +4,17 @@
  * write for longer.
  */
 import type { KeyRange } from '@quorate/api';
-import { overlaps, type Span, spanOf } from '@quorate/api/arguments';
+import { type KeySpan, overlaps, spanOf } from '@quorate/api/arguments';
 import { type AnyMethod, type MessageInit, SERVICES, type TxnRequest } from '@quorate/proto';
-import { partsOf } from '@quorate/proto/txn-parts';
+import { txnKeyRanges } from '@quorate/proto/txn-parts';
 
 const { Put, DeleteRange, Txn } = SERVICES['etcdserverpb.KV'];
 const { LeaseRevoke } = SERVICES['etcdserverpb.Lease'];
 /** Above this number of watches, every key counts as watched, to avoid comparing each write with every range. */
-const COMPARED_MAX = 64;
+const COMPARED_RANGES_MAX = 64;
 
-export class OwnWatches {
-  readonly #spans = new Set<Span>();
+export class WatchedRanges {
+  readonly #spans = new Set<KeySpan>();
 
   /** Adds a watched range, and returns a function that removes it. */
   add(range: KeyRange): () => void {
@@ -23,17 +23,17 @@ export class OwnWatches {
     return () => void this.#spans.delete(span);
   }
 
-  maySee({ path }: Pick<AnyMethod, 'path'>, request: unknown): boolean {
+  mayOverlapWrite({ path }: Pick<AnyMethod, 'path'>, request: unknown): boolean {
     if (this.#spans.size === 0) return false;
-    if (this.#spans.size > COMPARED_MAX || path === LeaseRevoke.path) return true;
+    if (this.#spans.size > COMPARED_RANGES_MAX || path === LeaseRevoke.path) return true;
     if (path === Put.path || path === DeleteRange.path) return this.#overlaps(spanOf(request as Partial<KeyRange>));
     if (path !== Txn.path) return false;
-    for (const part of partsOf(request as MessageInit<TxnRequest>))
+    for (const part of txnKeyRanges(request as MessageInit<TxnRequest>))
       if (!part.isRead && this.#overlaps(spanOf(part))) return true;
     return false;
   }
 
-  #overlaps(written: Span): boolean {
+  #overlaps(written: KeySpan): boolean {
     for (const span of this.#spans) if (overlaps(span, written)) return true;
     return false;
   }

@@ -5,12 +5,12 @@
  * share one listener. A call that succeeds in time therefore costs no timer, and no listener unless it has a signal of its own.
  */
 import { setMaxListeners } from 'node:events';
-import { type OnProgress, whenFurther } from '@quorate/api/common';
+import { type OnProgress, onlyNewProgress } from '@quorate/api/common';
 import { GRPC_CODES } from '@quorate/proto';
 import { DURATION_MAX_MS } from '../arguments/client-options.js';
 import type { CallFailure } from '../common/errors.js';
 import type { Backoff } from '../transport/backoff.js';
-import { canceledBy } from '../transport/cancellation.js';
+import { cancelMessageOf } from '../transport/cancellation.js';
 import type { CallLimits, Interruptible } from '../transport/grpc-call.js';
 import { afterPolling } from '../transport/patience.js';
 
@@ -44,8 +44,8 @@ export class PendingCall implements CallLimits {
   }
 
   /** Turns the timeout into an idle timeout: each transferred byte restarts it. */
-  bePatient(onProgress: OnProgress): void {
-    this.onProgress = whenFurther((bytes) => {
+  useIdleTimeout(onProgress: OnProgress): void {
+    this.onProgress = onlyNewProgress((bytes) => {
       this.deadlineMs = performance.now() + this.#timeoutMs;
       onProgress(bytes);
     });
@@ -58,7 +58,7 @@ export class PendingCall implements CallLimits {
   }
 
   abort(reason: unknown): void {
-    this.#interrupt(GRPC_CODES.CANCELED, canceledBy(reason), reason);
+    this.#interrupt(GRPC_CODES.CANCELED, cancelMessageOf(reason), reason);
   }
 
   expire(): void {
@@ -66,7 +66,7 @@ export class PendingCall implements CallLimits {
   }
 
   /** Waits for `work`, or until the call is interrupted. The work itself is not canceled, because other calls may share it. */
-  within<T>(work: Promise<T>): Promise<T | undefined> {
+  waitFor<T>(work: Promise<T>): Promise<T | undefined> {
     return new Promise((resolve, reject) => {
       work.then(resolve, reject);
       this.interruptWith({ cancel: () => resolve(undefined) });
@@ -74,7 +74,7 @@ export class PendingCall implements CallLimits {
   }
 
   /** Resolves after the delay, or once `failedOver` resolves with true. Rejects with `lastError` as soon as the call is interrupted. */
-  pause(pauseMs: number, lastError: Error, moved?: Promise<boolean>): Promise<void> {
+  pause(pauseMs: number, lastError: Error, failedOver?: Promise<boolean>): Promise<void> {
     this.lastError = lastError;
     return new Promise((resolve, reject) => {
       const timer = pauseMs > 0 ? setTimeout(resolve, pauseMs) : undefined;
@@ -85,7 +85,7 @@ export class PendingCall implements CallLimits {
         },
       });
       if (timer === undefined) resolve();
-      void moved?.then((hasMoved) => {
+      void failedOver?.then((hasMoved) => {
         if (!hasMoved) return;
         clearTimeout(timer);
         resolve();
@@ -115,14 +115,14 @@ export class PendingCalls {
   /**
    * The setTimeout() that created the timer. If an application's test had faked it, the timer never fires after the real one is restored.
    */
-  #setBy: unknown;
-  readonly #idle: (() => void)[] = [];
+  #timerFunction: unknown;
+  readonly #idleWaiters: (() => void)[] = [];
 
   add(timeoutMs: number, signal: AbortSignal | undefined): PendingCall {
     const call = new PendingCall(timeoutMs, signal);
     call.index = this.#calls.push(call) - 1;
-    if (this.#setBy === setTimeout) this.#expect(call.deadlineMs);
-    else this.#expectNext(-Infinity);
+    if (this.#timerFunction === setTimeout) this.#armTimer(call.deadlineMs);
+    else this.#rearmTimer(-Infinity);
     if (signal?.aborted === true) call.abort(signal.reason);
     else if (signal !== undefined) this.#subscribe(signal).calls.add(call);
     return call;
@@ -135,7 +135,8 @@ export class PendingCalls {
       this.#calls[call.index] = last;
     }
     if (call.signal !== undefined) this.#unsubscribe(call.signal, call);
-    if (this.#idle.length > 0 && this.#calls.length === 0) for (const resolve of this.#idle.splice(0)) resolve();
+    if (this.#idleWaiters.length > 0 && this.#calls.length === 0)
+      for (const resolve of this.#idleWaiters.splice(0)) resolve();
   }
 
   /** Cancels every call, and resolves when all have ended. */
@@ -144,7 +145,7 @@ export class PendingCalls {
     for (const call of this.#calls.slice()) call.abort(reason);
     if (this.#calls.length === 0) return;
     await new Promise<void>((resolve) => {
-      this.#idle.push(resolve);
+      this.#idleWaiters.push(resolve);
     });
   }
 
@@ -171,13 +172,13 @@ export class PendingCalls {
     signal.removeEventListener('abort', subscription.listener);
   }
 
-  #expect(deadlineMs: number): void {
+  #armTimer(deadlineMs: number): void {
     if (deadlineMs >= this.#timerMs) return;
     clearTimeout(this.#timer);
     const nowMs = performance.now();
     const timerMs = Math.min(deadlineMs, nowMs + DURATION_MAX_MS - 1);
     this.#timerMs = timerMs;
-    this.#timer = setTimeout(() => this.#ring(timerMs), Math.max(1, Math.ceil(timerMs - nowMs)));
+    this.#timer = setTimeout(() => this.#onTimer(timerMs), Math.max(1, Math.ceil(timerMs - nowMs)));
     // A pending call keeps the process alive through its socket, or through its backoff timer.
     this.#timer.unref();
   }
@@ -185,22 +186,22 @@ export class PendingCalls {
   /**
    * Fails the calls whose deadline has passed, but only after the next I/O poll: a response may have arrived while the process was busy.
    */
-  #ring(timerMs: number): void {
+  #onTimer(timerMs: number): void {
     const dueMs = Math.max(timerMs, performance.now());
     afterPolling(() => {
       for (const call of this.#calls.filter(({ deadlineMs }) => deadlineMs <= dueMs)) call.expire();
       // Progress during the poll may have extended an overdue call's deadline, so set the timer again.
-      this.#expectNext(dueMs);
+      this.#rearmTimer(dueMs);
     });
-    this.#expectNext(dueMs);
+    this.#rearmTimer(dueMs);
   }
 
   /** Resets the timer to the earliest deadline after `afterMs`. */
-  #expectNext(afterMs: number): void {
+  #rearmTimer(afterMs: number): void {
     let nextMs = Infinity;
     for (const { deadlineMs } of this.#calls) if (deadlineMs > afterMs) nextMs = Math.min(nextMs, deadlineMs);
     this.#timerMs = Infinity;
-    this.#setBy = setTimeout;
-    this.#expect(nextMs);
+    this.#timerFunction = setTimeout;
+    this.#armTimer(nextMs);
   }
 }

@@ -2,7 +2,7 @@
 import type { AlarmRequest, AnyMethod, MessageInit, RangeRequest, RequestOp, TxnRequest } from '@quorate/proto';
 import { hasOperations, isSerializable } from '@quorate/proto/txn-parts';
 
-const READS: ReadonlySet<string> = new Set([
+const READ_METHODS: ReadonlySet<string> = new Set([
   '/etcdserverpb.KV/Range',
   '/etcdserverpb.KV/RangeStream',
   '/etcdserverpb.Watch/Watch',
@@ -34,7 +34,7 @@ export function isRead(method: Pick<AnyMethod, 'path'>, request: unknown): boole
   if (method.path === '/etcdserverpb.Maintenance/Alarm') {
     return ((request as MessageInit<AlarmRequest>).action ?? 'GET') === 'GET';
   }
-  return READS.has(method.path);
+  return READ_METHODS.has(method.path);
 }
 
 /** Returns whether only a voting member serves the request. A learner would refuse it. */
@@ -63,11 +63,11 @@ export function localReadOf({ path }: Pick<AnyMethod, 'path'>, request: unknown)
   return {
     // Conditions always read the newest revision.
     revision: compare.length > 0 ? 0 : revisions.reduce((lowest, one) => Math.min(lowest, one)),
-    linearizable: () => ({ compare, success: success.map(withQuorum), failure: failure.map(withQuorum) }),
+    linearizable: () => ({ compare, success: success.map(asLinearizable), failure: failure.map(asLinearizable) }),
   };
 }
 
-function withQuorum({ requestRange }: MessageInit<RequestOp>): MessageInit<RequestOp> {
+function asLinearizable({ requestRange }: MessageInit<RequestOp>): MessageInit<RequestOp> {
   return { requestRange: { ...requestRange, serializable: false } };
 }
 

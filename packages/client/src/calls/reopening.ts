@@ -5,10 +5,10 @@ import { Cancellation } from '../transport/cancellation.js';
 import type { Calls } from './calls.js';
 
 /** Retries `attempt` until the deadline, after an expired auth token and after each error that `isRetryable` accepts. */
-export async function reopening<Result>(
+export async function retryStreamOpen<Result>(
   calls: Calls,
   options: CallOptions,
-  mayPass: (error: ClientError) => boolean,
+  isRetryable: (error: ClientError) => boolean,
   attempt: (leftMs: number) => Promise<Result>,
 ): Promise<Result> {
   const endMs = performance.now() + (options.deadlineMs ?? calls.settings.callTimeoutMs);
@@ -18,7 +18,7 @@ export async function reopening<Result>(
     try {
       return await attempt(endMs - performance.now());
     } catch (error) {
-      if (!(error instanceof ClientError) || !(mayPass(error) || calls.renewsToken(error))) throw error;
+      if (!(error instanceof ClientError) || !(isRetryable(error) || calls.discardInvalidToken(error))) throw error;
       const pauseMs = backoff.nextMs(false);
       if (pauseMs >= endMs - performance.now()) throw error;
       await cancellation.wait(pauseMs);

@@ -2,7 +2,7 @@
 import { type Codec, GRPC_CODES, type MessageInit } from '@quorate/proto';
 import { checkMessage } from '../arguments/request.js';
 import { type CallFailure, ClientError, invalidRequest } from '../common/errors.js';
-import { canceledBy } from '../transport/cancellation.js';
+import { cancelMessageOf } from '../transport/cancellation.js';
 import type { Connection } from '../transport/connection.js';
 import { frameOf } from '../transport/framing.js';
 import type { GrpcCall, GrpcRequest } from '../transport/grpc-call.js';
@@ -12,7 +12,7 @@ import { tracedError } from './traced-error.js';
 const MESSAGES_WAITING_MAX = 64;
 const BYTES_WAITING_MAX = 1024 * 1024;
 
-export interface StreamOwner<Request, Response> {
+export interface StreamDependencies<Request, Response> {
   readonly request: Codec<Request>;
   readonly response: Codec<Response>;
   readonly isRead: boolean;
@@ -29,26 +29,26 @@ export interface StreamOwner<Request, Response> {
 export class ClientStream<Request, Response> implements AsyncIterableIterator<Response> {
   /** The endpoint of the member that serves this stream. */
   readonly endpoint: string;
-  readonly #owner: StreamOwner<Request, Response>;
+  readonly #deps: StreamDependencies<Request, Response>;
   readonly #call: GrpcCall;
-  #waiting: Response[] = [];
-  #bytesWaiting = 0;
-  #isEnded = false;
+  #unreadMessages: Response[] = [];
+  #unreadBytes = 0;
+  #isHalfClosed = false;
   /** Pending reads. Each gets a message, or undefined when the stream ends. */
   readonly #readers: ((message: Response | undefined) => void)[] = [];
-  #drains: (() => void)[] = [];
-  #isOver = false;
+  #drainWaiters: (() => void)[] = [];
+  #isFinished = false;
   /** The failure that ended the stream, until a read has thrown it. */
   #failure: CallFailure | undefined;
 
   /** Created by Client.stream. */
-  constructor(connection: Connection, request: GrpcRequest, owner: StreamOwner<Request, Response>) {
+  constructor(connection: Connection, request: GrpcRequest, deps: StreamDependencies<Request, Response>) {
     this.endpoint = connection.origin;
-    this.#owner = owner;
+    this.#deps = deps;
     this.#call = connection.start(request, {
       message: (bytes) => this.#onMessage(bytes),
       end: (failure) => this.#onEnd(failure),
-      drained: () => this.#release(),
+      drained: () => this.#wakeDrainWaiters(),
     });
     request.limits.interruptWith(this.#call);
   }
@@ -61,37 +61,37 @@ export class ClientStream<Request, Response> implements AsyncIterableIterator<Re
   send(request: MessageInit<Request>): Promise<void> {
     let frame: Uint8Array;
     try {
-      checkMessage('request', request, this.#owner.request.name);
-      frame = frameOf(this.#owner.request, request);
+      checkMessage('request', request, this.#deps.request.name);
+      frame = frameOf(this.#deps.request, request);
     } catch (error) {
       return Promise.reject(error instanceof ClientError ? error : invalidRequest(String(error), error));
     }
-    if (this.#isEnded) return Promise.reject(invalidRequest('send() after end()'));
+    if (this.#isHalfClosed) return Promise.reject(invalidRequest('send() after end()'));
     if (this.#call.send(frame)) return Promise.resolve();
     return new Promise((resolve) => {
-      this.#drains.push(resolve);
+      this.#drainWaiters.push(resolve);
     });
   }
 
   /** Half-closes the stream: no more requests can be sent, but the server may still send messages. */
   end(): void {
-    this.#isEnded = true;
+    this.#isHalfClosed = true;
     this.#call.halfClose();
   }
 
   /** Cancels the call. Later reads from the stream throw CANCELED. Idempotent. */
   cancel(reason?: unknown): void {
-    this.#call.cancel(GRPC_CODES.CANCELED, canceledBy(reason), reason);
+    this.#call.cancel(GRPC_CODES.CANCELED, cancelMessageOf(reason), reason);
   }
 
   async next(): Promise<IteratorResult<Response, undefined>> {
-    let message = this.#waiting.shift();
-    if (message === undefined && !this.#isOver) {
+    let message = this.#unreadMessages.shift();
+    if (message === undefined && !this.#isFinished) {
       message = await new Promise<Response | undefined>((resolve) => {
         this.#readers.push(resolve);
       });
-    } else if (this.#waiting.length === 0) {
-      this.#bytesWaiting = 0;
+    } else if (this.#unreadMessages.length === 0) {
+      this.#unreadBytes = 0;
       this.#call.resume();
     }
     if (message !== undefined) return { done: false, value: message };
@@ -99,14 +99,14 @@ export class ClientStream<Request, Response> implements AsyncIterableIterator<Re
     if (failure === undefined) return { done: true, value: undefined };
     // Throw the error only once. Later reads report the end of the stream.
     this.#failure = undefined;
-    const { isRead, expectsVoter } = this.#owner;
+    const { isRead, expectsVoter } = this.#deps;
     throw tracedError({ ...failure, expectsVoter }, isRead, this.endpoint);
   }
 
   return(): Promise<IteratorResult<Response, undefined>> {
     const isAwaited = this.#readers.length > 0;
     this.cancel();
-    this.#waiting = [];
+    this.#unreadMessages = [];
     // A pending read throws CANCELED, and later reads report the end of the stream.
     if (!isAwaited) this.#failure = undefined;
     return Promise.resolve({ done: true, value: undefined });
@@ -119,7 +119,7 @@ export class ClientStream<Request, Response> implements AsyncIterableIterator<Re
   #onMessage(bytes: Uint8Array): void {
     let message: Response;
     try {
-      message = this.#owner.response.decode(bytes);
+      message = this.#deps.response.decode(bytes);
     } catch (error) {
       this.#call.cancel(GRPC_CODES.INTERNAL, `the response is malformed: ${String(error)}`);
       return;
@@ -129,23 +129,23 @@ export class ClientStream<Request, Response> implements AsyncIterableIterator<Re
       reader(message);
       return;
     }
-    this.#waiting.push(message);
-    this.#bytesWaiting += bytes.length;
-    const isFull = this.#waiting.length >= MESSAGES_WAITING_MAX || this.#bytesWaiting >= BYTES_WAITING_MAX;
+    this.#unreadMessages.push(message);
+    this.#unreadBytes += bytes.length;
+    const isFull = this.#unreadMessages.length >= MESSAGES_WAITING_MAX || this.#unreadBytes >= BYTES_WAITING_MAX;
     if (isFull) this.#call.pause();
   }
 
   #onEnd(failure: CallFailure | undefined): void {
-    this.#isOver = true;
+    this.#isFinished = true;
     this.#failure = failure;
     for (const reader of this.#readers.splice(0)) reader(undefined);
-    this.#release();
-    this.#owner.onClose(failure);
+    this.#wakeDrainWaiters();
+    this.#deps.onClose(failure);
   }
 
-  #release(): void {
-    const drains = this.#drains;
-    this.#drains = [];
+  #wakeDrainWaiters(): void {
+    const drains = this.#drainWaiters;
+    this.#drainWaiters = [];
     for (const drain of drains) drain();
   }
 }

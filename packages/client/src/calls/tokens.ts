@@ -9,16 +9,16 @@ const REFRESH_SPREAD_MS = 60_000;
 /** An auth token, or undefined if authentication is not in use. */
 export type Token = string | undefined;
 
-export class Tokens {
+export class TokenCache {
   readonly #fetch: ((connection: Connection) => Promise<Token>) | undefined;
   #current: Token;
-  #isKnown: boolean;
+  #isUsable: boolean;
   #fetching: Promise<void> | undefined;
 
   /** `fetch` is the function that requests a new auth token. Pass undefined for a client without credentials. */
   constructor(fetch: ((connection: Connection) => Promise<Token>) | undefined) {
     this.#fetch = fetch;
-    this.#isKnown = fetch === undefined;
+    this.#isUsable = fetch === undefined;
   }
 
   /** The token that was fetched last. */
@@ -27,8 +27,8 @@ export class Tokens {
   }
 
   /** Whether `current` can be used. If not, await fetch() first. */
-  get isKnown(): boolean {
-    return this.#isKnown;
+  get isUsable(): boolean {
+    return this.#isUsable;
   }
 
   /** Fetches a token, once for all calls that wait for it. If fetching fails, the next call tries again. */
@@ -39,7 +39,7 @@ export class Tokens {
       })
       .then((token) => {
         this.#current = token;
-        this.#isKnown = true;
+        this.#isUsable = true;
       });
     await this.#fetching;
   }
@@ -48,20 +48,20 @@ export class Tokens {
    * Replaces, in the background, a token that only some members refuse. Using a token extends its life only at the member that receives it,
    * so an old token stays valid at the preferred endpoint while a new leader would always refuse it.
    */
-  refresh(error: RefusalCode, home: () => Connection | undefined): void {
+  refresh(error: RefusalCode, preferred: () => Connection | undefined): void {
     if (this.#fetch === undefined || !needsNewToken(error)) return;
     const refused = this.#current;
     const logIn = (): void => {
-      const connection = home();
+      const connection = preferred();
       if (connection !== undefined && this.#current === refused) this.fetch(connection).catch(() => undefined);
     };
     systemClock.after(Math.random() * REFRESH_SPREAD_MS, logIn, true);
   }
 
   /** Discards the cached auth token if the error says that it is invalid. Returns true if the call can be retried with a new token. */
-  renew(error: RefusalCode): boolean {
+  discardIfInvalid(error: RefusalCode): boolean {
     if (this.#fetch === undefined || !needsNewToken(error)) return false;
-    this.#isKnown = false;
+    this.#isUsable = false;
     return true;
   }
 }

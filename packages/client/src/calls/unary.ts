@@ -3,7 +3,7 @@ import { messageOf } from '@quorate/api/common';
 import { type Codec, GRPC_CODES } from '@quorate/proto';
 import type { CallFailure } from '../common/errors.js';
 import type { Connection } from '../transport/connection.js';
-import type { CallOwner, GrpcCall, GrpcRequest } from '../transport/grpc-call.js';
+import type { CallDependencies, GrpcCall, GrpcRequest } from '../transport/grpc-call.js';
 
 /** The failure of one attempt to send a call. */
 export class AttemptFailure extends Error {
@@ -17,14 +17,14 @@ export class AttemptFailure extends Error {
 }
 
 /** Sends `frame` on an open connection, and resolves with the decoded response. Rejects with an AttemptFailure. */
-export function exchange<Response>(
+export function sendUnary<Response>(
   connection: Connection,
   request: GrpcRequest,
   frame: Uint8Array,
   codec: Codec<Response>,
 ): Promise<Response> {
   return new Promise((resolve, reject) => {
-    const { call } = new Exchange(connection, request, codec, resolve, reject);
+    const { call } = new UnaryAttempt(connection, request, codec, resolve, reject);
     call.send(frame);
     call.halfClose();
     request.limits.interruptWith(call);
@@ -32,7 +32,7 @@ export function exchange<Response>(
   });
 }
 
-class Exchange<Response> implements CallOwner {
+class UnaryAttempt<Response> implements CallDependencies {
   readonly call: GrpcCall;
   readonly #connection: Connection;
   readonly #codec: Codec<Response>;
@@ -61,15 +61,15 @@ class Exchange<Response> implements CallOwner {
 
   end(failure: CallFailure | undefined): void {
     if (failure !== undefined) return this.#reject(new AttemptFailure(failure, this.#connection));
-    if (this.#response === undefined) return this.end(useless('the response has no message'));
+    if (this.#response === undefined) return this.end(badResponseFailure('the response has no message'));
     try {
       this.#resolve(this.#codec.decode(this.#response));
     } catch (error) {
-      this.end(useless(`the response is malformed: ${messageOf(error)}`, error));
+      this.end(badResponseFailure(`the response is malformed: ${messageOf(error)}`, error));
     }
   }
 }
 
-function useless(message: string, cause?: unknown): CallFailure {
+function badResponseFailure(message: string, cause?: unknown): CallFailure {
   return { grpcCode: GRPC_CODES.INTERNAL, message, stage: 'sent', cause };
 }

@@ -18,7 +18,7 @@ export class ClusterGuard {
   errorOf({ header }: WatchResponse, endpoint?: string): ClientError | undefined {
     if (header === undefined || header.clusterId === 0n) return undefined;
     this.#latest ??= header;
-    if (header.clusterId !== this.#latest.clusterId) return mismatch(endpoint);
+    if (header.clusterId !== this.#latest.clusterId) return clusterMismatchError(endpoint);
     if (header.revision > this.#latest.revision) this.#latest = header;
     return undefined;
   }
@@ -28,7 +28,7 @@ export class ClusterGuard {
    * when a container without a volume restarts empty under its old cluster id. A linearizable read distinguishes this from a lagging
    * member. If that read fails, the result is `unknown`, and the watch must resume again.
    */
-  async rewindOf(
+  async checkRewind(
     { header }: WatchResponse,
     calls: Pick<Wire, 'call'>,
     { key }: KeyRange,
@@ -40,11 +40,11 @@ export class ClusterGuard {
       .call(SERVICES['etcdserverpb.KV'].Range, { key, countOnly: true }, { signal })
       .catch(() => undefined);
     if (read === undefined) return 'unknown';
-    return (read.header?.revision ?? seen) < seen ? mismatch(undefined) : undefined;
+    return (read.header?.revision ?? seen) < seen ? clusterMismatchError(undefined) : undefined;
   }
 }
 
-function mismatch(endpoint: string | undefined): ClientError {
+function clusterMismatchError(endpoint: string | undefined): ClientError {
   const { grpcCode, text } = ETCD_ERRORS.ClusterIdMismatch;
   return new ClientError(grpcCode, 'rejected', text, { endpoint });
 }

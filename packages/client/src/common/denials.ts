@@ -2,7 +2,7 @@
  * Adds the user and the keys to a "permission denied" error. A server cannot, because etcd's clients recognise the error by its exact text.
  */
 import { textOf } from '@quorate/api/arguments';
-import { partsOf, type TxnPart } from '@quorate/proto/txn-parts';
+import { type TxnKeyRange, txnKeyRanges } from '@quorate/proto/txn-parts';
 import { ClientError } from './errors.js';
 
 const KEYS_MAX = 5;
@@ -11,7 +11,7 @@ const KEY_BYTES_MAX = 100;
 /** Returns `error`, with a longer message if it is "permission denied". `request` is any message of etcd's API. */
 export function explainDenial(error: unknown, user: string | undefined, request: object): unknown {
   if (!(error instanceof ClientError) || error.refusal !== 'PermissionDenied') return error;
-  const keys = [...new Set([request, ...partsOf(request)].flatMap(keysOf))];
+  const keys = [...new Set([request, ...txnKeyRanges(request)].flatMap(keysOf))];
   const facts = [...(user === undefined ? [] : [`user ${JSON.stringify(user)}`]), ...mostDistinct(keys)];
   if (keys.length > KEYS_MAX) facts.push(`and ${keys.length - KEYS_MAX} more`);
   if (facts.length === 0) return error;
@@ -47,7 +47,7 @@ function sharedLength(one: string, other: string): number {
   return length;
 }
 
-function keysOf({ key, rangeEnd }: Partial<TxnPart>): readonly string[] {
+function keysOf({ key, rangeEnd }: Partial<TxnKeyRange>): readonly string[] {
   if (key === undefined) return [];
   if (rangeEnd === undefined || rangeEnd.length === 0) return [`key ${quoted(key)}`];
   if (isUnbounded(rangeEnd)) return [isUnbounded(key) ? 'every key' : `keys from ${quoted(key)}`];

@@ -32,7 +32,12 @@ export class ClientError extends StoreError {
   constructor(grpcCode: number, outcome: Outcome, message: string, details: ClientErrorDetails = {}) {
     const refusal = refusalOf({ grpcCode, message, refusal: details.refusal });
     const cause = details.cause === undefined ? {} : { cause: details.cause };
-    super(CODES_BY_REFUSAL[refusal] ?? CODES[GRPC_NAMES.get(grpcCode) ?? 'UNKNOWN'], outcome, message, cause);
+    super(
+      CODES_BY_REFUSAL[refusal] ?? CODES_BY_GRPC_NAME[GRPC_NAMES.get(grpcCode) ?? 'UNKNOWN'],
+      outcome,
+      message,
+      cause,
+    );
     this.name = 'ClientError';
     this.grpcCode = grpcCode;
     this.refusal = refusal;
@@ -74,7 +79,7 @@ const CODES_BY_REFUSAL: Partial<Record<RefusalCode, AnyErrorCode>> = {
   UserEmpty: 'denied',
 };
 
-const CODES: Readonly<Record<GrpcCodeName, AnyErrorCode>> = {
+const CODES_BY_GRPC_NAME: Readonly<Record<GrpcCodeName, AnyErrorCode>> = {
   OK: 'unavailable',
   CANCELED: 'cancelled',
   UNKNOWN: 'unavailable',
@@ -112,13 +117,13 @@ export function clientError(failure: CallFailure, isRead: boolean, endpoint?: st
 }
 
 /** Returns whether the error is transient, so that a retry may succeed, perhaps at another member. */
-export function isPassing(error: ClientError): boolean {
+export function isTransient(error: ClientError): boolean {
   const { grpcCode, refusal } = error;
-  return REFUSALS[refusal].passes === 'soon' || grpcCode === GRPC_CODES.INTERNAL || error instanceof JoiningError;
+  return REFUSALS[refusal].retry === 'soon' || grpcCode === GRPC_CODES.INTERNAL || error instanceof JoiningError;
 }
 
 /** Returns the failure for an HTTP status with which a proxy refuses a request for the size of its body or headers. */
-export function oversizeOf(httpStatus: number): ErrorStatus | undefined {
+export function tooLargeErrorOf(httpStatus: number): ErrorStatus | undefined {
   if (httpStatus !== 413 && httpStatus !== 431) return undefined;
   const message = `HTTP status ${httpStatus}: the request is larger than the server, or a proxy in front of it, allows`;
   return { grpcCode: GRPC_CODES.INVALID_ARGUMENT, message, refusal: 'RequestTooLarge' };

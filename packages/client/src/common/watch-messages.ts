@@ -45,6 +45,6 @@ export function cancellationOf(
   }
   const status = statusOfCancellation(cancelReason, refusal);
   const code = refusalOf(status);
-  const outcome = REFUSALS[code].passes === 'never' ? 'invalid' : 'rejected';
+  const outcome = REFUSALS[code].retry === 'never' ? 'invalid' : 'rejected';
   return new ClientError(status.grpcCode, outcome, status.message, { endpoint, refusal: code });
 }

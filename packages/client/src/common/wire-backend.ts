@@ -18,8 +18,8 @@ import {
   type WatchBatch,
   type WatchSettings,
 } from '@quorate/api';
-import { ownBytes } from '@quorate/api/arguments';
-import { afterWrite, budget, numbered } from '@quorate/api/common';
+import { toOwnedBytes } from '@quorate/api/arguments';
+import { errorAfterWrite, shareDeadline, tagAsDeduplicated } from '@quorate/api/common';
 import { type PlainPutOptions, putOf } from '@quorate/api/internal';
 import {
   type MessageInit,
@@ -55,7 +55,7 @@ export interface Wire extends Pick<Backend, 'name' | 'leases' | 'watch' | 'callT
     method: Method<Request, Response, 'unary'>,
     request: MessageInit<Request>,
     options: CallOptions,
-    onSend?: (isInDoubt: boolean) => void,
+    onSend?: (isOutcomeUnknown: boolean) => void,
   ): Promise<Response>;
 }
 
@@ -136,15 +136,15 @@ export class WireBackend implements Backend {
     // etcd has no `ttl_ms`. Its release 3.4 checks every key of the lease for a Put request, so filling one lease would take quadratic time.
     const suitsEtcd = (options.ttlMs ?? options.lease) === undefined && value.length <= PUT_BYTES_MAX;
     if (this.#wire.takesAnyValue !== true || !(suitsEtcd || this.#wire.isQuorate === true)) return undefined;
-    const { requestPut } = putOf(ownBytes(key), ownBytes(value), options);
+    const { requestPut } = putOf(toOwnedBytes(key), toOwnedBytes(value), options);
     return this.#put(Object.assign(requestPut, { prevKv: true, omitPrev: true }), options);
   }
 
   async #put(put: MessageInit<PutRequest>, options: CallOptions): Promise<PutResult> {
-    const left = budget(this.clock, options);
+    const left = shareDeadline(this.clock, options);
     let isRepeated = false;
-    const { header, prevKv } = await this.#wire.call(KV.Put, put, options, (isInDoubt) => {
-      isRepeated = isInDoubt;
+    const { header, prevKv } = await this.#wire.call(KV.Put, put, options, (isOutcomeUnknown) => {
+      isRepeated = isOutcomeUnknown;
     });
     const revision = header?.revision ?? 0;
     if (!isRepeated || prevKv !== undefined)
@@ -159,7 +159,7 @@ export class WireBackend implements Backend {
       const created = (latest <= revision ? latest : await createdAt(revision)) === revision;
       return { revision, created, previous: undefined };
     } catch (error) {
-      throw numbered(afterWrite('the put is applied', error));
+      throw tagAsDeduplicated(errorAfterWrite('the put is applied', error));
     }
   }
 
@@ -189,7 +189,7 @@ export function leaseCallsOf(wire: Pick<Wire, 'call'>): Omit<LeaseCalls, 'keepAl
         LEASE.LeaseGrant,
         { TTL: ttlSeconds, ID: id, useReserve: call.useReserve },
         call,
-        (isInDoubt) => void (isInDoubt || onSend()),
+        (isOutcomeUnknown) => void (isOutcomeUnknown || onSend()),
       );
       return { id: ID, ttlSeconds: TTL };
     },

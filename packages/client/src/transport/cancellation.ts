@@ -3,10 +3,10 @@
  */
 import { setMaxListeners } from 'node:events';
 import { inspect } from 'node:util';
-import { linked, pause, systemClock } from '@quorate/api/common';
+import { linkSignals, pause, systemClock } from '@quorate/api/common';
 
 /** Builds the error message for an abort reason of any type. */
-export function canceledBy(reason: unknown): string {
+export function cancelMessageOf(reason: unknown): string {
   if (reason === undefined) return 'canceled by the client';
   const text = reason instanceof Error ? reason.message : typeof reason === 'string' ? reason : inspect(reason);
   return `canceled by the client: ${text}`;
@@ -28,7 +28,7 @@ export class Cancellation {
   }
 
   get message(): string {
-    return canceledBy(this.reason);
+    return cancelMessageOf(this.reason);
   }
 
   /** Calls the listener once when any signal aborts, or immediately if already canceled. Returns a function that unsubscribes. */
@@ -52,7 +52,7 @@ export class Cancellation {
   /** Resolves after the delay, or earlier on cancellation. */
   async wait(delayMs: number): Promise<void> {
     if (delayMs <= 0) return;
-    const combined = linked(...this.#signals);
+    const combined = linkSignals(...this.#signals);
     await pause(systemClock, delayMs, combined.signal);
     combined.end();
   }

@@ -21,16 +21,29 @@ import {
   settingsPayload,
 } from '@quorate/grpc/wire';
 import type { Settings } from '../arguments/client-options.js';
-import type { Security } from '../arguments/tls-options.js';
-import { certificateRefusal, type DialPlan, dial, earlyClose, explained, otherProtocol } from './dial.js';
-import { type CallOwner, type Carrier, GrpcCall, type GrpcRequest, STREAM_WINDOW_BYTES } from './grpc-call.js';
-import { Heartbeat, type HeartbeatOwner } from './heartbeat.js';
-import { afterListening, afterPolling, realTimers } from './patience.js';
-import { CONNECTION_WINDOW_BYTES, Receiver, type ReceiverOwner } from './receiver.js';
+import type { TlsConnectOptions } from '../arguments/tls-options.js';
+import {
+  certificateRejectedError,
+  type DialOptions,
+  dial,
+  earlyCloseError,
+  explainConnectError,
+  wrongProtocolError,
+} from './dial.js';
+import {
+  type CallConnection,
+  type CallDependencies,
+  GrpcCall,
+  type GrpcRequest,
+  STREAM_WINDOW_BYTES,
+} from './grpc-call.js';
+import { Heartbeat, type HeartbeatDependencies } from './heartbeat.js';
+import { afterPolling, realTimers, setStallTolerantTimeout } from './patience.js';
+import { CONNECTION_WINDOW_BYTES, Receiver, type ReceiverDependencies } from './receiver.js';
 import { RequestEncoder } from './request-headers.js';
 import { HEADER_BYTES_MAX } from './response-headers.js';
 import { Sender } from './sender.js';
-import { LARGE_REQUEST_BYTES, Silence, TICK_MS } from './silence.js';
+import { LARGE_REQUEST_BYTES, TICK_MS, UnresponsiveDetector } from './silence.js';
 
 /** Limit on the bytes that wait in the socket. Only replies to a server that sends pings or settings and does not read can reach it. */
 const UNWRITTEN_BYTES_MAX = 1024 * 1024;
@@ -42,7 +55,7 @@ const STALE_MS = 100;
 const BATCH_CALLS = 32;
 
 /** Fraction of the server's stream limit that long-lived calls may use. The rest stays free, because a watch may depend on another call. */
-const LASTING_SHARE = 0.75;
+const LONG_LIVED_FRACTION = 0.75;
 
 const POOL = new OutputPool();
 const SETTINGS = settingsPayload([
@@ -51,9 +64,9 @@ const SETTINGS = settingsPayload([
   [Setting.maxHeaderListSize, HEADER_BYTES_MAX],
 ]);
 
-export interface ConnectionOwner {
+export interface ConnectionDependencies {
   readonly settings: Settings;
-  readonly security: Security;
+  readonly security: TlsConnectOptions;
   readonly leaseClock: LeaseClock;
   /** Sends a small request, which sets the connection's `memberId`. Resolves with whether the member takes requests. */
   probe(connection: Connection): Promise<boolean>;
@@ -67,17 +80,17 @@ export interface LeaseClock {
   endExpired(): unknown;
 }
 
-export class Connection implements Carrier {
+export class Connection implements CallConnection {
   readonly origin: string;
   /** The member that has responded last on this connection. */
   memberId: bigint | undefined;
   /** Whether a call has failed on this connection with an error that another member might not give. */
-  isAvoided = false;
+  hasFailedCall = false;
   /** Resolves when requests can be sent. Rejects after the connect timeout. */
   readonly ready: Promise<void>;
   /** Resolves when the socket is closed. */
   readonly closed: Promise<void>;
-  readonly #owner: ConnectionOwner;
+  readonly #deps: ConnectionDependencies;
   readonly #socket: Socket;
   readonly #output: Output;
   readonly #control: ControlWriter;
@@ -85,16 +98,16 @@ export class Connection implements Carrier {
   readonly #receiver: Receiver;
   readonly #reader: FrameReader;
   readonly #heartbeat: Heartbeat;
-  readonly #silence: Silence;
+  readonly #detector: UnresponsiveDetector;
   /** Called when the member stops responding. Undefined if the client has no other member to fail over to. */
-  readonly #onSilence: (() => void) | undefined;
+  readonly #onUnresponsive: (() => void) | undefined;
   #ticker: NodeJS.Timeout | undefined;
   /** Number of calls that wait for a response. */
   #waitingCount = 0;
   /** `retired`: the connection takes no new calls, and closes when its last call ends. */
   #state: 'connecting' | 'open' | 'retired' | 'closed' = 'connecting';
   #callCount = 0;
-  #lastingCount = 0;
+  #longLivedCount = 0;
   #callsLeft: number;
   /** Number of calls started since the last write. */
   #newCalls = 0;
@@ -108,23 +121,23 @@ export class Connection implements Carrier {
   /** Time of the last flush at the end of an event-loop iteration, in milliseconds of performance.now(). */
   #flushedMs = 0;
   /** Whether a call has queued something while a write was being filled, which an abort listener can cause. */
-  #isWoken = false;
+  #needsAnotherWrite = false;
   /** The reason to report if the socket closes now. */
-  #problem: Error;
+  #closeReason: Error;
   #onReady: () => void = () => undefined;
 
-  constructor(origin: string, plan: DialPlan, owner: ConnectionOwner, onSilence?: () => void) {
-    const { settings, security } = owner;
+  constructor(origin: string, plan: DialOptions, deps: ConnectionDependencies, onUnresponsive?: () => void) {
+    const { settings, security } = deps;
     const { socket, isSecure, authority } = dial(origin, security, plan);
     this.origin = origin;
-    this.#owner = owner;
-    this.#onSilence = onSilence;
+    this.#deps = deps;
+    this.#onUnresponsive = onUnresponsive;
     this.#socket = socket;
-    this.#callsLeft = owner.connectionCallsMax ?? CONNECTION_CALLS_MAX;
-    this.#problem = earlyClose(origin, isSecure);
+    this.#callsLeft = deps.connectionCallsMax ?? CONNECTION_CALLS_MAX;
+    this.#closeReason = earlyCloseError(origin, isSecure);
     this.#output = new Output(
       socket,
-      { pool: POOL, scheduleFlush: () => afterPolling(this.#flushWhenCurrent), written: () => this.#resume() },
+      { pool: POOL, scheduleFlush: () => afterPolling(this.#pollThenFlush), written: () => this.#resume() },
       Infinity,
     );
     this.#control = new ControlWriter(this.#output);
@@ -132,16 +145,16 @@ export class Connection implements Carrier {
     this.#receiver = this.#newReceiver();
     this.#reader = new FrameReader(this.#receiver, FRAME_BYTES_DEFAULT);
     this.#heartbeat = this.#newHeartbeat(origin);
-    this.#silence = this.#newSilence();
+    this.#detector = this.#newDetector();
     let isAfterTls = false;
     socket.once(isSecure ? 'secureConnect' : 'connect', () => {
       isAfterTls = isSecure;
-      if (isSecure) this.#problem = certificateRefusal(security);
-      this.#greet();
+      if (isSecure) this.#closeReason = certificateRejectedError(security);
+      this.#sendPreface();
     });
     socket.on('data', (chunk: Buffer) => this.#receive(chunk));
     socket.on('error', (error) =>
-      this.#fail(this.#receiver.hasSettings ? error : explained(error, security, isAfterTls)),
+      this.#fail(this.#receiver.hasSettings ? error : explainConnectError(error, security, isAfterTls)),
     );
     socket.once('end', () => this.destroy());
     this.#startTicks();
@@ -149,7 +162,7 @@ export class Connection implements Carrier {
       socket.once('close', () => resolve());
     });
     this.ready = new Promise((resolve, reject) => {
-      const stop = afterListening(settings.connectTimeoutMs, () =>
+      const stop = setStallTolerantTimeout(settings.connectTimeoutMs, () =>
         this.#fail(new Error(`${origin} did not respond within ${settings.connectTimeoutMs} ms`)),
       );
       this.#onReady = () => {
@@ -159,25 +172,25 @@ export class Connection implements Carrier {
       socket.once('close', () => {
         stop();
         this.destroy();
-        reject(this.#problem);
+        reject(this.#closeReason);
       });
     });
   }
 
   /** True if the connection accepts new calls. */
   get isOpen(): boolean {
-    return this.#state === 'open' && !this.isCrowded;
+    return this.#state === 'open' && !this.isSaturated;
   }
 
   /** True if the connection refuses new calls only because it has too many long-lived ones. */
-  get isCrowded(): boolean {
-    const count = this.#lastingCount;
-    return count > 0 && count + 1 > this.#sender.streamsMax * LASTING_SHARE && this.#state === 'open';
+  get isSaturated(): boolean {
+    const count = this.#longLivedCount;
+    return count > 0 && count + 1 > this.#sender.streamsMax * LONG_LIVED_FRACTION && this.#state === 'open';
   }
 
   /** True from a ping's timeout until the next byte arrives. New calls stay queued meanwhile, so that they can still fail over. */
-  get isSilent(): boolean {
-    return this.#silence.isSilent && this.#state !== 'closed';
+  get isUnresponsive(): boolean {
+    return this.#detector.isUnresponsive && this.#state !== 'closed';
   }
 
   /** True if the connection will never accept a call again. */
@@ -198,20 +211,20 @@ export class Connection implements Carrier {
   }
 
   /** Lets each call decide whether to fail over to another member. */
-  offerToLeave(): void {
-    for (const call of this.#sender.all()) if (!call.isOver) call.request.onSilence?.(call);
+  offerFailover(): void {
+    for (const call of this.#sender.all()) if (!call.isOver) call.request.onUnresponsive?.(call);
   }
 
   /** Starts a call. The connection must be open. */
-  start(request: GrpcRequest, owner: CallOwner): GrpcCall {
-    const call = new GrpcCall(this, request, owner, this.#owner.settings.messageBytesMax);
+  start(request: GrpcRequest, deps: CallDependencies): GrpcCall {
+    const call = new GrpcCall(this, request, deps, this.#deps.settings.messageBytesMax);
     this.#sender.queued.add(call);
     this.#output.schedule();
     this.#newCalls += 1;
     this.#hasNewSignal ||= request.limits.signal !== undefined;
     this.#callsLeft -= 1;
     if (this.#callsLeft === 0) this.#state = 'retired';
-    if (request.isLasting === true) this.#lastingCount += 1;
+    if (request.isLongLived === true) this.#longLivedCount += 1;
     this.#callCount += 1;
     if (this.#callCount === 1) {
       this.#socket.ref();
@@ -228,13 +241,13 @@ export class Connection implements Carrier {
 
   /** Closes the connection and ends its calls. */
   destroy(): void {
-    this.#fail(this.#problem);
+    this.#fail(this.#closeReason);
   }
 
   wake(call: GrpcCall): void {
     if (call.id === 0) return;
     this.#sender.add(call);
-    this.#isWoken = true;
+    this.#needsAnotherWrite = true;
     this.#output.schedule();
   }
 
@@ -249,7 +262,7 @@ export class Connection implements Carrier {
 
   release(call: GrpcCall): void {
     this.#sender.remove(call);
-    if (call.request.isLasting === true) this.#lastingCount -= 1;
+    if (call.request.isLongLived === true) this.#longLivedCount -= 1;
     this.#callCount -= 1;
     if (this.#state === 'closed') return;
     if (call.id !== 0 && !(call.isLocalClosed && call.isRemoteClosed)) {
@@ -261,37 +274,37 @@ export class Connection implements Carrier {
   }
 
   #newReceiver(): Receiver {
-    const owner: ReceiverOwner = {
+    const deps: ReceiverDependencies = {
       ready: () => this.#open(),
-      responded: () => this.#silence.responded(),
-      pingAnswered: () => this.#silence.pingAnswered(),
-      goneAway: (lastStreamId, reason) => this.#goneAway(lastStreamId, reason),
+      onResponse: () => this.#detector.onResponse(),
+      onPingAck: () => this.#detector.onPingAck(),
+      onGoAway: (lastStreamId, reason) => this.#onGoAway(lastStreamId, reason),
     };
-    return new Receiver(owner, this.#sender, this.#control);
+    return new Receiver(deps, this.#sender, this.#control);
   }
 
   #newHeartbeat(origin: string): Heartbeat {
-    const owner: HeartbeatOwner = {
+    const deps: HeartbeatDependencies = {
       bytesRead: () => this.#bytesRead,
       // Unwritten data counts, because a stuck write keeps the process alive after its call has ended. A pending ping counts, so that an
       // unresponsive connection is eventually closed.
-      isBusy: () => this.#callCount > 0 || this.#socket.writableLength > 0 || this.#silence.isPinged,
-      ping: () => this.#silence.ping(),
+      isBusy: () => this.#callCount > 0 || this.#socket.writableLength > 0 || this.#detector.isPingPending,
+      ping: () => this.#detector.ping(),
       giveUp: () => this.#fail(new Error(`${origin} no longer responds`)),
     };
-    return new Heartbeat(owner, this.#owner.settings);
+    return new Heartbeat(deps, this.#deps.settings);
   }
 
-  #newSilence(): Silence {
-    return new Silence({
+  #newDetector(): UnresponsiveDetector {
+    return new UnresponsiveDetector({
       isWaiting: () => this.#waitingCount > 0 || this.#state === 'connecting',
       uploadBytes: () => this.#uploadBytes(),
       ping: () => {
         this.#control.ping(new Uint8Array(PING_BYTES), false);
         this.#startTicks();
       },
-      probe: () => void this.#owner.probe(this),
-      silent: () => this.#onSilence?.(),
+      probe: () => void this.#deps.probe(this),
+      onUnresponsive: () => this.#onUnresponsive?.(),
       nowMs: () => performance.now(),
     });
   }
@@ -303,8 +316,8 @@ export class Connection implements Carrier {
   }
 
   #startTicks(): void {
-    if (this.#ticker !== undefined || this.#onSilence === undefined) return;
-    this.#ticker = realTimers.setInterval(() => this.#silence.tick() || this.#stopTicks(), TICK_MS).unref();
+    if (this.#ticker !== undefined || this.#onUnresponsive === undefined) return;
+    this.#ticker = realTimers.setInterval(() => this.#detector.tick() || this.#stopTicks(), TICK_MS).unref();
   }
 
   #stopTicks(): void {
@@ -312,7 +325,7 @@ export class Connection implements Carrier {
     this.#ticker = undefined;
   }
 
-  #greet(): void {
+  #sendPreface(): void {
     if (this.#state === 'closed') return;
     const block = this.#output.reserve(CLIENT_PREFACE.length);
     this.#output.offset += CLIENT_PREFACE.copy(block, this.#output.offset);
@@ -323,8 +336,8 @@ export class Connection implements Carrier {
 
   #open(): void {
     this.#state = 'open';
-    this.#silence.opened();
-    this.#problem = new Error('the server closed the connection');
+    this.#detector.onOpen();
+    this.#closeReason = new Error('the server closed the connection');
     this.#socket.unref();
     this.#onReady();
   }
@@ -335,15 +348,15 @@ export class Connection implements Carrier {
       this.#reader.push(chunk);
     } catch (error) {
       if (!(error instanceof ConnectionError)) throw error;
-      return this.#refuse(error);
+      return this.#failOnProtocolError(error);
     }
-    this.#silence.heard();
+    this.#detector.onData();
     this.#resume();
   }
 
   /** Closes the connection to a server that broke the protocol. */
-  #refuse(error: ConnectionError): void {
-    if (!this.#receiver.hasSettings) return this.#fail(otherProtocol(this.origin, error));
+  #failOnProtocolError(error: ConnectionError): void {
+    if (!this.#receiver.hasSettings) return this.#fail(wrongProtocolError(this.origin, error));
     this.#control.goAway(0, error.code, error.message);
     this.#output.flush();
     this.#fail(new Error(`the server broke the HTTP/2 protocol: ${error.message}`, { cause: error }));
@@ -358,7 +371,7 @@ export class Connection implements Carrier {
    * Flushes, but after a pause first polls the socket: the server may have disconnected while this process was busy. A queued request can
    * then be retried, and a written one cannot.
    */
-  readonly #flushWhenCurrent = (): void => {
+  readonly #pollThenFlush = (): void => {
     if (performance.now() - this.#flushedMs > STALE_MS) afterPolling(this.#flush);
     else this.#flush();
   };
@@ -369,38 +382,38 @@ export class Connection implements Carrier {
   };
 
   #write(): void {
-    this.#isWoken = false;
+    this.#needsAnotherWrite = false;
     this.#newCalls = 0;
     this.#hasNewSignal = false;
     this.#isFlushing = true;
     // Requests wait while the socket is backed up, because nothing could take them back from the socket's own queue.
     if (this.#socket.writableLength === 0) {
       // After the process was busy or paused, a lease may have expired although its timer has not fired.
-      this.#owner.leaseClock.endExpired();
-      this.#sender.fill(!this.#silence.isSilent);
+      this.#deps.leaseClock.endExpired();
+      this.#sender.fill(!this.#detector.isUnresponsive);
     }
     this.#isFlushing = false;
     this.#output.flush();
     if (this.#socket.writableLength > UNWRITTEN_BYTES_MAX) this.#fail(new Error('the server does not read'));
-    else if (this.#isWoken) this.#resume();
+    else if (this.#needsAnotherWrite) this.#resume();
   }
 
-  #goneAway(lastStreamId: number, reason: string): void {
-    this.#problem = new Error(reason);
+  #onGoAway(lastStreamId: number, reason: string): void {
+    this.#closeReason = new Error(reason);
     this.retire();
-    for (const call of this.#sender.all()) if (call.id === 0 || call.id > lastStreamId) call.refuse(reason);
+    for (const call of this.#sender.all()) if (call.id === 0 || call.id > lastStreamId) call.failAsRefused(reason);
   }
 
   #fail(problem: Error): void {
     if (this.#state === 'closed') return;
     this.#state = 'closed';
-    this.#problem = problem;
+    this.#closeReason = problem;
     this.#reader.stop();
     this.#heartbeat.stop();
     this.#stopTicks();
     // The process must live until the `close` event, for which Client.close() waits.
     this.#socket.ref();
     this.#socket.destroy();
-    for (const call of this.#sender.all()) call.lose(problem.message, problem);
+    for (const call of this.#sender.all()) call.failAsLost(problem.message, problem);
   }
 }

@@ -3,26 +3,30 @@ import { connect as connectPlainly, isIP, type Socket } from 'node:net';
 import { checkServerIdentity, connect as connectSecurely, type TLSSocket } from 'node:tls';
 import { rotatingLookup } from '@quorate/api/lookups';
 import { socketPathOf } from '../arguments/endpoints.js';
-import type { Security } from '../arguments/tls-options.js';
+import type { TlsConnectOptions } from '../arguments/tls-options.js';
 
 /** Idle time before TCP starts sending keep-alive probes. The probes stop routers from dropping the connection. */
 const TCP_KEEP_ALIVE_MS = 15_000;
 
-export interface Dialed {
+export interface DialResult {
   readonly socket: Socket;
   readonly isSecure: boolean;
   /** The `:authority` header. Omits an IPv6 zone ID, which is meaningful only on this machine. */
   readonly authority: string;
 }
 
-export interface DialPlan {
+export interface DialOptions {
   /** Number of earlier connections to the origin. */
   readonly dials: number;
   /** Connect timeout for each of a host name's IP addresses except the last. Default: that of Node.js. */
-  readonly addressMs: number | undefined;
+  readonly addressTimeoutMs: number | undefined;
 }
 
-export function dial(origin: string, security: Security, { dials, addressMs }: DialPlan): Dialed {
+export function dial(
+  origin: string,
+  security: TlsConnectOptions,
+  { dials, addressTimeoutMs: addressMs }: DialOptions,
+): DialResult {
   const path = socketPathOf(origin);
   if (path !== undefined) return { socket: connectPlainly({ path }), isSecure: false, authority: 'localhost' };
   const [, scheme, bracketed, plain = '', port = ''] = /^(https?):\/\/(?:\[(.*)\]|(.*)):(\d+)$/.exec(origin) ?? [];
@@ -49,7 +53,7 @@ export function dial(origin: string, security: Security, { dials, addressMs }: D
  * Does the check of the server's name that Bun 1.3 leaves out: it accepts any certificate of a trusted CA, and ignores the
  * `checkServerIdentity` option. This listener comes before the connection's, so nothing is sent to the wrong server.
  */
-function verifyIdentity(socket: TLSSocket, host: string, security: Security): void {
+function verifyIdentity(socket: TLSSocket, host: string, security: TlsConnectOptions): void {
   if (!(security.rejectUnauthorized ?? process.env['NODE_TLS_REJECT_UNAUTHORIZED'] !== '0')) return;
   socket.once('secureConnect', () => {
     const verify = security.checkServerIdentity ?? checkServerIdentity;
@@ -62,28 +66,32 @@ function verifyIdentity(socket: TLSSocket, host: string, security: Security): vo
  * Explains a disconnect between the TLS handshake and the server's first frame. With TLS 1.3, the server verifies the client's certificate
  * only after the `secureConnect` event, and disconnects if the certificate is bad.
  */
-export function certificateRefusal({ unfitness }: Security): Error {
+export function certificateRejectedError({ certificateProblem: unfitness }: TlsConnectOptions): Error {
   return new Error(`it closed the connection: ${unfitness ?? CERTIFICATE_ADVICE}`);
 }
 
 /** Explains a disconnect before the server has sent anything. */
-export function earlyClose(origin: string, isSecure: boolean): Error {
+export function earlyCloseError(origin: string, isSecure: boolean): Error {
   const advice = isSecure ? 'it closed the connection during the TLS handshake' : HTTPS_ADVICE;
   return new Error(`no HTTP/2 at ${origin}; ${advice}; if it is a load balancer, it may have no ready member`);
 }
 
 /** Explains a response in another protocol than HTTP/2. */
-export function otherProtocol(origin: string, cause: Error): Error {
+export function wrongProtocolError(origin: string, cause: Error): Error {
   const advice = origin.startsWith('https:') ? 'a proxy must forward TCP or gRPC' : HTTPS_ADVICE;
   return new Error(`this is not HTTP/2; ${advice}`, { cause });
 }
 
 /** Replaces a cryptic error from before the server's first frame with advice on how to fix it. */
-export function explained(error: NodeJS.ErrnoException, security: Security, isAfterTls: boolean): Error {
+export function explainConnectError(
+  error: NodeJS.ErrnoException,
+  security: TlsConnectOptions,
+  isAfterTls: boolean,
+): Error {
   const { code = '' } = error;
-  if (isAfterTls && /ECONNRESET|EPIPE/.test(code)) return certificateRefusal(security);
+  if (isAfterTls && /ECONNRESET|EPIPE/.test(code)) return certificateRejectedError(security);
   // A server that refuses the client's certificate sends an alert or resets the connection.
-  const advice = (/ALERT|ECONNRESET|EPIPE/.test(code) ? security.unfitness : undefined) ?? ADVICE.get(code);
+  const advice = (/ALERT|ECONNRESET|EPIPE/.test(code) ? security.certificateProblem : undefined) ?? ADVICE.get(code);
   return advice === undefined ? error : new Error(advice, { cause: error });
 }
 

@@ -4,36 +4,36 @@
  */
 import { messageOf } from '@quorate/api/common';
 import { socketPathOf } from '../arguments/endpoints.js';
-import type { Connection, ConnectionOwner } from './connection.js';
+import type { Connection, ConnectionDependencies } from './connection.js';
 import { Endpoint } from './endpoint.js';
-import { afterListening } from './patience.js';
+import { setStallTolerantTimeout } from './patience.js';
 
 /** Time after which a search tries the next endpoint too. A frozen machine accepts a connection, and never responds. */
 const HEAD_START_MS = 500;
 
 export class Endpoints {
-  readonly #owner: ConnectionOwner;
-  readonly #listed: readonly Endpoint[];
+  readonly #deps: ConnectionDependencies;
+  readonly #configuredEndpoints: readonly Endpoint[];
   /** Endpoints that are not in the configured list. A call can name such an endpoint in its `endpoint` option. */
-  readonly #others = new Map<string, Endpoint>();
+  readonly #extraEndpoints = new Map<string, Endpoint>();
   /** Whether failover is possible. It is not with a single Unix socket, which always leads to the same process. */
-  readonly #canMove: boolean;
+  readonly #canFailOver: boolean;
   #current: Endpoint;
   #search: Promise<Connection> | undefined;
 
-  constructor(origins: readonly string[], owner: ConnectionOwner) {
-    this.#owner = owner;
-    this.#canMove = origins.length > 1 || socketPathOf(origins[0] ?? '') === undefined;
-    this.#listed = origins.map((origin) => {
-      const onSilence = (): void => void this.#leave(endpoint);
-      const endpoint: Endpoint = new Endpoint(origin, owner, this.#canMove ? onSilence : undefined);
+  constructor(origins: readonly string[], deps: ConnectionDependencies) {
+    this.#deps = deps;
+    this.#canFailOver = origins.length > 1 || socketPathOf(origins[0] ?? '') === undefined;
+    this.#configuredEndpoints = origins.map((origin) => {
+      const onUnresponsive = (): void => void this.#failOver(endpoint);
+      const endpoint: Endpoint = new Endpoint(origin, deps, this.#canFailOver ? onUnresponsive : undefined);
       return endpoint;
     });
-    this.#current = this.#listed[0] as Endpoint;
+    this.#current = this.#configuredEndpoints[0] as Endpoint;
   }
 
   get origins(): readonly string[] {
-    return this.#listed.map(({ origin }) => origin);
+    return this.#configuredEndpoints.map(({ origin }) => origin);
   }
 
   /** Returns the connection that any() or one() would give, if that connection is open already. */
@@ -52,16 +52,16 @@ export class Endpoints {
   }
 
   /** Opens an unshared connection to the current endpoint. See Endpoint.openDedicated(). */
-  apart(): Promise<Connection> {
-    return this.#current.apart();
+  openDedicated(): Promise<Connection> {
+    return this.#current.openDedicated();
   }
 
   /** Returns an open connection to one endpoint. */
   one(origin: string): Promise<Connection> {
     let endpoint = this.#find(origin);
     if (endpoint === undefined) {
-      endpoint = new Endpoint(origin, this.#owner);
-      this.#others.set(origin, endpoint);
+      endpoint = new Endpoint(origin, this.#deps);
+      this.#extraEndpoints.set(origin, endpoint);
     }
     return endpoint.open();
   }
@@ -71,40 +71,44 @@ export class Endpoints {
    * so with a single endpoint, redials it. Resolves with true if the redial reached another member.
    */
   async avoid(connection: Connection): Promise<boolean> {
-    connection.isAvoided = true;
-    if (this.#current.origin !== connection.origin || !this.#canMove) return false;
-    const [, ...others] = this.#fromCurrent();
-    this.#current = others.find(({ isSilent }) => !isSilent) ?? this.#current;
-    return this.#current.ready?.isAvoided === true && (await this.#current.redial());
+    connection.hasFailedCall = true;
+    if (this.#current.origin !== connection.origin || !this.#canFailOver) return false;
+    const [, ...others] = this.#inFailoverOrder();
+    this.#current = others.find(({ isUnresponsive }) => !isUnresponsive) ?? this.#current;
+    return this.#current.ready?.hasFailedCall === true && (await this.#current.redial());
   }
 
   async close(): Promise<void> {
-    await Promise.all([...this.#listed, ...this.#others.values()].map((endpoint) => endpoint.close()));
+    await Promise.all(
+      [...this.#configuredEndpoints, ...this.#extraEndpoints.values()].map((endpoint) => endpoint.close()),
+    );
   }
 
   #find(origin: string): Endpoint | undefined {
-    return this.#listed.find((endpoint) => endpoint.origin === origin) ?? this.#others.get(origin);
+    return this.#configuredEndpoints.find((endpoint) => endpoint.origin === origin) ?? this.#extraEndpoints.get(origin);
   }
 
-  #fromCurrent(): readonly Endpoint[] {
-    const at = this.#listed.indexOf(this.#current);
-    return [...this.#listed.slice(at), ...this.#listed.slice(0, at)];
+  #inFailoverOrder(): readonly Endpoint[] {
+    const at = this.#configuredEndpoints.indexOf(this.#current);
+    return [...this.#configuredEndpoints.slice(at), ...this.#configuredEndpoints.slice(0, at)];
   }
 
   /** Fails over the calls of an unresponsive member, if another is reachable. Otherwise the next `onUnresponsive` call tries again. */
-  async #leave(silent: Endpoint): Promise<void> {
-    const found = await firstOpen(this.#fromCurrent().filter(({ isSilent }) => !isSilent)).then(
+  async #failOver(unresponsive: Endpoint): Promise<void> {
+    const found = await firstOpen(this.#inFailoverOrder().filter(({ isUnresponsive }) => !isUnresponsive)).then(
       ({ endpoint }) => endpoint,
-      async () => (silent.isSilent && (await silent.redial()) ? silent : undefined),
+      async () => (unresponsive.isUnresponsive && (await unresponsive.redial()) ? unresponsive : undefined),
     );
     if (found === undefined) return;
-    if (this.#current.isSilent || this.#current.ready === undefined) this.#current = found;
-    silent.offerToLeave();
+    if (this.#current.isUnresponsive || this.#current.ready === undefined) this.#current = found;
+    unresponsive.offerFailover();
   }
 
   async #searchAll(): Promise<Connection> {
     // Try unresponsive members last, but do try them: they may only be paused.
-    const candidates = this.#fromCurrent().toSorted((one, other) => Number(one.isSilent) - Number(other.isSilent));
+    const candidates = this.#inFailoverOrder().toSorted(
+      (one, other) => Number(one.isUnresponsive) - Number(other.isUnresponsive),
+    );
     const { endpoint, connection } = await firstOpen(candidates);
     this.#current = endpoint;
     return connection;
@@ -126,7 +130,7 @@ function firstOpen(candidates: readonly Endpoint[]): Promise<{ endpoint: Endpoin
       const endpoint = candidates[index];
       if (endpoint === undefined || isFound) return;
       begun += 1;
-      if (begun < candidates.length) stopTimer = afterListening(HEAD_START_MS, next);
+      if (begun < candidates.length) stopTimer = setStallTolerantTimeout(HEAD_START_MS, next);
       endpoint.open().then(
         (connection) => {
           isFound = true;

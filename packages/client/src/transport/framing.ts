@@ -2,7 +2,7 @@
 import { Buffer } from 'node:buffer';
 import { readU32 } from '@quorate/grpc/wire';
 import { type Codec, GRPC_PREFIX_BYTES, type MessageInit, Writer } from '@quorate/proto';
-import { TICKET_BYTES, type Ticket, writeTicket } from '@quorate/proto/tickets';
+import { REQUEST_ID_BYTES, type RequestId, writeRequestId } from '@quorate/proto/tickets';
 
 /** Largest writer that is kept for the next request. */
 const WRITER_BYTES_MAX = 65_536;
@@ -31,14 +31,14 @@ export function frameOf<Message>(codec: Codec<Message>, message: MessageInit<Mes
 }
 
 /** Returns a copy of the frame with the request id prepended to its message, and the compression flag set to indicate that. */
-export function withTicket(frame: Uint8Array, ticket: Ticket, clusterId: bigint): Uint8Array {
-  const numbered = Buffer.allocUnsafe(TICKET_BYTES + frame.length);
+export function withRequestId(frame: Uint8Array, requestId: RequestId, clusterId: bigint): Uint8Array {
+  const copy = Buffer.allocUnsafe(REQUEST_ID_BYTES + frame.length);
   // The request id and the new prefix overwrite the copy's prefix.
-  numbered.set(frame, TICKET_BYTES);
-  writeTicket(numbered, GRPC_PREFIX_BYTES, ticket, clusterId);
-  numbered[0] = 1;
-  numbered.writeUInt32BE(numbered.length - GRPC_PREFIX_BYTES, 1);
-  return numbered;
+  copy.set(frame, REQUEST_ID_BYTES);
+  writeRequestId(copy, GRPC_PREFIX_BYTES, requestId, clusterId);
+  copy[0] = 1;
+  copy.writeUInt32BE(copy.length - GRPC_PREFIX_BYTES, 1);
+  return copy;
 }
 
 export class FrameError extends Error {
@@ -77,11 +77,11 @@ export class MessageReader {
       const from = at;
       at = Math.min(end, at + wanted - this.#partialBytes);
       if (at - from === wanted) this.#take(bytes, from);
-      else this.#gather(bytes, from, at, wanted);
+      else this.#bufferPartial(bytes, from, at, wanted);
     }
   }
 
-  #gather(bytes: Buffer, start: number, end: number, wanted: number): void {
+  #bufferPartial(bytes: Buffer, start: number, end: number, wanted: number): void {
     const total = this.#partialBytes + end - start;
     let partial = this.#partial;
     if (partial === undefined || partial.length < total) {

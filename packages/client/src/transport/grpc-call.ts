@@ -42,19 +42,19 @@ export interface CallLimits {
 export interface GrpcRequest extends RequestHead {
   readonly limits: CallLimits;
   /** Whether the call may keep its stream for ever, as a watch does. */
-  readonly isLasting?: boolean;
+  readonly isLongLived?: boolean;
   /** Called about once a second while the member is unresponsive and another one is reachable. Default: the call keeps waiting. */
-  readonly onSilence?: OnSilence | undefined;
+  readonly onUnresponsive?: OnUnresponsive | undefined;
 }
 
-export type OnSilence = (call: GrpcCall) => void;
+export type OnUnresponsive = (call: GrpcCall) => void;
 
 /** Fails a call on an unresponsive member with UNAVAILABLE, which makes the client fail over to the next endpoint. */
-export function leave(call: GrpcCall): void {
-  call.lose('the member does not respond to a ping');
+export function abandonCall(call: GrpcCall): void {
+  call.failAsLost('the member does not respond to a ping');
 }
 
-export interface CallOwner extends MessageSink {
+export interface CallDependencies extends MessageSink {
   /** Called once, at the end. `failure` is undefined if the call succeeded. */
   end(failure: CallFailure | undefined): void;
   /** Called when all queued frames have been written. */
@@ -62,7 +62,7 @@ export interface CallOwner extends MessageSink {
 }
 
 /** The methods of a connection that its calls use. */
-export interface Carrier {
+export interface CallConnection {
   /** Schedules the sending of the call's queued frames, or of its half-close. */
   wake(call: GrpcCall): void;
   /** Adjusts the number of calls that are waiting for a response. */
@@ -93,21 +93,21 @@ export class GrpcCall implements Interruptible, MessageSink {
   isLocalClosed = false;
   isRemoteClosed = false;
   isOver = false;
-  readonly #carrier: Carrier;
-  readonly #owner: CallOwner;
+  readonly #connection: CallConnection;
+  readonly #deps: CallDependencies;
   readonly #messages: MessageReader;
   #hasHeaders = false;
-  #movedBytes = 0;
+  #transferredBytes = 0;
   /** Received bytes that have not been given back to the server's window. */
   #uncreditedBytes = 0;
   #isPaused = false;
   /** Data that arrived while the call was paused. */
-  #held: Inbox | undefined;
+  #pausedData: Inbox | undefined;
 
-  constructor(carrier: Carrier, request: GrpcRequest, owner: CallOwner, messageBytesMax: number) {
-    this.#carrier = carrier;
+  constructor(connection: CallConnection, request: GrpcRequest, deps: CallDependencies, messageBytesMax: number) {
+    this.#connection = connection;
     this.request = request;
-    this.#owner = owner;
+    this.#deps = deps;
     this.#messages = new MessageReader(messageBytesMax, this);
   }
 
@@ -122,9 +122,9 @@ export class GrpcCall implements Interruptible, MessageSink {
     if (this.isOver || this.isEnding) return true;
     this.outbox.push(frame);
     this.queuedBytes += frame.length;
-    if (this.unansweredBytes === 0) this.#carrier.countWaiting(1);
+    if (this.unansweredBytes === 0) this.#connection.countWaiting(1);
     this.unansweredBytes += frame.length;
-    this.#carrier.wake(this);
+    this.#connection.wake(this);
     return this.queuedBytes < QUEUED_BYTES_HIGH;
   }
 
@@ -132,7 +132,7 @@ export class GrpcCall implements Interruptible, MessageSink {
   halfClose(): void {
     if (this.isOver || this.isEnding) return;
     this.isEnding = true;
-    this.#carrier.wake(this);
+    this.#connection.wake(this);
   }
 
   /** Cancels the call locally and on the server. Drops unsent frames, and received messages that have not been delivered yet. */
@@ -147,54 +147,54 @@ export class GrpcCall implements Interruptible, MessageSink {
 
   resume(): void {
     this.#isPaused = false;
-    while (this.#held !== undefined && !this.#isPaused) this.#readHeld(this.#held);
-    this.#credit();
+    while (this.#pausedData !== undefined && !this.#isPaused) this.#readPausedData(this.#pausedData);
+    this.#replenishWindow();
   }
 
   // Methods for the connection.
 
   /** Counts bytes of the request that have left, or bytes of the response that have arrived. */
-  moved(bytes: number): void {
-    this.request.limits.onProgress?.((this.#movedBytes += bytes));
+  reportProgress(bytes: number): void {
+    this.request.limits.onProgress?.((this.#transferredBytes += bytes));
   }
 
   drained(): void {
-    this.#owner.drained?.();
+    this.#deps.drained?.();
   }
 
   receiveHeaders({ httpStatus, isGrpc, status }: ResponseHead, isLast: boolean): void {
     this.isRemoteClosed = isLast;
-    if (status !== undefined && (isLast || status.grpcCode !== GRPC_CODES.OK)) return this.#conclude(status);
-    if (this.#hasHeaders) return this.#conclude(NO_STATUS);
+    if (status !== undefined && (isLast || status.grpcCode !== GRPC_CODES.OK)) return this.#finishWithStatus(status);
+    if (this.#hasHeaders) return this.#finishWithStatus(NO_STATUS);
     // An informational response, such as 100, precedes the real headers.
     if (httpStatus >= 100 && httpStatus < 200 && !isLast) return;
-    if (httpStatus !== 200 || !isGrpc) return this.#conclude(statusOfHttp(httpStatus));
+    if (httpStatus !== 200 || !isGrpc) return this.#finishWithStatus(statusOfHttp(httpStatus));
     this.#hasHeaders = true;
-    if (isLast) this.lose('the stream ended without a status');
+    if (isLast) this.failAsLost('the stream ended without a status');
   }
 
   /** Takes a DATA frame. `frameBytes` includes the padding, which counts towards the window. */
   receiveData(bytes: Buffer, start: number, end: number, frameBytes: number, isLast: boolean): void {
     this.isRemoteClosed = isLast;
     this.#uncreditedBytes += frameBytes;
-    this.moved(frameBytes);
+    this.reportProgress(frameBytes);
     if (!this.#hasHeaders) return this.cancel(GRPC_CODES.INTERNAL, 'the server sent data before its headers');
     if (this.#uncreditedBytes > STREAM_WINDOW_BYTES) {
       return this.cancel(GRPC_CODES.INTERNAL, 'the server sent more than flow control allows');
     }
-    if (this.#isPaused) (this.#held ??= new Inbox()).append(bytes, start, end);
+    if (this.#isPaused) (this.#pausedData ??= new Inbox()).append(bytes, start, end);
     else this.#read(bytes, start, end);
-    if (isLast) this.lose('the stream ended without a status');
-    else this.#credit();
+    if (isLast) this.failAsLost('the stream ended without a status');
+    else this.#replenishWindow();
   }
 
   /** Ends a call whose stream or connection is gone. */
-  lose(reason: string, cause?: unknown): void {
+  failAsLost(reason: string, cause?: unknown): void {
     this.cancel(GRPC_CODES.UNAVAILABLE, `connection lost: ${reason}`, cause);
   }
 
   /** Fails a call that the server says it did not process. The call counts as unsent, unless response headers have already arrived. */
-  refuse(reason: string): void {
+  failAsRefused(reason: string): void {
     const stage = this.#hasHeaders ? 'sent' : 'unsent';
     this.#finish({ grpcCode: GRPC_CODES.UNAVAILABLE, message: `connection lost: ${reason}`, stage });
   }
@@ -202,11 +202,11 @@ export class GrpcCall implements Interruptible, MessageSink {
   message(bytes: Uint8Array): void {
     if (this.isOver) return;
     this.#stopWaiting();
-    this.#owner.message(bytes);
+    this.#deps.message(bytes);
   }
 
   #stopWaiting(): void {
-    if (this.unansweredBytes > 0) this.#carrier.countWaiting(-1);
+    if (this.unansweredBytes > 0) this.#connection.countWaiting(-1);
     this.unansweredBytes = 0;
   }
 
@@ -220,22 +220,22 @@ export class GrpcCall implements Interruptible, MessageSink {
   }
 
   /** Reads one frame's worth of the data buffered during a pause. The data is copied, because the inbox overwrites its buffer. */
-  #readHeld(held: Inbox): void {
+  #readPausedData(held: Inbox): void {
     const piece = Buffer.allocUnsafeSlow(Math.min(held.to - held.from, FRAME_BYTES_DEFAULT));
     held.from += held.buffer.copy(piece, 0, held.from, held.to);
-    if (held.from === held.to) this.#held = undefined;
+    if (held.from === held.to) this.#pausedData = undefined;
     this.#read(piece, 0, piece.length);
   }
 
-  #credit(): void {
+  #replenishWindow(): void {
     if (this.#uncreditedBytes < STREAM_WINDOW_BYTES / 2 || this.#isPaused || this.isOver) return;
-    this.#carrier.credit(this, this.#uncreditedBytes);
+    this.#connection.credit(this, this.#uncreditedBytes);
     this.#uncreditedBytes = 0;
   }
 
   /** Ends the call with the server's status, after all messages that came before the status. */
-  #conclude(status: CallStatus): void {
-    while (this.#held !== undefined) this.#readHeld(this.#held);
+  #finishWithStatus(status: CallStatus): void {
+    while (this.#pausedData !== undefined) this.#readPausedData(this.#pausedData);
     if (status.grpcCode !== GRPC_CODES.OK) this.#finish({ ...status, stage: 'answered' });
     else if (this.#messages.isEmpty) this.#finish(undefined);
     else this.cancel(GRPC_CODES.INTERNAL, 'the response ended within a message');
@@ -244,11 +244,11 @@ export class GrpcCall implements Interruptible, MessageSink {
   #finish(failure: CallFailure | undefined): void {
     if (this.isOver) return;
     this.isOver = true;
-    this.#held = undefined;
+    this.#pausedData = undefined;
     this.#stopWaiting();
     if (this.queuedBytes > 0) this.outbox.length = 0;
-    this.#carrier.release(this);
-    this.#owner.end(failure);
+    this.#connection.release(this);
+    this.#deps.end(failure);
   }
 }
 

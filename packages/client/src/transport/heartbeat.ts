@@ -4,7 +4,7 @@
  */
 import type { Settings } from '../arguments/client-options.js';
 
-export interface HeartbeatOwner {
+export interface HeartbeatDependencies {
   /** Returns the number of bytes received so far. */
   bytesRead(): number;
   /** Returns whether the connection has calls or unwritten data. An idle connection is not pinged. */
@@ -18,29 +18,29 @@ export interface HeartbeatOwner {
  *
  * The heartbeat measures time by counting these checks. With a clock, a stalled event loop could cause a false timeout (see timers.ts).
  */
-const CHECKS = 5;
+const CHECKS_PER_PERIOD = 5;
 
 export class Heartbeat {
-  readonly #owner: HeartbeatOwner;
+  readonly #deps: HeartbeatDependencies;
   readonly #silentChecksMax: number;
-  readonly #answerChecksMax: number;
+  readonly #pingTimeoutChecks: number;
   readonly #checkMs: number;
   #timer: NodeJS.Timeout | undefined;
   /**
    * The setInterval() that created the timer. If an application's test had faked it, the timer never fires after the real one is restored.
    */
-  #setBy: unknown;
+  #timerFunction: unknown;
   #bytesRead = 0;
   /** Number of consecutive liveness checks that found no new data. */
   #silentChecks = 0;
-  #isPinged = false;
+  #isPingPending = false;
   #idleSinceMs: number = performance.now();
 
-  constructor(owner: HeartbeatOwner, { keepAliveMs, keepAliveTimeoutMs }: Settings) {
-    this.#owner = owner;
-    this.#checkMs = Math.min(keepAliveMs, keepAliveTimeoutMs) / CHECKS;
+  constructor(deps: HeartbeatDependencies, { keepAliveMs, keepAliveTimeoutMs }: Settings) {
+    this.#deps = deps;
+    this.#checkMs = Math.min(keepAliveMs, keepAliveTimeoutMs) / CHECKS_PER_PERIOD;
     this.#silentChecksMax = Math.ceil(keepAliveMs / this.#checkMs);
-    this.#answerChecksMax = Math.ceil(keepAliveTimeoutMs / this.#checkMs);
+    this.#pingTimeoutChecks = Math.ceil(keepAliveTimeoutMs / this.#checkMs);
   }
 
   /**
@@ -48,12 +48,12 @@ export class Heartbeat {
    * immediately to detect a dropped connection.
    */
   start(): void {
-    if (this.#timer !== undefined && this.#setBy === setInterval) return;
+    if (this.#timer !== undefined && this.#timerFunction === setInterval) return;
     clearInterval(this.#timer);
-    this.#setBy = setInterval;
-    this.#bytesRead = this.#owner.bytesRead();
+    this.#timerFunction = setInterval;
+    this.#bytesRead = this.#deps.bytesRead();
     this.#silentChecks = 0;
-    this.#isPinged = false;
+    this.#isPingPending = false;
     const idleMs = performance.now() - this.#idleSinceMs;
     if (idleMs >= this.#silentChecksMax * this.#checkMs) this.#ping();
     this.#timer = setInterval(() => this.#check(), this.#checkMs);
@@ -67,25 +67,25 @@ export class Heartbeat {
   }
 
   #check(): void {
-    if (!this.#owner.isBusy()) return this.stop();
-    const bytesRead = this.#owner.bytesRead();
+    if (!this.#deps.isBusy()) return this.stop();
+    const bytesRead = this.#deps.bytesRead();
     if (bytesRead !== this.#bytesRead) {
       this.#bytesRead = bytesRead;
       this.#silentChecks = 0;
-      this.#isPinged = false;
+      this.#isPingPending = false;
       return;
     }
     this.#silentChecks += 1;
-    if (!this.#isPinged) {
+    if (!this.#isPingPending) {
       if (this.#silentChecks >= this.#silentChecksMax) this.#ping();
-    } else if (this.#silentChecks >= this.#answerChecksMax) {
-      this.#owner.giveUp();
+    } else if (this.#silentChecks >= this.#pingTimeoutChecks) {
+      this.#deps.giveUp();
     }
   }
 
   #ping(): void {
-    this.#isPinged = true;
+    this.#isPingPending = true;
     this.#silentChecks = 0;
-    this.#owner.ping();
+    this.#deps.ping();
   }
 }

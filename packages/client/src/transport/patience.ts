@@ -19,7 +19,7 @@ const STEPS = 5;
  * Starts a timeout that a stalled event loop cannot use up. The timeout fires after STEPS timer ticks, and a stall of any length counts as
  * only one tick. Returns a function that cancels the timeout.
  */
-export function afterListening(durationMs: number, callback: () => void): () => void {
+export function setStallTolerantTimeout(durationMs: number, callback: () => void): () => void {
   let left = STEPS;
   const timer = setInterval(() => {
     left -= 1;

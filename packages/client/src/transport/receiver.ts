@@ -6,7 +6,7 @@ import {
   Flag,
   type FrameSink,
   FrameType,
-  OpenBlock,
+  PartialHeaderBlock,
   PING_BYTES,
   parsePeerSettings,
   readU31,
@@ -22,36 +22,39 @@ const PRIORITY_BYTES = 5;
 /** Longest part of a GOAWAY's debug text that goes into error messages. */
 const DEBUG_BYTES_MAX = 256;
 
-export interface ReceiverOwner {
+export interface ReceiverDependencies {
   /** Called when the server's first SETTINGS frame has been applied. */
   ready(): void;
   /** Called for the headers and the data of responses. */
-  responded(): void;
-  pingAnswered(): void;
+  onResponse(): void;
+  onPingAck(): void;
   /** Called for a GOAWAY. The server will not process streams above `lastStreamId`. */
-  goneAway(lastStreamId: number, reason: string): void;
+  onGoAway(lastStreamId: number, reason: string): void;
 }
 
 export class Receiver implements FrameSink {
   hasSettings = false;
-  readonly #owner: ReceiverOwner;
+  readonly #deps: ReceiverDependencies;
   readonly #sender: Sender;
   readonly #control: ControlWriter;
   readonly #decoder = new ResponseDecoder();
-  #openBlock: OpenBlock | undefined;
+  #partialBlock: PartialHeaderBlock | undefined;
   /** Received bytes that have not been given back to the connection's window. */
   #uncreditedBytes = 0;
 
-  constructor(owner: ReceiverOwner, sender: Sender, control: ControlWriter) {
-    this.#owner = owner;
+  constructor(deps: ReceiverDependencies, sender: Sender, control: ControlWriter) {
+    this.#deps = deps;
     this.#sender = sender;
     this.#control = control;
   }
 
   frame(type: number, flags: number, streamId: number, bytes: Buffer, start: number, end: number): void {
-    if (this.#openBlock !== undefined) {
-      expect(type === FrameType.continuation && streamId === this.#openBlock.streamId, 'an interrupted header block');
-      return this.#continuation(this.#openBlock, flags, bytes, start, end);
+    if (this.#partialBlock !== undefined) {
+      expect(
+        type === FrameType.continuation && streamId === this.#partialBlock.streamId,
+        'an interrupted header block',
+      );
+      return this.#continuation(this.#partialBlock, flags, bytes, start, end);
     }
     expect(this.hasSettings || (type === FrameType.settings && flags === Flag.none), 'a frame before SETTINGS');
     switch (type) {
@@ -65,7 +68,7 @@ export class Receiver implements FrameSink {
       case FrameType.windowUpdate:
         expectSize(end - start === 4, 'WINDOW_UPDATE');
         expect(readU31(bytes, start) > 0, 'a WINDOW_UPDATE of 0');
-        return this.#sender.widen(streamId, readU31(bytes, start));
+        return this.#sender.applyWindowUpdate(streamId, readU31(bytes, start));
       case FrameType.settings:
       case FrameType.ping:
       case FrameType.goAway:
@@ -84,7 +87,7 @@ export class Receiver implements FrameSink {
   }
 
   #data(flags: number, streamId: number, bytes: Buffer, start: number, end: number): void {
-    this.#owner.responded();
+    this.#deps.onResponse();
     this.#uncreditedBytes += end - start;
     if (this.#uncreditedBytes >= CONNECTION_WINDOW_BYTES / 2) {
       this.#control.windowUpdate(0, this.#uncreditedBytes);
@@ -98,21 +101,21 @@ export class Receiver implements FrameSink {
   #headers(flags: number, streamId: number, bytes: Buffer, start: number, end: number): void {
     const from = start + ((flags & Flag.padded) === 0 ? 0 : 1) + ((flags & Flag.priority) === 0 ? 0 : PRIORITY_BYTES);
     const to = unpaddedEnd(flags, bytes, start, from, end);
-    if ((flags & Flag.endHeaders) !== 0) return this.#block(flags, streamId, bytes, from, to);
-    this.#openBlock = new OpenBlock(streamId, flags, HEADER_BYTES_MAX);
-    this.#openBlock.append(bytes, from, to);
+    if ((flags & Flag.endHeaders) !== 0) return this.#headerBlock(flags, streamId, bytes, from, to);
+    this.#partialBlock = new PartialHeaderBlock(streamId, flags, HEADER_BYTES_MAX);
+    this.#partialBlock.append(bytes, from, to);
   }
 
-  #continuation(open: OpenBlock, flags: number, bytes: Buffer, start: number, end: number): void {
+  #continuation(open: PartialHeaderBlock, flags: number, bytes: Buffer, start: number, end: number): void {
     open.append(bytes, start, end);
     if ((flags & Flag.endHeaders) === 0) return;
-    this.#openBlock = undefined;
-    const block = open.whole();
-    this.#block(open.flags, open.streamId, block, 0, block.length);
+    this.#partialBlock = undefined;
+    const block = open.concat();
+    this.#headerBlock(open.flags, open.streamId, block, 0, block.length);
   }
 
-  #block(flags: number, streamId: number, block: Buffer, start: number, end: number): void {
-    this.#owner.responded();
+  #headerBlock(flags: number, streamId: number, block: Buffer, start: number, end: number): void {
+    this.#deps.onResponse();
     // A block for an ended call is decoded too, because it may change HPACK's dynamic table.
     const head = this.#decoder.decode(block, start, end);
     this.#callOf(streamId)?.receiveHeaders(head, (flags & Flag.endStream) !== 0);
@@ -125,27 +128,27 @@ export class Receiver implements FrameSink {
     this.#sender.remove(call);
     call.isLocalClosed = true;
     call.isRemoteClosed = true;
-    if (code === ErrorCode.refusedStream) call.refuse('the server refused the stream');
-    else call.lose(`the server reset the stream with HTTP/2 error ${code}`);
+    if (code === ErrorCode.refusedStream) call.failAsRefused('the server refused the stream');
+    else call.failAsLost(`the server reset the stream with HTTP/2 error ${code}`);
   }
 
   #connectionFrame(type: number, flags: number, payload: Buffer): void {
     const isAck = (flags & Flag.ack) !== 0;
     if (type === FrameType.ping) {
       expectSize(payload.length === PING_BYTES, 'PING');
-      if (isAck) this.#owner.pingAnswered();
+      if (isAck) this.#deps.onPingAck();
       else this.#control.ping(payload, true);
     } else if (type === FrameType.goAway) {
       expectSize(payload.length >= 8, 'GOAWAY');
       const debug = payload.toString('utf8', 8, 8 + DEBUG_BYTES_MAX);
       const reason = `the server sent GOAWAY with code ${readU32(payload, 4)}${debug === '' ? '' : ` (${debug})`}`;
-      this.#owner.goneAway(readU31(payload, 0), reason);
+      this.#deps.onGoAway(readU31(payload, 0), reason);
     } else if (!isAck) {
       this.#sender.applySettings(parsePeerSettings(payload, 0, payload.length));
       this.#control.settingsAck();
       if (this.hasSettings) return;
       this.hasSettings = true;
-      this.#owner.ready();
+      this.#deps.ready();
     }
   }
 }

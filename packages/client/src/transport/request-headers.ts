@@ -5,7 +5,7 @@
  * about 30 bytes, and is the same for every call to a method. Both this encoder and a Quorate server cache such blocks.
  */
 import { ENTRY_OVERHEAD_BYTES, pushInteger, pushString, STATIC_ENTRIES, TABLE_BYTES_DEFAULT } from '@quorate/grpc/wire';
-import { TICKET_ENCODING } from '@quorate/proto/tickets';
+import { REQUEST_ID_ENCODING } from '@quorate/proto/tickets';
 import { DURATION_MAX_MS } from '../arguments/client-options.js';
 import { invalidRequest } from '../common/errors.js';
 
@@ -17,7 +17,7 @@ export interface RequestHead {
   readonly metadata: Metadata | undefined;
   readonly token: string | undefined;
   /** Whether the message begins with a request id, for deduplication. */
-  readonly hasTicket?: boolean;
+  readonly hasRequestId?: boolean;
 }
 
 /** Matches metadata keys that are reserved for gRPC and HTTP. */
@@ -61,7 +61,7 @@ export class RequestEncoder {
   /** The last block of each path. A change of the dynamic table invalidates all blocks. */
   readonly #blocks = new Map<string, CachedBlock>();
   /** The last block of each path for calls with a request id. */
-  readonly #ticketBlocks = new Map<string, CachedBlock>();
+  readonly #requestIdBlocks = new Map<string, CachedBlock>();
 
   constructor(isSecure: boolean, authority: string) {
     this.#scheme = isSecure ? SCHEME_HTTPS : SCHEME_HTTP;
@@ -80,8 +80,8 @@ export class RequestEncoder {
   /** Returns a request's header block. Blocks must be sent in the order in which they were encoded. */
   encode(head: RequestHead, remainingMs: number): Uint8Array {
     const { path, metadata, token } = head;
-    const timeoutMs = roundedUp(remainingMs);
-    const blocks = head.hasTicket === true ? this.#ticketBlocks : this.#blocks;
+    const timeoutMs = roundUpTimeout(remainingMs);
+    const blocks = head.hasRequestId === true ? this.#requestIdBlocks : this.#blocks;
     const cached = metadata === undefined ? blocks.get(path) : undefined;
     if (cached?.timeoutMs === timeoutMs && cached.token === token) return cached.block;
     const entries = this.#table.size;
@@ -94,10 +94,10 @@ export class RequestEncoder {
 
   #clearBlocks(): void {
     this.#blocks.clear();
-    this.#ticketBlocks.clear();
+    this.#requestIdBlocks.clear();
   }
 
-  #build({ path, metadata, token, hasTicket }: RequestHead, timeoutMs: number): Uint8Array {
+  #build({ path, metadata, token, hasRequestId }: RequestHead, timeoutMs: number): Uint8Array {
     const bytes = this.#mustEmptyTable ? [TABLE_SIZE_ZERO] : [];
     this.#mustEmptyTable = false;
     bytes.push(METHOD_POST, this.#scheme);
@@ -105,7 +105,7 @@ export class RequestEncoder {
     this.#pushRepeating(bytes, ':path', path);
     this.#pushRepeating(bytes, 'content-type', 'application/grpc');
     this.#pushRepeating(bytes, 'te', 'trailers');
-    if (hasTicket === true) this.#pushRepeating(bytes, 'grpc-encoding', TICKET_ENCODING);
+    if (hasRequestId === true) this.#pushRepeating(bytes, 'grpc-encoding', REQUEST_ID_ENCODING);
     if (timeoutMs !== Infinity) pushLiteral(bytes, LITERAL, 'grpc-timeout', grpcTimeout(timeoutMs));
     if (token !== undefined) this.#pushRepeating(bytes, 'token', token);
     for (const [name, value] of metadata ?? []) {
@@ -133,7 +133,7 @@ function pushLiteral(bytes: number[], kind: number, name: string, value: string)
 }
 
 /** Rounds a timeout up to whole milliseconds and three significant digits, so that calls with the same timeout share a header block. */
-function roundedUp(timeoutMs: number): number {
+function roundUpTimeout(timeoutMs: number): number {
   if (timeoutMs > DURATION_MAX_MS) return Infinity;
   let stepMs = 1;
   while (timeoutMs > 1000 * stepMs) stepMs *= 10;

@@ -3,7 +3,7 @@ import { BlockCache, HpackDecoder } from '@quorate/grpc/wire';
 import { GRPC_CODES } from '@quorate/proto';
 import { REFUSAL_TRAILER, retryAfterMsOf } from '@quorate/proto/refusals';
 import { FINAL_TRAILER } from '@quorate/proto/tickets';
-import { type CallFailure, oversizeOf } from '../common/errors.js';
+import { type CallFailure, tooLargeErrorOf } from '../common/errors.js';
 
 /** Limit on a response's header block, both encoded and decoded. */
 export const HEADER_BYTES_MAX: number = 1024 * 1024;
@@ -40,7 +40,7 @@ const TOO_LARGE: ResponseHead = {
 /** Returns the status of a response that is not gRPC, such as a proxy's error page. */
 export function statusOfHttp(httpStatus: number): CallStatus {
   const grpcCode = CODES_BY_HTTP_STATUS.get(httpStatus) ?? GRPC_CODES.UNKNOWN;
-  return oversizeOf(httpStatus) ?? { grpcCode, message: `HTTP status ${httpStatus} instead of a gRPC response` };
+  return tooLargeErrorOf(httpStatus) ?? { grpcCode, message: `HTTP status ${httpStatus} instead of a gRPC response` };
 }
 
 export class ResponseDecoder {

@@ -41,7 +41,7 @@ export class Sender {
   /** Bytes that the server allows on the whole connection. */
   #window: number = INITIAL_WINDOW_BYTES;
   /** Bytes that still fit into the current write. */
-  #roomBytes = 0;
+  #writeBytesLeft = 0;
 
   constructor(output: Output, encoder: RequestEncoder) {
     this.#output = output;
@@ -86,7 +86,7 @@ export class Sender {
   }
 
   /** Applies a WINDOW_UPDATE. Stream 0 stands for the connection. */
-  widen(streamId: number, bytes: number): void {
+  applyWindowUpdate(streamId: number, bytes: number): void {
     const call = this.streams.get(streamId);
     if (streamId === 0) this.#window += bytes;
     else if (call !== undefined) call.sendCredit += bytes;
@@ -95,7 +95,7 @@ export class Sender {
 
   /** Writes as many frames as flow control and WRITE_BYTES_MAX allow. Calls without a stream stay queued unless `mayOpen`. */
   fill(mayOpen: boolean): void {
-    this.#roomBytes = WRITE_BYTES_MAX;
+    this.#writeBytesLeft = WRITE_BYTES_MAX;
     const nowMs = performance.now();
     // Older calls go first, so that the server holds few incomplete requests.
     for (const call of this.#sending) {
@@ -103,7 +103,7 @@ export class Sender {
       if (!call.isOver && this.#writeData(call)) this.#sending.delete(call);
     }
     for (let call = this.queued.first; call !== undefined; call = this.queued.first) {
-      if (!mayOpen || this.#roomBytes <= 0 || this.#window <= 0 || this.streams.size >= this.#streamsMax) break;
+      if (!mayOpen || this.#writeBytesLeft <= 0 || this.#window <= 0 || this.streams.size >= this.#streamsMax) break;
       call.request.limits.check(nowMs);
       if (call.isOver) continue;
       this.#open(call, nowMs);
@@ -132,13 +132,13 @@ export class Sender {
     const { outbox } = call;
     for (let first = outbox[0]; first !== undefined; first = outbox[0]) {
       const bytes = Math.min(first.length, FRAME_BYTES_DEFAULT, this.#initialWindow + call.sendCredit, this.#window);
-      if (bytes <= 0 || this.#roomBytes <= 0) return false;
+      if (bytes <= 0 || this.#writeBytesLeft <= 0) return false;
       const isWhole = bytes === first.length;
       if (isWhole) outbox.shift();
       else outbox[0] = first.subarray(bytes);
       call.queuedBytes -= bytes;
       call.sendCredit -= bytes;
-      call.moved(bytes);
+      call.reportProgress(bytes);
       this.#window -= bytes;
       call.isLocalClosed = call.isEnding && outbox.length === 0;
       const flags = call.isLocalClosed ? Flag.endStream : Flag.none;
@@ -158,7 +158,7 @@ export class Sender {
     const block = output.reserve(frameBytes);
     block.set(payload, writeFrameHeader(block, output.offset, payload.length, type, flags, streamId));
     output.offset += frameBytes;
-    this.#roomBytes -= frameBytes;
+    this.#writeBytesLeft -= frameBytes;
   }
 }
 

@@ -16,7 +16,7 @@ const [QUOTE, COLON, OPEN_ARRAY, BACKSLASH, CLOSE_ARRAY] = [0x22, 0x3a, 0x5b, 0x
 
 /** Bounds on a key's value after the unapplied log entries. */
 export interface PendingValues {
-  presentBytes(key: Key): number;
+  valueBytesBound(key: Key): number;
   mayGrow(key: Key): boolean;
 }
 
@@ -39,7 +39,7 @@ export function checkMerges(
   merges: readonly PutOperation[],
   pending: PendingValues,
 ): Failure | 'wait' | undefined {
-  const bytes = merges.reduce((sum, { key, value }) => sum + value.length + pending.presentBytes(key), 0);
+  const bytes = merges.reduce((sum, { key, value }) => sum + value.length + pending.valueBytesBound(key), 0);
   if (bytes <= PROPERTIES_MAX * PROPERTY_BYTES_MIN) return undefined;
   if (merges.some(({ key }) => pending.mayGrow(key))) return 'wait';
   const values = merges.flatMap(({ key }) => store.get(key)?.value ?? []);

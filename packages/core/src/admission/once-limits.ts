@@ -6,7 +6,7 @@
  * The state machine does not enforce the rules, because existing logs must replay with the same results.
  */
 import { type ErrorResponse, type LeaseId, putOf, ROOT, type Store } from '@quorate/store';
-import { MARKERS, type MarkerUse } from '@quorate/store/keyspace/marker-account';
+import { type MarkerUsage, ONCE_MARKER_PREFIX } from '@quorate/store/keyspace/marker-account';
 import { SINCE } from '@quorate/store/model/features';
 import type { MarkerPuts } from '@quorate/store/write/cost';
 import { type Failure, failure, type Result, success } from '../common/failure.js';
@@ -14,12 +14,12 @@ import { type Failure, failure, type Result, success } from '../common/failure.j
 /** Longest time to live of a marker's lease. Every release of the client asks for 20 minutes. */
 export const TTL_SECONDS_MAX = 3_600;
 /** A put that tests for permission on the whole marker prefix. This key belongs to no user key, so it inherits no permission. */
-const ANY_MARKER = putOf(MARKERS, new Uint8Array(0));
+const ANY_MARKER = putOf(ONCE_MARKER_PREFIX, new Uint8Array(0));
 
-const MUST_END = failure(
+const MARKER_MUST_EXPIRE = failure(
   'configuration-refused',
   'invalid',
-  `a key below ${MARKERS} is a record of once: it needs a plain put with a lease that this user was granted for at most ${TTL_SECONDS_MAX} s`,
+  `a key below ${ONCE_MARKER_PREFIX} is a record of once: it needs a plain put with a lease that this user was granted for at most ${TTL_SECONDS_MAX} s`,
 );
 
 /** Every release of the client reacts to this error by asking for a lease of its own, as it must after authentication was enabled. */
@@ -32,15 +32,15 @@ const NO_OWN_LEASE: Result<ErrorResponse> = success({ kind: 'error', code: 'leas
 export function checkMarkerLeases(
   store: Store,
   { author, puts }: MarkerPuts,
-  mayGrowLong: (lease: LeaseId) => boolean,
+  hasPendingLongGrant: (lease: LeaseId) => boolean,
 ): Result<ErrorResponse> | undefined {
   if (store.refusalOf({ ...author, revision: store.auth.revision }, ANY_MARKER) === undefined) return undefined;
   for (const { lease, update, ignoreValue } of puts) {
-    if (lease === 0n || update !== undefined || ignoreValue) return MUST_END;
+    if (lease === 0n || update !== undefined || ignoreValue) return MARKER_MUST_EXPIRE;
     const info = store.lease(lease);
     const isOwn = info?.user === author.user || store.clusterVersion < SINCE.leaseUsers;
     if (info === undefined || !isOwn) return NO_OWN_LEASE;
-    if (info.ttlSeconds > TTL_SECONDS_MAX || mayGrowLong(lease)) return MUST_END;
+    if (info.ttlSeconds > TTL_SECONDS_MAX || hasPendingLongGrant(lease)) return MARKER_MUST_EXPIRE;
   }
   return undefined;
 }
@@ -49,7 +49,12 @@ export function checkMarkerLeases(
  * Refuses a user whose `once` markers, including the `pending` ones, use more memory than is `free`. A single user can thus fill half of
  * the space.
  */
-export function checkMarkerRoom(store: Store, user: string, pending: MarkerUse, free: MarkerUse): Failure | undefined {
+export function checkMarkerMemory(
+  store: Store,
+  user: string,
+  pending: MarkerUsage,
+  free: MarkerUsage,
+): Failure | undefined {
   if (store.auth.users.get(user)?.roles.includes(ROOT) === true) return undefined;
   // Leave a full store to the quota check, which returns the no-space error that applications expect.
   if (store.alarms().some(({ alarm }) => alarm === 'no-space')) return undefined;

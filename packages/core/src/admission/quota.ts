@@ -28,15 +28,15 @@
  * A new leader may raise a limit, up to a maximum, if the store is already too large for that limit. Otherwise, upgrading from a release
  * with a larger limit would stop all writes.
  *
- * The alarm is cleared automatically when usage falls below a fraction of the quota (QUOTA_CLEAR) and the rejected write would fit. Without
+ * The alarm is cleared automatically when usage falls below a fraction of the quota (ALARM_CLEAR_FRACTION) and the rejected write would fit. Without
  * this margin, the next put would raise the alarm again. If an operator raised the alarm while the store had free space, the alarm stays
  * active.
  */
 import { type Alarm, type Cost, type ErrorResponse, type Store } from '@quorate/store';
 import {
+  ALARM_CLEAR_FRACTION,
   COMMAND_BYTES_MAX,
   PENDING_WORK_BYTES_MAX,
-  QUOTA_CLEAR,
   QUOTA_GROWTH,
   QUOTA_RESERVE_BYTES,
 } from '../common/limits.js';
@@ -48,7 +48,7 @@ import type { QuotaOptions } from '../common/options.js';
  */
 export type QuotaVerdict = 'fits' | 'wait' | 'refused' | 'full';
 
-type Amounts = Readonly<Pick<Cost, 'bytes' | 'heapBytes' | 'workBytes'>>;
+type MemoryCost = Readonly<Pick<Cost, 'bytes' | 'heapBytes' | 'workBytes'>>;
 
 export const NO_SPACE: ErrorResponse = { kind: 'error', code: 'no-space' };
 
@@ -60,21 +60,21 @@ export class Quota {
    * Ids of the members whose no-space alarms may be cleared automatically. This applies to alarms from an earlier term, and to alarms that
    * were active while the store was nearly full.
    */
-  #mine = new Set<number>();
+  #clearableAlarms = new Set<number>();
   /** Size in bytes of the write that triggered the no-space alarm; 0 if this leader has not raised the alarm. */
-  #lackedBytes = 0;
+  #rejectedWriteBytes = 0;
   /** Whether a write has needed more than half of QUOTA_RESERVE_BYTES, or has requested a compaction, since the last compaction. */
   #isReserveLow = false;
 
   constructor(options: QuotaOptions, store: Store) {
     this.#options = options;
-    this.#makeWay(store);
+    this.#computeLimits(store);
   }
 
   /** Replaces the limits. review() then clears an alarm for which the store has become small enough. */
   configure(options: QuotaOptions, store: Store): void {
     this.#options = options;
-    this.#makeWay(store);
+    this.#computeLimits(store);
   }
 
   /** The current limit, or a negative number if there is no quota. */
@@ -90,7 +90,7 @@ export class Quota {
    * Returns the free space after subtracting the `reserved` cost of pending writes. The history counts as free, because a compaction frees
    * it.
    */
-  roomOf(store: Store, reserved: Amounts): Pick<Amounts, 'bytes' | 'heapBytes'> {
+  freeSpaceOf(store: Store, reserved: MemoryCost): Pick<MemoryCost, 'bytes' | 'heapBytes'> {
     if (this.#bytesMax < 0) return { bytes: Number.POSITIVE_INFINITY, heapBytes: Number.POSITIVE_INFINITY };
     return {
       bytes: this.#bytesMax - store.bytes + store.historyBytes - reserved.bytes,
@@ -99,7 +99,7 @@ export class Quota {
   }
 
   /** Checks whether a command of this cost fits within the quota, beside the `reserved` cost of pending writes. */
-  check(store: Store, cost: Amounts & { readonly usesReserve?: boolean }, reserved: Amounts): QuotaVerdict {
+  check(store: Store, cost: MemoryCost & { readonly usesReserve?: boolean }, reserved: MemoryCost): QuotaVerdict {
     if (cost.bytes === 0) {
       this.#isReserveLow ||= cost.usesReserve === true;
       return 'fits';
@@ -120,7 +120,7 @@ export class Quota {
     if (fitsHeap && freeBytes >= COMMAND_BYTES_MAX) return 'refused';
     // Remember the write's size, capped at the largest request and at half the quota. The no-space alarm is cleared only once that many
     // bytes are free. Without the cap, a huge write could keep the alarm active forever.
-    this.#lackedBytes = Math.min(cost.bytes, COMMAND_BYTES_MAX, this.#bytesMax / 2);
+    this.#rejectedWriteBytes = Math.min(cost.bytes, COMMAND_BYTES_MAX, this.#bytesMax / 2);
     return 'full';
   }
 
@@ -134,13 +134,13 @@ export class Quota {
   }
 
   /** Call this when the leader proposes a compaction. */
-  compacted(): void {
+  onCompactionProposed(): void {
     this.#isReserveLow = false;
   }
 
   /** Call this when the leader's own alarm has been applied. The sweep may free space before review() has seen the store full. */
-  raised(member: number): void {
-    this.#mine.add(member);
+  onAlarmRaised(member: number): void {
+    this.#clearableAlarms.add(member);
   }
 
   /**
@@ -149,18 +149,18 @@ export class Quota {
    */
   review(store: Store, isNew: boolean): Alarm | undefined {
     if (isNew) {
-      this.#makeWay(store);
-      this.#lackedBytes = 0;
+      this.#computeLimits(store);
+      this.#rejectedWriteBytes = 0;
     }
     const active = noSpaceAlarms(store);
     if (active.length === 0) {
-      this.#mine.clear();
+      this.#clearableAlarms.clear();
       return undefined;
     }
     const hasSpace = this.#hasSpace(store, 0);
-    if (isNew || !hasSpace) for (const { member } of active) this.#mine.add(member);
-    const ended = hasSpace ? active.find(({ member }) => this.#mine.has(member)) : undefined;
-    if (ended !== undefined) this.#lackedBytes = 0;
+    if (isNew || !hasSpace) for (const { member } of active) this.#clearableAlarms.add(member);
+    const ended = hasSpace ? active.find(({ member }) => this.#clearableAlarms.has(member)) : undefined;
+    if (ended !== undefined) this.#rejectedWriteBytes = 0;
     return ended;
   }
 
@@ -173,30 +173,33 @@ export class Quota {
   #hasSpace({ bytes, heapBytes }: Store, freedBytes: number): boolean {
     return (
       this.#bytesMax < 0 ||
-      (bytes - freedBytes < Math.min(this.#bytesMax * QUOTA_CLEAR, this.#bytesMax - this.#lackedBytes) &&
-        heapBytes - freedBytes < this.#heapBytesMax * QUOTA_CLEAR)
+      (bytes - freedBytes <
+        Math.min(this.#bytesMax * ALARM_CLEAR_FRACTION, this.#bytesMax - this.#rejectedWriteBytes) &&
+        heapBytes - freedBytes < this.#heapBytesMax * ALARM_CLEAR_FRACTION)
     );
   }
 
-  #makeWay(store: Store): void {
+  #computeLimits(store: Store): void {
     const {
       quotaBytes,
       quotaGrownBytes,
       heapQuotaBytes = Number.POSITIVE_INFINITY,
       heapQuotaGrownBytes,
     } = this.#options;
-    this.#bytesMax = grown(store.bytes, quotaBytes, quotaGrownBytes);
+    this.#bytesMax = raisedLimit(store.bytes, quotaBytes, quotaGrownBytes);
     // Raise the heap limit only for a store that is more than QUOTA_GROWTH times as large as the limit. Such a store must have been filled
     // under a higher limit.
     //
     // If a merely full store qualified too, every election would raise the limit further. Eventually a follower would lack the memory to
     // load a snapshot beside its old state.
     const isOversized = store.heapBytes > heapQuotaBytes * QUOTA_GROWTH;
-    this.#heapBytesMax = isOversized ? grown(store.heapBytes, heapQuotaBytes, heapQuotaGrownBytes) : heapQuotaBytes;
+    this.#heapBytesMax = isOversized
+      ? raisedLimit(store.heapBytes, heapQuotaBytes, heapQuotaGrownBytes)
+      : heapQuotaBytes;
   }
 }
 
-function grown(bytes: number, bound: number, boundMax: number = bound): number {
+function raisedLimit(bytes: number, bound: number, boundMax: number = bound): number {
   return bound < 0 ? bound : Math.max(bound, Math.min(boundMax, Math.ceil(bytes * QUOTA_GROWTH)));
 }
 

@@ -13,8 +13,8 @@ import { PACKED_LEASE_BYTES, PACKED_LEASE_HEAP_BYTES } from '@quorate/store/keys
 import { LIMITS_PREFIX } from '@quorate/store/keyspace/slots';
 import { countLatest } from '@quorate/store/read/read-view';
 
-const WINDOW_SHARE = 0.5;
-const ONE_KEY_SHARE = 0.55;
+const SLIDING_WINDOW_SHARE = 0.5;
+const SINGLE_KEY_LIMIT_SHARE = 0.55;
 const LIGHT_USER_SHARE = 0.65;
 /** A user counts as light, and gets the largest share, with at most this fraction of all rate-limit keys. */
 const LIGHT_USER_KEYS: number = 1 / 16;
@@ -23,8 +23,8 @@ const LIGHT_USER_KEYS: number = 1 / 16;
  * Approximate memory of a slot (one call counted by a sliding window), without its key. Its record, with the lease and a TTL as the value,
  * takes about 20 bytes.
  */
-const TAKEN_BYTES: number = KEY_OVERHEAD_BYTES + VERSION_OVERHEAD_BYTES + 20 + PACKED_LEASE_BYTES;
-const TAKEN_HEAP_BYTES: number = KEY_OVERHEAD_BYTES + PACKED_LEASE_HEAP_BYTES;
+const BYTES_PER_SLOT: number = KEY_OVERHEAD_BYTES + VERSION_OVERHEAD_BYTES + 20 + PACKED_LEASE_BYTES;
+const HEAP_BYTES_PER_SLOT: number = KEY_OVERHEAD_BYTES + PACKED_LEASE_HEAP_BYTES;
 
 interface Usage {
   readonly bytes: number;
@@ -32,16 +32,21 @@ interface Usage {
 }
 
 /** Whether the keys that these rate-limit checks add fit into their share. `free` is the unused part of the quota. */
-export function hasRoomForLimits(store: Store, puts: readonly PutOperation[], free: Usage, author?: Author): boolean {
+export function hasSpaceForRateLimits(
+  store: Store,
+  puts: readonly PutOperation[],
+  free: Usage,
+  author?: Author,
+): boolean {
   const beyond = puts.filter((put) => {
-    const share = hasOneKey(put) ? ONE_KEY_SHARE : WINDOW_SHARE;
-    return !isWithin(share, store, put, free) && addsKey(store, put);
+    const share = hasOneKey(put) ? SINGLE_KEY_LIMIT_SHARE : SLIDING_WINDOW_SHARE;
+    return !isWithinShare(share, store, put, free) && addsKey(store, put);
   });
   if (beyond.length === 0) return true;
-  return beyond.every((put) => isWithin(LIGHT_USER_SHARE, store, put, free)) && isLightUser(store, author);
+  return beyond.every((put) => isWithinShare(LIGHT_USER_SHARE, store, put, free)) && isLightUser(store, author);
 }
 
-function isWithin(share: number, store: Store, { key }: PutOperation, free: Usage): boolean {
+function isWithinShare(share: number, store: Store, { key }: PutOperation, free: Usage): boolean {
   const fits = (bytes: number, heapBytes: number): boolean =>
     bytes <= share * (bytes + free.bytes) && heapBytes <= share * (heapBytes + free.heapBytes);
   const usedBytes = store.bytes - store.historyBytes;
@@ -49,9 +54,9 @@ function isWithin(share: number, store: Store, { key }: PutOperation, free: Usag
   const { slots, keys } = store.keyspace;
   const count = slots.keyCount;
   // Estimate all rate-limit keys by the length of this key. The store's totals bound the error if this key is much longer than the others.
-  const bytes = Math.min(count * (TAKEN_BYTES + key.length), usedBytes);
+  const bytes = Math.min(count * (BYTES_PER_SLOT + key.length), usedBytes);
   const stringBytes = key.length > PACKED_BYTES_MAX ? Math.min(count * key.length, keys.stringBytes) : 0;
-  return count === 0 || fits(bytes, count * TAKEN_HEAP_BYTES + slots.reservedBytes + stringBytes);
+  return count === 0 || fits(bytes, count * HEAP_BYTES_PER_SLOT + slots.reservedBytes + stringBytes);
 }
 
 /** Whether the put checks a token bucket or a fixed window. */

@@ -8,7 +8,7 @@
 import type { Platform } from '@quorate/io';
 import type { Entry } from '@quorate/raft';
 import { Cost, costOf, type Key, type LeaseId, type PutUpdate, type Store } from '@quorate/store';
-import type { MarkerUse } from '@quorate/store/keyspace/marker-account';
+import type { MarkerUsage } from '@quorate/store/keyspace/marker-account';
 import { containsCommand } from '../common/log-entries.js';
 import { TTL_SECONDS_MAX } from './once-limits.js';
 
@@ -19,16 +19,16 @@ export interface PendingLog {
 }
 
 /** The memory of one user's unapplied `once` markers: the total, and each log entry's part in log order. */
-interface PendingMarkers extends MarkerUse {
-  readonly entries: (MarkerUse & { readonly index: number })[];
+interface PendingMarkers extends MarkerUsage {
+  readonly entries: (MarkerUsage & { readonly index: number })[];
 }
 
 export class Reservations {
   readonly #platform: Platform;
   readonly #store: () => Store;
   #term: number | undefined;
-  #older = new Cost();
-  #newer = new Cost();
+  #olderBatch = new Cost();
+  #newerBatch = new Cost();
   /** Index of the last entry in the older batch. */
   #olderIndex = 0;
   /** Log indexes of each user's lease grants, in ascending order. A grant is refused instead of waiting, so this count must be exact. */
@@ -49,15 +49,15 @@ export class Reservations {
   }
 
   get bytes(): number {
-    return this.#older.bytes + this.#newer.bytes;
+    return this.#olderBatch.bytes + this.#newerBatch.bytes;
   }
 
   get heapBytes(): number {
-    return this.#older.heapBytes + this.#newer.heapBytes;
+    return this.#olderBatch.heapBytes + this.#newerBatch.heapBytes;
   }
 
   get workBytes(): number {
-    return this.#older.workBytes + this.#newer.workBytes;
+    return this.#olderBatch.workBytes + this.#newerBatch.workBytes;
   }
 
   /** Returns the number of pending entries in which `user` asks for a lease. */
@@ -74,9 +74,9 @@ export class Reservations {
   }
 
   /** Returns the memory of the `once` markers that `user` may put in pending entries. */
-  markersOf(user: string, { applied, lastIndex }: PendingLog): MarkerUse {
+  markersOf(user: string, { applied, lastIndex }: PendingLog): MarkerUsage {
     const pending = this.#markers.get(user) ?? { entries: [], bytes: 0, heapBytes: 0 };
-    const drop = (entry: MarkerUse | undefined): void => {
+    const drop = (entry: MarkerUsage | undefined): void => {
       pending.bytes -= entry?.bytes ?? 0;
       pending.heapBytes -= entry?.heapBytes ?? 0;
     };
@@ -86,7 +86,7 @@ export class Reservations {
   }
 
   /** Releases the cost of applied entries. In a new term, reserves the cost of the entries that earlier leaders have left. */
-  follow(log: PendingLog, term: number): void {
+  syncWithLog(log: PendingLog, term: number): void {
     const isNew = term !== this.#term;
     if (!isNew && log.applied < this.#olderIndex) return;
     const isReleased = isNew || log.applied === log.lastIndex;
@@ -94,8 +94,8 @@ export class Reservations {
     if (isReleased && this.#markers.size > 0) this.#markers.clear();
     for (const [lease, index] of this.#longGrants)
       if (isReleased || index <= log.applied) this.#longGrants.delete(lease);
-    this.#older = isReleased ? new Cost() : this.#newer;
-    this.#newer = new Cost();
+    this.#olderBatch = isReleased ? new Cost() : this.#newerBatch;
+    this.#newerBatch = new Cost();
     this.#olderChecks = isReleased ? undefined : this.#newerChecks;
     this.#newerChecks = undefined;
     this.#olderIndex = log.lastIndex;
@@ -103,25 +103,25 @@ export class Reservations {
     if (!isNew) return;
     for (let index = log.applied + 1; index <= log.lastIndex; index++) {
       const { type, data } = log.entry(index);
-      if (type === 'normal' && containsCommand(data)) this.#add(this.#older, this.costOf(data), index);
+      if (type === 'normal' && containsCommand(data)) this.#add(this.#olderBatch, this.costOf(data), index);
     }
   }
 
   /** Returns the most that a command can cost if it is applied after the pending entries. */
   costOf(data: Uint8Array): Cost {
-    return costOf(this.#platform, data, this.presentBytes, this.#store().clusterVersion);
+    return costOf(this.#platform, data, this.valueBytesBound, this.#store().clusterVersion);
   }
 
   /** Reserves the cost of the command that the leader proposes next, at `index`. */
   reserve(cost: Cost, index: number): void {
-    this.#add(this.#newer, cost, index);
+    this.#add(this.#newerBatch, cost, index);
   }
 
   #add(batch: Cost, cost: Cost, index: number): void {
     batch.add(cost);
-    if (cost.slots !== undefined) {
+    if (cost.rateLimitPuts !== undefined) {
       this.#newerChecks ??= new Map();
-      for (const { key, update } of cost.slots) if (update !== undefined) this.#newerChecks.set(key, update);
+      for (const { key, update } of cost.rateLimitPuts) if (update !== undefined) this.#newerChecks.set(key, update);
     }
     if (cost.markers !== undefined) {
       const { author, bytes, heapBytes } = cost.markers;
@@ -139,19 +139,20 @@ export class Reservations {
     this.#grants.set(cost.leaseUser, indexes);
   }
 
-  readonly checkAt = (key: Key): PutUpdate | undefined => this.#newerChecks?.get(key) ?? this.#olderChecks?.get(key);
+  readonly pendingRateLimitUpdate = (key: Key): PutUpdate | undefined =>
+    this.#newerChecks?.get(key) ?? this.#olderChecks?.get(key);
 
   /** Whether a pending put may give the key a large or computed value. */
   mayGrow(key: Key): boolean {
-    return this.#older.growth?.has(key) === true || this.#newer.growth?.has(key) === true;
+    return this.#olderBatch.growth?.has(key) === true || this.#newerBatch.growth?.has(key) === true;
   }
 
   /**
    * Returns an upper bound on the length of a key's value. Any pending put of a small value may have replaced the value, and every other
    * pending put of the key may have lengthened it.
    */
-  readonly presentBytes = (key: Key): number => {
-    const [older, newer] = [this.#older, this.#newer];
+  readonly valueBytesBound = (key: Key): number => {
+    const [older, newer] = [this.#olderBatch, this.#newerBatch];
     const storedBytes = this.#store().get(key)?.value.length ?? 0;
     const grownBytes = (older.growth?.get(key) ?? 0) + (newer.growth?.get(key) ?? 0);
     return Math.max(storedBytes, older.sentValueBytes, newer.sentValueBytes) + grownBytes;

@@ -8,29 +8,29 @@ import { type Raft } from '@quorate/raft';
 import {
   type Author,
   authChangeIn,
-  bytesWithoutTicket,
+  bytesWithoutRequestId,
   type Command,
-  commandIn,
   encodeCommand,
   type PutOperation,
   type Response,
   type Store,
+  tryDecodeCommand,
 } from '@quorate/store';
 import { SINCE } from '@quorate/store/model/features';
 import type { Cost, MarkerPuts } from '@quorate/store/write/cost';
-import { limitReached } from '@quorate/store/write/limit-check';
+import { precheckRateLimits } from '@quorate/store/write/limit-check';
 import { withPeriodKeys } from '@quorate/store/write/limit-periods';
 import { commandTooLarge, type Failure, type Result, success } from '../common/failure.js';
 import { COMMAND_BYTES_MAX } from '../common/limits.js';
-import { versionOf } from '../common/log-entries.js';
+import { requiredVersionOf } from '../common/log-entries.js';
 import { type QuotaOptions } from '../common/options.js';
 import type { ClusterTime } from '../time/cluster-time.js';
 import { type ClusterVersion } from '../versions/cluster-version.js';
 import { AuthLimits } from './auth-limits.js';
 import { checkMerges } from './merge-limits.js';
-import { checkMarkerLeases, checkMarkerRoom } from './once-limits.js';
+import { checkMarkerLeases, checkMarkerMemory } from './once-limits.js';
 import { NO_SPACE, type Quota } from './quota.js';
-import { hasRoomForLimits } from './rate-limit-memory.js';
+import { hasSpaceForRateLimits } from './rate-limit-memory.js';
 import { Reservations } from './reservations.js';
 
 export interface WriteAdmissionDependencies {
@@ -63,7 +63,7 @@ export class WriteAdmission {
   /** Refuses a command that is too long, that some member may not support, or that exceeds a limit of users and roles. */
   refusalOf(data: Uint8Array): Failure | undefined {
     // The request id does not count towards the limit: its length varies, and the caller has not asked for it.
-    const bytes = data.length > COMMAND_BYTES_MAX ? bytesWithoutTicket(this.#deps.platform, data) : data.length;
+    const bytes = data.length > COMMAND_BYTES_MAX ? bytesWithoutRequestId(this.#deps.platform, data) : data.length;
     if (bytes > COMMAND_BYTES_MAX) return commandTooLarge(bytes, COMMAND_BYTES_MAX);
     const change = authChangeIn(this.#deps.platform, data);
     return (
@@ -82,10 +82,11 @@ export class WriteAdmission {
    */
   checkQuota(data: Uint8Array): Result<Response> | Uint8Array | 'wait' | undefined {
     const refusal = this.#checkQuota(data);
-    if (refusal === undefined || refusal instanceof Uint8Array || versionOf(data) < SINCE.sessions) return refusal;
+    if (refusal === undefined || refusal instanceof Uint8Array || requiredVersionOf(data) < SINCE.sessions)
+      return refusal;
     // Admit a retry of a write that is already applied: it adds no data, and its caller needs the original result.
-    const command = commandIn(this.#deps.platform, data);
-    return command !== undefined && this.#deps.store().numbered.isRepeated(command) ? undefined : refusal;
+    const command = tryDecodeCommand(this.#deps.platform, data);
+    return command !== undefined && this.#deps.store().deduplicator.isDuplicate(command) ? undefined : refusal;
   }
 
   #checkQuota(data: Uint8Array): Result<Response> | Uint8Array | 'wait' | undefined {
@@ -97,14 +98,17 @@ export class WriteAdmission {
       return this.#authLimits.reserve(store.auth, change, lastIndex + 1, applied) ? undefined : success(NO_SPACE);
     }
     const reservations = this.#reservations;
-    reservations.follow(raft.core.log, raft.term);
+    reservations.syncWithLog(raft.core.log, raft.term);
     const cost = reservations.costOf(data);
     const command =
       cost.command &&
-      withPeriodKeys({ store, nowMs: () => this.#deps.time.nowMs, pending: reservations.checkAt }, cost.command);
+      withPeriodKeys(
+        { store, nowMs: () => this.#deps.time.nowMs, pending: reservations.pendingRateLimitUpdate },
+        cost.command,
+      );
     if (command === undefined || command === cost.command) return this.#reserve(store, data, cost);
-    const moved = encodeCommand(this.#deps.platform, command);
-    return this.refusalOf(moved) ?? this.#reserve(store, moved, reservations.costOf(moved)) ?? moved;
+    const rewritten = encodeCommand(this.#deps.platform, command);
+    return this.refusalOf(rewritten) ?? this.#reserve(store, rewritten, reservations.costOf(rewritten)) ?? rewritten;
   }
 
   #reserve(store: Store, data: Uint8Array, cost: Cost): Result<Response> | 'wait' | undefined {
@@ -115,11 +119,11 @@ export class WriteAdmission {
       const refusal = this.#authLimits.checkLease(store, cost.leaseUser, pending);
       if (refusal !== undefined) return refusal;
     }
-    const reached = cost.command && this.#limitReached(store, cost.command);
+    const reached = cost.command && this.#rateLimitResponse(store, cost.command);
     if (reached !== undefined && this.#deps.isCurrent(data)) return reached;
     const refusal =
-      (cost.markers && this.#checkMarkers(store, cost.markers)) ??
-      (cost.slots && this.#checkSlots(store, cost.slots, cost.command?.author)) ??
+      (cost.markers && this.#checkOnceMarkers(store, cost.markers)) ??
+      (cost.rateLimitPuts && this.#checkRateLimitMemory(store, cost.rateLimitPuts, cost.command?.author)) ??
       (cost.merges && checkMerges(store, cost.merges, reservations));
     if (refusal !== undefined) return refusal;
     const verdict = this.#deps.quota.check(store, cost, reservations);
@@ -135,8 +139,8 @@ export class WriteAdmission {
    * read. The checks that are still in the log can only use up more of the limit. For the same reason, an earlier attempt of this check
    * that is among them will be refused too.
    */
-  #limitReached(store: Store, command: Command): Result<Response> | undefined {
-    const response = limitReached(store, command, this.#deps.time.nowMs);
+  #rateLimitResponse(store: Store, command: Command): Result<Response> | undefined {
+    const response = precheckRateLimits(store, command, this.#deps.time.nowMs);
     return response && success(response);
   }
 
@@ -144,19 +148,23 @@ export class WriteAdmission {
    * Refuses new rate-limit keys beyond their share of memory, without an alarm, so that other writes go on. Earlier cluster versions are
    * exempt: they charge each key so much that half the free space would be too little.
    */
-  #checkSlots(store: Store, puts: readonly PutOperation[], author: Author | undefined): Result<Response> | undefined {
+  #checkRateLimitMemory(
+    store: Store,
+    puts: readonly PutOperation[],
+    author: Author | undefined,
+  ): Result<Response> | undefined {
     if (store.clusterVersion < SINCE.lightKeyLeases) return undefined;
-    const room = this.#deps.quota.roomOf(store, this.#reservations);
-    return hasRoomForLimits(store, puts, room, author) ? undefined : success(NO_SPACE);
+    const freeSpace = this.#deps.quota.freeSpaceOf(store, this.#reservations);
+    return hasSpaceForRateLimits(store, puts, freeSpace, author) ? undefined : success(NO_SPACE);
   }
 
-  #checkMarkers(store: Store, markers: MarkerPuts): Result<Response> | undefined {
+  #checkOnceMarkers(store: Store, markers: MarkerPuts): Result<Response> | undefined {
     const { user } = markers.author;
     const { log } = this.#deps.raft.core;
     const pending = this.#reservations.markersOf(user, log);
     if (!store.auth.isEnabled) return undefined;
-    const room = this.#deps.quota.roomOf(store, this.#reservations);
+    const freeSpace = this.#deps.quota.freeSpaceOf(store, this.#reservations);
     const refusal = checkMarkerLeases(store, markers, (lease) => this.#reservations.hasLongGrant(lease, log));
-    return refusal ?? checkMarkerRoom(store, user, pending, room);
+    return refusal ?? checkMarkerMemory(store, user, pending, freeSpace);
   }
 }

@@ -4,14 +4,14 @@ import type { Identity, WalBatch } from '@quorate/wal';
 import { type Failure, failure } from '../common/failure.js';
 import type { PeerView } from '../members/peer-view.js';
 import type { StateMachine } from '../state/state-machine.js';
-import type { FoundingMember } from './bootstrap.js';
+import type { InitialMember } from './bootstrap.js';
 
 export type BootStep =
   /** Yields to the event loop. This step has no result. */
   | { readonly kind: 'breathe' }
   /** Starts a disk write by calling `begin`, and waits for it to succeed. This step has no result. */
   | { readonly kind: 'write'; readonly begin: (done: DiskDone) => void }
-  /** Sends a join request to a member of the cluster. The result is a JoinAnswer. */
+  /** Sends a join request to a member of the cluster. The result is a JoinStepResult. */
   | { readonly kind: 'join'; readonly request: JoiningMember }
   /**
    * Waits up to `forMs` for a connection from a cluster that has already added this member. The result describes the connecting peer
@@ -22,18 +22,18 @@ export type BootStep =
    * Waits for `pauseMs`, then asks each peer for its view of the cluster. The result is a PeerQueryResult object. During this step, this
    * member responds to the same query from its peers with the view in `own`.
    */
-  | ({ readonly kind: 'consult'; readonly pauseMs: number } & BootQuestion)
+  | ({ readonly kind: 'consult'; readonly pauseMs: number } & BootPeerQuery)
   /** Gives the caller a chance to prevent an empty cluster. A restore has its own guard (restoring.ts). This step has no result. */
   | { readonly kind: 'before-bootstrap'; readonly isAlone: boolean }
-  /** Checks whether the bucket holds a backup. With `isWhole`, rebuilds its latest state. The result is a BackupAnswer. */
+  /** Checks whether the bucket holds a backup. With `isWhole`, rebuilds its latest state. The result is a ReadBackupResult. */
   | { readonly kind: 'read-backup'; readonly isWhole: boolean };
 
 /** Milliseconds for which a new member listens for a cluster that knows it. Members redial within a second (transport/src/tcp/limits.ts). */
-export const CALLER_MS = 1_500;
+export const AWAIT_PEER_CONNECTION_MS = 1_500;
 
-export type BootAnswer = undefined | JoinAnswer | CallingPeer | Consulted | BackupAnswer;
+export type BootStepResult = undefined | JoinStepResult | ConnectingPeer | PeerQueryResult | ReadBackupResult;
 
-export type BackupAnswer =
+export type ReadBackupResult =
   /** `again` means retry: the bucket could not be read or is still being written. The caller has already paused. */
   { readonly kind: 'empty' | 'present' | 'again' } | ({ readonly kind: 'rebuilt' } & RecoveredBackup);
 
@@ -48,7 +48,7 @@ export interface RecoveredBackup {
 }
 
 /** A generator that yields the steps of all or part of the boot sequence. */
-export type Booting<T> = Generator<BootStep, T, BootAnswer>;
+export type BootSequence<T> = Generator<BootStep, T, BootStepResult>;
 
 /** The details that a new member sends in its join request. */
 export interface JoiningMember {
@@ -60,14 +60,14 @@ export interface JoiningMember {
   readonly formerId?: number;
 }
 
-export type JoinAnswer =
-  | ({ readonly kind: 'joined' } & Joined)
+export type JoinStepResult =
+  | ({ readonly kind: 'joined' } & JoinedCluster)
   /** No cluster exists yet, so this member creates one, alone or with the members in `list`. */
   | { readonly kind: 'found'; readonly list?: BootstrapList }
   /** The `join` callback returned nothing: either no cluster exists, or the cluster's response was lost. */
   | { readonly kind: 'nothing' };
 
-export interface Joined {
+export interface JoinedCluster {
   readonly clusterId: number;
   readonly memberId: number;
   readonly members: readonly PeerAddress[];
@@ -76,7 +76,7 @@ export interface Joined {
 export interface BootstrapList {
   readonly clusterId: number;
   /** The listed members. One of them has this member's name. */
-  readonly members: readonly FoundingMember[];
+  readonly members: readonly InitialMember[];
   /**
    * `new` if the listed members create the cluster together; `existing` if a running cluster has already added this member's
    * peer URLs.
@@ -85,12 +85,12 @@ export interface BootstrapList {
 }
 
 /** A peer that has connected to this member. The connection proves that the peer's cluster has already added this member. */
-export interface CallingPeer {
+export interface ConnectingPeer {
   readonly clusterId: number;
   readonly from: number;
 }
 
-export interface BootQuestion {
+export interface BootPeerQuery {
   readonly others: readonly PeerAddress[];
   /** The member id to look up; 0 if unknown. */
   readonly about: number;
@@ -99,7 +99,7 @@ export interface BootQuestion {
   readonly timeoutMs?: number;
 }
 
-export interface Consulted {
+export interface PeerQueryResult {
   /** The peers' responses, keyed by member id. */
   readonly views: ReadonlyMap<number, PeerView>;
   /** Ids of the peers whose address has a running server that rejects the query, for example because TLS fails. */
@@ -109,7 +109,7 @@ export interface Consulted {
 }
 
 /** The identity and initial state of a member that starts from an empty data directory. */
-export interface Membership {
+export interface InitialMembership {
   readonly identity: Identity;
   /** The initial log entries. */
   readonly batch: WalBatch | undefined;
@@ -121,7 +121,7 @@ export interface Membership {
   readonly restored?: RecoveredBackup;
 }
 
-export function written(begin: (done: DiskDone) => void): BootStep {
+export function writeStep(begin: (done: DiskDone) => void): BootStep {
   return { kind: 'write', begin };
 }
 

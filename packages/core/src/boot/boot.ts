@@ -19,31 +19,31 @@ import {
   type WalOptions,
   writeIdentity,
 } from '@quorate/wal';
-import { outgrown } from '../common/log-entries.js';
+import { unsupportedVersionFailure } from '../common/log-entries.js';
 import { memberIdText } from '../common/member-id.js';
-import { viewOfNewcomer } from '../members/peer-view.js';
+import { emptyPeerView } from '../members/peer-view.js';
 import type { StateMachine } from '../state/state-machine.js';
 import {
-  type Booting,
+  AWAIT_PEER_CONNECTION_MS,
+  type BootSequence,
   type BootstrapList,
-  CALLER_MS,
-  type CallingPeer,
-  type JoinAnswer,
+  type ConnectingPeer,
+  type InitialMembership,
   type JoiningMember,
-  type Membership,
+  type JoinStepResult,
   StartRefused,
-  written,
+  writeStep,
 } from './boot-steps.js';
 import { bootstrapBatch, initialiseDirectory } from './bootstrap.js';
-import { type BootstrapTimes, type Founding, meetListed } from './listed-start.js';
+import { type BootstrapContext, type BootstrapTimes, startFromMemberList } from './listed-start.js';
 import { mayBootstrap } from './may-bootstrap.js';
-import { type RecoveredState, type RecoverySeams, recover } from './recovery.js';
+import { type RecoveredState, type RecoveryIo, recover } from './recovery.js';
 import { writeRestoredDirectory } from './restored-directory.js';
-import { Restoring } from './restoring.js';
+import { AutoRestore } from './restoring.js';
 import { planSoleMember } from './sole-member.js';
 
 /** How a member with an empty data directory finds or creates its cluster. */
-export type Beginning =
+export type BootstrapMode =
   | { readonly kind: 'found' }
   | { readonly kind: 'ask' }
   | { readonly kind: 'listed'; readonly list: () => BootstrapList };
@@ -51,7 +51,7 @@ export type Beginning =
 export interface BootOptions
   extends Omit<JoiningMember, 'instance' | 'formerId'>,
     Pick<WalOptions, 'onSync' | 'onWrite' | 'segmentBytes'> {
-  readonly beginning: Beginning;
+  readonly bootstrapMode: BootstrapMode;
   /** See OpenOptions. */
   readonly forceNewCluster: boolean;
   /** Wall-clock time of this start, which `forceNewCluster` records. Simulations omit it. */
@@ -64,12 +64,12 @@ export interface BootOptions
   readonly versions?: VersionRange | undefined;
 }
 
-export interface BootSeams extends RecoverySeams {
+export interface BootIo extends RecoveryIo {
   readonly clock: Clock;
   readonly random: Random;
 }
 
-export interface Booted {
+export interface BootResult {
   readonly identity: Identity;
   /** Members to connect to until the log contains the configuration. */
   readonly peers: readonly PeerAddress[];
@@ -91,37 +91,41 @@ export const MEMBER_DATA: readonly string[] = [WAL_DIRECTORY, SNAPSHOT_DIRECTORY
 /**
  * Runs the boot sequence. Throws StartRefused if the member must not start, or WalError if the data directory has lost acknowledged data.
  */
-export function* boot(options: BootOptions, seams: BootSeams): Booting<Booted> {
+export function* boot(options: BootOptions, io: BootIo): BootSequence<BootResult> {
   const { segmentBytes, onSync, onWrite } = options;
-  const present = yield* claimDirectory(options.name, seams);
+  const present = yield* readOrCreateIdentity(options.name, io);
   const isFresh = present.memberId === 0;
-  const membership = isFresh ? yield* findMembership(options, seams, present) : undefined;
-  if (membership !== undefined) yield* initialise(seams, membership, segmentBytes);
+  const membership = isFresh ? yield* findMembership(options, io, present) : undefined;
+  if (membership !== undefined) yield* initialise(io, membership, segmentBytes);
   const { identity, peers, isListed } = membership ?? { identity: present, peers: [], isListed: false };
   const { clusterId, memberId } = identity;
-  const log: WalOptions = { clusterId, memberId, segmentBytes, mustExist: true, clock: seams.clock };
+  const log: WalOptions = { clusterId, memberId, segmentBytes, mustExist: true, clock: io.clock };
   const logOptions = { ...log, onSync, onWrite };
-  yield* forceOnce(seams, logOptions, options, isFresh);
-  const recovered = yield* recoverInSlices(seams, logOptions, membership?.restored?.state);
-  const refusal = outgrown(recovered.state.store.clusterVersion, options.versions ?? VERSIONS);
+  yield* forceNewClusterOnce(io, logOptions, options, isFresh);
+  const recovered = yield* recoverInSlices(io, logOptions, membership?.restored?.state);
+  const refusal = unsupportedVersionFailure(recovered.state.store.clusterVersion, options.versions ?? VERSIONS);
   if (refusal !== undefined) throw new StartRefused(refusal);
   // Send no messages until the recovered log is known to be durable.
-  yield written((done) => recovered.wal.whenStarted(done));
+  yield writeStep((done) => recovered.wal.whenStarted(done));
   return { identity, peers, isListed, recovered };
 }
 
 /** Writes the initial files of a new member's data directory. The identity file is written last, and makes the others valid. */
-function* initialise(seams: BootSeams, { identity, batch, restored }: Membership, segmentBytes: number): Booting<void> {
-  const { disk, trace } = seams;
+function* initialise(
+  io: BootIo,
+  { identity, batch, restored }: InitialMembership,
+  segmentBytes: number,
+): BootSequence<void> {
+  const { disk, trace } = io;
   // An interrupted restore may have left a snapshot, even a complete one.
   const leftovers = disk.list(SNAPSHOT_DIRECTORY);
-  for (const file of leftovers) yield written((done) => disk.remove(`${SNAPSHOT_DIRECTORY}/${file}`, done));
-  if (leftovers.length > 0) yield written((done) => disk.syncDirectory(SNAPSHOT_DIRECTORY, done));
+  for (const file of leftovers) yield writeStep((done) => disk.remove(`${SNAPSHOT_DIRECTORY}/${file}`, done));
+  if (leftovers.length > 0) yield writeStep((done) => disk.syncDirectory(SNAPSHOT_DIRECTORY, done));
   if (restored === undefined) {
-    yield written((done) => initialiseDirectory(seams, identity, segmentBytes, batch, done));
+    yield writeStep((done) => initialiseDirectory(io, identity, segmentBytes, batch, done));
     return;
   }
-  yield written((done) => writeRestoredDirectory(seams, identity, restored.state, segmentBytes, done));
+  yield writeStep((done) => writeRestoredDirectory(io, identity, restored.state, segmentBytes, done));
   trace.event('restored', restored.report);
 }
 
@@ -133,7 +137,7 @@ const RENAME_ADVICE =
 const DEFAULT_NAME = 'default';
 const EMBEDDED_ADVICE = 'To serve an embedded store, see docs/operating/growing.md';
 
-const ETCD_DATA =
+const ETCD_DATA_MESSAGE =
   "the data directory holds etcd's data (member/snap/db or member/wal), on which Quorate cannot start, and an empty store would hide it. " +
   'Restore it into another directory with `quorate snapshot restore`, or copy it from the running etcd with `quorate migrate` (docs/operating/moving-from-etcd.md)';
 
@@ -151,9 +155,9 @@ function holdsEtcdData(disk: Disk): boolean {
 /**
  * Returns the data directory's identity. If the data directory is empty, creates an identity from the member's name and a new instance id.
  */
-function* claimDirectory(name: string, { disk, platform, random }: BootSeams): Booting<Identity> {
+function* readOrCreateIdentity(name: string, { disk, platform, random }: BootIo): BootSequence<Identity> {
   const present = readIdentity(disk, platform);
-  if ((present?.memberId ?? 0) === 0 && holdsEtcdData(disk)) throw new StartRefused(ETCD_DATA);
+  if ((present?.memberId ?? 0) === 0 && holdsEtcdData(disk)) throw new StartRefused(ETCD_DATA_MESSAGE);
   if (present === undefined) {
     if (disk.list(WAL_DIRECTORY).length > 0) {
       throw new StartRefused(`the data directory has a log but no identity: its member is unknown; ${RESTORE_ADVICE}`);
@@ -166,63 +170,61 @@ function* claimDirectory(name: string, { disk, platform, random }: BootSeams): B
     if (/\p{Cc}/u.test(name)) {
       throw new StartRefused(`a new member's name must not contain control characters: ${JSON.stringify(name)}`);
     }
-    const identity: Identity = { clusterId: 0, memberId: 0, name, instance: drawInstance(random) };
-    yield written((done) => writeIdentity(disk, platform, identity, done));
+    const identity: Identity = { clusterId: 0, memberId: 0, name, instance: randomInstanceId(random) };
+    yield writeStep((done) => writeIdentity(disk, platform, identity, done));
     return identity;
   }
   if (present.name !== name) {
     const advice = present.name === DEFAULT_NAME ? `${RENAME_ADVICE}. ${EMBEDDED_ADVICE}` : RENAME_ADVICE;
-    const [owner, given] = [present.name, name].map((one) => JSON.stringify(one));
-    throw new StartRefused(
-      `the data directory belongs to member ${owner}, it cannot be started as ${given}: ${advice}`,
-    );
+    const [deps, given] = [present.name, name].map((one) => JSON.stringify(one));
+    throw new StartRefused(`the data directory belongs to member ${deps}, it cannot be started as ${given}: ${advice}`);
   }
   return present;
 }
 
 /** Joins or creates a cluster for a member whose data directory is empty. */
-function* findMembership(options: BootOptions, seams: BootSeams, identity: Identity): Booting<Membership> {
-  const restoring = options.restores === true ? new Restoring(seams) : undefined;
+function* findMembership(options: BootOptions, io: BootIo, identity: Identity): BootSequence<InitialMembership> {
+  const autoRestore = options.restores === true ? new AutoRestore(io) : undefined;
   for (;;) {
-    const membership = yield* findOnce(options, seams, identity, restoring);
+    const membership = yield* tryJoinOrBootstrap(options, io, identity, autoRestore);
     if (membership !== undefined) return membership;
   }
 }
 
 /** Makes one attempt to join or create a cluster. Returns undefined if the other members' responses may be outdated. */
-function* findOnce(
+function* tryJoinOrBootstrap(
   options: BootOptions,
-  seams: BootSeams,
+  io: BootIo,
   identity: Identity,
-  restoring: Restoring | undefined,
-): Booting<Membership | undefined> {
-  const { beginning, name, peerAddress, clientAddress, times } = options;
-  const former = readIdentity(seams.disk, seams.platform, FORMER_IDENTITY_FILE);
-  const founding = { times, hasBelonged: former !== undefined, restoring };
-  if (beginning.kind === 'listed') return yield* meetListed(seams, identity, beginning.list(), founding);
-  if (beginning.kind === 'found') return yield* found(options, seams, identity, founding);
+  autoRestore: AutoRestore | undefined,
+): BootSequence<InitialMembership | undefined> {
+  const { bootstrapMode: beginning, name, peerAddress, clientAddress, times } = options;
+  const former = readIdentity(io.disk, io.platform, FORMER_IDENTITY_FILE);
+  const context = { times, wasMember: former !== undefined, autoRestore };
+  if (beginning.kind === 'listed') return yield* startFromMemberList(io, identity, beginning.list(), context);
+  if (beginning.kind === 'found') return yield* bootstrapAlone(options, io, identity, context);
   const { instance } = identity;
   const request = { name, peerAddress, clientAddress, instance, ...(former && { formerId: former.memberId }) };
-  const answer = (yield { kind: 'join', request }) as JoinAnswer;
-  if (answer.kind === 'joined') {
-    const { clusterId, memberId, members } = answer;
+  const response = (yield { kind: 'join', request }) as JoinStepResult;
+  if (response.kind === 'joined') {
+    const { clusterId, memberId, members } = response;
     const peers = members.filter(({ id }) => id !== memberId);
     return { identity: { ...identity, clusterId, memberId }, batch: undefined, peers, isListed: false };
   }
-  if (answer.kind === 'found' && answer.list !== undefined) {
-    return yield* meetListed(seams, identity, answer.list, { ...founding, isFromJoin: true });
+  if (response.kind === 'found' && response.list !== undefined) {
+    return yield* startFromMemberList(io, identity, response.list, { ...context, isFromJoin: true });
   }
   // Check whether an existing cluster has already added this member. That is only possible if the member has a peer address.
-  if (answer.kind === 'nothing' && peerAddress !== '') yield* refuseIfKnown();
-  return yield* found(options, seams, identity, founding);
+  if (response.kind === 'nothing' && peerAddress !== '') yield* refuseIfKnown();
+  return yield* bootstrapAlone(options, io, identity, context);
 }
 
 /**
  * Throws StartRefused if an existing cluster has just added this member. Without this check, the member would create a second cluster (a
  * split brain).
  */
-function* refuseIfKnown(): Booting<void> {
-  const caller = (yield { kind: 'await-caller', forMs: CALLER_MS }) as CallingPeer | undefined;
+function* refuseIfKnown(): BootSequence<void> {
+  const caller = (yield { kind: 'await-caller', forMs: AWAIT_PEER_CONNECTION_MS }) as ConnectingPeer | undefined;
   if (caller === undefined) return;
   throw new StartRefused(
     `join returned nothing, but member ${memberIdText(caller.from)} of cluster ${memberIdText(caller.clusterId)} knows this member already: ` +
@@ -231,31 +233,31 @@ function* refuseIfKnown(): Booting<void> {
 }
 
 /** Creates or restores a single-member cluster. */
-function* found(
+function* bootstrapAlone(
   { name, peerAddress, clientAddress }: BootOptions,
-  { random }: BootSeams,
+  { random }: BootIo,
   identity: Identity,
-  { hasBelonged, restoring }: Founding,
-): Booting<Membership | undefined> {
+  { wasMember, autoRestore }: BootstrapContext,
+): BootSequence<InitialMembership | undefined> {
   // No peers are probed here: either the `join` callback has already queried them, or there are none.
-  const verdict = mayBootstrap({ kind: 'alone', findings: [], isLastCall: true }, hasBelonged);
+  const verdict = mayBootstrap({ kind: 'alone', findings: [], isLastCall: true }, wasMember);
   if (verdict.kind !== 'go') throw new StartRefused(verdict.reason);
   const ids = random.stream('founding');
   const draw = (): number => 1 + ids.integer(Number.MAX_SAFE_INTEGER - 1);
-  const founder = { ...identity, clusterId: draw(), memberId: draw() };
-  const { memberId: id, instance } = founder;
+  const initialMember = { ...identity, clusterId: draw(), memberId: draw() };
+  const { memberId: id, instance } = initialMember;
   const self = { name, peerAddress, clientAddress };
-  if (restoring !== undefined) {
-    const hasBackup = yield* restoring.hasBackup();
+  if (autoRestore !== undefined) {
+    const hasBackup = yield* autoRestore.hasBackup();
     if (hasBackup === undefined) return undefined;
     const record = { id, ...self, instance, promoteWhenCaughtUp: false };
-    if (hasBackup) return yield* restoring.restore(founder, [record], viewOfNewcomer(0, id));
+    if (hasBackup) return yield* autoRestore.restore(initialMember, [record], emptyPeerView(0, id));
   }
   yield { kind: 'before-bootstrap', isAlone: true };
-  return { identity: founder, batch: bootstrapBatch(id, self, instance), peers: [], isListed: false };
+  return { identity: initialMember, batch: bootstrapBatch(id, self, instance), peers: [], isListed: false };
 }
 
-function drawInstance(random: Random): string {
+function randomInstanceId(random: Random): string {
   const stream = random.stream('instance');
   const parts = Array.from({ length: INSTANCE_PARTS }, () => stream.integer(16 ** INSTANCE_DIGITS));
   return parts.map((part) => part.toString(16).padStart(INSTANCE_DIGITS, '0')).join('');
@@ -265,15 +267,15 @@ function drawInstance(random: Random): string {
 const PROGRESS_MS = 3_000;
 
 /** Reads the data directory in slices, so that the process can do other work. */
-function* recoverInSlices(seams: BootSeams, options: WalOptions, restored?: StateMachine): Booting<RecoveredState> {
+function* recoverInSlices(io: BootIo, options: WalOptions, restored?: StateMachine): BootSequence<RecoveredState> {
   const progress = { snapshotPercent: 0, appliedIndex: 0 };
-  const recovery = recover(seams, options, restored, progress);
-  let reportedMs = seams.clock.nowMs();
+  const recovery = recover(io, options, restored, progress);
+  let reportedMs = io.clock.nowMs();
   for (let step = recovery.next(); ; step = recovery.next()) {
     if (step.done === true) return step.value;
-    if (seams.clock.nowMs() - reportedMs >= PROGRESS_MS) {
-      reportedMs = seams.clock.nowMs();
-      seams.trace.event('recovering', { ...progress });
+    if (io.clock.nowMs() - reportedMs >= PROGRESS_MS) {
+      reportedMs = io.clock.nowMs();
+      io.trace.event('recovering', { ...progress });
     }
     yield { kind: 'breathe' };
   }
@@ -283,8 +285,8 @@ function* recoverInSlices(seams: BootSeams, options: WalOptions, restored?: Stat
  * Applies `forceNewCluster` only at the first of several starts in a row that have it. A flag that stays in a systemd unit after a recovery
  * would otherwise split the new cluster at the next restart.
  */
-function* forceOnce(seams: BootSeams, log: WalOptions, options: BootOptions, isFresh: boolean): Booting<void> {
-  const { disk, trace } = seams;
+function* forceNewClusterOnce(io: BootIo, log: WalOptions, options: BootOptions, isFresh: boolean): BootSequence<void> {
+  const { disk, trace } = io;
   const { forceNewCluster: isForced, dateMs = 0 } = options;
   const wasForced = disk.list('').includes(FORCED_FILE);
   if (isForced && wasForced) {
@@ -292,22 +294,22 @@ function* forceOnce(seams: BootSeams, log: WalOptions, options: BootOptions, isF
     trace.event('force-ignored', { advice });
   }
   if (isForced === wasForced) return;
-  if (isForced && !isFresh) yield* becomeOnlyMember(seams, log, Math.floor(dateMs));
-  yield written((done) => (isForced ? disk.create(FORCED_FILE, 0, done) : disk.remove(FORCED_FILE, done)));
-  yield written((done) => disk.syncDirectory('', done));
+  if (isForced && !isFresh) yield* becomeOnlyMember(io, log, Math.floor(dateMs));
+  yield writeStep((done) => (isForced ? disk.create(FORCED_FILE, 0, done) : disk.remove(FORCED_FILE, done)));
+  yield writeStep((done) => disk.syncDirectory('', done));
 }
 
 /** Durably appends the entries that make this member the only one in its cluster. Idempotent, so it can be repeated after a crash. */
-function* becomeOnlyMember(seams: BootSeams, options: WalOptions, timeMs: number): Booting<void> {
-  const { initial, wal, state } = yield* recoverInSlices(seams, options);
-  yield written((done) => wal.whenStarted(done));
+function* becomeOnlyMember(io: BootIo, options: WalOptions, timeMs: number): BootSequence<void> {
+  const { initial, wal, state } = yield* recoverInSlices(io, options);
+  yield writeStep((done) => wal.whenStarted(done));
   const { clusterVersion, revision } = state.store;
   const plan = planSoleMember(initial, options.memberId, { clusterVersion, revision, timeMs });
   if (plan.kind === 'change') {
-    yield written((done) => wal.append(plan.batch, done));
-    seams.trace.event('forced-new-cluster', { memberId: options.memberId, index: plan.batch.hardState?.commit });
+    yield writeStep((done) => wal.append(plan.batch, done));
+    io.trace.event('forced-new-cluster', { memberId: options.memberId, index: plan.batch.hardState?.commit });
   }
-  yield written((done) => wal.close(done));
+  yield writeStep((done) => wal.close(done));
   if (plan.kind === 'stranger') {
     throw new StartRefused('the log in the data directory has no cluster with this member: there is nothing to force');
   }

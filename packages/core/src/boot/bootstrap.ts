@@ -19,21 +19,21 @@ import { type Identity, recoverWal, WAL_DIRECTORY, type Wal, type WalBatch, writ
 import { encodeMembers, type RecordedMember } from '../members/directory.js';
 import { dialAddress } from '../members/peer-urls.js';
 
-export interface DirectorySeams {
+export interface DirectoryIo {
   readonly disk: Disk;
   readonly platform: Platform;
 }
 
 /** The details that a cluster's creator records about itself in the member list. */
-export interface Founder {
+export interface InitialMemberDetails {
   readonly name: string;
   readonly peerAddress: string;
   readonly clientAddress: string;
 }
 
 /** Builds the first log entry of a single-member cluster: a committed configuration that contains only that member. */
-export function bootstrapBatch(memberId: MemberId, founder: Founder, instance: string): WalBatch {
-  const member = { id: memberId, ...founder, instance, promoteWhenCaughtUp: false };
+export function bootstrapBatch(memberId: MemberId, initialMember: InitialMemberDetails, instance: string): WalBatch {
+  const member = { id: memberId, ...initialMember, instance, promoteWhenCaughtUp: false };
   const data = encodeConfigChange({
     changes: [{ type: 'add-voter', member: memberId }],
     transition: 'auto',
@@ -48,7 +48,7 @@ export function bootstrapBatch(memberId: MemberId, founder: Founder, instance: s
 }
 
 /** One of the bootstrap members of a static cluster. */
-export interface FoundingMember {
+export interface InitialMember {
   readonly id: MemberId;
   readonly name: string;
   /** Peer URLs in sorted order. */
@@ -56,7 +56,7 @@ export interface FoundingMember {
 }
 
 /** Builds a bootstrap member's initial record in the member list. The member publishes its own details later. */
-export function recordOf({ id, name, peerUrls }: FoundingMember): RecordedMember {
+export function initialMemberRecord({ id, name, peerUrls }: InitialMember): RecordedMember {
   const peerAddress = dialAddress(peerUrls[0] ?? '') ?? '';
   return {
     id,
@@ -74,14 +74,14 @@ export function recordOf({ id, name, peerUrls }: FoundingMember): RecordedMember
  * Builds the first log entries of a static cluster: one committed configuration entry per member, in term 1, ordered by member id. The
  * bytes must never change between releases, because a member that bootstraps much later, on a newer release, must write the same entries.
  */
-export function commonBootstrapBatch(members: readonly FoundingMember[]): WalBatch {
+export function staticBootstrapBatch(members: readonly InitialMember[]): WalBatch {
   const entries = members
     .toSorted((a, b) => a.id - b.id)
     .map((member, position) => {
       const change: ConfigChange = {
         changes: [{ type: 'add-voter', member: member.id }],
         transition: 'auto',
-        context: encodeMembers([recordOf(member)]),
+        context: encodeMembers([initialMemberRecord(member)]),
       };
       return { index: position + 1, term: 1, type: 'config' as const, data: encodeConfigChange(change) };
     });
@@ -93,18 +93,18 @@ export function commonBootstrapBatch(members: readonly FoundingMember[]): WalBat
  * is deleted first, which is safe because none of its entries were acknowledged.
  */
 export function initialiseDirectory(
-  seams: DirectorySeams,
+  io: DirectoryIo,
   identity: Identity,
   segmentBytes: number,
   batch: WalBatch | undefined,
   done: DiskDone,
 ): void {
-  const { disk, platform } = seams;
+  const { disk, platform } = io;
   const leftovers = disk.list(WAL_DIRECTORY).map((file) => `${WAL_DIRECTORY}/${file}`);
-  const belong = unlessFailed(done, () => writeIdentity(disk, platform, identity, done));
+  const saveIdentity = unlessFailed(done, () => writeIdentity(disk, platform, identity, done));
   const makeLog = unlessFailed(done, () => {
-    const wal = emptyLog(seams, identity, segmentBytes);
-    const close = unlessFailed(done, () => wal.close(belong));
+    const wal = emptyLog(io, identity, segmentBytes);
+    const close = unlessFailed(done, () => wal.close(saveIdentity));
     const fill = batch === undefined ? close : unlessFailed(done, () => wal.append(batch, close));
     wal.whenStarted(fill);
   });
@@ -116,9 +116,9 @@ export function initialiseDirectory(
   removeNext(undefined);
 }
 
-function emptyLog(seams: DirectorySeams, { clusterId, memberId }: Identity, segmentBytes: number): Wal {
+function emptyLog(io: DirectoryIo, { clusterId, memberId }: Identity, segmentBytes: number): Wal {
   const options = { clusterId, memberId, segmentBytes };
-  const recovery = recoverWal(seams.disk, seams.platform, options, { index: 0, term: 0 });
+  const recovery = recoverWal(io.disk, io.platform, options, { index: 0, term: 0 });
   let step = recovery.next();
   while (step.done !== true) step = recovery.next();
   return step.value.wal;

@@ -16,10 +16,10 @@
  *     listed     --initial-cluster       a majority of the list (static-bootstrap.ts)
  */
 import type { PeerView } from '../members/peer-view.js';
-import { type BootstrapVerdict, type FoundingPlan, judgeBootstrap } from './static-bootstrap.js';
+import { type BootstrapVerdict, decideBootstrap, type StaticBootstrapPlan } from './static-bootstrap.js';
 
 /** A member that bootstraps a cluster together with others. */
-export interface Cofounder {
+export interface BootstrapPeer {
   readonly name: string;
   readonly peerAddress: string;
   /** Random id of the member's data directory. */
@@ -27,16 +27,16 @@ export interface Cofounder {
 }
 
 /** The result of probing one join address. */
-export type Finding =
+export type ProbeResult =
   /** The address is this member's own. */
   | { readonly kind: 'self' }
   /** The member at the address has never belonged to a cluster. */
-  | { readonly kind: 'empty'; readonly founder?: Cofounder | undefined; readonly isCandidate?: boolean }
+  | { readonly kind: 'empty'; readonly founder?: BootstrapPeer | undefined; readonly isCandidate?: boolean }
   /**
    * The member belongs or belonged to a cluster, or might belong to one: it is still reading its data, or it rejects the query. A bootstrap
    * member without a leader reports the cluster's initial members in `founders`.
    */
-  | { readonly kind: 'member'; readonly founders?: readonly Cofounder[] | undefined }
+  | { readonly kind: 'member'; readonly founders?: readonly BootstrapPeer[] | undefined }
   /** The address refused the connection. */
   | { readonly kind: 'absent' }
   /** No member responded: the address timed out or does not resolve, or a proxy has no upstream server. */
@@ -45,12 +45,12 @@ export type Finding =
 /** The configured way to bootstrap, with the peers' responses. `findings` has one probe result for each join address, in order. */
 export type BootstrapPlan =
   | { readonly kind: 'join-only' }
-  | { readonly kind: 'alone'; readonly findings: readonly Finding[]; readonly isLastCall: boolean }
+  | { readonly kind: 'alone'; readonly findings: readonly ProbeResult[]; readonly isLastCall: boolean }
   | {
       readonly kind: 'together';
       readonly size: number;
-      readonly self: Cofounder;
-      readonly findings: readonly Finding[];
+      readonly self: BootstrapPeer;
+      readonly findings: readonly ProbeResult[];
     }
   | ({
       readonly kind: 'listed';
@@ -58,13 +58,13 @@ export type BootstrapPlan =
       readonly isLastCall: boolean;
       /** True if a listed member has rejected the query, and has not responded since. */
       readonly isRefused?: boolean;
-    } & FoundingPlan);
+    } & StaticBootstrapPlan);
 
-export interface Bootstrap {
+export interface BootstrapApproval {
   /** All bootstrap members, for the plan `together`. */
-  readonly founders?: readonly Cofounder[];
+  readonly founders?: readonly BootstrapPeer[];
   /** True if the members that could not be reached might form a cluster already. */
-  readonly isDoubtful?: boolean;
+  readonly mayClusterExist?: boolean;
 }
 
 const FORMER_MEMBER =
@@ -78,41 +78,45 @@ const WAITING_FOR_REFUSING =
   'a server at a listed peer address refuses queries, and may belong to a cluster: correct the certificates or the address, or stop ' +
   'that server and restart this member';
 
-/** `hasBelonged` is true if the data directory records an earlier membership. After `refuse` the member may still join a cluster. */
-export function mayBootstrap(plan: BootstrapPlan, hasBelonged: boolean): BootstrapVerdict<Bootstrap> {
-  if (hasBelonged) return { kind: 'refuse', reason: FORMER_MEMBER };
+/** `wasMember` is true if the data directory records an earlier membership. After `refuse` the member may still join a cluster. */
+export function mayBootstrap(plan: BootstrapPlan, wasMember: boolean): BootstrapVerdict<BootstrapApproval> {
+  if (wasMember) return { kind: 'refuse', reason: FORMER_MEMBER };
   if (plan.kind === 'join-only') return { kind: 'refuse', reason: WAITING_TO_JOIN };
   const [candidate] = plan.kind === 'listed' ? [] : candidatesIn(plan.findings);
   if (candidate !== undefined) return wait(`${WAITING_TO_JOIN}, which ${candidate.name} may bootstrap`);
-  if (plan.kind === 'alone') return alone(plan.findings, plan.isLastCall);
-  if (plan.kind === 'together') return together(plan.size, plan.self, plan.findings);
-  const verdict = judgeBootstrap(plan, plan.views, plan.isLastCall);
+  if (plan.kind === 'alone') return decideAlone(plan.findings, plan.isLastCall);
+  if (plan.kind === 'together') return decideTogether(plan.size, plan.self, plan.findings);
+  const verdict = decideBootstrap(plan, plan.views, plan.isLastCall);
   if (verdict.kind !== 'go') return verdict;
   return plan.isRefused === true ? wait(WAITING_FOR_REFUSING) : { kind: 'go', value: {} };
 }
 
 /** Whether this member must let another candidate bootstrap. The lowest name wins, and the instance id breaks a tie. */
-export function mustWithdraw(self: Cofounder, findings: readonly Finding[]): boolean {
+export function mustWithdraw(self: BootstrapPeer, findings: readonly ProbeResult[]): boolean {
   return candidatesIn(findings).some(({ name, instance }) =>
     name === self.name ? instance < self.instance : name < self.name,
   );
 }
 
-function candidatesIn(findings: readonly Finding[]): readonly Cofounder[] {
+function candidatesIn(findings: readonly ProbeResult[]): readonly BootstrapPeer[] {
   return findings.flatMap((found) =>
     found.kind === 'empty' && found.isCandidate === true ? (found.founder ?? []) : [],
   );
 }
 
-function alone(findings: readonly Finding[], isLastCall: boolean): BootstrapVerdict<Bootstrap> {
+function decideAlone(findings: readonly ProbeResult[], isLastCall: boolean): BootstrapVerdict<BootstrapApproval> {
   const others = findings.filter(({ kind }) => kind !== 'self');
   if (others.some(({ kind }) => kind === 'member' || kind === 'silent')) return wait(WAITING_TO_JOIN);
   const empty = 1 + others.filter(({ kind }) => kind === 'empty').length;
   if (2 * empty > 1 + others.length) return { kind: 'go', value: {} };
-  return isLastCall ? { kind: 'go', value: { isDoubtful: true } } : wait(WAITING_FOR_OTHERS);
+  return isLastCall ? { kind: 'go', value: { mayClusterExist: true } } : wait(WAITING_FOR_OTHERS);
 }
 
-function together(size: number, self: Cofounder, findings: readonly Finding[]): BootstrapVerdict<Bootstrap> {
+function decideTogether(
+  size: number,
+  self: BootstrapPeer,
+  findings: readonly ProbeResult[],
+): BootstrapVerdict<BootstrapApproval> {
   const members = findings.filter((finding) => finding.kind === 'member');
   // A bootstrap list with this data directory's instance id proves that this member was interrupted before it wrote a log, so it has never
   // voted.
@@ -125,16 +129,16 @@ function together(size: number, self: Cofounder, findings: readonly Finding[]): 
   );
   // A member may leave its own address out of a list that has only the other bootstrap members.
   const founders = listed.length < size && !listed.includes(self) ? [self, ...listed] : listed.slice(0, size);
-  const known = founders.filter((founder) => founder !== undefined);
-  const clash = clashAmong(known);
+  const known = founders.filter((initialMember) => initialMember !== undefined);
+  const clash = findDuplicateSetting(known);
   if (clash !== undefined) return wait(clash);
   return known.length === size && known.includes(self) ? { kind: 'go', value: { founders: known } } : waiting;
 }
 
 /** Describes a duplicate instance id, name or peer address, which usually comes from settings copied between machines. */
-function clashAmong(founders: readonly Cofounder[]): string | undefined {
+function findDuplicateSetting(founders: readonly BootstrapPeer[]): string | undefined {
   for (const [position, one] of founders.entries()) {
-    const shares = (field: keyof Cofounder): boolean =>
+    const shares = (field: keyof BootstrapPeer): boolean =>
       founders.slice(0, position).some((other) => other[field] === one[field]);
     if (shares('instance')) return `two join addresses lead to ${one.name}: list each member once in --join`;
     if (shares('name'))
@@ -149,11 +153,11 @@ function clashAmong(founders: readonly Cofounder[]): string | undefined {
  * Merges the latest probe results into the earlier ones. A cluster member that stops responding keeps its earlier result, because its
  * cluster outlives a restart. With `isTogether`, so does a bootstrap member, which may only be busy starting.
  */
-export function remembered(
-  earlier: readonly Finding[],
-  round: readonly Finding[],
+export function mergeProbeResults(
+  earlier: readonly ProbeResult[],
+  round: readonly ProbeResult[],
   isTogether: boolean,
-): readonly Finding[] {
+): readonly ProbeResult[] {
   return round.map((finding, position) => {
     const before = earlier[position];
     const isKept = before?.kind === 'member' || (isTogether && (before?.kind === 'self' || before?.kind === 'empty'));
@@ -165,7 +169,7 @@ export function remembered(
  * The token from which all bootstrap members derive the same ids. It contains their instance ids, so every bootstrap gives a new cluster
  * id.
  */
-export function foundersToken(founders: readonly Cofounder[]): string {
+export function bootstrapToken(founders: readonly BootstrapPeer[]): string {
   const instances = founders.map(({ instance }) => instance).toSorted();
   return `quorate ${instances.join(' ')}`;
 }

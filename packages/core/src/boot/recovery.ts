@@ -41,7 +41,7 @@ export interface RecoveryProgress {
   appliedIndex: number;
 }
 
-export interface RecoverySeams {
+export interface RecoveryIo {
   readonly disk: Disk;
   readonly platform: Platform;
   readonly trace: Tracer;
@@ -52,19 +52,19 @@ export interface RecoverySeams {
  * `written` is the state of a snapshot that this process has just written: loading that file would need the state's memory twice.
  */
 export function* recover(
-  seams: RecoverySeams,
+  io: RecoveryIo,
   options: WalOptions,
   written?: StateMachine,
   progress: RecoveryProgress = { snapshotPercent: 0, appliedIndex: 0 },
 ): Generator<void, RecoveredState> {
-  const [snapshot] = listSnapshots(seams.disk);
-  const state = written ?? (yield* loadSnapshot(seams, options, snapshot, progress));
+  const [snapshot] = listSnapshots(io.disk);
+  const state = written ?? (yield* loadSnapshot(io, options, snapshot, progress));
   progress.snapshotPercent = 100;
-  if (snapshot !== undefined) state.adopt(options.memberId);
+  if (snapshot !== undefined) state.restoreOrigin(options.memberId);
   const { index, term } = state.position;
   const recent = new RecentEntries({ index, term });
-  const reader = recoverWal(seams.disk, seams.platform, options, { index, term });
-  const garbage = new ReplayGarbage(state.store);
+  const reader = recoverWal(io.disk, io.platform, options, { index, term });
+  const garbage = new ReplaySweeper(state.store);
   let step = reader.next();
   while (step.done !== true) {
     let at = 0;
@@ -77,9 +77,9 @@ export function* recover(
     recent.push(step.value);
     step = reader.next(recent.before.index);
   }
-  state.store.endExpecting();
+  state.store.releasePreallocated();
   const recovered = step.value;
-  if (recovered.tornTail !== undefined) seams.trace.event('log-torn-tail', { ...recovered.tornTail });
+  if (recovered.tornTail !== undefined) io.trace.event('log-torn-tail', { ...recovered.tornTail });
   const entries = [...recent.entries(), ...recovered.entries];
   const { hardState } = recovered;
   const initial: InitialState = {
@@ -90,24 +90,24 @@ export function* recover(
   };
   // Before deleting older snapshots, wait until the directory entry of the newest one is durable.
   recovered.wal.whenStarted((error) => {
-    if (error === undefined) removeSnapshots(seams.disk, snapshot);
+    if (error === undefined) removeSnapshots(io.disk, snapshot);
   });
   const lastIndex = recent.before.index + entries.length;
-  seams.trace.event('recovered', { snapshotIndex: snapshot?.index ?? 0, appliedIndex: state.appliedIndex, lastIndex });
+  io.trace.event('recovered', { snapshotIndex: snapshot?.index ?? 0, appliedIndex: state.appliedIndex, lastIndex });
   return { state, initial, wal: recovered.wal, snapshot };
 }
 
 function* loadSnapshot(
-  seams: RecoverySeams,
+  io: RecoveryIo,
   options: WalOptions,
   snapshot: SnapshotFile | undefined,
   progress: RecoveryProgress,
 ): Generator<void, StateMachine> {
-  if (snapshot === undefined) return new StateMachine(seams.platform);
-  const loader = StateMachine.loader(seams.platform);
+  if (snapshot === undefined) return new StateMachine(io.platform);
+  const loader = StateMachine.loader(io.platform);
   // Preallocate for the log too, while the heap is still small. Snapshots are taken when the log reaches about the size of the state.
-  loader.expect(snapshot.bytes, Math.min(logBytes(seams.disk), LOG_BYTES_PER_SNAPSHOT_BYTE * snapshot.bytes));
-  const reader = readSnapshot(seams.disk, seams.platform, options, snapshot);
+  loader.expect(snapshot.bytes, Math.min(logBytes(io.disk), LOG_BYTES_PER_SNAPSHOT_BYTE * snapshot.bytes));
+  const reader = readSnapshot(io.disk, io.platform, options, snapshot);
   for (let bytes = 0; ; ) {
     const step = reader.next();
     if (step.done === true) {
@@ -134,7 +134,7 @@ const SWEEP_GROWTH_BYTES_MIN = 2 * 1024 * 1024;
  *
  * Each cleanup pass visits all keys, so passes run less often as the store grows.
  */
-export class ReplayGarbage {
+export class ReplaySweeper {
   readonly #store: Store;
   /** The store's estimated memory use after compacted history was last freed. */
   #bytes: number;

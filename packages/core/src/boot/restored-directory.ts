@@ -6,24 +6,24 @@ import { type Identity, SnapshotWriter } from '@quorate/wal';
 import { SNAPSHOT_SLICE_BYTES } from '../common/limits.js';
 import { restoredBatch } from '../state/restore.js';
 import type { StateMachine } from '../state/state-machine.js';
-import { type DirectorySeams, initialiseDirectory } from './bootstrap.js';
+import { type DirectoryIo, initialiseDirectory } from './bootstrap.js';
 
 /**
  * Writes a restored data directory: first the snapshot, then the log, then the identity file. The identity file comes last so that no
  * member can start from a half-written data directory.
  */
 export class RestoredDirectory {
-  readonly #seams: DirectorySeams;
+  readonly #io: DirectoryIo;
   readonly #identity: Identity;
   readonly #segmentBytes: number;
   readonly #writer: SnapshotWriter;
 
   /** `position` is the position of the restored snapshot in the new log, as returned by restoredPosition(). */
-  constructor(seams: DirectorySeams, identity: Identity, position: SnapshotMetadata, segmentBytes: number) {
-    this.#seams = seams;
+  constructor(io: DirectoryIo, identity: Identity, position: SnapshotMetadata, segmentBytes: number) {
+    this.#io = io;
     this.#identity = identity;
     this.#segmentBytes = segmentBytes;
-    this.#writer = new SnapshotWriter(seams.disk, seams.platform, identity, position);
+    this.#writer = new SnapshotWriter(io.disk, io.platform, identity, position);
   }
 
   /** Appends a chunk of the serialised state. The caller must not modify the chunk until `done` is called. */
@@ -33,22 +33,21 @@ export class RestoredDirectory {
 
   finish(done: DiskDone): void {
     this.#writer.finish((error) => {
-      if (error === undefined)
-        initialiseDirectory(this.#seams, this.#identity, this.#segmentBytes, restoredBatch(), done);
+      if (error === undefined) initialiseDirectory(this.#io, this.#identity, this.#segmentBytes, restoredBatch(), done);
       else done(error);
     });
   }
 }
 
 export function writeRestoredDirectory(
-  seams: DirectorySeams,
+  io: DirectoryIo,
   identity: Identity,
   state: StateMachine,
   segmentBytes: number,
   done: DiskDone,
 ): void {
   const frozen = state.freeze();
-  const folder = new RestoredDirectory(seams, identity, frozen.metadata, segmentBytes);
+  const folder = new RestoredDirectory(io, identity, frozen.metadata, segmentBytes);
   const chunks = frozen.chunks();
   const next: DiskDone = (error) => {
     const chunk = error === undefined ? chunks.next(SNAPSHOT_SLICE_BYTES) : undefined;

@@ -38,13 +38,13 @@ export type SoleMemberPlan =
   | { readonly kind: 'done' | 'stranger' };
 
 /** The store's version and revision after applying all entries known to be committed, and the wall-clock time. */
-export interface SoleStart {
+export interface ForcedStartState {
   readonly clusterVersion: number;
   readonly revision: number;
   readonly timeMs: number;
 }
 
-export function planSoleMember(initial: InitialState, self: MemberId, start: SoleStart): SoleMemberPlan {
+export function planSoleMember(initial: InitialState, self: MemberId, start: ForcedStartState): SoleMemberPlan {
   let { config } = initial.applied;
   let last = initial.compacted.index;
   for (const entry of initial.entries) {
@@ -57,7 +57,11 @@ export function planSoleMember(initial: InitialState, self: MemberId, start: Sol
   const { clusterVersion, revision, timeMs } = start;
   const lastTerm = (initial.entries.at(-1) ?? initial.compacted).term;
   const forcing = { timeMs, clusterVersion, commitIndex: initial.applied.index, revision, lastTerm };
-  const changes = changesToSole(config, self, removalContext({ barred: true, severed: true, forcing }, clusterVersion));
+  const changes = changesToRemoveOthers(
+    config,
+    self,
+    removalContext({ barred: true, severed: true, forcing }, clusterVersion),
+  );
   if (changes.length === 0) return { kind: 'done' };
   const { term, vote } = initial.hardState;
   const entries = changes.map(
@@ -76,11 +80,11 @@ export function planSoleMember(initial: InitialState, self: MemberId, start: Sol
  * Builds the configuration changes that leave `self` as the only member. They change one voter at a time, because a change by joint
  * consensus could not complete without the other members.
  */
-function changesToSole(config: ConfigState, self: MemberId, severing: Uint8Array): ConfigChange[] {
+function changesToRemoveOthers(config: ConfigState, self: MemberId, removalBytes: Uint8Array): ConfigChange[] {
   const changes: ConfigChange[] = [];
   let present = config;
   const take = (steps: ConfigChange['changes']): void => {
-    const context = steps.length === 0 ? new Uint8Array(0) : severing;
+    const context = steps.length === 0 ? new Uint8Array(0) : removalBytes;
     const change: ConfigChange = { changes: steps, transition: 'auto', context };
     present = applyConfigChange(present, change);
     changes.push(change);

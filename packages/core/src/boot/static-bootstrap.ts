@@ -30,7 +30,7 @@ export type BootstrapVerdict<T> =
   /** A final refusal: retrying would not help. */
   | { readonly kind: 'refuse'; readonly reason: string };
 
-export interface FoundingPlan {
+export interface StaticBootstrapPlan {
   readonly clusterId: number;
   readonly memberId: MemberId;
   /** Number of members that the cluster will have. */
@@ -41,8 +41,8 @@ export interface FoundingPlan {
  * Decides whether this member may bootstrap. This normally needs a response from every member. After a timeout, the caller sets
  * `isLastCall` (last attempt), and a majority is enough.
  */
-export function judgeBootstrap(
-  plan: FoundingPlan,
+export function decideBootstrap(
+  plan: StaticBootstrapPlan,
   views: readonly PeerView[],
   isLastCall: boolean,
 ): BootstrapVerdict<undefined> {
@@ -54,14 +54,14 @@ export function judgeBootstrap(
         'All members need the same --bootstrap-expect and --join, or --initial-cluster and its token',
     );
   }
-  const known = judgeMember(memberId, views);
+  const known = refuseUsedMemberId(memberId, views);
   if (known !== undefined) return known;
   // Ignore peers that computed a different cluster id. They were configured differently and will refuse to start.
-  const kin = views.filter((view) => view.clusterId === clusterId);
-  const answered = new Set([memberId, ...kin.map((view) => view.memberId)]).size;
+  const sameCluster = views.filter((view) => view.clusterId === clusterId);
+  const responded = new Set([memberId, ...sameCluster.map((view) => view.memberId)]).size;
   const quorum = majorityOf(size);
-  if (answered >= size || (isLastCall && answered >= quorum)) return { kind: 'go', value: undefined };
-  return { kind: 'wait', reason: `${answered} of ${size} members are up, ${quorum} are needed` };
+  if (responded >= size || (isLastCall && responded >= quorum)) return { kind: 'go', value: undefined };
+  return { kind: 'wait', reason: `${responded} of ${size} members are up, ${quorum} are needed` };
 }
 
 export interface JoiningPlan {
@@ -71,18 +71,18 @@ export interface JoiningPlan {
   readonly listed: readonly (readonly string[])[];
 }
 
-export interface Joining {
+export interface JoinTarget {
   readonly clusterId: number;
   readonly memberId: MemberId;
   readonly members: readonly KnownMember[];
 }
 
 /** Finds the member id that an existing cluster has assigned to this member, by matching peer URLs. */
-export function judgeJoining(
+export function decideJoin(
   plan: JoiningPlan,
   views: readonly PeerView[],
   isLastCall: boolean,
-): BootstrapVerdict<Joining> {
+): BootstrapVerdict<JoinTarget> {
   const informed = views.filter((view) => view.isMember && view.members.length > 0);
   const [first] = informed;
   if (first === undefined) return { kind: 'wait', reason: 'no member of the cluster responds' };
@@ -96,14 +96,17 @@ export function judgeJoining(
     // Wait until the timeout before refusing to start, because a lagging peer may not know yet that this member was added.
     return isLastCall ? refuse(`error validating peerURLs: ${reason}`) : { kind: 'wait', reason };
   }
-  const known = judgeMember(found.memberId, views);
+  const known = refuseUsedMemberId(found.memberId, views);
   if (known !== undefined) return known;
   return isLastCall || informed.length >= plan.listed.length - 1
     ? { kind: 'go', value: found }
     : { kind: 'wait', reason: 'not every member has responded' };
 }
 
-function judgeMember(memberId: MemberId, views: readonly PeerView[]): { kind: 'refuse'; reason: string } | undefined {
+function refuseUsedMemberId(
+  memberId: MemberId,
+  views: readonly PeerView[],
+): { kind: 'refuse'; reason: string } | undefined {
   if (views.some((view) => view.isRemoved)) {
     return refuse(
       `the member ${memberIdText(memberId)} has been permanently removed from the cluster; its id can never be used again`,
@@ -123,15 +126,15 @@ function judgeMember(memberId: MemberId, views: readonly PeerView[]): { kind: 'r
  * Looks up this member in a peer's view of the cluster. As in etcd, the view must contain exactly the members in this member's static list.
  * If the lists differ, returns a string that describes the difference.
  */
-function matchMembers(plan: JoiningPlan, view: PeerView): Joining | string {
+function matchMembers(plan: JoiningPlan, view: PeerView): JoinTarget | string {
   const { clusterId, members } = view;
   const self = members.find((member) => areEqual(member.peerUrls, plan.peerUrls));
   if (self === undefined) return `no member of the cluster has the peer URLs ${plan.peerUrls.join(',')}`;
   if (members.length !== plan.listed.length) {
     return `member count is unequal: the cluster has ${members.length}, --initial-cluster ${plan.listed.length}`;
   }
-  const stranger = members.find((member) => !plan.listed.some((urls) => areEqual(urls, member.peerUrls)));
-  if (stranger !== undefined) return `unmatched member while checking PeerURLs: ${stranger.peerUrls.join(',')}`;
+  const unlisted = members.find((member) => !plan.listed.some((urls) => areEqual(urls, member.peerUrls)));
+  if (unlisted !== undefined) return `unmatched member while checking PeerURLs: ${unlisted.peerUrls.join(',')}`;
   return { clusterId, memberId: self.id, members };
 }
 

@@ -22,7 +22,7 @@ import type { ReplicaOptions } from '../common/options.js';
 import { type CheckResult, type CheckStatus } from '../members/check-record.js';
 import { UNKNOWN_SOURCE } from '../members/origin.js';
 import type { ReadDone } from '../requests/reads.js';
-import { Coordinator, type CoordinatorOwner, isAlone } from './coordinator.js';
+import { Coordinator, type CoordinatorDependencies, isAlone } from './coordinator.js';
 import { StateHash } from './state-hash.js';
 
 /**
@@ -34,11 +34,11 @@ const HASHING_SHARE = 0.4;
  */
 const SLICE_PERIOD_MS_MAX = 5;
 
-export interface ChecksOwner extends CoordinatorOwner {
+export interface ChecksDependencies extends CoordinatorDependencies {
   readonly trace: Tracer;
   read(done: ReadDone): void;
   /** Returns the reason why the cluster's version does not allow this entry, and whether that may change in a moment. */
-  versionRefusal(data: Uint8Array): { readonly refusal: Failure | undefined; readonly isEarly: boolean };
+  versionRefusal(data: Uint8Array): { readonly refusal: Failure | undefined; readonly awaitsClusterVersion: boolean };
 }
 
 interface Waiter {
@@ -46,11 +46,11 @@ interface Waiter {
   readonly afterIndex: number;
   readonly done: (result: Result<CheckStatus>) => void;
   /** The latest tick at which a check was possible. */
-  hopefulTick: number;
+  lastPossibleTick: number;
 }
 
 /** This member's hash for one consistency check. */
-interface Testimony {
+interface LocalHash {
   readonly hash: StateHash;
   /** The term of the check entry. */
   readonly term: number;
@@ -62,63 +62,63 @@ export class MemberChecks {
   /** Number of check results of each kind that this member has applied since its start. */
   readonly totals: Record<CheckResult, number> = { equal: 0, different: 0, 'not-checked': 0 };
   readonly #options: ReplicaOptions;
-  readonly #owner: ChecksOwner;
+  readonly #deps: ChecksDependencies;
   readonly #coordinator: Coordinator;
   /** The hash for the latest check entry that this process has applied. */
-  #testimony: Testimony | undefined;
+  #localHash: LocalHash | undefined;
   /** Milliseconds left in this tick's hashing budget. */
-  #leftMs = 0;
+  #budgetMs = 0;
   #waiters: Waiter[] = [];
   #nextRequestTick = 0;
   #isStartCheckDue: boolean;
   #nowTick = 0;
 
-  constructor(options: ReplicaOptions, owner: ChecksOwner) {
+  constructor(options: ReplicaOptions, deps: ChecksDependencies) {
     this.#options = options;
-    this.#owner = owner;
-    this.#coordinator = new Coordinator(options, { ...owner, send: (to, message) => this.#send(to, message) });
+    this.#deps = deps;
+    this.#coordinator = new Coordinator(options, { ...deps, send: (to, message) => this.#send(to, message) });
     this.#isStartCheckDue = options.checkAtStart === true;
   }
 
   /** The latest check, or undefined before the first. */
   get status(): CheckStatus | undefined {
-    const record = this.#owner.state().directory.check;
+    const record = this.#deps.state().directory.check;
     if (record === undefined) return undefined;
     const { clusterVersion: _version, members, differing, ...rest } = record;
     return { ...rest, members: members.map((member) => ({ ...member })), differing: [...differing] };
   }
 
   /** True if a majority has found this member's state to differ. */
-  get isInDoubt(): boolean {
-    return this.#owner.state().directory.differs(this.#options.memberId);
+  get hasDiverged(): boolean {
+    return this.#deps.state().directory.differs(this.#options.memberId);
   }
 
   get isBusy(): boolean {
-    return this.#coordinator.isBusy || this.#hash?.isRunning === true || this.#waiters.length > 0 || this.isInDoubt;
+    return this.#coordinator.isBusy || this.#hash?.isRunning === true || this.#waiters.length > 0 || this.hasDiverged;
   }
 
   get hasSlice(): boolean {
-    return this.#leftMs > 0 && this.#hash?.isRunning === true;
+    return this.#budgetMs > 0 && this.#hash?.isRunning === true;
   }
 
   get #hash(): StateHash | undefined {
-    return this.#testimony?.hash;
+    return this.#localHash?.hash;
   }
 
   /** Whether this member, as the leader, may begin to send its state to another member. */
-  mayCopyTo(id: MemberId): boolean {
-    return !this.isInDoubt && this.#coordinator.mayCopyTo(id);
+  maySendSnapshotTo(id: MemberId): boolean {
+    return !this.hasDiverged && this.#coordinator.maySendSnapshotTo(id);
   }
 
   /** Calls `done` with the result of a check that begins after this call. That takes as long as the slowest member hashes. */
   request(done: Waiter['done']): void {
-    this.#owner.read((read) => {
+    this.#deps.read((read) => {
       const failure = failureToCatchUp(read);
       if (failure !== undefined) {
         done(failure);
         return;
       }
-      this.#waiters.push({ afterIndex: this.#owner.state().appliedIndex, done, hopefulTick: this.#nowTick });
+      this.#waiters.push({ afterIndex: this.#deps.state().appliedIndex, done, lastPossibleTick: this.#nowTick });
       this.#nextRequestTick = 0;
     });
   }
@@ -127,29 +127,29 @@ export class MemberChecks {
   applied({ data, term }: Entry): void {
     const kind = entryKind(data);
     if (kind !== 'check' && kind !== 'check-result') return;
-    const state = this.#owner.state();
+    const state = this.#deps.state();
     const former = this.#hash;
     former?.abort();
-    this.#testimony = undefined;
+    this.#localHash = undefined;
     if (kind === 'check-result') {
-      if (former !== undefined) this.#noteAgreement(former);
-      this.#announce();
-    } else if (asksForOrigins(data) || !this.#abstains) {
-      const hash = new StateHash(this.#owner.platform, state);
-      this.#testimony = { hash, term, origin: asksForOrigins(data) ? state.origin : undefined };
-      this.#coordinator.reached(hash.index, hash.revision);
+      if (former !== undefined) this.#recordMatch(former);
+      this.#logResult();
+    } else if (asksForOrigins(data) || !this.#withholdsHash) {
+      const hash = new StateHash(this.#deps.platform, state);
+      this.#localHash = { hash, term, origin: asksForOrigins(data) ? state.origin : undefined };
+      this.#coordinator.onCheckEntryApplied(hash.index, hash.revision);
     }
   }
 
   receive(from: MemberId, message: CheckMessage): void {
-    if (message.kind === 'check-request') this.#coordinator.want(message.index);
+    if (message.kind === 'check-request') this.#coordinator.requestCheck(message.index);
     else if (message.kind === 'hash') this.#coordinator.receive(from, message);
-    else if (message.index <= this.#owner.state().appliedIndex) this.#send(from, this.#responseFor(message.index));
+    else if (message.index <= this.#deps.state().appliedIndex) this.#send(from, this.#responseFor(message.index));
   }
 
   tick(nowTick: number): void {
     this.#nowTick = nowTick;
-    this.#leftMs = this.#options.tickMs;
+    this.#budgetMs = this.#options.tickMs;
     if (this.#isStartCheckDue) this.#requestStartCheck();
     if (this.#waiters.length > 0) this.#serveWaiters();
     this.#coordinator.tick(nowTick);
@@ -159,13 +159,13 @@ export class MemberChecks {
   turn(): void {
     const hash = this.#hash;
     if (hash === undefined || !this.hasSlice) return;
-    const begunMs = this.#owner.clock.nowMs();
+    const startedMs = this.#deps.clock.nowMs();
     hash.step(this.#options.limits?.snapshotSliceBytes ?? REPLICA_LIMITS.snapshotSliceBytes);
-    const periodMs = (this.#owner.clock.nowMs() - begunMs) / HASHING_SHARE;
+    const periodMs = (this.#deps.clock.nowMs() - startedMs) / HASHING_SHARE;
     // A clock that is too coarse to measure the slice must not make hashing free.
-    this.#leftMs -= periodMs > 0 ? Math.min(periodMs, SLICE_PERIOD_MS_MAX) : SLICE_PERIOD_MS_MAX;
-    if (!hash.isRunning) this.#send(this.#owner.raft.leader, this.#responseFor(hash.index));
-    else if (this.hasSlice) this.#owner.requestTurn();
+    this.#budgetMs -= periodMs > 0 ? Math.min(periodMs, SLICE_PERIOD_MS_MAX) : SLICE_PERIOD_MS_MAX;
+    if (!hash.isRunning) this.#send(this.#deps.raft.leader, this.#responseFor(hash.index));
+    else if (this.hasSlice) this.#deps.requestTurn();
   }
 
   failAll(reason: Failure): void {
@@ -177,19 +177,19 @@ export class MemberChecks {
    * Whether to withhold the hash. A leader of release 0.6.0 would count a state received as a snapshot as independent evidence, so such a
    * member sends it no hash until a check has found no difference.
    */
-  get #abstains(): boolean {
-    const { origin, directory } = this.#owner.state();
+  get #withholdsHash(): boolean {
+    const { origin, directory } = this.#deps.state();
     const { index = 0, result } = directory.check ?? {};
     const isCopy = origin.sources.some((source) => source !== UNKNOWN_SOURCE);
-    return isCopy && !this.isInDoubt && (index <= origin.copiedIndex || result === 'different');
+    return isCopy && !this.hasDiverged && (index <= origin.copiedIndex || result === 'different');
   }
 
   #responseFor(index: number): HashMessage {
-    const testimony = this.#hash?.index === index ? this.#testimony : undefined;
-    const { hash, isRunning = false } = testimony?.hash ?? {};
+    const localHash = this.#hash?.index === index ? this.#localHash : undefined;
+    const { hash, isRunning = false } = localHash?.hash ?? {};
     if (hash === undefined) return { kind: 'hash', index, status: isRunning ? 'hashing' : 'missed', hash: 0 };
     // Send the origin only in the check's own term: a later leader may run release 0.6.0, which does not know the field.
-    const origin = testimony?.term === this.#owner.raft.term ? testimony.origin : undefined;
+    const origin = localHash?.term === this.#deps.raft.term ? localHash.origin : undefined;
     return { kind: 'hash', index, status: 'done', hash, ...(origin && { origin }) };
   }
 
@@ -197,8 +197,8 @@ export class MemberChecks {
    * Records in the state's origin that all hashes matched, if the state in memory is the one that was hashed. A log replay must not record
    * that, because the state on disk may differ.
    */
-  #noteAgreement({ index, hash }: StateHash): void {
-    const state = this.#owner.state();
+  #recordMatch({ index, hash }: StateHash): void {
+    const state = this.#deps.state();
     const { check } = state.directory;
     const isEqual = check?.index === index && check.result === 'equal' && check.members[0]?.hash === hash;
     // Record nothing if the CORRUPT alarm stayed active despite matching hashes. Otherwise the next check would clear the alarm.
@@ -208,10 +208,10 @@ export class MemberChecks {
 
   #send(to: MemberId, message: PeerMessage): void {
     if (to === this.#options.memberId) this.receive(to, message as CheckMessage);
-    else if (to !== NO_MEMBER) this.#owner.send(to, message);
+    else if (to !== NO_MEMBER) this.#deps.send(to, message);
   }
 
-  #announce(): void {
+  #logResult(): void {
     const { status } = this;
     // Skip results from before this member joined, which it applies while catching up.
     if (status?.members.some(({ id }) => id === this.#options.memberId) !== true) return;
@@ -222,7 +222,7 @@ export class MemberChecks {
         .map(({ name }) => name)
         .join(', ');
     this.totals[result] += 1;
-    this.#owner.trace.event('check', {
+    this.#deps.trace.event('check', {
       result,
       index,
       revision,
@@ -230,31 +230,31 @@ export class MemberChecks {
       stopped: names(({ id }) => id === stopped),
       unchecked: names(({ hash }) => hash === undefined),
       witnesses,
-      isAlarmed: this.#owner.state().isAlarmed,
+      isAlarmed: this.#deps.state().isAlarmed,
       hashes: members.map(({ name, hash }) => `${name}=${hash?.toString(16).padStart(8, '0') ?? 'none'}`).join(' '),
     });
   }
 
   #requestStartCheck(): void {
-    if (this.#owner.raft.leader === NO_MEMBER || this.#owner.state().store.clusterVersion < SINCE.memberChecks) return;
+    if (this.#deps.raft.leader === NO_MEMBER || this.#deps.state().store.clusterVersion < SINCE.memberChecks) return;
     this.#isStartCheckDue = false;
     this.request((result) => {
-      this.#isStartCheckDue = !result.ok && !this.isInDoubt;
+      this.#isStartCheckDue = !result.ok && !this.hasDiverged;
     });
   }
 
   #serveWaiters(): void {
-    const { raft } = this.#owner;
+    const { raft } = this.#deps;
     const { electionTicks, requestTimeoutTicks } = this.#options;
-    const { refusal, isEarly } = this.#owner.versionRefusal(encodeCheck());
+    const { refusal, awaitsClusterVersion: isEarly } = this.#deps.versionRefusal(encodeCheck());
     const isPossible = refusal === undefined && raft.leader !== NO_MEMBER;
     for (const waiter of this.#waiters.splice(0)) {
-      if (isPossible) waiter.hopefulTick = this.#nowTick;
+      if (isPossible) waiter.lastPossibleTick = this.#nowTick;
       const status = this.#resultAfter(waiter.afterIndex);
-      const isHopeless =
-        this.#nowTick - waiter.hopefulTick > requestTimeoutTicks || (refusal !== undefined && !isEarly);
+      const mustFail =
+        this.#nowTick - waiter.lastPossibleTick > requestTimeoutTicks || (refusal !== undefined && !isEarly);
       if (status !== undefined) waiter.done(success(status));
-      else if (isHopeless) waiter.done(refusal ?? noLeader);
+      else if (mustFail) waiter.done(refusal ?? noLeader);
       else this.#waiters.push(waiter);
     }
     const last = this.#waiters.at(-1);
@@ -265,15 +265,15 @@ export class MemberChecks {
   }
 
   #resultAfter(index: number): CheckStatus | undefined {
-    const state = this.#owner.state();
+    const state = this.#deps.state();
     if (!isAlone(state)) return (state.directory.check?.index ?? 0) > index ? this.status : undefined;
     const { memberId: id, name } = this.#options;
-    return loneCheck({ id, name }, state.appliedIndex, state.store.revision, this.#owner.calendar.dateMs());
+    return singleMemberCheck({ id, name }, state.appliedIndex, state.store.revision, this.#deps.calendar.dateMs());
   }
 }
 
 /** Returns the check result of a single-member cluster, which has no hashes to compare. */
-export function loneCheck(
+export function singleMemberCheck(
   member: { readonly id: number; readonly name: string },
   index: number,
   revision: number,

@@ -4,7 +4,7 @@
  * A round lives in the leader's memory and ends with its term. A check entry alone therefore decides nothing, however often it is replayed.
  */
 
-import type { Calendar, Clock, Platform } from '@quorate/io';
+import type { Clock, Platform, WallClock } from '@quorate/io';
 import { configMembers, isVoter, type MemberId, type Raft } from '@quorate/raft';
 import { encodeCommand, SYSTEM } from '@quorate/store';
 import { SINCE } from '@quorate/store/model/features';
@@ -15,23 +15,23 @@ import { encodeCheckResult } from '../members/check-record.js';
 import { unknownOrigin } from '../members/origin.js';
 import type { Peers } from '../members/peers.js';
 import type { StateMachine } from '../state/state-machine.js';
-import { CopyGate } from './copy-gate.js';
+import { SnapshotGate } from './copy-gate.js';
 import { assertVerdict } from './invariants.js';
 import { CHECK_INTERVAL_MS, isCheckDue } from './schedule.js';
-import { type Circumstances, judge } from './verdict.js';
+import { type CheckContext, compareHashes } from './verdict.js';
 
 /** The member id of the alarm that a check raises. As in etcd, 0 says that the faulty member is unknown. */
 const UNKNOWN_MEMBER = 0;
 /** Maximum number of check entries for one result. A member that restarts or installs a snapshot misses an entry, but not the next. */
 const ATTEMPTS_MAX = 3;
 /** Election timeouts for which a round waits for a member that is not connected. */
-const ABSENT_ELECTIONS = 2;
+const DISCONNECTED_ELECTION_TIMEOUTS = 2;
 
-export interface CoordinatorOwner {
+export interface CoordinatorDependencies {
   readonly raft: Raft;
   readonly peers: Peers;
   readonly clock: Clock;
-  readonly calendar: Calendar;
+  readonly calendar: WallClock;
   readonly platform: Platform;
   state(): StateMachine;
   /** Also delivers messages to this member itself. */
@@ -55,14 +55,14 @@ interface Round {
 
 export class Coordinator {
   readonly #options: ReplicaOptions;
-  readonly #owner: CoordinatorOwner;
+  readonly #deps: CoordinatorDependencies;
   readonly #startedMs: number;
-  readonly #gate: CopyGate;
+  readonly #gate: SnapshotGate;
   #round: Round | undefined;
   /** A check has been requested, and its entry must come after this index. */
-  #wantedAfter = -1;
+  #requestedAfterIndex = -1;
   /** True from the start of a snapshot transfer until a check begins that can verify the receiver's state. */
-  #hasCopied = false;
+  #hasUnverifiedSnapshot = false;
   /**
    * True if a divergent member awaits its repair, and some member has been disconnected or catching up since this member last began a
    * check.
@@ -70,16 +70,16 @@ export class Coordinator {
   #isRepairPostponed = false;
   #nowTick = 0;
 
-  constructor(options: ReplicaOptions, owner: CoordinatorOwner) {
+  constructor(options: ReplicaOptions, deps: CoordinatorDependencies) {
     this.#options = options;
-    this.#owner = owner;
-    this.#startedMs = owner.clock.nowMs();
-    this.#gate = new CopyGate(options, { ...owner, want: (afterIndex) => this.want(afterIndex) });
+    this.#deps = deps;
+    this.#startedMs = deps.clock.nowMs();
+    this.#gate = new SnapshotGate(options, { ...deps, requestCheck: (afterIndex) => this.requestCheck(afterIndex) });
   }
 
-  mayCopyTo(id: MemberId): boolean {
-    const isAdmitted = this.#gate.admits(id);
-    this.#hasCopied ||= isAdmitted;
+  maySendSnapshotTo(id: MemberId): boolean {
+    const isAdmitted = this.#gate.maySendTo(id);
+    this.#hasUnverifiedSnapshot ||= isAdmitted;
     return isAdmitted;
   }
 
@@ -87,13 +87,14 @@ export class Coordinator {
     return this.#round !== undefined;
   }
 
-  want(afterIndex: number): void {
-    const { raft } = this.#owner;
-    if (raft.role === 'leader') this.#wantedAfter = Math.max(this.#wantedAfter, Math.min(afterIndex, raft.lastIndex));
+  requestCheck(afterIndex: number): void {
+    const { raft } = this.#deps;
+    if (raft.role === 'leader')
+      this.#requestedAfterIndex = Math.max(this.#requestedAfterIndex, Math.min(afterIndex, raft.lastIndex));
   }
 
   /** Call this when the check entry at `index` has been applied. */
-  reached(index: number, revision: number): void {
+  onCheckEntryApplied(index: number, revision: number): void {
     if (this.#round?.index === index) this.#round.revision = revision;
   }
 
@@ -104,74 +105,75 @@ export class Coordinator {
   tick(nowTick: number): void {
     this.#nowTick = nowTick;
     this.#gate.tick(nowTick);
-    const { raft } = this.#owner;
-    const state = this.#owner.state();
+    const { raft } = this.#deps;
+    const state = this.#deps.state();
     const isLeader = raft.role === 'leader' && state.appliedTerm === raft.term;
     const { check } = state.directory;
     const lastIndex = check?.index ?? -1;
     // Followers track the postponed repair too, because the leader may change before all members are back.
     const isWaiting = check !== undefined && check.differing.length > 0 && check.stopped === undefined;
-    this.#isRepairPostponed = isWaiting && !state.isAlarmed && (this.#isRepairPostponed || !this.#isComplete);
+    this.#isRepairPostponed = isWaiting && !state.isAlarmed && (this.#isRepairPostponed || !this.#areAllMembersReady);
     if (!isLeader || this.#round?.term !== raft.term || this.#round.index <= lastIndex) this.#round = undefined;
     if (!isLeader || state.store.clusterVersion < SINCE.memberChecks) return;
     if (this.#round !== undefined) this.#continue(this.#round, state);
-    else if (!isAlone(state) && (this.#wantedAfter >= Math.max(0, lastIndex) || this.#isDue(state))) this.#begin(1);
+    else if (!isAlone(state) && (this.#requestedAfterIndex >= Math.max(0, lastIndex) || this.#isDue(state)))
+      this.#begin(1);
   }
 
   #isDue({ directory, store }: StateMachine): boolean {
-    const { clock, calendar } = this.#owner;
-    if ((this.#hasCopied || this.#isRepairPostponed) && this.#isComplete) return true;
+    const { clock, calendar } = this.#deps;
+    if ((this.#hasUnverifiedSnapshot || this.#isRepairPostponed) && this.#areAllMembersReady) return true;
     return isCheckDue(directory.check, {
       intervalMs: this.#options.checkIntervalMs ?? CHECK_INTERVAL_MS,
       dateMs: calendar.dateMs(),
       runningMs: clock.nowMs() - this.#startedMs,
       clusterVersion: store.clusterVersion,
       isMember: (id) => directory.get(id) !== undefined,
-      isComplete: () => this.#isComplete,
+      areAllMembersReady: () => this.#areAllMembersReady,
     });
   }
 
-  get #isComplete(): boolean {
-    const members = this.#owner.state().directory.list();
+  get #areAllMembersReady(): boolean {
+    const members = this.#deps.state().directory.list();
     return members.every(
-      ({ id, promoteWhenCaughtUp }) => this.#isConnected(id) && !promoteWhenCaughtUp && !this.#gate.isNeedy(id),
+      ({ id, promoteWhenCaughtUp }) => this.#isConnected(id) && !promoteWhenCaughtUp && !this.#gate.needsSnapshot(id),
     );
   }
 
   #isConnected(id: MemberId): boolean {
-    return id === this.#options.memberId || (this.#owner.peers.versionOf(id) ?? 0) >= SINCE.memberChecks;
+    return id === this.#options.memberId || (this.#deps.peers.versionOf(id) ?? 0) >= SINCE.memberChecks;
   }
 
   #begin(attempt: number): void {
-    const proposed = this.#owner.raft.propose(encodeCheck());
+    const proposed = this.#deps.raft.propose(encodeCheck());
     if (!proposed.accepted) return;
-    if (this.#isComplete) {
-      this.#hasCopied = false;
+    if (this.#areAllMembersReady) {
+      this.#hasUnverifiedSnapshot = false;
       this.#isRepairPostponed = false;
     }
     this.#round = {
       term: proposed.term,
       index: proposed.index,
       attempt,
-      dateMs: Math.max(0, Math.floor(this.#owner.calendar.dateMs())),
+      dateMs: Math.max(0, Math.floor(this.#deps.calendar.dateMs())),
       beganTick: this.#nowTick,
       askedTick: this.#nowTick,
       responses: new Map(),
     };
-    this.#owner.requestTurn();
+    this.#deps.requestTurn();
   }
 
   #continue(round: Round, state: StateMachine): void {
     const { revision } = round;
     if (revision === undefined || round.isConcluded === true) return;
     const members = configMembers(state.config);
-    const awaited = members.filter((id) => this.#awaits(round, id));
+    const awaited = members.filter((id) => this.#awaitsHash(round, id));
     if (awaited.length > 0) {
-      this.#ask(round, awaited);
+      this.#requestHashes(round, awaited);
       return;
     }
     // Wait for a pending configuration change, so that the majority is counted among the voters that will apply the result.
-    if (state.config.votersOutgoing.length > 0 || this.#owner.raft.core.pendingConfigIndex > state.appliedIndex) return;
+    if (state.config.votersOutgoing.length > 0 || this.#deps.raft.core.pendingConfigIndex > state.appliedIndex) return;
     const wasMissed = members.some((id) => round.responses.get(id)?.status === 'missed');
     if (wasMissed && round.attempt < ATTEMPTS_MAX) this.#begin(round.attempt + 1);
     else this.#conclude(round, revision, state);
@@ -181,23 +183,24 @@ export class Coordinator {
    * Whether to keep waiting for a member's hash. Hashing may take any time, but a member that is silent, because it is down or lags, times
    * out.
    */
-  #awaits({ responses, beganTick }: Round, id: MemberId): boolean {
-    if (this.#gate.isExcused(id)) return false;
+  #awaitsHash({ responses, beganTick }: Round, id: MemberId): boolean {
+    if (this.#gate.isSkippedByCheck(id)) return false;
     const { status = 'hashing', tick = beganTick } = responses.get(id) ?? {};
     const { electionTicks, requestTimeoutTicks } = this.#options;
-    const patience = ABSENT_ELECTIONS * electionTicks + (this.#isConnected(id) ? requestTimeoutTicks : 0);
-    return status === 'hashing' && this.#nowTick - tick <= patience;
+    const timeoutTicks =
+      DISCONNECTED_ELECTION_TIMEOUTS * electionTicks + (this.#isConnected(id) ? requestTimeoutTicks : 0);
+    return status === 'hashing' && this.#nowTick - tick <= timeoutTicks;
   }
 
-  #ask(round: Round, members: readonly MemberId[]): void {
+  #requestHashes(round: Round, members: readonly MemberId[]): void {
     if (this.#nowTick - round.askedTick < this.#options.electionTicks) return;
     round.askedTick = this.#nowTick;
     for (const id of members)
-      if (this.#isConnected(id)) this.#owner.send(id, { kind: 'hash-request', index: round.index });
+      if (this.#isConnected(id)) this.#deps.send(id, { kind: 'hash-request', index: round.index });
   }
 
   #conclude(round: Round, revision: number, { config, directory, store }: StateMachine): void {
-    const { raft, peers, platform } = this.#owner;
+    const { raft, peers, platform } = this.#deps;
     const { memberId: self, electionTicks } = this.#options;
     const witnesses = directory.list().map(({ id, name }) => {
       const response = round.responses.get(id);
@@ -209,13 +212,13 @@ export class Coordinator {
     });
     const alarms = store.alarms().filter(({ alarm }) => alarm === 'corrupt');
     const previous = directory.check;
-    const circumstances: Circumstances = {
+    const circumstances: CheckContext = {
       leader: self,
       previous,
       isAlarmed: alarms.length > 0,
-      isFilling: directory.list().some(({ promoteWhenCaughtUp }) => promoteWhenCaughtUp),
+      hasCatchingUpLearner: directory.list().some(({ promoteWhenCaughtUp }) => promoteWhenCaughtUp),
     };
-    const { isUndecided, isResolved, ...verdict } = judge(witnesses, circumstances);
+    const { isUndecided, isResolved, ...verdict } = compareHashes(witnesses, circumstances);
     assertVerdict(verdict, witnesses, circumstances);
     const isEqual = verdict.result === 'equal';
     if (alarms.some(({ member }) => member === UNKNOWN_MEMBER) ? isResolved : isUndecided) {
@@ -227,7 +230,7 @@ export class Coordinator {
     const equalDateMs = isEqual ? dateMs : previous?.equalDateMs;
     const record = { ...verdict, index, revision, dateMs, equalDateMs, clusterVersion: store.clusterVersion };
     if (raft.propose(encodeCheckResult(record)).accepted) round.isConcluded = true;
-    this.#owner.requestTurn();
+    this.#deps.requestTurn();
   }
 }
 

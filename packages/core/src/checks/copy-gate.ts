@@ -11,71 +11,73 @@ import type { Peers } from '../members/peers.js';
 import type { StateMachine } from '../state/state-machine.js';
 
 /** Election timeouts without a commit after which the other members no longer count as a majority. Their disks may hang. */
-const STALL_ELECTIONS = 2;
+const STALL_ELECTION_TIMEOUTS = 2;
 /** Election timeouts of silence after which a connected member no longer delays the snapshot of another. */
-const FROZEN_ELECTIONS = 4;
+const FROZEN_ELECTION_TIMEOUTS = 4;
 /**
  * Election timeouts of silence after which a member's snapshot needs a new check. With a lower value, a member on a bad link would be
  * forgotten before any hashing finishes.
  */
-const FORGET_ELECTIONS = 20;
+const FORGET_ELECTION_TIMEOUTS = 20;
 
-export interface CopyGateOwner {
+export interface SnapshotGateDependencies {
   readonly raft: Raft;
   readonly peers: Peers;
   state(): StateMachine;
   /** Asks for a check whose entry comes after this index. */
-  want(afterIndex: number): void;
+  requestCheck(afterIndex: number): void;
 }
 
-export class CopyGate {
+export class SnapshotGate {
   readonly #options: ReplicaOptions;
-  readonly #owner: CopyGateOwner;
+  readonly #deps: SnapshotGateDependencies;
   /** The members that need a snapshot. `afterIndex` is the leader's last index when the need arose. */
-  readonly #needy = new Map<MemberId, { readonly afterIndex: number; readonly isHeld: boolean }>();
+  readonly #awaitingSnapshot = new Map<MemberId, { readonly afterIndex: number; readonly isHeld: boolean }>();
   #commit = 0;
   /** The latest tick at which the commit index advanced, or all entries were committed. */
-  #flowingTick = 0;
+  #lastProgressTick = 0;
   #nowTick = 0;
 
-  constructor(options: ReplicaOptions, owner: CopyGateOwner) {
+  constructor(options: ReplicaOptions, deps: SnapshotGateDependencies) {
     this.#options = options;
-    this.#owner = owner;
+    this.#deps = deps;
   }
 
   /** True if the member needs a snapshot, until it has installed one or has stopped responding. */
-  isNeedy(id: MemberId): boolean {
-    return this.#needy.has(id);
+  needsSnapshot(id: MemberId): boolean {
+    return this.#awaitingSnapshot.has(id);
   }
 
   /** True if a check must not wait for the member: it has no current state to hash or is frozen, and a snapshot waits for the result. */
-  isExcused(id: MemberId): boolean {
-    const isFrozen = id !== this.#options.memberId && !this.#isHeard(id, FROZEN_ELECTIONS);
-    return (this.#needy.has(id) || isFrozen) && [...this.#needy.values()].some(({ isHeld }) => isHeld);
+  isSkippedByCheck(id: MemberId): boolean {
+    const isFrozen = id !== this.#options.memberId && !this.#wasRecentlyHeard(id, FROZEN_ELECTION_TIMEOUTS);
+    return (
+      (this.#awaitingSnapshot.has(id) || isFrozen) && [...this.#awaitingSnapshot.values()].some(({ isHeld }) => isHeld)
+    );
   }
 
   /** Whether the leader may send its state to `to` now. Raft asks again at each heartbeat. */
-  admits(to: MemberId): boolean {
-    if (this.#owner.state().store.clusterVersion < SINCE.memberChecks) return true;
-    const afterIndex = this.#needy.get(to)?.afterIndex ?? this.#owner.raft.lastIndex;
-    const isHeld = this.#canCompareWithout(to) && !this.#hasPassed(afterIndex);
-    this.#needy.set(to, { afterIndex, isHeld });
-    if (isHeld) this.#owner.want(afterIndex);
+  maySendTo(to: MemberId): boolean {
+    if (this.#deps.state().store.clusterVersion < SINCE.memberChecks) return true;
+    const afterIndex = this.#awaitingSnapshot.get(to)?.afterIndex ?? this.#deps.raft.lastIndex;
+    const isHeld = this.#canCompareWithout(to) && !this.#hasLeaderPassedCheck(afterIndex);
+    this.#awaitingSnapshot.set(to, { afterIndex, isHeld });
+    if (isHeld) this.#deps.requestCheck(afterIndex);
     return !isHeld;
   }
 
   tick(nowTick: number): void {
-    const { raft } = this.#owner;
+    const { raft } = this.#deps;
     this.#nowTick = nowTick;
     if (raft.role !== 'leader' || raft.commit !== this.#commit || raft.commit === raft.lastIndex)
-      this.#flowingTick = nowTick;
+      this.#lastProgressTick = nowTick;
     this.#commit = raft.commit;
-    if (this.#needy.size === 0) return;
+    if (this.#awaitingSnapshot.size === 0) return;
     const { progress, firstIndex } = raft.status();
-    for (const id of this.#needy.keys()) {
+    for (const id of this.#awaitingSnapshot.keys()) {
       const match = progress.find(({ member }) => member === id)?.match;
-      if (match === undefined || match + 1 >= firstIndex || !this.#isHeard(id, FORGET_ELECTIONS))
-        this.#needy.delete(id);
+      if (match === undefined || match + 1 >= firstIndex || !this.#wasRecentlyHeard(id, FORGET_ELECTION_TIMEOUTS))
+        this.#awaitingSnapshot.delete(id);
     }
   }
 
@@ -83,26 +85,26 @@ export class CopyGate {
    * Whether a check after `afterIndex` has ended without contradicting the leader's state. During a CORRUPT alarm, members that copied
    * their state from the leader cannot confirm it, because the snapshot's receiver may hold the state that contradicted them.
    */
-  #hasPassed(afterIndex: number): boolean {
-    const { directory, isAlarmed } = this.#owner.state();
+  #hasLeaderPassedCheck(afterIndex: number): boolean {
+    const { directory, isAlarmed } = this.#deps.state();
     const { index = 0, witnesses = 0 } = directory.check ?? {};
     return index > afterIndex && !directory.isContradicted(this.#options.memberId) && (witnesses > 1 || !isAlarmed);
   }
 
   #canCompareWithout(to: MemberId): boolean {
     const { memberId: self, electionTicks } = this.#options;
-    const { config, directory } = this.#owner.state();
+    const { config, directory } = this.#deps.state();
     const others = configMembers(config).filter(
-      (id) => id !== self && id !== to && !this.#needy.has(id) && this.#isHeard(id),
+      (id) => id !== self && id !== to && !this.#awaitingSnapshot.has(id) && this.#wasRecentlyHeard(id),
     );
     const voters = config.voters.filter((id) => id === self || others.includes(id));
-    const isStalled = this.#nowTick - this.#flowingTick > STALL_ELECTIONS * electionTicks;
+    const isStalled = this.#nowTick - this.#lastProgressTick > STALL_ELECTION_TIMEOUTS * electionTicks;
     return (
       others.some((id) => !directory.differs(id)) && voters.length >= majorityOf(config.voters.length) && !isStalled
     );
   }
 
-  #isHeard(id: MemberId, elections: number = 1): boolean {
-    return this.#owner.peers.isHeardAfter(id, Math.max(0, this.#nowTick - elections * this.#options.electionTicks));
+  #wasRecentlyHeard(id: MemberId, elections: number = 1): boolean {
+    return this.#deps.peers.isHeardAfter(id, Math.max(0, this.#nowTick - elections * this.#options.electionTicks));
   }
 }

@@ -1,12 +1,12 @@
 /** Checks a verdict before the leader proposes it, because a wrong verdict could make a healthy member discard its state. */
 import { assert } from '@quorate/common/assert';
 import { majorityOf } from '@quorate/raft';
-import type { Circumstances, Verdict, Witness } from './verdict.js';
+import type { CheckContext, Verdict, Witness } from './verdict.js';
 
 export function assertVerdict(
   { result, differing, stopped, witnesses: weight }: Pick<Verdict, 'result' | 'differing' | 'stopped' | 'witnesses'>,
   witnesses: readonly Witness[],
-  { previous, isAlarmed }: Circumstances,
+  { previous, isAlarmed }: CheckContext,
 ): void {
   const voters = witnesses.filter(({ isVoter }) => isVoter);
   const quorum = majorityOf(voters.length);

@@ -13,8 +13,8 @@
 import type { Platform } from '@quorate/io';
 import { type MemberId, type Message, NO_MEMBER } from '@quorate/raft';
 import type { Raft } from '@quorate/raft/internal';
-import { commandIn, type WatchHub } from '@quorate/store';
-import { differs, type Failure, inDoubt } from '../common/failure.js';
+import { tryDecodeCommand, type WatchHub } from '@quorate/store';
+import { type Failure, quarantined, stateDiverged } from '../common/failure.js';
 import type { ReplicaOptions } from '../common/options.js';
 import type { StateMachine } from '../state/state-machine.js';
 
@@ -23,7 +23,7 @@ const HAND_OVER_ELECTIONS = 2;
 /** Election timeouts by which the member delays its campaign. It cannot abstain for ever, because it may have the only complete log. */
 const CAMPAIGN_DELAY_ELECTIONS = 4;
 
-export interface QuarantineOwner {
+export interface QuarantineDependencies {
   readonly raft: Raft;
   readonly platform: Platform;
   readonly watches: WatchHub;
@@ -38,46 +38,45 @@ export class Quarantine {
   /** The reason why this member refuses its clients, if it does. */
   refusal: Failure | undefined;
   readonly #options: ReplicaOptions;
-  readonly #owner: QuarantineOwner;
+  readonly #deps: QuarantineDependencies;
   readonly #listeners = new Set<() => void>();
   /** Ticks for which this member has been the leader while quarantined. */
   #leadingTicks = 0;
 
-  constructor(options: ReplicaOptions, owner: QuarantineOwner) {
+  constructor(options: ReplicaOptions, deps: QuarantineDependencies) {
     this.#options = options;
-    this.#owner = owner;
-    this.review();
+    this.#deps = deps;
+    this.refresh();
   }
 
-  get isOn(): boolean {
+  get isActive(): boolean {
     return this.refusal !== undefined;
   }
 
   /** True if the state may be corrupt, even if no majority says so. Clearing the alarm by hand does not make the members' states equal. */
   get isStateSuspect(): boolean {
-    const state = this.#owner.state();
-    return this.isOn || state.isAlarmed || state.directory.isContradicted(this.#options.memberId);
+    const state = this.#deps.state();
+    return this.isActive || state.isAlarmed || state.directory.isContradicted(this.#options.memberId);
   }
 
   get reasonToStop(): Failure | undefined {
     const { memberId, electionTicks } = this.#options;
-    const { check } = this.#owner.state().directory;
+    const { check } = this.#deps.state().directory;
     if (check?.stopped !== memberId) return undefined;
-    if (this.#owner.raft.role === 'leader' && this.#leadingTicks < HAND_OVER_ELECTIONS * electionTicks)
-      return undefined;
-    return differs(`check at index ${check.index}`);
+    if (this.#deps.raft.role === 'leader' && this.#leadingTicks < HAND_OVER_ELECTIONS * electionTicks) return undefined;
+    return stateDiverged(`check at index ${check.index}`);
   }
 
   /** Call this whenever the verdict may have changed: after a check result, a change of members, and a snapshot. */
-  review(): void {
-    const { raft, watches } = this.#owner;
-    const isOn = this.#owner.state().directory.differs(this.#options.memberId);
-    if (isOn === this.isOn) return;
-    this.refusal = isOn ? inDoubt : undefined;
+  refresh(): void {
+    const { raft, watches } = this.#deps;
+    const isOn = this.#deps.state().directory.differs(this.#options.memberId);
+    if (isOn === this.isActive) return;
+    this.refusal = isOn ? quarantined : undefined;
     raft.core.campaignDelayTicks = isOn ? CAMPAIGN_DELAY_ELECTIONS * this.#options.electionTicks : 0;
-    watches.hold(isOn);
+    watches.setSuspended(isOn);
     if (!isOn) return;
-    this.#owner.failTransfers();
+    this.#deps.failTransfers();
     const listeners = [...this.#listeners];
     this.#listeners.clear();
     for (const listener of listeners) this.#notify(listener);
@@ -85,14 +84,15 @@ export class Quarantine {
 
   /** Calls the listener once, when the quarantine begins or at once if it is on. Returns a function that removes the listener. */
   onBegin(listener: () => void): () => void {
-    if (this.isOn) listener();
+    if (this.isActive) listener();
     else this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
   /** Returns the reason to refuse a client's encoded command, if any. */
   refusalOf(data: Uint8Array): Failure | undefined {
-    const isPassed = this.refusal === undefined || commandIn(this.#owner.platform, data)?.operation.kind === 'alarm';
+    const isPassed =
+      this.refusal === undefined || tryDecodeCommand(this.#deps.platform, data)?.operation.kind === 'alarm';
     return isPassed ? undefined : this.refusal;
   }
 
@@ -102,10 +102,10 @@ export class Quarantine {
   }
 
   tick(): void {
-    const { raft } = this.#owner;
-    this.#leadingTicks = this.isOn && raft.role === 'leader' ? this.#leadingTicks + 1 : 0;
+    const { raft } = this.#deps;
+    this.#leadingTicks = this.isActive && raft.role === 'leader' ? this.#leadingTicks + 1 : 0;
     if (this.#leadingTicks === 0 || raft.transferee !== NO_MEMBER) return;
-    const [best] = this.#owner.successors();
+    const [best] = this.#deps.successors();
     if (best !== undefined) raft.transferLeadership(best);
   }
 
@@ -113,7 +113,7 @@ export class Quarantine {
     try {
       listener();
     } catch (error) {
-      this.#owner.faulted(error);
+      this.#deps.faulted(error);
     }
   }
 }

@@ -10,7 +10,7 @@ const SETTLE_MS = 60_000;
 /** A failed or incomplete check is repeated after this fraction of the interval, once all members are connected. */
 const RETRY_SHARE = 1 / 12;
 
-export interface CheckSituation {
+export interface ScheduleInputs {
   /** 0 turns scheduled checks off. */
   readonly intervalMs: number;
   readonly dateMs: number;
@@ -19,14 +19,14 @@ export interface CheckSituation {
   readonly clusterVersion: number;
   isMember(id: number): boolean;
   /** Whether all members are connected, and no learner awaits its promotion. */
-  isComplete(): boolean;
+  areAllMembersReady(): boolean;
 }
 
-export function isCheckDue(last: CheckRecord | undefined, situation: CheckSituation): boolean {
+export function isCheckDue(last: CheckRecord | undefined, situation: ScheduleInputs): boolean {
   const { intervalMs, dateMs, runningMs, clusterVersion } = situation;
   const wasReplaced =
     last !== undefined && last.result !== 'equal' && last.members.some(({ id }) => !situation.isMember(id));
-  if (wasReplaced && situation.isComplete()) return true;
+  if (wasReplaced && situation.areAllMembersReady()) return true;
   if (intervalMs === 0) return false;
   // Check soon after an upgrade. Release 0.6.0 did not record which states are copies, so its members count as one witness until their
   // hashes match.
@@ -35,6 +35,7 @@ export function isCheckDue(last: CheckRecord | undefined, situation: CheckSituat
   // A timestamp in the future, from a leader with a wrong clock, must not suspend the checks.
   const ageMs = Math.abs(dateMs - last.dateMs);
   return (
-    ageMs >= intervalMs || (last.result !== 'equal' && ageMs >= intervalMs * RETRY_SHARE && situation.isComplete())
+    ageMs >= intervalMs ||
+    (last.result !== 'equal' && ageMs >= intervalMs * RETRY_SHARE && situation.areAllMembersReady())
   );
 }

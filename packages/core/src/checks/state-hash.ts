@@ -77,7 +77,7 @@ function membersOf({ config, directory }: StateMachine): unknown {
         member.clientUrls,
       ]),
     directory.removedIds().map((id) => [id, directory.isBarred(id)]),
-    directory.isSevered,
+    directory.wasForced,
     directory.timeline?.id,
   ];
 }

@@ -15,10 +15,10 @@ export interface StateHolder {
 export function countWitnesses(holders: readonly StateHolder[], sinceIndex = 0): number {
   let families: (readonly MemberId[])[] = [];
   for (const { id, origin } of holders) {
-    const line = origin.copiedIndex < sinceIndex ? [id] : [id, ...origin.sources];
-    if (line.includes(UNKNOWN_SOURCE)) continue;
-    const isRelated = (family: readonly MemberId[]): boolean => family.some((member) => line.includes(member));
-    families = [...families.filter((family) => !isRelated(family)), [...line, ...families.filter(isRelated).flat()]];
+    const lineage = origin.copiedIndex < sinceIndex ? [id] : [id, ...origin.sources];
+    if (lineage.includes(UNKNOWN_SOURCE)) continue;
+    const isRelated = (family: readonly MemberId[]): boolean => family.some((member) => lineage.includes(member));
+    families = [...families.filter((family) => !isRelated(family)), [...lineage, ...families.filter(isRelated).flat()]];
   }
   return Math.max(families.length, Math.min(1, holders.length));
 }

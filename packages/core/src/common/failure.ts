@@ -73,11 +73,11 @@ export const outcomeUnknown: Failure = failure(
 );
 
 /** The reason with which a member halts when a majority has another state. `detail` says how that was found, for the log. */
-export function differs(detail: string): Failure {
+export function stateDiverged(detail: string): Failure {
   return failure('corrupt', 'rejected', `this member's state differs from that of the majority: ${detail}`);
 }
 
-export function answerTooLarge(bytes: number, bytesMax: number): Failure {
+export function responseTooLarge(bytes: number, bytesMax: number): Failure {
   const limit = `members send each other at most ${bytesMax}: ask the leader, or for less`;
   return failure('answer-too-large', 'unknown', `applied, but its answer has ${bytes} bytes, and ${limit}`);
 }
@@ -92,7 +92,7 @@ export function commandTooLarge(bytes: number, bytesMax: number): Failure {
 }
 
 /** The refusal of a member that differs from the majority. Clients react to the code `no-leader` by trying another member. */
-export const inDoubt: Failure = failure(
+export const quarantined: Failure = failure(
   'no-leader',
   'rejected',
   "this member's data differs from the majority's: ask another member",
@@ -102,12 +102,12 @@ export const inDoubt: Failure = failure(
  * The failure of a write that was accepted before this member was quarantined, and applied afterwards. Its response would come from corrupt
  * data.
  */
-export const appliedInDoubt: Failure = { ...outcomeUnknown, message: inDoubt.message };
+export const appliedInQuarantine: Failure = { ...outcomeUnknown, message: quarantined.message };
 
 /**
  * Returns the failure of a linearizable read that was made only to catch up. A quarantined member's refusal does not count, because that
  * member catches up first.
  */
 export function failureToCatchUp(read: Result<undefined>): Failure | undefined {
-  return read.ok || read === inDoubt ? undefined : read;
+  return read.ok || read === quarantined ? undefined : read;
 }

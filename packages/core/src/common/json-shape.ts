@@ -14,13 +14,13 @@ export const isInteger: JsonCheck = (value) => Number.isSafeInteger(value) && (v
 export const areTexts: JsonCheck = (value) => Array.isArray(value) && value.every(isText);
 
 /** Parses and validates JSON. Returns undefined if the JSON is malformed or does not match `shape`. */
-export function shaped<T>(bytes: Uint8Array, shape: JsonShape<T>): T | undefined {
-  const value = parsed(bytes);
+export function parseWithShape<T>(bytes: Uint8Array, shape: JsonShape<T>): T | undefined {
+  const value = tryParseJson(bytes);
   return hasShape(value, shape) ? (value as T) : undefined;
 }
 
 /** Parses JSON. Returns undefined if it is malformed. */
-export function parsed(bytes: Uint8Array): unknown {
+export function tryParseJson(bytes: Uint8Array): unknown {
   try {
     return JSON.parse(new TextDecoder().decode(bytes));
   } catch (error) {
@@ -34,15 +34,15 @@ interface AnyShape {
 }
 
 export function hasShape<T>(value: unknown, shape: JsonShape<T>): boolean {
-  return isLike(value, shape);
+  return matchesShape(value, shape);
 }
 
-function isLike(value: unknown, shape: AnyShape): boolean {
+function matchesShape(value: unknown, shape: AnyShape): boolean {
   if (typeof value !== 'object' || value === null) return false;
   return Object.entries(shape).every(([field, expected]) => {
     const found = (value as Readonly<Record<string, unknown>>)[field];
     if (typeof expected === 'function') return expected(found);
     if (Array.isArray(expected)) return found === undefined || (expected[0] as JsonCheck)(found);
-    return isLike(found, expected as AnyShape);
+    return matchesShape(found, expected as AnyShape);
   });
 }

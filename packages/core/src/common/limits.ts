@@ -16,7 +16,7 @@ export const WAITING_REQUESTS_MAX: number = 20_000;
 /** A reply to a forwarded request is split if it exceeds this size, because the network drops oversized frames (transport/src/tcp/limits.ts). */
 export const FORWARD_PART_BYTES_MAX: number = 31 * MiB;
 /** Maximum size of a reply to a forwarded request. A larger reply would overflow the send queue. */
-export const FORWARD_ANSWER_BYTES_MAX: number = 56 * MiB;
+export const FORWARD_RESPONSE_BYTES_MAX: number = 56 * MiB;
 /** A member has caught up if it lags by fewer than this many entries, a gap that one round trip can close. */
 export const CAUGHT_UP_ENTRIES = 1_000;
 /** Election priority of a member that sets none. Members do not announce it, so it is a part of their protocol. */
@@ -66,16 +66,16 @@ export const EXPIRED_AT_ONCE_MAX = 250;
  */
 export const OVERDUE_AT_ONCE_MAX = 4_000;
 /** Maximum number of extra leases that one batch expires, to keep up with the leases created during the previous batch. */
-export const EXPIRY_MATCHED_MAX = 65_536;
+export const EXTRA_EXPIRIES_MAX = 65_536;
 /**
  * Milliseconds between the log entries that checkpoint cluster time, the shared clock by which leases expire. If all members restart, that
  * clock resumes from the last checkpoint. A lease can then expire up to about one interval late.
  */
-export const TIME_MARK_MS = 5_000;
+export const TIME_CHECKPOINT_MS = 5_000;
 /** Maximum bytes of work (packages/store/src/write/cost.ts) in the leader's unapplied entries: about a second. Further commands wait outside the log. */
 export const PENDING_WORK_BYTES_MAX: number = 64 * MiB;
 /** The no-space alarm clears automatically once usage falls below this fraction of the quota. */
-export const QUOTA_CLEAR = 0.9;
+export const ALARM_CLEAR_FRACTION = 0.9;
 /**
  * Bytes above the quota for writes that lead to freeing space, such as a worker's claim on a queued job. The largest command fits into half
  * of them.
@@ -123,7 +123,7 @@ export const REPLICA_LIMITS: ReplicaLimits = {
 };
 
 const { appendBytesMax, inflightBytesMax, uncommittedBytesMax } = REPLICA_LIMITS;
-assert(QUOTA_GROWTH * QUOTA_CLEAR < 1, () => 'a quota that grows must not clear the alarm');
+assert(QUOTA_GROWTH * ALARM_CLEAR_FRACTION < 1, () => 'a quota that grows must not clear the alarm');
 assert(COMMAND_BYTES_MAX < inflightBytesMax, () => 'one command must fit the window of a follower');
 assert(appendBytesMax <= inflightBytesMax, () => 'one append must fit the window of a follower');
 assert(inflightBytesMax <= uncommittedBytesMax, () => 'the window must not exceed what may be uncommitted');

@@ -38,8 +38,8 @@ export function entryKind(data: Uint8Array): EntryKind {
   if (isPublication(data)) return 'publication';
   if (data[0] === SINCE.memberChecks && data[1] === CHECK_TAG) return 'check';
   if (data[0] === SINCE.memberChecks && data[1] === CHECK_RESULT_TAG) return 'check-result';
-  if (raisedTo(data) !== undefined) return 'version';
-  return dateIn(data) === undefined ? 'command' : 'date';
+  if (decodeVersionEntry(data) !== undefined) return 'version';
+  return decodeDateEntry(data) === undefined ? 'command' : 'date';
 }
 
 export function isPublication(data: Uint8Array): boolean {
@@ -51,23 +51,23 @@ export function containsCommand(data: Uint8Array): boolean {
 }
 
 /** Returns the cluster version required to apply a normal entry. Address updates and a new leader's empty entry need only the initial one. */
-export function versionOf(data: Uint8Array): number {
+export function requiredVersionOf(data: Uint8Array): number {
   const first = data[0] ?? INITIAL_CLUSTER_VERSION;
   return first === PUBLICATION_TAG ? INITIAL_CLUSTER_VERSION : first;
 }
 
-export function encodeRaise(version: number): Uint8Array {
+export function encodeVersionEntry(version: number): Uint8Array {
   return Uint8Array.of(version);
 }
 
 /** Returns the target version of a cluster upgrade entry, or undefined for any other entry. */
-export function raisedTo(data: Uint8Array): number | undefined {
-  const version = versionOf(data);
+export function decodeVersionEntry(data: Uint8Array): number | undefined {
+  const version = requiredVersionOf(data);
   return data.length === 1 && version > INITIAL_CLUSTER_VERSION ? version : undefined;
 }
 
 /** Encodes a date entry, which records the wall-clock time: version u8 | DATE_TAG | seconds since 1970 varint. */
-export function encodeDate(second: number): Uint8Array {
+export function encodeDateEntry(second: number): Uint8Array {
   const data = new Uint8Array(DATE_OFFSET + varintBytes(second));
   data.set([SINCE.revisionDates, DATE_TAG]);
   writeVarint(data, DATE_OFFSET, second);
@@ -75,7 +75,7 @@ export function encodeDate(second: number): Uint8Array {
 }
 
 /** Returns the Unix time in seconds of a date entry, or undefined for any other entry. */
-export function dateIn(data: Uint8Array): number | undefined {
+export function decodeDateEntry(data: Uint8Array): number | undefined {
   if (data[0] !== SINCE.revisionDates || data[1] !== DATE_TAG) return undefined;
   const second = readVarint(data, DATE_OFFSET, data.length);
   return second < 0 ? undefined : second;
@@ -104,7 +104,7 @@ export function jsonOfEntry(kind: keyof typeof JSON_PREFIXES, data: Uint8Array):
 }
 
 /** Returns a failure if the cluster's version is newer than this program supports. */
-export function outgrown(clusterVersion: number, { highest }: VersionRange): Failure | undefined {
+export function unsupportedVersionFailure(clusterVersion: number, { highest }: VersionRange): Failure | undefined {
   if (clusterVersion <= highest) return undefined;
   const reason = `the cluster is at version ${clusterVersion}, and this program knows ${highest} at most: start this member with a newer release`;
   return failure('data-folder', 'rejected', reason);

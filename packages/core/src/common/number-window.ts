@@ -40,7 +40,7 @@ export class NumberWindow<Value> {
       this.#to = key + 1;
     } else {
       const from = Math.min(key, this.#from);
-      this.#fit(Math.max(key + 1, this.#to) - from);
+      this.#ensureCapacity(Math.max(key + 1, this.#to) - from);
       this.#head = (this.#head - (this.#from - from)) & (this.#slots.length - 1);
       this.#from = from;
       this.#to = Math.max(key + 1, this.#to);
@@ -93,7 +93,7 @@ export class NumberWindow<Value> {
     while (this.#slots[this.#slot(this.#to - 1)] === undefined) this.#to -= 1;
   }
 
-  #fit(span: number): void {
+  #ensureCapacity(span: number): void {
     if (span <= this.#slots.length) return;
     if (span > SPAN_MAX) assertionFailed(`numbers ${span} apart in one window`);
     let length = this.#slots.length;

@@ -4,7 +4,7 @@
  * In `periodic` mode, a superseded revision stays readable for the retention period, plus at most 10%. In `revision` mode, the configured
  * number of recent revisions is kept. In both modes, revisions are kept while a watch needs them to catch up.
  *
- * A memory budget also limits the history in every mode, even in `off`. The history may grow to four times that budget (WATCH_BUDGETS) to
+ * A memory budget also limits the history in every mode, even in `off`. The history may grow to four times that budget (WATCH_BUDGET_FACTOR) to
  * keep revisions that a watch needs. Without this allowance, a burst of writes could cancel the watch of a client that pauses for a moment.
  * The allowance ends at half of the quota that live data leaves free, and when the heap quota is nearly used up, so that a
  * watch never stops writes.
@@ -40,7 +40,7 @@ interface TimeSample {
   readonly revision: number;
 }
 
-interface WeightSample {
+interface SizeSample {
   readonly revision: number;
   readonly historyBytes: number;
 }
@@ -48,18 +48,18 @@ interface WeightSample {
 /**
  * Number of samples that are taken of the history:
  * - TIME_SAMPLES: samples per retention period.
- * - WEIGHT_SAMPLES: samples taken while the history grows by the size of its memory budget.
+ * - SIZE_SAMPLES: samples taken while the history grows by the size of its memory budget.
  */
 const TIME_SAMPLES = 10;
-const WEIGHT_SAMPLES = 8;
-const WATCH_BUDGETS = 4;
+const SIZE_SAMPLES = 8;
+const WATCH_BUDGET_FACTOR = 4;
 
-type KeeperOptions = HistoryOptions & Pick<QuotaOptions, 'heapQuotaBytes'>;
+type CompactionPolicyOptions = HistoryOptions & Pick<QuotaOptions, 'heapQuotaBytes'>;
 
-export class HistoryKeeper {
-  #options: KeeperOptions;
-  #times: TimeSample[] = [];
-  #weights: WeightSample[] = [];
+export class CompactionPolicy {
+  #options: CompactionPolicyOptions;
+  #timeSamples: TimeSample[] = [];
+  #sizeSamples: SizeSample[] = [];
   /**
    * The smallest size of the history since the memory budget last forced a compaction, in bytes. 0 while the history is within that budget.
    */
@@ -67,7 +67,7 @@ export class HistoryKeeper {
   /** Whether, at the last compaction, the history exceeded even the larger budget allowed for lagging watches. */
   #wasBeyondAllowance = false;
 
-  constructor(options: KeeperOptions) {
+  constructor(options: CompactionPolicyOptions) {
     this.#options = options;
   }
 
@@ -79,7 +79,7 @@ export class HistoryKeeper {
    * Returns how much the history can grow before `revision` may be compacted. A compaction forced by the memory budget uses samples, and
    * may remove any revision.
    */
-  roomOf(view: HistoryView, revision: number): HistoryRoom {
+  headroomOf(view: HistoryView, revision: number): HistoryRoom {
     const { historyMode, historyRetentionRevisions, historyBytesMax } = this.#options;
     const kept = historyMode === 'revision' ? historyRetentionRevisions : Number.POSITIVE_INFINITY;
     return {
@@ -91,18 +91,19 @@ export class HistoryKeeper {
   /** Records the current revision along with the time and the history's size, if a sample is due. Every member must call this regularly. */
   sample(view: HistoryView, nowMs: number): void {
     const { historyMode, historyRetentionMs, historyBytesMax } = this.#options;
-    const last = this.#times.at(-1);
+    const last = this.#timeSamples.at(-1);
     const isDue = last === undefined || nowMs - last.atMs >= historyRetentionMs / TIME_SAMPLES;
     if (historyMode === 'periodic' && isDue && last?.revision !== view.revision) {
-      this.#times.push({ atMs: nowMs, revision: view.revision });
+      this.#timeSamples.push({ atMs: nowMs, revision: view.revision });
     }
-    while (this.#times[1] !== undefined && this.#times[1].atMs <= nowMs - historyRetentionMs) this.#times.shift();
-    if (this.#weights.some((sample) => sample.revision <= view.compactRevision)) {
-      this.#weights = this.#weights.filter((sample) => sample.revision > view.compactRevision);
+    while (this.#timeSamples[1] !== undefined && this.#timeSamples[1].atMs <= nowMs - historyRetentionMs)
+      this.#timeSamples.shift();
+    if (this.#sizeSamples.some((sample) => sample.revision <= view.compactRevision)) {
+      this.#sizeSamples = this.#sizeSamples.filter((sample) => sample.revision > view.compactRevision);
     }
-    const heaviest = this.#weights.at(-1);
-    if (heaviest === undefined || view.historyBytes - heaviest.historyBytes >= historyBytesMax / WEIGHT_SAMPLES) {
-      this.#weights.push({ revision: view.revision, historyBytes: view.historyBytes });
+    const heaviest = this.#sizeSamples.at(-1);
+    if (heaviest === undefined || view.historyBytes - heaviest.historyBytes >= historyBytesMax / SIZE_SAMPLES) {
+      this.#sizeSamples.push({ revision: view.revision, historyBytes: view.historyBytes });
     }
   }
 
@@ -110,7 +111,7 @@ export class HistoryKeeper {
    * Returns the revision to compact at, or undefined if no compaction is due. A negative `quotaBytes` means no quota. With `isUrgent`, all
    * history is due once the last compaction has been swept.
    */
-  due(
+  revisionToCompact(
     view: HistoryView,
     nowMs: number,
     needs: () => NeededRevisions,
@@ -118,8 +119,8 @@ export class HistoryKeeper {
     isUrgent = false,
   ): number | undefined {
     const isBeyond = view.historyBytes > this.#allowanceBytes(view, quotaBytes);
-    const forced = isUrgent && view.isSwept ? view.revision : this.#overBudget(view, isBeyond);
-    const target = forced ?? this.#outOfRetention(view, nowMs);
+    const forced = isUrgent && view.isSwept ? view.revision : this.#revisionForBudget(view, isBeyond);
+    const target = forced ?? this.#revisionForRetention(view, nowMs);
     if (target <= view.compactRevision) return undefined;
     const { revision: needed = target, pausedRevision: paused = target } = needs();
     const spared = Math.min(target, needed, forced === undefined ? target : paused);
@@ -135,16 +136,16 @@ export class HistoryKeeper {
   /** The size up to which the history may grow for a watch. */
   #allowanceBytes(view: HistoryView, quotaBytes: number): number {
     const { historyBytesMax, heapQuotaBytes = Number.POSITIVE_INFINITY } = this.#options;
-    if (quotaBytes < 0) return WATCH_BUDGETS * historyBytesMax;
-    const budgets = view.heapBytes > heapQuotaBytes * QUOTA_NEARLY_FULL ? 1 : WATCH_BUDGETS;
+    if (quotaBytes < 0) return WATCH_BUDGET_FACTOR * historyBytesMax;
+    const budgets = view.heapBytes > heapQuotaBytes * QUOTA_NEARLY_FULL ? 1 : WATCH_BUDGET_FACTOR;
     const freeBytes = quotaBytes - (view.bytes - view.historyBytes);
     return Math.min(budgets * historyBytesMax, freeBytes / 2);
   }
 
-  #outOfRetention(view: HistoryView, nowMs: number): number {
+  #revisionForRetention(view: HistoryView, nowMs: number): number {
     const { historyMode, historyRetentionMs, historyRetentionRevisions } = this.#options;
     if (historyMode === 'periodic') {
-      const [oldest] = this.#times;
+      const [oldest] = this.#timeSamples;
       return oldest !== undefined && oldest.atMs <= nowMs - historyRetentionMs ? oldest.revision : 0;
     }
     if (historyMode === 'off') return 0;
@@ -154,7 +155,7 @@ export class HistoryKeeper {
   }
 
   /** If the history exceeds its memory budget, returns the compaction revision that shrinks it to about half the budget. */
-  #overBudget(view: HistoryView, isBeyondAllowance: boolean): number | undefined {
+  #revisionForBudget(view: HistoryView, isBeyondAllowance: boolean): number | undefined {
     const { historyBytesMax } = this.#options;
     if (view.historyBytes <= historyBytesMax) {
       this.#forcedAtBytes = 0;
@@ -163,10 +164,10 @@ export class HistoryKeeper {
     // The history stays over its budget for a while after a compaction, because the memory is freed gradually. A second compaction during
     // that time would remove too much. So force another one only after the history has grown again, which a full store cannot wait for.
     this.#forcedAtBytes = Math.min(this.#forcedAtBytes, view.historyBytes);
-    const hasGrown = view.historyBytes >= this.#forcedAtBytes + historyBytesMax / WEIGHT_SAMPLES;
+    const hasGrown = view.historyBytes >= this.#forcedAtBytes + historyBytesMax / SIZE_SAMPLES;
     if (!hasGrown && !(isBeyondAllowance && view.isSwept)) return undefined;
     const share = 1 - historyBytesMax / 2 / view.historyBytes;
-    const sample = this.#weights[Math.floor(this.#weights.length * share)];
+    const sample = this.#sizeSamples[Math.floor(this.#sizeSamples.length * share)];
     const revision = sample?.revision ?? view.revision;
     return revision > view.compactRevision ? revision : undefined;
   }

@@ -8,27 +8,27 @@ import { LOG_MEMORY_BYTES, LOG_MEMORY_BYTES_MAX, LOG_MEMORY_STEP_BYTES } from '.
 
 export class LogWindow {
   /**
-   * The last log index of each full block, oldest first. A block is a run of consecutive log entries that add up to `#stepBytesMax` bytes.
+   * The last log index of each full block, oldest first. A block is a run of consecutive log entries that add up to `#blockBytesMax` bytes.
    */
-  readonly #steps: number[] = [];
-  #stepBytes = 0;
-  readonly #stepBytesMax: number;
-  #fullStepsBytes = 0;
+  readonly #blockEndIndexes: number[] = [];
+  #blockBytes = 0;
+  readonly #blockBytesMax: number;
+  #fullBlocksBytes = 0;
   /** The backup needs the entries after this index. They are kept like those of a lagging follower. */
   neededFrom: number = Number.POSITIVE_INFINITY;
 
   constructor(stepBytesMax: number = LOG_MEMORY_STEP_BYTES) {
-    this.#stepBytesMax = stepBytesMax;
+    this.#blockBytesMax = stepBytesMax;
   }
 
   /** Bytes of all entries that have been appended. */
   get appendedBytes(): number {
-    return this.#fullStepsBytes + this.#stepBytes;
+    return this.#fullBlocksBytes + this.#blockBytes;
   }
 
   /** Maximum bytes of log kept in memory for a follower that catches up. */
   get bytesMax(): number {
-    return (LOG_MEMORY_BYTES_MAX / LOG_MEMORY_STEP_BYTES) * this.#stepBytesMax;
+    return (LOG_MEMORY_BYTES_MAX / LOG_MEMORY_STEP_BYTES) * this.#blockBytesMax;
   }
 
   appendedAll(entries: readonly Entry[]): void {
@@ -41,11 +41,11 @@ export class LogWindow {
 
   /** Counts an appended entry. Overwritten entries are not subtracted, so the size may be overestimated. */
   appended(index: number, bytes: number): void {
-    this.#stepBytes += bytes;
-    if (this.#stepBytes < this.#stepBytesMax) return;
-    this.#fullStepsBytes += this.#stepBytes;
-    this.#stepBytes = 0;
-    this.#steps.push(index);
+    this.#blockBytes += bytes;
+    if (this.#blockBytes < this.#blockBytesMax) return;
+    this.#fullBlocksBytes += this.#blockBytes;
+    this.#blockBytes = 0;
+    this.#blockEndIndexes.push(index);
   }
 
   /**
@@ -56,10 +56,10 @@ export class LogWindow {
     const stepsKept = LOG_MEMORY_BYTES / LOG_MEMORY_STEP_BYTES;
     const stepsMax = LOG_MEMORY_BYTES_MAX / LOG_MEMORY_STEP_BYTES;
     let compactTo = 0;
-    while (this.#steps.length > stepsKept) {
-      const [oldest = 0] = this.#steps;
-      if (oldest > neededFrom && this.#steps.length <= stepsMax) break;
-      this.#steps.shift();
+    while (this.#blockEndIndexes.length > stepsKept) {
+      const [oldest = 0] = this.#blockEndIndexes;
+      if (oldest > neededFrom && this.#blockEndIndexes.length <= stepsMax) break;
+      this.#blockEndIndexes.shift();
       compactTo = oldest;
     }
     return compactTo;
@@ -67,9 +67,9 @@ export class LogWindow {
 
   /** Call this when a snapshot has replaced the log. */
   reset(): void {
-    this.#steps.length = 0;
-    this.#fullStepsBytes += this.#stepBytes;
-    this.#stepBytes = 0;
+    this.#blockEndIndexes.length = 0;
+    this.#fullBlocksBytes += this.#blockBytes;
+    this.#blockBytes = 0;
   }
 
   /** Drops old entries from Raft's memory. A snapshot transfer needs the entries from `floorIndex` on. */

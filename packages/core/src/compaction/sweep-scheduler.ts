@@ -17,7 +17,7 @@ const READERS_BYTES_MAX: number = 256 * 1024 * 1024;
 /** Heap that readers may hold beyond the heap quota, as a fraction of that quota. */
 const READERS_HEAP_SHARE = 0.5;
 
-export interface MaintenanceOwner {
+export interface SweepSchedulerDependencies {
   readonly work: WorkMeter;
   store(): Store;
   /** The current quota in bytes, or a negative number if there is no quota. */
@@ -25,38 +25,38 @@ export interface MaintenanceOwner {
   requestTurn(): void;
 }
 
-export class MaintenanceTasks {
+export class SweepScheduler {
   readonly #heapQuotaBytes: number;
-  readonly #owner: MaintenanceOwner;
+  readonly #deps: SweepSchedulerDependencies;
   /** The largest size that the store has had. */
   #peakBytes = 0;
 
-  constructor({ heapQuotaBytes = Number.POSITIVE_INFINITY }: QuotaOptions, owner: MaintenanceOwner) {
+  constructor({ heapQuotaBytes = Number.POSITIVE_INFINITY }: QuotaOptions, deps: SweepSchedulerDependencies) {
     this.#heapQuotaBytes = heapQuotaBytes;
-    this.#owner = owner;
+    this.#deps = deps;
   }
 
   /** Returns the number of keys swept. */
   tick(): number {
-    this.#owner.store().debt.raise(SWEEP_KEYS_PER_TICK);
+    this.#deps.store().sweepDebt.raise(SWEEP_KEYS_PER_TICK);
     return this.turn();
   }
 
   /** Sweeps one slice of the backlog, if one is due. Returns the number of keys swept. */
   turn(): number {
-    const store = this.#owner.store();
-    const keys = Math.max(store.debt.dueKeys, this.#isUrgent(store) ? SWEEP_KEYS_PER_TICK : 0);
+    const store = this.#deps.store();
+    const keys = Math.max(store.sweepDebt.keysToSweep, this.#isUrgent(store) ? SWEEP_KEYS_PER_TICK : 0);
     if (keys === 0) return 0;
     this.#peakBytes = Math.max(this.#peakBytes, store.bytes);
     store.readers.limits = this.#readerLimits;
-    this.#owner.work.sweep(() => store.sweep(keys));
-    if (store.debt.dueKeys > 0 || this.#isUrgent(store)) this.#owner.requestTurn();
+    this.#deps.work.sweep(() => store.sweep(keys));
+    if (store.sweepDebt.keysToSweep > 0 || this.#isUrgent(store)) this.#deps.requestTurn();
     return store.lastSweptKeys;
   }
 
   #isUrgent(store: Store): boolean {
     if (store.isSwept) return false;
-    const quotaBytes = this.#owner.quotaBytes();
+    const quotaBytes = this.#deps.quotaBytes();
     return (
       quotaBytes >= 0 && Math.max(store.bytes / quotaBytes, store.heapBytes / this.#heapQuotaBytes) > QUOTA_NEARLY_FULL
     );
@@ -64,8 +64,8 @@ export class MaintenanceTasks {
 
   /** Readers may hold what the quota leaves free, and an allowance beyond it. Without a quota, they may hold one copy of the store. */
   readonly #readerLimits = (): ReaderLimits => {
-    const { bytes, heapBytes } = this.#owner.store();
-    const quotaBytes = this.#owner.quotaBytes();
+    const { bytes, heapBytes } = this.#deps.store();
+    const quotaBytes = this.#deps.quotaBytes();
     return {
       bytes:
         quotaBytes < 0

@@ -1,6 +1,6 @@
 /** The result of the latest comparison of the members' states, which the member list keeps. checks/ has the protocol. */
 import type { ConfigState, MemberId } from '@quorate/raft';
-import { hasShape, isInteger, isText, type JsonCheck, type JsonShape, shaped } from '../common/json-shape.js';
+import { hasShape, isInteger, isText, type JsonCheck, type JsonShape, parseWithShape } from '../common/json-shape.js';
 import { encodeJsonEntry, entryKind, jsonOfEntry } from '../common/log-entries.js';
 
 /** `equal`: compared, and the same. `different`: compared, and not the same. `not-checked`: not compared. */
@@ -67,19 +67,19 @@ export function encodeCheckResult(record: CheckRecord): Uint8Array {
 /** Returns undefined unless `data` is a well-formed result entry. */
 export function decodeCheckResult(data: Uint8Array): CheckRecord | undefined {
   if (entryKind(data) !== 'check-result') return undefined;
-  return shaped<CheckRecord>(jsonOfEntry('check-result', data), { ...CHECK_STATUS, clusterVersion: isInteger });
+  return parseWithShape<CheckRecord>(jsonOfEntry('check-result', data), { ...CHECK_STATUS, clusterVersion: isInteger });
 }
 
 /**
  * Removes former members from the list of divergent members. If only divergent voters remain, as after `--force-new-cluster` on one of
  * them, their state has become the cluster's, and the list is cleared.
  */
-export function withinConfig(
+export function restrictToConfig(
   record: CheckRecord,
   { voters }: ConfigState,
   isMember: (id: MemberId) => boolean,
 ): CheckRecord {
-  const hasSoundVoter = voters.some((id) => !record.differing.includes(id));
-  const differing = hasSoundVoter ? record.differing.filter(isMember) : [];
+  const hasHealthyVoter = voters.some((id) => !record.differing.includes(id));
+  const differing = hasHealthyVoter ? record.differing.filter(isMember) : [];
   return { ...record, differing, stopped: differing.find((id) => id === record.stopped) };
 }

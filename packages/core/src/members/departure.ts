@@ -12,7 +12,7 @@
  */
 import { type MemberId, type Message, NO_MEMBER, type Raft } from '@quorate/raft';
 
-export interface DepartureOwner {
+export interface GracefulStopDependencies {
   readonly raft: Raft;
   readonly memberId: MemberId;
   readonly heartbeatTicks: number;
@@ -22,13 +22,13 @@ export interface DepartureOwner {
   successors(): readonly MemberId[];
 }
 
-export class Departure {
-  readonly #owner: DepartureOwner;
+export class GracefulStop {
+  readonly #deps: GracefulStopDependencies;
   #begun = false;
   #done: (() => void) | undefined;
   /** Voters already asked to take over leadership. Each gets one attempt, which lasts up to an election timeout. */
-  readonly #asked = new Set<MemberId>();
-  #isForsaken = false;
+  readonly #triedSuccessors = new Set<MemberId>();
+  #hasNoSuccessor = false;
   /** The last tick at which this member was the leader, or a voter may still have believed so. */
   #ledUntilTick = Number.NEGATIVE_INFINITY;
   /** The last tick at which this member was not the leader. */
@@ -39,8 +39,8 @@ export class Departure {
   readonly #terms = new Map<MemberId, number>();
   #askedTermsTick = Number.NEGATIVE_INFINITY;
 
-  constructor(owner: DepartureOwner) {
-    this.#owner = owner;
+  constructor(deps: GracefulStopDependencies) {
+    this.#deps = deps;
   }
 
   get hasBegun(): boolean {
@@ -48,7 +48,7 @@ export class Departure {
   }
 
   /** True while a graceful stop is in progress. */
-  get isAwaited(): boolean {
+  get isInProgress(): boolean {
     return this.#done !== undefined;
   }
 
@@ -60,20 +60,20 @@ export class Departure {
 
   /** Continues the leadership transfer of a stopping member. Call this at each tick, and whenever the member may have lost leadership. */
   tick(nowTick: number): void {
-    const { raft } = this.#owner;
+    const { raft } = this.#deps;
     if (raft.role !== 'leader') {
       this.#followedUntilTick = nowTick;
       if (raft.term > this.#ledTerm) this.#awaitVoters(nowTick);
       return;
     }
     this.#ledUntilTick = nowTick;
-    if (!this.#begun || this.#isForsaken) return;
+    if (!this.#begun || this.#hasNoSuccessor) return;
     this.#ledTerm = raft.term;
     const { transferee } = raft;
-    if (transferee !== NO_MEMBER && !this.#owner.isUnreachable(transferee)) return;
+    if (transferee !== NO_MEMBER && !this.#deps.isUnreachable(transferee)) return;
     // A new leader has no successor until a follower has had the time to acknowledge it.
-    const isNew = nowTick - this.#followedUntilTick <= 2 * this.#owner.heartbeatTicks;
-    this.#isForsaken = !this.#handOver() && !isNew;
+    const isNew = nowTick - this.#followedUntilTick <= 2 * this.#deps.heartbeatTicks;
+    this.#hasNoSuccessor = !this.#handOver() && !isNew;
   }
 
   /** Call this with each message for Raft. Pre-votes and their grants are skipped, because they carry a term that has not begun. */
@@ -85,7 +85,7 @@ export class Departure {
 
   /** A stopping member ignores requests to start an election. */
   ignores({ type }: Message): boolean {
-    const isRequest = type === 'timeout-now' || (type === 'transfer-leader' && this.#owner.raft.role !== 'leader');
+    const isRequest = type === 'timeout-now' || (type === 'transfer-leader' && this.#deps.raft.role !== 'leader');
     return this.#begun && isRequest;
   }
 
@@ -93,10 +93,10 @@ export class Departure {
    * True if this member may stop now. A former leader waits one more heartbeat interval after all voters know of the new term, so that the
    * last forwarded requests get a clear refusal instead of a broken connection.
    */
-  isFree(nowTick: number): boolean {
+  mayStop(nowTick: number): boolean {
     this.tick(nowTick);
     const isAlone = this.#others().length === 0;
-    return isAlone || this.#isForsaken || nowTick >= this.#ledUntilTick + this.#owner.heartbeatTicks;
+    return isAlone || this.#hasNoSuccessor || nowTick >= this.#ledUntilTick + this.#deps.heartbeatTicks;
   }
 
   end(): void {
@@ -110,29 +110,29 @@ export class Departure {
    * which every release rejects with its current term.
    */
   #awaitVoters(nowTick: number): void {
-    const [owner, term] = [this.#owner, this.#ledTerm];
+    const [deps, term] = [this.#deps, this.#ledTerm];
     // The wait may outlast an election timeout, and a campaign of this member would depose a successor that is still syncing its vote.
-    owner.raft.core.campaignDelayTicks = Number.POSITIVE_INFINITY;
-    const unaware = this.#others().filter((id) => (this.#terms.get(id) ?? 0) <= term && !owner.isUnreachable(id));
+    deps.raft.core.campaignDelayTicks = Number.POSITIVE_INFINITY;
+    const unaware = this.#others().filter((id) => (this.#terms.get(id) ?? 0) <= term && !deps.isUnreachable(id));
     if (unaware.length === 0) return;
     this.#ledUntilTick = nowTick;
-    if (nowTick < this.#askedTermsTick + owner.heartbeatTicks / 2) return;
+    if (nowTick < this.#askedTermsTick + deps.heartbeatTicks / 2) return;
     this.#askedTermsTick = nowTick;
     for (const to of unaware)
-      owner.send({ type: 'pre-vote', from: owner.memberId, to, term, lastIndex: 0, lastTerm: 0, transfer: false });
+      deps.send({ type: 'pre-vote', from: deps.memberId, to, term, lastIndex: 0, lastTerm: 0, transfer: false });
   }
 
   /** Asks the best successor to take over leadership. Returns false if no voter is left to ask. */
   #handOver(): boolean {
-    const { raft } = this.#owner;
-    const next = this.#owner.successors().find((id) => !this.#asked.has(id) && !this.#owner.isUnreachable(id));
+    const { raft } = this.#deps;
+    const next = this.#deps.successors().find((id) => !this.#triedSuccessors.has(id) && !this.#deps.isUnreachable(id));
     if (next === undefined) return false;
-    this.#asked.add(next);
+    this.#triedSuccessors.add(next);
     return raft.transferLeadership(next) || this.#handOver();
   }
 
   #others(): readonly MemberId[] {
-    const { raft, memberId } = this.#owner;
+    const { raft, memberId } = this.#deps;
     return raft.config.voters.filter((id) => id !== memberId);
   }
 }

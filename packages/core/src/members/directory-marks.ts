@@ -24,10 +24,10 @@
  * The network compares directory ids before it delivers a frame (transport/src/tcp/network.ts).
  */
 import type { ConfigState, MemberId, Message } from '@quorate/raft';
-import { type DirectoryMark, type HistoryJudge, isOtherHistory } from '@quorate/transport/wire';
+import { type DirectoryId, type HistoryChecker, isOtherHistory } from '@quorate/transport/wire';
 import { isPublication } from '../common/log-entries.js';
-import { type Directory, encodePublication, markOf } from './directory.js';
-import { type Traced, unappliedPublications } from './peer-view.js';
+import { directoryIdOf, encodePublication, type MemberList } from './directory.js';
+import { type RaftLogView, unappliedPublications } from './peer-view.js';
 
 /** Start of the instance id of a restored data directory. */
 export const RESTORED_PREFIX = 'restored-';
@@ -44,7 +44,7 @@ export function restoredInstance(backup: string, random: string): string {
   return `${RESTORED_PREFIX}${backup}-${random}`;
 }
 
-interface Self {
+interface OwnIdentity {
   readonly memberId: MemberId;
   /** Random id of this member's data directory. */
   readonly instance?: string | undefined;
@@ -52,39 +52,39 @@ interface Self {
   readonly directoryOfGivenId?: string | undefined;
 }
 
-interface Applied {
+interface AppliedState {
   readonly appliedIndex: number;
   readonly config: ConfigState;
-  readonly directory: Directory;
+  readonly directory: MemberList;
 }
 
-interface Knowledge {
-  readonly state: Applied;
-  readonly raft: Traced;
+interface ReplicaView {
+  readonly state: AppliedState;
+  readonly raft: RaftLogView;
 }
 
-export class DirectoryMarks implements HistoryJudge {
+export class DirectoryIdTracker implements HistoryChecker {
   readonly #self: MemberId;
-  readonly #own: number | undefined;
-  readonly #backup: number | undefined;
-  readonly #knowledge: Knowledge;
-  #marks: readonly DirectoryMark[] = [];
+  readonly #ownDirectoryId: number | undefined;
+  readonly #backupId: number | undefined;
+  readonly #replica: ReplicaView;
+  #directoryIds: readonly DirectoryId[] = [];
   #isStale = true;
 
-  constructor({ memberId, instance = '', directoryOfGivenId }: Self, knowledge: Knowledge) {
+  constructor({ memberId, instance = '', directoryOfGivenId }: OwnIdentity, knowledge: ReplicaView) {
     this.#self = memberId;
     // A member that got a random id by joining needs no directory id, and its `join` callback may have registered another instance id.
-    this.#own = markOf(instance.startsWith(RESTORED_PREFIX) ? instance : directoryOfGivenId);
-    this.#backup = markOf(/^restored-(\w+)-/.exec(instance)?.[1]);
-    this.#knowledge = knowledge;
+    this.#ownDirectoryId = directoryIdOf(instance.startsWith(RESTORED_PREFIX) ? instance : directoryOfGivenId);
+    this.#backupId = directoryIdOf(/^restored-(\w+)-/.exec(instance)?.[1]);
+    this.#replica = knowledge;
   }
 
-  get marks(): readonly DirectoryMark[] {
-    if (!this.#isStale) return this.#marks;
+  get marks(): readonly DirectoryId[] {
+    if (!this.#isStale) return this.#directoryIds;
     this.#isStale = false;
-    const marks = this.#gather(this.#knowledge.state);
-    if (!areAlike(marks, this.#marks)) this.#marks = marks;
-    return this.#marks;
+    const marks = this.#collectIds(this.#replica.state);
+    if (!areAlike(marks, this.#directoryIds)) this.#directoryIds = marks;
+    return this.#directoryIds;
   }
 
   /** Call this when the member list may have changed. */
@@ -103,8 +103,8 @@ export class DirectoryMarks implements HistoryJudge {
    * directory id from each peer's handshake.
    */
   firstEntry(met: ReadonlyMap<MemberId, number | undefined>): Uint8Array | undefined {
-    const { state, raft } = this.#knowledge;
-    if (this.#own === undefined || state.directory.firstVoters.length > 0) return undefined;
+    const { state, raft } = this.#replica;
+    if (this.#ownDirectoryId === undefined || state.directory.firstVoters.length > 0) return undefined;
     if (unappliedPublications(raft).some(({ firstVoters }) => firstVoters !== undefined)) return undefined;
     const known = new Map([...met, ...this.marks.map(({ id, mark }) => [id, mark] as const)]);
     this.changed();
@@ -116,58 +116,60 @@ export class DirectoryMarks implements HistoryJudge {
    * Whether the peer's log has forked from this member's. Within one history, one member's applied entries are a prefix of the other's. A
    * peer cannot be both ahead of this member (it lists a data directory that this member has never listed) and behind it.
    */
-  isForked(theirs: readonly DirectoryMark[]): boolean {
-    const { directory, appliedIndex } = this.#knowledge.state;
+  isForked(theirs: readonly DirectoryId[]): boolean {
+    const { directory, appliedIndex } = this.#replica.state;
     const listed = theirs.filter(({ listedAt }) => listedAt !== undefined);
     const isAhead = listed.some(({ id }) => !directory.isRemoved(id) && (directory.get(id)?.instance ?? '') === '');
     if (!isAhead) return false;
-    if (directory.isSevered && !theirs.some(({ id }) => id === FORCED_ID)) return true;
+    if (directory.wasForced && !theirs.some(({ id }) => id === FORCED_ID)) return true;
     return listed.some(({ id, listedAt = 0 }) => listedAt <= appliedIndex || directory.isRemoved(id));
   }
 
   /** Whether a received snapshot belongs to another history than the entries that this member has stored in the meantime. */
-  contradicts(snapshot: Applied): boolean {
-    const theirs = [...snapshot.directory.firstVoters, ...listedIn(snapshot)];
+  contradicts(snapshot: AppliedState): boolean {
+    const theirs = [...snapshot.directory.firstVoters, ...listedDirectoryIds(snapshot)];
     // A snapshot that names another directory for this member makes the member stop (stop-conditions.ts).
     const others = this.marks.filter(({ id }) => id !== this.#self);
-    return isOtherHistory(others, withMark(new Map(theirs.map((one) => [one.id, one])).values()));
+    return isOtherHistory(others, withKnownId(new Map(theirs.map((one) => [one.id, one])).values()));
   }
 
   /** Collects all known directory ids. Unapplied entries count, because the commit index may be stale after a restart. */
-  #gather(state: Applied): readonly DirectoryMark[] {
-    const unapplied = unappliedPublications(this.#knowledge.raft);
+  #collectIds(state: AppliedState): readonly DirectoryId[] {
+    const unapplied = unappliedPublications(this.#replica.raft);
     // A later source replaces a directory id but keeps its position. The first voters come early, because a handshake carries only a few
     // ids.
     const sources = [
-      { id: this.#self, mark: this.#own },
-      { id: BACKUP_ID, mark: this.#backup },
-      { id: FORCED_ID, mark: state.directory.isSevered ? 0 : undefined },
+      { id: this.#self, mark: this.#ownDirectoryId },
+      { id: BACKUP_ID, mark: this.#backupId },
+      { id: FORCED_ID, mark: state.directory.wasForced ? 0 : undefined },
       ...state.directory.firstVoters,
       ...unapplied.flatMap(({ firstVoters = [] }) => firstVoters),
-      ...unapplied.map(({ id, instance }) => ({ id, mark: markOf(instance) })).toReversed(),
-      ...listedIn(state),
+      ...unapplied.map(({ id, instance }) => ({ id, mark: directoryIdOf(instance) })).toReversed(),
+      ...listedDirectoryIds(state),
     ];
-    const marks = new Map<MemberId, DirectoryMark>();
-    for (const known of withMark(sources)) {
-      if (known.id !== this.#self || known.mark === (this.#own ?? known.mark)) marks.set(known.id, known);
+    const marks = new Map<MemberId, DirectoryId>();
+    for (const known of withKnownId(sources)) {
+      if (known.id !== this.#self || known.mark === (this.#ownDirectoryId ?? known.mark)) marks.set(known.id, known);
     }
     return [...marks.values()];
   }
 }
 
-type MaybeMark = Omit<DirectoryMark, 'mark'> & { readonly mark?: number | undefined };
+type OptionalDirectoryId = Omit<DirectoryId, 'mark'> & { readonly mark?: number | undefined };
 
-function listedIn({ directory, appliedIndex }: Applied): readonly DirectoryMark[] {
-  return withMark(directory.list().map(({ id, instance }) => ({ id, mark: markOf(instance), listedAt: appliedIndex })));
+function listedDirectoryIds({ directory, appliedIndex }: AppliedState): readonly DirectoryId[] {
+  return withKnownId(
+    directory.list().map(({ id, instance }) => ({ id, mark: directoryIdOf(instance), listedAt: appliedIndex })),
+  );
 }
 
-function withMark(marks: Iterable<MaybeMark>): readonly DirectoryMark[] {
-  return [...marks].filter((one): one is DirectoryMark => one.mark !== undefined);
+function withKnownId(marks: Iterable<OptionalDirectoryId>): readonly DirectoryId[] {
+  return [...marks].filter((one): one is DirectoryId => one.mark !== undefined);
 }
 
 /** Whether the lists differ at most in the index at which their members were listed. */
-function areAlike(one: readonly DirectoryMark[], other: readonly DirectoryMark[]): boolean {
-  const text = (marks: readonly DirectoryMark[]): string =>
+function areAlike(one: readonly DirectoryId[], other: readonly DirectoryId[]): boolean {
+  const text = (marks: readonly DirectoryId[]): string =>
     marks.map(({ id, mark, listedAt }) => `${id} ${mark} ${listedAt === undefined}`).join(',');
   return text(one) === text(other);
 }

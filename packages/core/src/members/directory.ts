@@ -16,15 +16,28 @@ import {
   isText,
   type JsonCheck,
   type JsonShape,
-  parsed,
-  shaped,
+  parseWithShape,
+  tryParseJson,
 } from '../common/json-shape.js';
 import { encodeJsonEntry, jsonOfEntry } from '../common/log-entries.js';
-import { type CheckRecord, withinConfig } from './check-record.js';
-import { type Force, type Forcing, isForcing, storedForces, withForce } from './forces.js';
+import { type CheckRecord, restrictToConfig } from './check-record.js';
+import {
+  type ForcedStart,
+  type ForcedStartRecord,
+  isForcedStart,
+  storedForcedStarts,
+  withForcedStart,
+} from './forces.js';
 import type { OriginStamp } from './origin.js';
 import { urlsOf } from './peer-urls.js';
-import { type BackupDirectory, type Branch, isPlace, isTimeline, type Timeline, withPlace } from './timeline.js';
+import {
+  type BackupDirectory,
+  type Branch,
+  isBackupDirectory,
+  isTimeline,
+  type Timeline,
+  withBackupDirectory,
+} from './timeline.js';
 
 /** Maximum length of a member name. The name must fit in a 64 KiB file as JSON, which takes up to six bytes per character. */
 export const NAME_CHARS_MAX = 10_000;
@@ -32,9 +45,9 @@ export const NAME_CHARS_MAX = 10_000;
  * Size in bytes at which the encoded member list is full: the leader then accepts no more members or peer URLs. The limit keeps the list
  * well within the 16 MiB that snapshots and membership queries allow for it.
  */
-export const DIRECTORY_FULL_BYTES: number = 1024 * 1024;
+export const MEMBER_LIST_FULL_BYTES: number = 1024 * 1024;
 
-export interface DirectoryMember {
+export interface ListedMember {
   readonly id: MemberId;
   readonly name: string;
   /** host:port of the Raft transport, to which other members connect. */
@@ -54,8 +67,8 @@ export interface DirectoryMember {
 }
 
 /** A member as stored in the log or a snapshot. The URLs are optional, because earlier releases stored only addresses. */
-export type RecordedMember = Omit<DirectoryMember, 'peerUrls' | 'clientUrls'> &
-  Partial<Pick<DirectoryMember, 'peerUrls' | 'clientUrls'>>;
+export type RecordedMember = Omit<ListedMember, 'peerUrls' | 'clientUrls'> &
+  Partial<Pick<ListedMember, 'peerUrls' | 'clientUrls'>>;
 
 /**
  * A voter at the time of a log's first leader. `mark` is the short id of its data directory, and is absent if that leader had not met the
@@ -66,11 +79,11 @@ export interface FirstVoter {
   readonly mark?: number | undefined;
 }
 
-const MARK_DIGITS = 8;
+const DIRECTORY_ID_DIGITS = 8;
 
 /** Shortens a data directory's instance id to 32 bits. Returns undefined for an empty id. */
-export function markOf(instance: string = ''): number | undefined {
-  return instance === '' ? undefined : Number.parseInt(instance.slice(-MARK_DIGITS), 16) >>> 0;
+export function directoryIdOf(instance: string = ''): number | undefined {
+  return instance === '' ? undefined : Number.parseInt(instance.slice(-DIRECTORY_ID_DIGITS), 16) >>> 0;
 }
 
 /** An update to a member's name and addresses, sent by that member or (for peer URLs) by an operator. Absent fields stay unchanged. */
@@ -103,10 +116,10 @@ export const PUBLICATION: JsonShape<Publication> = {
   instance: [isText],
   firstVoters: [(value) => Array.isArray(value) && value.every((voter) => hasShape(voter, FIRST_VOTER))],
   timeline: [isTimeline],
-  place: [isPlace],
+  place: [isBackupDirectory],
 };
 
-const RECORDED: JsonShape<RecordedMember> = {
+const RECORDED_MEMBER_SHAPE: JsonShape<RecordedMember> = {
   id: isInteger,
   name: isText,
   peerAddress: isText,
@@ -118,16 +131,16 @@ const RECORDED: JsonShape<RecordedMember> = {
 };
 
 export const areMembers: JsonCheck = (value) =>
-  Array.isArray(value) && value.every((member) => hasShape(member, RECORDED));
+  Array.isArray(value) && value.every((member) => hasShape(member, RECORDED_MEMBER_SHAPE));
 
-interface DirectoryRecord {
+interface MemberListRecord {
   readonly check?: CheckRecord | undefined;
   readonly members: readonly RecordedMember[];
   readonly removed: readonly MemberId[];
-  /** True if `--force-new-cluster` was used (see MemberList.isSevered). Omitted when false. */
+  /** True if `--force-new-cluster` was used (see MemberList.wasForced). Omitted when false. */
   readonly severed?: true;
   /** Past uses of `--force-new-cluster`. Omitted when empty. */
-  readonly forces?: readonly Force[] | undefined;
+  readonly forces?: readonly ForcedStartRecord[] | undefined;
   /** The removed members that may not rejoin by themselves. Omitted when empty. */
   readonly barred?: readonly MemberId[];
   /** The voters that the first leader recorded. Omitted when empty. */
@@ -142,20 +155,20 @@ interface DirectoryRecord {
 }
 
 /** The `context` of a configuration change made by `--force-new-cluster` (sole-member.ts) at cluster versions below SINCE.barredMembers. */
-export const SEVERED_CONTEXT: Uint8Array = encodeMembers([]);
+export const FORCED_REMOVAL_CONTEXT: Uint8Array = encodeMembers([]);
 
 export interface Removal {
   /** True if the member may not rejoin by itself. */
   readonly barred: boolean;
   /** True if `--force-new-cluster` removes the member. */
   readonly severed: boolean;
-  readonly forcing?: Forcing | undefined;
+  readonly forcing?: ForcedStart | undefined;
 }
 
 /** Encodes the `context` of a configuration change that removes a member. */
 export function removalContext(removal: Removal, clusterVersion: number): Uint8Array {
   if (removal.barred && clusterVersion >= SINCE.barredMembers) return new TextEncoder().encode(JSON.stringify(removal));
-  return removal.severed ? SEVERED_CONTEXT : new Uint8Array(0);
+  return removal.severed ? FORCED_REMOVAL_CONTEXT : new Uint8Array(0);
 }
 
 export function encodeMembers(members: readonly RecordedMember[]): Uint8Array {
@@ -168,45 +181,45 @@ export function encodePublication(publication: Publication): Uint8Array {
 
 /** Returns undefined for a malformed entry, which all members then ignore. */
 export function decodePublication(data: Uint8Array): Publication | undefined {
-  return shaped(jsonOfEntry('publication', data), PUBLICATION);
+  return parseWithShape(jsonOfEntry('publication', data), PUBLICATION);
 }
 
-export class Directory {
-  readonly #members = new Map<MemberId, DirectoryMember>();
+export class MemberList {
+  readonly #members = new Map<MemberId, ListedMember>();
   readonly #removed = new Set<MemberId>();
   readonly #barred = new Set<MemberId>();
   #check: CheckRecord | undefined;
-  #isSevered = false;
-  #forces: readonly Force[] = [];
+  #wasForced = false;
+  #forcedStarts: readonly ForcedStartRecord[] = [];
   #firstVoters: readonly FirstVoter[] = [];
   #timeline: Timeline | undefined;
   #branch: Branch | undefined;
-  #places: readonly BackupDirectory[] = [];
-  #stamp: unknown;
+  #backupDirectories: readonly BackupDirectory[] = [];
+  #originStamp: unknown;
   /** Cached results of encode() and list(), which are called often. Cleared on every change. */
   #encoded: Uint8Array | undefined;
-  #listed: readonly DirectoryMember[] | undefined;
+  #listed: readonly ListedMember[] | undefined;
 
   /** Returns the members, sorted by id. */
-  list(): readonly DirectoryMember[] {
+  list(): readonly ListedMember[] {
     this.#listed ??= [...this.#members.values()].toSorted((a, b) => a.id - b.id);
     return this.#listed;
   }
 
-  get(id: MemberId): DirectoryMember | undefined {
+  get(id: MemberId): ListedMember | undefined {
     return this.#members.get(id);
   }
 
-  byName(name: string): DirectoryMember | undefined {
+  byName(name: string): ListedMember | undefined {
     return this.list().find((member) => member.name === name);
   }
 
-  byPeerAddress(address: string): DirectoryMember | undefined {
+  byPeerAddress(address: string): ListedMember | undefined {
     return this.list().find((member) => member.peerAddress === address);
   }
 
   /** Finds a member that has one of these peer URLs. `except` is the id of a member to skip. */
-  byPeerUrls(urls: readonly string[], except: MemberId = 0): DirectoryMember | undefined {
+  byPeerUrls(urls: readonly string[], except: MemberId = 0): ListedMember | undefined {
     return this.list().find((member) => member.id !== except && member.peerUrls.some((url) => urls.includes(url)));
   }
 
@@ -230,8 +243,8 @@ export class Directory {
   }
 
   applyCheck(record: CheckRecord, config: ConfigState): void {
-    this.#check = withinConfig(record, config, (id) => this.#members.has(id));
-    this.#changed();
+    this.#check = restrictToConfig(record, config, (id) => this.#members.has(id));
+    this.#clearCaches();
   }
 
   /** True if the member was removed and may not rejoin by itself. */
@@ -240,13 +253,13 @@ export class Directory {
   }
 
   /** True if `--force-new-cluster` has removed the other members (sole-member.ts). They may still be running with the same cluster id. */
-  get isSevered(): boolean {
-    return this.#isSevered;
+  get wasForced(): boolean {
+    return this.#wasForced;
   }
 
   /** Past uses of `--force-new-cluster`, oldest first. */
-  get forces(): readonly Force[] {
-    return this.#forces;
+  get forces(): readonly ForcedStartRecord[] {
+    return this.#forcedStarts;
   }
 
   /** The voters that the first leader has recorded. The list outlives their removal, and so do their directory ids. */
@@ -260,7 +273,7 @@ export class Directory {
   }
 
   get places(): readonly BackupDirectory[] {
-    return this.#places;
+    return this.#backupDirectories;
   }
 
   /**
@@ -277,8 +290,8 @@ export class Directory {
   }
 
   /** The origin recorded in the snapshot that this list was decoded from, if any (origin.ts). */
-  get stamp(): unknown {
-    return this.#stamp;
+  get originStamp(): unknown {
+    return this.#originStamp;
   }
 
   /** Returns the branch point for a new backup timeline that continues this one after the entry at `index`. */
@@ -288,12 +301,17 @@ export class Directory {
 
   /** Applies the configuration change at `index`, which has just taken effect. `config` is the resulting configuration. */
   applyConfigChange(change: ConfigChange, config: ConfigState, index = 1): void {
-    this.#changed();
+    this.#clearCaches();
     const added = change.context.length === 0 ? undefined : decodeMembers(change.context);
-    const removal = shaped<Removal>(change.context, { barred: isFlag, severed: isFlag, forcing: [isForcing] });
-    if (removal?.forcing !== undefined) this.#forces = withForce(this.#forces, removal.forcing, index);
+    const removal = parseWithShape<Removal>(change.context, {
+      barred: isFlag,
+      severed: isFlag,
+      forcing: [isForcedStart],
+    });
+    if (removal?.forcing !== undefined)
+      this.#forcedStarts = withForcedStart(this.#forcedStarts, removal.forcing, index);
     if (added?.length === 0 || removal?.severed === true) {
-      this.#isSevered = true;
+      this.#wasForced = true;
       this.#branch = this.branchAt(index - 1);
       this.#timeline = undefined;
     }
@@ -310,7 +328,7 @@ export class Directory {
     }
     for (const { id, instance } of this.#members.values()) {
       if (present.has(id)) continue;
-      const mark = markOf(instance);
+      const mark = directoryIdOf(instance);
       if (mark !== undefined) this.#firstVoters = this.#firstVoters.map((one) => (one.id === id ? { id, mark } : one));
       this.#members.delete(id);
       this.#removed.add(id);
@@ -326,17 +344,17 @@ export class Directory {
    */
   applyPublication(publication: Publication): void {
     if (publication.timeline !== undefined) {
-      this.#begin(publication.timeline);
+      this.#beginTimeline(publication.timeline);
       return;
     }
     if (publication.place !== undefined) {
-      this.#places = withPlace(this.#places, publication.place);
-      this.#changed();
+      this.#backupDirectories = withBackupDirectory(this.#backupDirectories, publication.place);
+      this.#clearCaches();
       return;
     }
     if (publication.firstVoters !== undefined) {
       if (this.#firstVoters.length === 0) this.#firstVoters = publication.firstVoters;
-      this.#changed();
+      this.#clearCaches();
       return;
     }
     const member = this.#members.get(publication.id);
@@ -349,7 +367,7 @@ export class Directory {
     const clientUrls = rest.clientUrls ?? (clientAddress === undefined ? member.clientUrls : urlsOf(clientAddress));
     const next = { ...member, ...publication, peerUrls, clientUrls };
     const isTaken = rest.peerUrls !== undefined && this.byPeerUrls(peerUrls, member.id) !== undefined;
-    this.#changed();
+    this.#clearCaches();
     this.#members.set(
       member.id,
       isTaken ? { ...next, peerAddress: member.peerAddress, peerUrls: member.peerUrls } : next,
@@ -357,14 +375,14 @@ export class Directory {
   }
 
   /** Two leaders may each have proposed a timeline. The second proposal names an outdated parent, and is ignored. */
-  #begin(timeline: Timeline): void {
+  #beginTimeline(timeline: Timeline): void {
     if (timeline.parent?.id !== (this.#timeline ?? this.#branch)?.id) return;
     this.#timeline = timeline;
     this.#branch = undefined;
-    this.#changed();
+    this.#clearCaches();
   }
 
-  #changed(): void {
+  #clearCaches(): void {
     this.#encoded = undefined;
     this.#listed = undefined;
   }
@@ -379,60 +397,60 @@ export class Directory {
   #encode(origin?: OriginStamp): Uint8Array {
     const removed = this.removedIds();
     const barred = removed.filter((id) => this.#barred.has(id));
-    const record: DirectoryRecord = {
+    const record: MemberListRecord = {
       members: this.list(),
       removed,
       check: this.#check,
-      ...(this.#isSevered ? { severed: true } : {}),
-      forces: storedForces(this.#forces),
+      ...(this.#wasForced ? { severed: true } : {}),
+      forces: storedForcedStarts(this.#forcedStarts),
       ...(barred.length > 0 ? { barred } : {}),
       ...(this.#firstVoters.length > 0 ? { firstVoters: this.#firstVoters } : {}),
       timeline: this.#timeline,
       branch: this.#branch,
-      places: this.#places.length > 0 ? this.#places : undefined,
+      places: this.#backupDirectories.length > 0 ? this.#backupDirectories : undefined,
       origin,
     };
     return new TextEncoder().encode(JSON.stringify(record));
   }
 
-  static decode(bytes: Uint8Array): Directory {
-    return Directory.#of(JSON.parse(new TextDecoder().decode(bytes)) as DirectoryRecord);
+  static decode(bytes: Uint8Array): MemberList {
+    return MemberList.#of(JSON.parse(new TextDecoder().decode(bytes)) as MemberListRecord);
   }
 
   /** The member list of a cluster with these members that is restored from this one's state at `index`. */
-  restored(members: readonly RecordedMember[], index: number): Directory {
-    return Directory.of(members, this.branchAt(index), this.#places);
+  restored(members: readonly RecordedMember[], index: number): MemberList {
+    return MemberList.of(members, this.branchAt(index), this.#backupDirectories);
   }
 
   /** The member list of a new cluster. A restored cluster inherits its branch point and its backup directories from the backup. */
-  static of(members: readonly RecordedMember[], branch?: Branch, places?: readonly BackupDirectory[]): Directory {
-    return Directory.#of({ members, removed: [], branch, places });
+  static of(members: readonly RecordedMember[], branch?: Branch, places?: readonly BackupDirectory[]): MemberList {
+    return MemberList.#of({ members, removed: [], branch, places });
   }
 
-  static #of(record: DirectoryRecord): Directory {
-    const directory = new Directory();
-    for (const member of record.members) directory.#members.set(member.id, complete(member));
+  static #of(record: MemberListRecord): MemberList {
+    const directory = new MemberList();
+    for (const member of record.members) directory.#members.set(member.id, withDefaults(member));
     for (const id of record.removed) directory.#removed.add(id);
     for (const id of record.barred ?? []) directory.#barred.add(id);
     directory.#check = record.check;
-    directory.#isSevered = record.severed === true;
-    directory.#forces = record.forces ?? [];
+    directory.#wasForced = record.severed === true;
+    directory.#forcedStarts = record.forces ?? [];
     directory.#firstVoters = record.firstVoters ?? [];
     directory.#timeline = record.timeline;
     directory.#branch = record.branch;
-    directory.#places = record.places ?? [];
-    directory.#stamp = record.origin;
+    directory.#backupDirectories = record.places ?? [];
+    directory.#originStamp = record.origin;
     return directory;
   }
 }
 
 /** Returns undefined if the member list is malformed. Every member ignores such a list. */
-function decodeMembers(bytes: Uint8Array): readonly DirectoryMember[] | undefined {
-  const members = parsed(bytes);
-  return areMembers(members) ? (members as readonly RecordedMember[]).map(complete) : undefined;
+function decodeMembers(bytes: Uint8Array): readonly ListedMember[] | undefined {
+  const members = tryParseJson(bytes);
+  return areMembers(members) ? (members as readonly RecordedMember[]).map(withDefaults) : undefined;
 }
 
-function complete(member: RecordedMember): DirectoryMember {
+function withDefaults(member: RecordedMember): ListedMember {
   const { clientAddress = '', instance = '', promoteWhenCaughtUp = false } = member as Partial<RecordedMember>;
   const { peerUrls = urlsOf(member.peerAddress), clientUrls = urlsOf(clientAddress) } = member;
   return { ...member, clientAddress, instance, promoteWhenCaughtUp, peerUrls, clientUrls };

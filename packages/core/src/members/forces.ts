@@ -6,7 +6,7 @@ import { SINCE } from '@quorate/store/model/features';
 import { hasShape, isInteger, type JsonShape } from '../common/json-shape.js';
 
 /** The state of a member when it was started with `--force-new-cluster`. */
-export interface Forcing {
+export interface ForcedStart {
   readonly timeMs: number;
   readonly clusterVersion: number;
   /** The last index that the member knew to be committed, and the revision there. */
@@ -16,13 +16,13 @@ export interface Forcing {
   readonly lastTerm: number;
 }
 
-export interface Force extends Forcing {
+export interface ForcedStartRecord extends ForcedStart {
   /** Index of the last log entry before the forced removals. */
   readonly index: number;
 }
 
-const FORCES_MAX = 16;
-const FORCING: JsonShape<Forcing> = {
+const FORCED_STARTS_MAX = 16;
+const FORCED_START_SHAPE: JsonShape<ForcedStart> = {
   timeMs: isInteger,
   clusterVersion: isInteger,
   commitIndex: isInteger,
@@ -30,24 +30,28 @@ const FORCING: JsonShape<Forcing> = {
   lastTerm: isInteger,
 };
 
-export function isForcing(value: unknown): boolean {
-  return hasShape(value, FORCING);
+export function isForcedStart(value: unknown): boolean {
+  return hasShape(value, FORCED_START_SHAPE);
 }
 
 /**
  * Records the `--force-new-cluster` behind the removal at `index`. All removals of one forced start carry the same record, which is kept
  * once.
  */
-export function withForce(forces: readonly Force[], forcing: Forcing, index: number): readonly Force[] {
+export function withForcedStart(
+  forces: readonly ForcedStartRecord[],
+  forcing: ForcedStart,
+  index: number,
+): readonly ForcedStartRecord[] {
   if (forces.at(-1)?.commitIndex === forcing.commitIndex) return forces;
-  return [...forces, { ...forcing, index: index - 1 }].slice(-FORCES_MAX);
+  return [...forces, { ...forcing, index: index - 1 }].slice(-FORCED_STARTS_MAX);
 }
 
 /**
  * Returns the records to store in a snapshot. All members must write the same bytes, so a record from an older cluster version is left out,
  * and lasts only while its log entry is replayed.
  */
-export function storedForces(forces: readonly Force[]): readonly Force[] | undefined {
+export function storedForcedStarts(forces: readonly ForcedStartRecord[]): readonly ForcedStartRecord[] | undefined {
   const stored = forces.filter(({ clusterVersion }) => clusterVersion >= SINCE.forceRecords);
   return stored.length === 0 ? undefined : stored;
 }

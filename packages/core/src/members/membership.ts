@@ -11,10 +11,10 @@ import { ADDRESS_CHARS_MAX } from '@quorate/transport/wire';
 import { type Failure, failure } from '../common/failure.js';
 import { memberIdText } from '../common/member-id.js';
 import {
-  DIRECTORY_FULL_BYTES,
-  type Directory,
-  type DirectoryMember,
   encodeMembers,
+  type ListedMember,
+  MEMBER_LIST_FULL_BYTES,
+  type MemberList,
   NAME_CHARS_MAX,
   type Publication,
 } from './directory.js';
@@ -32,7 +32,7 @@ export interface AddRequest {
 }
 
 /** A request to add a member by its peer URLs alone, as in etcd. */
-export interface AdmitRequest {
+export interface AddByUrlsRequest {
   readonly peerUrls: readonly string[];
   readonly isLearner: boolean;
   readonly isStrict?: boolean;
@@ -41,7 +41,7 @@ export interface AdmitRequest {
 /** The leader's view of the membership and of each member's health. */
 export interface ClusterView {
   readonly self: MemberId;
-  readonly directory: Directory;
+  readonly directory: MemberList;
   readonly config: ConfigState;
   /** True for the leader itself, and for a member that has acknowledged it within an election timeout. */
   isActive(id: MemberId): boolean;
@@ -57,42 +57,42 @@ export interface ClusterView {
 export const STABLE_MS = 5_000;
 
 export type AddPlan =
-  | { readonly kind: 'exists'; readonly member: DirectoryMember }
+  | { readonly kind: 'exists'; readonly member: ListedMember }
   | {
       readonly kind: 'change';
       readonly change: ConfigChange;
-      readonly member: DirectoryMember;
+      readonly member: ListedMember;
       readonly replaces: MemberId | undefined;
     }
-  | Refused;
+  | RefusedPlan;
 
 /**
  * A refused request. `transient` is set if members may yet respond: `new-leader` if a new leader has not heard from them, and `silence` if
  * they have acknowledged nothing since the request arrived.
  */
-interface Refused {
+interface RefusedPlan {
   readonly kind: 'refused';
   readonly failure: Failure;
-  readonly transient: Transience;
+  readonly transient: TransientCause;
 }
 
-export type Transience = false | 'new-leader' | 'silence';
+export type TransientCause = false | 'new-leader' | 'silence';
 
 /** `newId` is an id that no member has or ever had. */
 export function planAdd(view: ClusterView, { formerId = 0, ...request }: AddRequest, newId: MemberId): AddPlan {
-  const invalid = validate(request) ?? (view.directory.isBarred(formerId) ? barred(request.name) : undefined);
+  const invalid = validate(request) ?? (view.directory.isBarred(formerId) ? rejoinRefusal(request.name) : undefined);
   if (invalid !== undefined) return { kind: 'refused', failure: invalid, transient: false };
   const present = view.directory.byName(request.name);
-  if (present !== undefined && isSameFolder(present, request)) return { kind: 'exists', member: present };
+  if (present !== undefined && isSameDataDirectory(present, request)) return { kind: 'exists', member: present };
   if (present !== undefined && view.isActive(present.id) && !view.isUnreachable(present.id)) {
     return refused('member-exists', `${request.name} is a member already and is running from another data directory`);
   }
-  const neighbour = view.directory.byPeerAddress(request.peerAddress);
-  if (neighbour !== undefined && neighbour.name !== request.name) {
-    return refused('member-exists', `${request.peerAddress} is the address of ${neighbour.name}`);
+  const conflicting = view.directory.byPeerAddress(request.peerAddress);
+  if (conflicting !== undefined && conflicting.name !== request.name) {
+    return refused('member-exists', `${request.peerAddress} is the address of ${conflicting.name}`);
   }
-  if (present === undefined && isFull(view)) return DIRECTORY_FULL;
-  const member: DirectoryMember = {
+  if (present === undefined && isFull(view)) return MEMBER_LIST_FULL;
+  const member: ListedMember = {
     id: newId,
     ...request,
     peerUrls: urlsOf(request.peerAddress),
@@ -102,7 +102,7 @@ export function planAdd(view: ClusterView, { formerId = 0, ...request }: AddRequ
 }
 
 /** Adds `member` as a learner, and removes the member that it replaces in the same change. */
-export function planJoining(view: ClusterView, member: DirectoryMember, replaces: MemberId | undefined): AddPlan {
+export function planJoining(view: ClusterView, member: ListedMember, replaces: MemberId | undefined): AddPlan {
   const change: ConfigChange = {
     changes: [
       ...(replaces === undefined ? [] : [{ type: 'remove' as const, member: replaces }]),
@@ -115,7 +115,7 @@ export function planJoining(view: ClusterView, member: DirectoryMember, replaces
   return unsafe ?? { kind: 'change', change, member, replaces };
 }
 
-function barred(name: string): Failure {
+function rejoinRefusal(name: string): Failure {
   const message =
     `${name} was removed by an operator. A member rejoins by itself only after a removal for absence, or one that allows it ` +
     '(quorate member remove --rejoin). To add this member again, empty its data directory';
@@ -127,23 +127,28 @@ function barred(name: string): Failure {
  * running voters must form the new quorum without it. The exception is the second member of a cluster. Here the member joins as a learner
  * and is promoted when it has caught up, so writes never wait for its first start.
  */
-export function planAdmit(view: ClusterView, request: AdmitRequest, newId: MemberId, learnersMax: number): AddPlan {
+export function planAddByUrls(
+  view: ClusterView,
+  request: AddByUrlsRequest,
+  newId: MemberId,
+  learnersMax: number,
+): AddPlan {
   const peerUrls = orderedPeerUrls(request.peerUrls);
   const peerAddress = dialAddress(peerUrls?.[0] ?? '');
   if (peerUrls === undefined || peerAddress === undefined) return invalidUrls(request.peerUrls);
-  const unsafe = checkNewcomer(view, request);
+  const unsafe = checkQuorumAfterAdd(view, request);
   // Report an unhealthy cluster before a duplicate URL, as etcd does.
   if (unsafe !== undefined && request.isStrict === true) return unsafe;
-  const neighbour = view.directory.byPeerUrls(peerUrls);
-  if (neighbour !== undefined)
-    return refused('member-exists', `${peerUrls.join(',')}: member ${memberIdText(neighbour.id)} is there`);
+  const conflicting = view.directory.byPeerUrls(peerUrls);
+  if (conflicting !== undefined)
+    return refused('member-exists', `${peerUrls.join(',')}: member ${memberIdText(conflicting.id)} is there`);
   if (unsafe !== undefined) return unsafe;
   const learners = view.config.learners.filter((id) => view.directory.get(id)?.promoteWhenCaughtUp !== true).length;
   if (request.isLearner && learners >= learnersMax) {
     return refused('too-many-learners', `the cluster has ${learners} learners, at most ${learnersMax} are allowed`);
   }
-  if (isFull(view)) return DIRECTORY_FULL;
-  const member: DirectoryMember = {
+  if (isFull(view)) return MEMBER_LIST_FULL;
+  const member: ListedMember = {
     id: newId,
     name: '',
     peerAddress,
@@ -157,7 +162,7 @@ export function planAdmit(view: ClusterView, request: AdmitRequest, newId: Membe
 }
 
 /** Returns the voters, and the learners that are promoted automatically. etcd would count both as voting members. */
-function votersToBe({ config, directory }: ClusterView): readonly MemberId[] {
+function currentAndFutureVoters({ config, directory }: ClusterView): readonly MemberId[] {
   return [...config.voters, ...config.learners.filter((id) => directory.get(id)?.promoteWhenCaughtUp === true)];
 }
 
@@ -165,24 +170,27 @@ function countStarted(view: ClusterView, ids: readonly MemberId[]): number {
   return ids.filter((id) => view.directory.get(id)?.name !== '').length;
 }
 
-function checkNewcomer(view: ClusterView, { isLearner, isStrict = false }: AdmitRequest): Refused | undefined {
-  const voters = votersToBe(view);
+function checkQuorumAfterAdd(
+  view: ClusterView,
+  { isLearner, isStrict = false }: AddByUrlsRequest,
+): RefusedPlan | undefined {
+  const voters = currentAndFutureVoters(view);
   if (voters.length === 1 || (isLearner && !isStrict)) return undefined;
   const quorum = majorityOf(voters.length + 1);
   const started = countStarted(view, voters);
   if (!isLearner && started < quorum) {
     return refused('not-enough-started', `${started} voters have been started; with another one ${quorum} are needed`);
   }
-  const isThere = (id: MemberId): boolean =>
+  const isHealthy = (id: MemberId): boolean =>
     isStrict ? view.isStable(id) : view.isActive(id) && !view.isUnreachable(id);
-  const up = voters.filter(isThere).length;
+  const up = voters.filter(isHealthy).length;
   if (up >= quorum) return undefined;
   const since = isStrict ? ` and have been connected for ${STABLE_MS / 1000} s` : '';
   const refusal = refused('unhealthy', `${up} voters are up${since}; with another one ${quorum} are needed`);
   return { ...refusal, transient: isStrict ? false : 'new-leader' };
 }
 
-export type UpdatePlan = { readonly kind: 'update'; readonly publication: Publication } | Refused;
+export type UpdatePlan = { readonly kind: 'update'; readonly publication: Publication } | RefusedPlan;
 
 /** Plans a change of a member's peer URLs. */
 export function planUpdate(view: ClusterView, id: MemberId, urls: readonly string[]): UpdatePlan {
@@ -191,24 +199,24 @@ export function planUpdate(view: ClusterView, id: MemberId, urls: readonly strin
   if (peerUrls === undefined || peerAddress === undefined) return invalidUrls(urls);
   const member = view.directory.get(id);
   if (member === undefined) return refused('member-not-found', `no member has the id ${memberIdText(id)}`);
-  if (JSON.stringify(peerUrls).length > JSON.stringify(member.peerUrls).length && isFull(view)) return DIRECTORY_FULL;
-  const neighbour = view.directory.byPeerUrls(peerUrls, id);
-  if (neighbour !== undefined)
-    return refused('member-exists', `${peerUrls.join(',')}: member ${memberIdText(neighbour.id)} is there`);
+  if (JSON.stringify(peerUrls).length > JSON.stringify(member.peerUrls).length && isFull(view)) return MEMBER_LIST_FULL;
+  const conflicting = view.directory.byPeerUrls(peerUrls, id);
+  if (conflicting !== undefined)
+    return refused('member-exists', `${peerUrls.join(',')}: member ${memberIdText(conflicting.id)} is there`);
   return { kind: 'update', publication: { id, peerAddress, peerUrls } };
 }
 
-const DIRECTORY_FULL = refused(
+const MEMBER_LIST_FULL = refused(
   'configuration-refused',
-  `the names and addresses of the members take more than ${DIRECTORY_FULL_BYTES} bytes; remove members first`,
+  `the names and addresses of the members take more than ${MEMBER_LIST_FULL_BYTES} bytes; remove members first`,
 );
 
 /** Removed ids do not count, because nothing can free their space. */
 function isFull({ directory }: ClusterView): boolean {
-  return encodeMembers(directory.list()).length > DIRECTORY_FULL_BYTES;
+  return encodeMembers(directory.list()).length > MEMBER_LIST_FULL_BYTES;
 }
 
-function invalidUrls(urls: readonly string[]): Refused {
+function invalidUrls(urls: readonly string[]): RefusedPlan {
   const message = `"${urls.join(',')}" are not valid peer URLs: http://host:port is expected, each once`;
   return { kind: 'refused', failure: failure('invalid-argument', 'invalid', message), transient: false };
 }
@@ -218,7 +226,7 @@ export type ChangePlan =
   | { readonly kind: 'change'; readonly change: ConfigChange; readonly event: 'member-promoted' | 'member-removed' }
   /** The leader is to be removed: it hands leadership over first, and the next leader removes it. */
   | { readonly kind: 'hand-over' }
-  | Refused;
+  | RefusedPlan;
 
 export function planPromote(
   view: ClusterView,
@@ -231,7 +239,7 @@ export function planPromote(
   if (view.directory.get(id) === undefined)
     return refused('member-not-found', `no member has the id ${memberIdText(id)}`);
   if (isVoter(view.config, id) && !learnerOnly) return { kind: 'done' };
-  const isToVote = learnerOnly && votersToBe(view).includes(id);
+  const isToVote = learnerOnly && currentAndFutureVoters(view).includes(id);
   if (isToVote || !isLearner(view.config, id))
     return refused('not-a-learner', `member ${memberIdText(id)} is not a learner`);
   if (progress === undefined || !view.isActive(id) || view.isUnreachable(id) || !isCaughtUp(progress)) {
@@ -261,7 +269,7 @@ export function planRemove(view: ClusterView, id: MemberId, isStrict = false, co
 }
 
 /** Refuses to remove a voter unless a majority of the remaining voters is up, because the cluster could then commit nothing [M3]. */
-function checkQuorum(view: ClusterView, removed: MemberId): Refused | undefined {
+function checkQuorum(view: ClusterView, removed: MemberId): RefusedPlan | undefined {
   const voters = view.config.voters.filter((id) => id !== removed);
   if (voters.length === 0) return refused('configuration-refused', 'the last voter cannot be removed');
   const up = voters.filter((id) => view.isUp(id)).length;
@@ -271,8 +279,8 @@ function checkQuorum(view: ClusterView, removed: MemberId): Refused | undefined 
   return { ...refused('configuration-refused', message), transient: 'silence' };
 }
 
-function checkRemoval(view: ClusterView, removed: MemberId): Refused | undefined {
-  const others = votersToBe(view).filter((id) => id !== removed);
+function checkRemoval(view: ClusterView, removed: MemberId): RefusedPlan | undefined {
+  const others = currentAndFutureVoters(view).filter((id) => id !== removed);
   const quorum = majorityOf(others.length);
   const started = countStarted(view, others);
   if (started < quorum) {
@@ -281,7 +289,7 @@ function checkRemoval(view: ClusterView, removed: MemberId): Refused | undefined
   }
   // Removing a voter that is down does not weaken the current quorum.
   const isDown = removed !== view.self && (view.isUnreachable(removed) || !view.isActive(removed));
-  const stable = votersToBe(view).filter((id) => view.isStable(id)).length;
+  const stable = currentAndFutureVoters(view).filter((id) => view.isStable(id)).length;
   if (!isDown && stable - 1 < quorum) {
     const message = `${stable} voters have been connected for ${STABLE_MS / 1000} s`;
     return refused('unhealthy', `${message}; without one of them ${quorum} are needed`);
@@ -298,7 +306,7 @@ function singleChange(
   return { changes: [{ type, member }], transition: 'auto', context };
 }
 
-function isSameFolder(present: DirectoryMember, request: AddRequest): boolean {
+function isSameDataDirectory(present: ListedMember, request: AddRequest): boolean {
   if (request.instance === '') return present.peerAddress === request.peerAddress;
   return present.instance === request.instance;
 }
@@ -335,6 +343,6 @@ function validate(request: AddRequest): Failure | undefined {
   return failure('invalid-argument', 'invalid', `"${wrong}" is not an address: host:port is expected`);
 }
 
-function refused(code: Failure['code'], message: string): Refused {
+function refused(code: Failure['code'], message: string): RefusedPlan {
   return { kind: 'refused', failure: failure(code, 'rejected', message), transient: false };
 }

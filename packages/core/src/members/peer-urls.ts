@@ -20,7 +20,7 @@ export function urlsOf(address: string, isSecure = false): readonly string[] {
 
 /** Returns the URLs in the same order on all members. Undefined for an empty list, an invalid URL or a repeated one. */
 export function orderedPeerUrls(urls: readonly string[]): readonly string[] | undefined {
-  const sound = urls.length > 0 && urls.length <= URLS_MAX && new Set(urls).size === urls.length;
-  if (!sound || urls.some((url) => dialAddress(url) === undefined)) return undefined;
+  const isValid = urls.length > 0 && urls.length <= URLS_MAX && new Set(urls).size === urls.length;
+  if (!isValid || urls.some((url) => dialAddress(url) === undefined)) return undefined;
   return urls.toSorted((a, b) => (a < b ? -1 : 1));
 }

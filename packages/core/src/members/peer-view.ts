@@ -4,7 +4,7 @@
  */
 import { type MemberId, type Raft } from '@quorate/raft';
 import { isPublication } from '../common/log-entries.js';
-import { type Directory, decodePublication, type Publication } from './directory.js';
+import { decodePublication, type MemberList, type Publication } from './directory.js';
 
 export interface KnownMember {
   readonly id: MemberId;
@@ -39,7 +39,7 @@ export interface PeerView {
  */
 export function peerViewOf(
   ids: { readonly clusterId: number; readonly memberId: MemberId },
-  directory: Directory,
+  directory: MemberList,
   heardOf: readonly MemberId[],
   about: MemberId,
   reachedAt: Readonly<Record<MemberId, string>> = {},
@@ -54,11 +54,11 @@ export function peerViewOf(
 }
 
 /** The view of a member that belongs to no cluster yet. */
-export function viewOfNewcomer(clusterId: number, memberId: MemberId): PeerView {
+export function emptyPeerView(clusterId: number, memberId: MemberId): PeerView {
   return { isMember: false, clusterId, memberId, members: [], isRemoved: false };
 }
 
-export interface Traced {
+export interface RaftLogView {
   readonly core: {
     readonly vote: MemberId;
     readonly log: Pick<Raft['core']['log'], 'applied' | 'entry' | 'lastIndex'>;
@@ -72,13 +72,13 @@ export interface Traced {
  *
  * Uncommitted entries count too, because this member's commit index may be stale after a restart.
  */
-export function tracesIn(raft: Traced): MemberId[] {
+export function startedMembersIn(raft: RaftLogView): MemberId[] {
   const started = unappliedPublications(raft).filter(provesStart);
   return [raft.core.vote, ...started.map(({ id }) => id)];
 }
 
 /** The member list updates in the log that this member has not applied yet. */
-export function unappliedPublications({ core: { log } }: Traced): Publication[] {
+export function unappliedPublications({ core: { log } }: RaftLogView): Publication[] {
   const found: Publication[] = [];
   for (let index = log.applied + 1; index <= log.lastIndex; index += 1) {
     const { type, data } = log.entry(index);
@@ -107,14 +107,14 @@ export function encodePeerView(view: PeerView): Uint8Array {
  */
 export function decodePeerView(json: Uint8Array): PeerView {
   const view = JSON.parse(new TextDecoder().decode(json)) as Partial<PeerView>;
-  const isSound =
+  const isValid =
     typeof view.isMember === 'boolean' &&
     Number.isSafeInteger(view.clusterId) &&
     Number.isSafeInteger(view.memberId) &&
     typeof view.isRemoved === 'boolean' &&
     Array.isArray(view.members) &&
     view.members.every(isKnownMember);
-  if (!isSound) throw new RangeError('not a view of a cluster');
+  if (!isValid) throw new RangeError('not a view of a cluster');
   return view as PeerView;
 }
 

@@ -7,7 +7,7 @@
 
 import type { Clock, Network, PeerAddress, PeerHandshake } from '@quorate/io';
 import { type ConfigState, configMembers, type MemberId } from '@quorate/raft';
-import type { Directory } from './directory.js';
+import type { MemberList } from './directory.js';
 
 class PeerState {
   /** The address in the member list as of the last update, kept to detect address changes. */
@@ -39,7 +39,7 @@ export class Peers {
   readonly #graceTicks: number;
   readonly #peers = new Map<MemberId, PeerState>();
   // These two are not in PeerState, because the stop conditions read them as sets at every tick.
-  readonly #met = new Set<MemberId>();
+  readonly #handshaken = new Set<MemberId>();
   readonly #removalReporters = new Set<MemberId>();
   #hasSeenMemberList = false;
   #nowTick = 0;
@@ -48,13 +48,13 @@ export class Peers {
   /** `graceTicks` is how long a removed member stays connected, so that it can learn of its removal and receive outstanding replies. */
   constructor(
     self: MemberId,
-    seams: { network: Network; clock: Clock },
+    io: { network: Network; clock: Clock },
     initial: readonly PeerAddress[],
     graceTicks: number,
   ) {
     this.#self = self;
-    this.#network = seams.network;
-    this.#clock = seams.clock;
+    this.#network = io.network;
+    this.#clock = io.clock;
     this.#initial = initial;
     this.#graceTicks = graceTicks;
   }
@@ -68,8 +68,8 @@ export class Peers {
     const state = this.#stateOf(peer.id);
     state.directoryId = mark;
     state.version = version;
-    this.#met.add(peer.id);
-    this.#contact(state);
+    this.#handshaken.add(peer.id);
+    this.#recordContact(state);
     if (peer.address === '') return false;
     // Ignore an address that the member list has since replaced. A peer whose address was changed keeps reporting the old, unreachable
     // address until the peer applies that change.
@@ -84,7 +84,7 @@ export class Peers {
    *
    * The peer's own handshake takes precedence, so the address is ignored while the peer is connected.
    */
-  located({ id, address }: PeerAddress): boolean {
+  learnAddress({ id, address }: PeerAddress): boolean {
     const present = this.#connected.find((peer) => peer.id === id);
     if (id === this.#self || present?.address === address) return false;
     if (present !== undefined && this.#hasConnection(id)) return false;
@@ -96,7 +96,7 @@ export class Peers {
    * True if this member has not heard from a leader for `ticks` ticks. One possible cause is that the peers' addresses have changed. Always
    * false in a single-member cluster.
    */
-  isLost(leader: MemberId, ticks: number): boolean {
+  hasLostLeader(leader: MemberId, ticks: number): boolean {
     if (leader === this.#self || this.isHeardAfter(leader, this.#nowTick - ticks)) return false;
     return this.#connected.length > 0 || !this.#hasSeenMemberList;
   }
@@ -112,7 +112,7 @@ export class Peers {
     return Object.fromEntries([[this.#self, ownAddress], ...reached.map(({ id, address }) => [id, address])]);
   }
 
-  lost(id: MemberId): void {
+  onDisconnected(id: MemberId): void {
     const state = this.#stateOf(id);
     state.isUnreachable = true;
     state.isCutOff = true;
@@ -123,7 +123,7 @@ export class Peers {
     const state = this.#stateOf(id);
     state.isUnreachable = false;
     this.#removalReporters.delete(id);
-    this.#contact(state);
+    this.#recordContact(state);
   }
 
   /**
@@ -153,8 +153,8 @@ export class Peers {
   }
 
   /** The id of each peer's data directory (directory-marks.ts), from its latest handshake. */
-  get marks(): ReadonlyMap<MemberId, number | undefined> {
-    return new Map([...this.#met].map((id) => [id, this.#peers.get(id)?.directoryId]));
+  get directoryIds(): ReadonlyMap<MemberId, number | undefined> {
+    return new Map([...this.#handshaken].map((id) => [id, this.#peers.get(id)?.directoryId]));
   }
 
   #stateOf(id: MemberId): PeerState {
@@ -178,7 +178,7 @@ export class Peers {
     state.reportedAddress = address;
   }
 
-  #contact(state: PeerState): void {
+  #recordContact(state: PeerState): void {
     if (state.connection === undefined) state.connection = { sinceMs: this.#clock.nowMs(), heardTick: this.#nowTick };
     else state.connection.heardTick = this.#nowTick;
   }
@@ -217,8 +217,8 @@ export class Peers {
   }
 
   /** Peers that have completed a handshake since this member started. A handshake proves that the peer has run and has created its log. */
-  get met(): ReadonlySet<MemberId> {
-    return this.#met;
+  get handshaken(): ReadonlySet<MemberId> {
+    return this.#handshaken;
   }
 
   /** True if it is time to disconnect a removed member. The caller must then call update(). */
@@ -229,7 +229,7 @@ export class Peers {
   }
 
   /** Updates the network's peer list from the current membership. */
-  update(directory: Directory, config: ConfigState, nowTick: number): void {
+  update(directory: MemberList, config: ConfigState, nowTick: number): void {
     const peers = this.#members(directory, config);
     for (const peer of this.#connected) {
       if (!directory.isRemoved(peer.id)) continue;
@@ -242,7 +242,7 @@ export class Peers {
     this.#network.setPeers(peers);
   }
 
-  #moved(state: PeerState, from: string, to: string): void {
+  #onAddressChanged(state: PeerState, from: string, to: string): void {
     // The member list has a new address for the peer. Forget the address from the peer's handshake if it is the old address, because it
     // would override the list. Keep any other handshake address: it may be newer than the list's.
     if (state.reportedAddress === from) state.reportedAddress = undefined;
@@ -250,7 +250,7 @@ export class Peers {
     state.formerAddresses.delete(to);
   }
 
-  #members(directory: Directory, config: ConfigState): PeerAddress[] {
+  #members(directory: MemberList, config: ConfigState): PeerAddress[] {
     const addresses = new Map<MemberId, string>();
     for (const peer of this.#initial) addresses.set(peer.id, peer.address);
     const members = directory.list();
@@ -258,7 +258,7 @@ export class Peers {
       addresses.set(id, peerAddress);
       const state = this.#stateOf(id);
       const before = state.listedAddress;
-      if (before !== undefined && before !== peerAddress) this.#moved(state, before, peerAddress);
+      if (before !== undefined && before !== peerAddress) this.#onAddressChanged(state, before, peerAddress);
       state.listedAddress = peerAddress;
       this.#hasSeenMemberList = true;
     }

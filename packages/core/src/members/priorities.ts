@@ -32,7 +32,7 @@ const DOUBLINGS_MAX = 6;
 /** A voter's count of lost leaderships is reset after this many milliseconds without another loss. */
 const FORGET_MS = 3_600_000;
 /** Milliseconds for which a member declines the leadership after an operator has moved the leadership away from it. */
-const REST_MS = 600_000;
+const DECLINE_LEADERSHIP_MS = 600_000;
 /** Polling rounds between two announcements of a follower's priority. */
 const ANNOUNCE_ROUNDS = 4;
 /** Rounds after which a silent voter has the default priority again. It may have restarted with the default, and then announces nothing. */
@@ -43,7 +43,7 @@ export type PriorityOptions = Pick<
   'electionTicks' | 'heartbeatTicks' | 'memberId' | 'priority' | 'tickMs'
 >;
 
-export interface PrioritiesOwner {
+export interface PrioritiesDependencies {
   readonly raft: Raft;
   readonly trace: Tracer;
   state(): { readonly appliedIndex: number; readonly store: Pick<Store, 'clusterVersion'> };
@@ -54,7 +54,7 @@ export interface PrioritiesOwner {
 }
 
 /** The leader's knowledge of another voter. */
-interface Standing {
+interface VoterStatus {
   readonly priority: number;
   /** The round of the voter's latest message. */
   readonly round: number;
@@ -64,36 +64,36 @@ interface Standing {
 
 export class Priorities {
   readonly #options: PriorityOptions;
-  readonly #owner: PrioritiesOwner;
+  readonly #deps: PrioritiesDependencies;
   readonly #roundTicks: number;
   #nowTick = 0;
-  readonly #standings = new Map<MemberId, Standing>();
+  readonly #voterStatuses = new Map<MemberId, VoterStatus>();
   /** The commit index at the start of the previous round, and of this one. */
   #commits: readonly [number, number] = [0, 0];
   /** How often each member has lost the leadership or failed to take it. Followers count too, because any of them may lead next. */
-  readonly #setbacks = new Map<MemberId, { readonly count: number; readonly tick: number }>();
+  readonly #lostLeaderships = new Map<MemberId, { readonly count: number; readonly tick: number }>();
   /** The latest leader, or the voter that this member is handing over to. */
-  #holder: MemberId = NO_MEMBER;
+  #expectedLeader: MemberId = NO_MEMBER;
   /** The tick until which this member declines the leadership. */
-  #restUntilTick: number;
+  #declineUntilTick: number;
 
-  constructor(options: PriorityOptions, owner: PrioritiesOwner) {
+  constructor(options: PriorityOptions, deps: PrioritiesDependencies) {
     this.#options = options;
-    this.#owner = owner;
+    this.#deps = deps;
     // A transfer must end within an election timeout, so the target may lag by only half of that. A follower can take a heartbeat interval
     // to learn of a commit.
     this.#roundTicks = Math.max(Math.ceil(options.electionTicks / 2), 2 * options.heartbeatTicks);
     // Decline the leadership for the first rounds, so that the leader notices even a restart that fits between two rounds.
-    this.#restUntilTick = 2 * this.#roundTicks;
+    this.#declineUntilTick = 2 * this.#roundTicks;
   }
 
   tick(nowTick: number): void {
     this.#nowTick = nowTick;
     if (nowTick % this.#roundTicks !== 0) return;
-    const { raft, trace } = this.#owner;
+    const { raft, trace } = this.#deps;
     const { priority } = this.#options;
     const isDefault = priority === PRIORITY_DEFAULT;
-    const { clusterVersion } = this.#owner.state().store;
+    const { clusterVersion } = this.#deps.state().store;
     if (clusterVersion < SINCE.priorities) {
       if (!isDefault && this.#round === this.#steadyRounds) trace.event('priority-waits', { priority, clusterVersion });
     } else if (raft.role === 'leader') {
@@ -104,10 +104,10 @@ export class Priorities {
   }
 
   leaderChanged(leader: MemberId): void {
-    this.#standings.clear();
+    this.#voterStatuses.clear();
     if (leader === NO_MEMBER) return;
-    this.#passTo(leader);
-    if (leader === this.#options.memberId) this.#restUntilTick = 0;
+    this.#recordLeader(leader);
+    if (leader === this.#options.memberId) this.#declineUntilTick = 0;
     else if (this.#options.priority !== PRIORITY_DEFAULT) this.#report(leader);
   }
 
@@ -116,20 +116,20 @@ export class Priorities {
       this.#report(from);
       return;
     }
-    if (this.#owner.raft.role !== 'leader') return;
+    if (this.#deps.raft.role !== 'leader') return;
     const { priority, isWilling, index } = message;
     const round = this.#round;
-    const before = this.#standings.get(from);
+    const before = this.#voterStatuses.get(from);
     const isGood = isWilling && index >= this.#commits[0];
     const earlier = before !== undefined && before.round >= round - 1 ? before.sinceRound : round;
-    this.#standings.set(from, { priority, round, sinceRound: isGood ? Math.min(earlier, round) : Infinity });
+    this.#voterStatuses.set(from, { priority, round, sinceRound: isGood ? Math.min(earlier, round) : Infinity });
     // Writes wait during a transfer. So it begins only just after the target has said that it is running and not about to stop.
-    if (priority > this.#options.priority && from === this.#preferred()) this.#handOver(from);
+    if (priority > this.#options.priority && from === this.#preferredLeader()) this.#handOver(from);
   }
 
   /** Keeps this member from claiming the leadership back after an operator has moved it away. */
   rest(): void {
-    this.#restUntilTick = this.#nowTick + REST_MS / this.#options.tickMs;
+    this.#declineUntilTick = this.#nowTick + DECLINE_LEADERSHIP_MS / this.#options.tickMs;
   }
 
   /**
@@ -137,12 +137,12 @@ export class Priorities {
    * the log.
    */
   successors(): readonly MemberId[] {
-    const { progress, commit, config } = this.#owner.raft.status();
+    const { progress, commit, config } = this.#deps.raft.status();
     const rankOf = ({ member, match }: { member: MemberId; match: number }): number =>
       match > 0 && match + CAUGHT_UP_ENTRIES >= commit ? this.#priorityOf(member) : -1;
     return progress
       .filter(({ member, isActive }) => isActive && member !== this.#options.memberId && config.voters.includes(member))
-      .filter(({ member }) => !this.#owner.differs(member))
+      .filter(({ member }) => !this.#deps.differs(member))
       .toSorted((one, other) => rankOf(other) - rankOf(one) || other.match - one.match)
       .map(({ member }) => member);
   }
@@ -156,66 +156,64 @@ export class Priorities {
   }
 
   #beginRound(): void {
-    const { raft } = this.#owner;
+    const { raft } = this.#deps;
     const { memberId: self, priority } = this.#options;
     this.#commits = [this.#commits[1], raft.commit];
-    if (raft.transferee === NO_MEMBER) this.#passTo(self);
+    if (raft.transferee === NO_MEMBER) this.#recordLeader(self);
     for (const voter of raft.config.voters) {
-      if (voter !== self && this.#priorityOf(voter) > priority) this.#owner.send(voter, { kind: 'priority-request' });
+      if (voter !== self && this.#priorityOf(voter) > priority) this.#deps.send(voter, { kind: 'priority-request' });
     }
   }
 
   #report(to: MemberId): void {
-    const { raft } = this.#owner;
-    const { appliedIndex, store } = this.#owner.state();
+    const { raft } = this.#deps;
+    const { appliedIndex, store } = this.#deps.state();
     if (store.clusterVersion < SINCE.priorities) return;
-    const isWilling = !this.#owner.isStopping() && !raft.core.diskHangs && this.#nowTick >= this.#restUntilTick;
+    const isWilling = !this.#deps.isStopping() && !raft.core.isDiskStalled && this.#nowTick >= this.#declineUntilTick;
     const index = Math.min(appliedIndex, raft.persistedIndex);
-    this.#owner.send(to, { kind: 'priority', priority: this.#options.priority, isWilling, index });
+    this.#deps.send(to, { kind: 'priority', priority: this.#options.priority, isWilling, index });
   }
 
   #priorityOf(member: MemberId): number {
-    const standing = this.#standings.get(member);
-    return standing === undefined || standing.round < this.#round - EXPIRY_ROUNDS
-      ? PRIORITY_DEFAULT
-      : standing.priority;
+    const status = this.#voterStatuses.get(member);
+    return status === undefined || status.round < this.#round - EXPIRY_ROUNDS ? PRIORITY_DEFAULT : status.priority;
   }
 
   /** Returns the voter with the highest priority among those that have been healthy for long enough. */
-  #preferred(): MemberId | undefined {
-    return this.#owner.raft.config.voters
+  #preferredLeader(): MemberId | undefined {
+    return this.#deps.raft.config.voters
       .filter((voter) => this.#isSteady(voter))
       .toSorted((one, other) => this.#priorityOf(other) - this.#priorityOf(one))[0];
   }
 
   #isSteady(voter: MemberId): boolean {
-    const standing = this.#standings.get(voter);
-    if (standing === undefined || standing.round < this.#round - 1) return false;
+    const status = this.#voterStatuses.get(voter);
+    if (status === undefined || status.round < this.#round - 1) return false;
     // The first lost leadership does not double the wait, because every restart of a leader causes one.
-    const doublings = Math.min(DOUBLINGS_MAX, Math.max(0, this.#setbacksOf(voter) - 1));
-    return this.#round - standing.sinceRound >= this.#steadyRounds * 2 ** doublings;
+    const doublings = Math.min(DOUBLINGS_MAX, Math.max(0, this.#lostLeadershipsOf(voter) - 1));
+    return this.#round - status.sinceRound >= this.#steadyRounds * 2 ** doublings;
   }
 
   #handOver(to: MemberId): void {
-    const { raft, trace } = this.#owner;
-    const isBusy = raft.transferee !== NO_MEMBER || this.#holder !== raft.id || this.#owner.isStopping();
+    const { raft, trace } = this.#deps;
+    const isBusy = raft.transferee !== NO_MEMBER || this.#expectedLeader !== raft.id || this.#deps.isStopping();
     if (isBusy || !raft.transferLeadership(to)) return;
-    this.#holder = to;
+    this.#expectedLeader = to;
     trace.event('priority-handover', { to, priority: this.#priorityOf(to), ownPriority: this.#options.priority });
   }
 
   /** Records a new leader. This counts as a lost leadership for the previous one, whose waiting period starts again. */
-  #passTo(leader: MemberId): void {
-    const holder = this.#holder;
-    this.#holder = leader;
+  #recordLeader(leader: MemberId): void {
+    const holder = this.#expectedLeader;
+    this.#expectedLeader = leader;
     if (holder === leader || holder === NO_MEMBER) return;
-    this.#setbacks.set(holder, { count: this.#setbacksOf(holder) + 1, tick: this.#nowTick });
-    const standing = this.#standings.get(holder);
-    if (standing !== undefined) this.#standings.set(holder, { ...standing, sinceRound: Infinity });
+    this.#lostLeaderships.set(holder, { count: this.#lostLeadershipsOf(holder) + 1, tick: this.#nowTick });
+    const status = this.#voterStatuses.get(holder);
+    if (status !== undefined) this.#voterStatuses.set(holder, { ...status, sinceRound: Infinity });
   }
 
-  #setbacksOf(member: MemberId): number {
-    const { count = 0, tick = 0 } = this.#setbacks.get(member) ?? {};
+  #lostLeadershipsOf(member: MemberId): number {
+    const { count = 0, tick = 0 } = this.#lostLeaderships.get(member) ?? {};
     return (this.#nowTick - tick) * this.#options.tickMs < FORGET_MS ? count : 0;
   }
 }

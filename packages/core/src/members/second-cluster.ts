@@ -53,7 +53,9 @@ export function secondCluster(
 ): SecondCluster | undefined {
   if (own.members.length === 0) return undefined;
   const hasYieldedTo = (clusterId: number): boolean => yieldedId === clusterId || yieldedId === ANY_CLUSTER;
-  const met = others.map((other) => (other.clusterId === own.clusterId ? forked(own, other) : foreign(own, other)));
+  const met = others.map((other) =>
+    other.clusterId === own.clusterId ? detectFork(own, other) : detectForeignCluster(own, other),
+  );
   if (diallingId !== undefined) {
     const caller =
       diallingId === own.clusterId
@@ -62,7 +64,7 @@ export function secondCluster(
     const reason = `${describe(own)}, and ${caller} dials its peer address`;
     met.push({ clusterId: diallingId, reason, mustYield: own.members.length === 1 || hasYieldedTo(diallingId) });
   }
-  met.push(...others.filter(({ clusterId }) => hasYieldedTo(clusterId)).map((other) => remaining(own, other)));
+  met.push(...others.filter(({ clusterId }) => hasYieldedTo(clusterId)).map((other) => detectStillRunning(own, other)));
   return met.find((one) => one?.mustYield === true) ?? met.find((one) => one !== undefined);
 }
 
@@ -71,7 +73,7 @@ function hasLeader({ id, leaderId, members }: ClusterReport): boolean {
   return leaderId !== 0 && members.some((member) => member.id === id && member.voter);
 }
 
-function forked(own: ClusterReport, other: ClusterReport): SecondCluster | undefined {
+function detectFork(own: ClusterReport, other: ClusterReport): SecondCluster | undefined {
   const { name, leaderId } = other;
   if (own.leaderId === 0 || !hasLeader(other)) return undefined;
   // A member that is catching up may follow a leader that it does not list yet.
@@ -84,12 +86,12 @@ function forked(own: ClusterReport, other: ClusterReport): SecondCluster | undef
  * Reports that the cluster to which this member has yielded still runs. `other` has that cluster's id. After a forced start, this member's
  * own cluster has that id too.
  */
-function remaining(own: ClusterReport, { clusterId, id, name }: ClusterReport): SecondCluster | undefined {
+function detectStillRunning(own: ClusterReport, { clusterId, id, name }: ClusterReport): SecondCluster | undefined {
   if (clusterId === own.clusterId && own.members.some((member) => member.id === id)) return undefined;
   return { clusterId, reason: `${describe(own)}, and ${name} of the second cluster still runs`, mustYield: true };
 }
 
-function foreign(own: ClusterReport, other: ClusterReport): SecondCluster {
+function detectForeignCluster(own: ClusterReport, other: ClusterReport): SecondCluster {
   const self = own.members.find(({ id }) => id === own.id);
   const isListed = other.members.some(
     ({ name, peerAddress }) => name === own.name || peerAddress === self?.peerAddress,

@@ -34,14 +34,18 @@ export interface BackupDirectory {
   readonly generation: number;
 }
 
-const PLACES_MAX = 8;
+const BACKUP_DIRECTORIES_MAX = 8;
 
 /** Returns the places, oldest first, after an upload to `place`. */
-export function withPlace(places: readonly BackupDirectory[], place: BackupDirectory): readonly BackupDirectory[] {
-  return [...places.filter(({ url }) => url !== place.url), place].slice(-PLACES_MAX);
+export function withBackupDirectory(
+  places: readonly BackupDirectory[],
+  place: BackupDirectory,
+): readonly BackupDirectory[] {
+  return [...places.filter(({ url }) => url !== place.url), place].slice(-BACKUP_DIRECTORIES_MAX);
 }
 
-export const isPlace: JsonCheck = (value) => hasShape<BackupDirectory>(value, { url: isText, generation: isInteger });
+export const isBackupDirectory: JsonCheck = (value) =>
+  hasShape<BackupDirectory>(value, { url: isText, generation: isInteger });
 
 const isId: JsonCheck = (value) => typeof value === 'string' && /^[\da-f]{16}$/.test(value);
 const BRANCH: JsonShape<Branch> = { id: isId, index: isInteger };

@@ -1,12 +1,12 @@
 /** Publishes this member's name and addresses whenever they differ from its record in the member list. */
 
 import type { ReplicaOptions } from '../common/options.js';
-import type { Directory, DirectoryMember, Publication } from '../members/directory.js';
+import type { ListedMember, MemberList, Publication } from '../members/directory.js';
 import { RESTORED_PREFIX } from '../members/directory-marks.js';
 import { orderedPeerUrls, urlsOf } from '../members/peer-urls.js';
 import type { AdminOperation } from './admin.js';
 
-export type Publisher = Pick<
+export type PublisherOptions = Pick<
   ReplicaOptions,
   | 'memberId'
   | 'name'
@@ -18,13 +18,13 @@ export type Publisher = Pick<
   | 'instance'
 >;
 
-export class Publishing {
-  readonly #publisher: Publisher;
+export class AddressPublisher {
+  readonly #options: PublisherOptions;
   readonly #administer: (operation: AdminOperation, done: () => void) => void;
-  #isUnderWay = false;
+  #isInFlight = false;
 
-  constructor(publisher: Publisher, administer: (operation: AdminOperation, done: () => void) => void) {
-    this.#publisher = publisher;
+  constructor(publisher: PublisherOptions, administer: (operation: AdminOperation, done: () => void) => void) {
+    this.#options = publisher;
     this.#administer = administer;
   }
 
@@ -32,19 +32,19 @@ export class Publishing {
    * Publishes this member's name and addresses if its record in the member list is out of date. Call this at each tick while a leader is
    * known.
    */
-  tick(directory: Directory): void {
-    if (this.#isUnderWay) return;
-    const publication = publicationOf(this.#publisher, directory);
+  tick(directory: MemberList): void {
+    if (this.#isInFlight) return;
+    const publication = publicationOf(this.#options, directory);
     if (publication === undefined) return;
-    this.#isUnderWay = true;
+    this.#isInFlight = true;
     this.#administer({ kind: 'publish', publication }, () => {
-      this.#isUnderWay = false;
+      this.#isInFlight = false;
     });
   }
 }
 
 /** Returns this member's name and addresses for publishing, or undefined if the member list is up to date. */
-export function publicationOf(publisher: Publisher, directory: Directory): Publication | undefined {
+export function publicationOf(publisher: PublisherOptions, directory: MemberList): Publication | undefined {
   const known = directory.get(publisher.memberId);
   if (known === undefined) return undefined;
   const { memberId: id, name, peerAddress, clientAddress, directoryOfGivenId: instance } = publisher;
@@ -69,9 +69,9 @@ export function publicationOf(publisher: Publisher, directory: Directory): Publi
  * ignores the whole update, and any other fields in it would be lost too.
  */
 function schemePublication(
-  { memberId: id, peerAddress, isPeerSecure }: Publisher,
-  known: DirectoryMember,
-  directory: Directory,
+  { memberId: id, peerAddress, isPeerSecure }: PublisherOptions,
+  known: ListedMember,
+  directory: MemberList,
 ): Publication | undefined {
   if (isPeerSecure === undefined) return undefined;
   const [wrong = ''] = urlsOf(peerAddress, !isPeerSecure);

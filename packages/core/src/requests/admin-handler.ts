@@ -11,21 +11,21 @@ import {
   type ChangePlan,
   type ClusterView,
   planAdd,
-  planAdmit,
+  planAddByUrls,
   planPromote,
   planRemove,
   planUpdate,
   STABLE_MS,
-  type Transience,
+  type TransientCause,
 } from '../members/membership.js';
 import type { Peers } from '../members/peers.js';
 import type { Priorities } from '../members/priorities.js';
 import { planReplace } from '../members/replacement.js';
 import type { StateMachine } from '../state/state-machine.js';
-import { type AdminAnswer, mayAdminister, type NeededRevisions, permissionDenied } from './admin.js';
-import type { AdminRequest, Proposed, Request, Requests } from './requests.js';
+import { type AdminResponse, mayAdminister, type NeededRevisions, permissionDenied } from './admin.js';
+import type { AdminRequest, ProposalListener, Request, Requests } from './requests.js';
 
-export interface LeaderDutiesOptions {
+export interface AdminHandlerOptions {
   readonly memberId: MemberId;
   readonly clusterId: number;
   /** Maximum number of learners that can be added by peer URL. */
@@ -33,7 +33,7 @@ export interface LeaderDutiesOptions {
   readonly electionTicks: number;
 }
 
-export interface LeaderDutiesOwner {
+export interface AdminHandlerDependencies {
   readonly raft: Raft;
   readonly state: () => StateMachine;
   readonly requests: Requests;
@@ -48,15 +48,15 @@ export interface LeaderDutiesOwner {
   requestTurn(): void;
 }
 
-const late: Failure = failure('timeout', 'rejected', 'the request could not be decided in time');
+const timedOut: Failure = failure('timeout', 'rejected', 'the request could not be decided in time');
 
-export class LeaderDuties {
-  readonly #options: LeaderDutiesOptions;
-  readonly #owner: LeaderDutiesOwner;
+export class AdminHandler {
+  readonly #options: AdminHandlerOptions;
+  readonly #deps: AdminHandlerDependencies;
   /** Requests that are blocked by another configuration change or by unresponsive members. They are retried at each tick. */
   #retries: AdminRequest[] = [];
   /** When each request arrived. */
-  readonly #askedTicks = new WeakMap<AdminRequest, number>();
+  readonly #arrivalTicks = new WeakMap<AdminRequest, number>();
   /** Leadership transfer requests, which complete when another member becomes leader. */
   #transfers: AdminRequest[] = [];
   /** Requests to resubmit to the next leader once leadership has been transferred. */
@@ -66,14 +66,14 @@ export class LeaderDuties {
   /** The last tick at which Raft was transferring leadership. */
   #transferTick = 0;
 
-  constructor(options: LeaderDutiesOptions, owner: LeaderDutiesOwner) {
+  constructor(options: AdminHandlerOptions, deps: AdminHandlerDependencies) {
     this.#options = options;
-    this.#owner = owner;
+    this.#deps = deps;
   }
 
   perform(request: AdminRequest): void {
     const { operation } = request;
-    if (!this.#admits(request)) return;
+    if (!this.#authorize(request)) return;
     switch (operation.kind) {
       case 'add':
         this.#add(request, planAdd(this.#view(request), operation.request, this.#newMemberId()));
@@ -81,11 +81,11 @@ export class LeaderDuties {
       case 'admit':
         this.#add(
           request,
-          planAdmit(this.#view(request), operation.request, this.#newMemberId(), this.#options.learnersMax),
+          planAddByUrls(this.#view(request), operation.request, this.#newMemberId(), this.#options.learnersMax),
         );
         break;
       case 'replace':
-        this.#add(request, planReplace(this.#view(request), this.#owner.state().store, operation, this.#newMemberId()));
+        this.#add(request, planReplace(this.#view(request), this.#deps.state().store, operation, this.#newMemberId()));
         break;
       case 'update':
         this.#update(request, operation.id, operation.peerUrls);
@@ -97,10 +97,7 @@ export class LeaderDuties {
       }
       case 'remove': {
         const { id, isStrict, mayRejoin = false } = operation;
-        const context = removalContext(
-          { barred: !mayRejoin, severed: false },
-          this.#owner.state().store.clusterVersion,
-        );
+        const context = removalContext({ barred: !mayRejoin, severed: false }, this.#deps.state().store.clusterVersion);
         this.#change(request, planRemove(this.#view(request), id, isStrict, context), id);
         break;
       }
@@ -111,7 +108,7 @@ export class LeaderDuties {
         this.#publish(request, operation.publication);
         break;
       case 'hold':
-        this.#owner.keepRevisions(operation.member, operation);
+        this.#deps.keepRevisions(operation.member, operation);
         this.#succeed(request, operation.member);
         break;
       case 'places':
@@ -123,14 +120,14 @@ export class LeaderDuties {
   }
 
   /** Authorizes the request's caller, at every attempt. If the result is false, the request has been refused or queued for a retry. */
-  #admits(request: AdminRequest): boolean {
+  #authorize(request: AdminRequest): boolean {
     const { caller } = request.operation;
     if (caller === undefined) return true;
-    const { appliedTerm, store } = this.#owner.state();
+    const { appliedTerm, store } = this.#deps.state();
     // A new leader may lack committed changes to users until it has applied an entry of its own term.
-    if (appliedTerm !== this.#owner.raft.term) this.#retries.push(request);
+    if (appliedTerm !== this.#deps.raft.term) this.#retries.push(request);
     else if (mayAdminister(store, caller)) return true;
-    else this.#owner.requests.end(request, permissionDenied);
+    else this.#deps.requests.end(request, permissionDenied);
     return false;
   }
 
@@ -145,9 +142,9 @@ export class LeaderDuties {
    */
   tick(nowTick: number): void {
     this.#nowTick = nowTick;
-    if (this.pending > 0) this.#endIf(({ deadlineTick }) => deadlineTick <= nowTick, late);
-    if (this.#owner.raft.role !== 'leader') return;
-    if (this.#owner.raft.transferee !== NO_MEMBER) this.#transferTick = nowTick;
+    if (this.pending > 0) this.#failMatching(({ deadlineTick }) => deadlineTick <= nowTick, timedOut);
+    if (this.#deps.raft.role !== 'leader') return;
+    if (this.#deps.raft.transferee !== NO_MEMBER) this.#transferTick = nowTick;
     else if (nowTick - this.#transferTick > this.#options.electionTicks) this.#endFailedTransfers();
     const retries = this.#retries;
     this.#retries = [];
@@ -161,7 +158,8 @@ export class LeaderDuties {
    */
   #endFailedTransfers(): void {
     if (this.pending === 0) return;
-    for (const request of this.#transfers.splice(0)) this.#owner.requests.end(request, { ...late, outcome: 'unknown' });
+    for (const request of this.#transfers.splice(0))
+      this.#deps.requests.end(request, { ...timedOut, outcome: 'unknown' });
     this.#retries.push(...this.#handOvers.splice(0));
   }
 
@@ -174,11 +172,11 @@ export class LeaderDuties {
     }
     if (leader !== NO_MEMBER) for (const request of this.#transfers.splice(0)) this.#succeed(request, leader);
     // These requests were never proposed, so they can safely be resubmitted to the next leader.
-    for (const request of [...this.#handOvers.splice(0), ...this.#retries.splice(0)]) this.#owner.resubmit(request);
+    for (const request of [...this.#handOvers.splice(0), ...this.#retries.splice(0)]) this.#deps.resubmit(request);
   }
 
   failAll(reason: Failure): void {
-    this.#endIf(() => true, reason);
+    this.#failMatching(() => true, reason);
   }
 
   #add(request: AdminRequest, plan: AddPlan): void {
@@ -193,7 +191,7 @@ export class LeaderDuties {
         const { member, replaces } = plan;
         const event = replaces === undefined ? 'member-added' : 'member-replaced';
         this.#propose(request, plan.change, member.id, () =>
-          this.#owner.trace.event(event, { name: member.name, id: member.id, replaces, address: member.peerAddress }),
+          this.#deps.trace.event(event, { name: member.name, id: member.id, replaces, address: member.peerAddress }),
         );
         break;
       }
@@ -212,7 +210,7 @@ export class LeaderDuties {
         this.#handOver(request);
         break;
       case 'change':
-        this.#propose(request, plan.change, about, () => this.#owner.trace.event(plan.event, { id: about }));
+        this.#propose(request, plan.change, about, () => this.#deps.trace.event(plan.event, { id: about }));
         break;
     }
   }
@@ -221,28 +219,28 @@ export class LeaderDuties {
    * Fails a request or schedules a retry. If the cause is temporary, such as a member that has not responded yet, the request is retried
    * for up to an election timeout before it fails.
    */
-  #refuse(request: AdminRequest, plan: { readonly failure: Failure; readonly transient: Transience }): void {
+  #refuse(request: AdminRequest, plan: { readonly failure: Failure; readonly transient: TransientCause }): void {
     const { transient, failure: reason } = plan;
-    const sinceTick = transient === 'silence' ? this.#askedTick(request) : this.#leaderSinceTick;
+    const sinceTick = transient === 'silence' ? this.#arrivalTick(request) : this.#leaderSinceTick;
     const isEarly = this.#nowTick - sinceTick < this.#options.electionTicks;
     if (transient !== false && isEarly) this.#retries.push(request);
-    else this.#owner.requests.end(request, reason);
+    else this.#deps.requests.end(request, reason);
   }
 
   /** The tick at which the request arrived. */
-  #askedTick(request: AdminRequest): number {
-    const known = this.#askedTicks.get(request);
+  #arrivalTick(request: AdminRequest): number {
+    const known = this.#arrivalTicks.get(request);
     if (known !== undefined) return known;
-    this.#askedTicks.set(request, this.#nowTick);
+    this.#arrivalTicks.set(request, this.#nowTick);
     return this.#nowTick;
   }
 
   #propose(request: AdminRequest, change: ConfigChange, about: MemberId, applied: () => void): void {
-    const result = this.#owner.raft.proposeConfigChange(change);
+    const result = this.#deps.raft.proposeConfigChange(change);
     if (result.accepted) {
-      this.#owner.requests.propose(
+      this.#deps.requests.propose(
         result.index,
-        this.#proposed(request, result.term, () => {
+        this.#proposalListener(request, result.term, () => {
           applied();
           this.#succeed(request, about);
         }),
@@ -255,13 +253,13 @@ export class LeaderDuties {
         break;
       case 'transferring':
       case 'not-leader':
-        this.#owner.requests.wait(request);
+        this.#deps.requests.wait(request);
         break;
       case 'full':
-        this.#owner.requests.end(request, failure('busy', 'rejected', 'too many writes are waiting to be committed'));
+        this.#deps.requests.end(request, failure('busy', 'rejected', 'too many writes are waiting to be committed'));
         break;
       case 'config-invalid':
-        this.#owner.requests.end(
+        this.#deps.requests.end(
           request,
           failure('configuration-refused', 'rejected', 'the change does not fit the present configuration'),
         );
@@ -269,12 +267,12 @@ export class LeaderDuties {
     }
   }
 
-  #proposed(request: AdminRequest, term: number, applied: () => void): Proposed {
+  #proposalListener(request: AdminRequest, term: number, applied: () => void): ProposalListener {
     return {
       term,
       deadlineTick: request.deadlineTick,
       applied,
-      overwritten: () => this.#owner.requests.wait(request),
+      overwritten: () => this.#deps.requests.wait(request),
       fail: (reason) => request.done(reason),
     };
   }
@@ -294,20 +292,20 @@ export class LeaderDuties {
   }
 
   #transfer(request: AdminRequest, target: MemberId): void {
-    if (this.#owner.state().directory.differs(target)) {
+    if (this.#deps.state().directory.differs(target)) {
       const reason = `leadership cannot move: the data of member ${memberIdText(target)} differs from the majority's`;
-      this.#owner.requests.end(request, failure('bad-transferee', 'rejected', reason));
+      this.#deps.requests.end(request, failure('bad-transferee', 'rejected', reason));
     } else if (target === this.#options.memberId) {
       this.#succeed(request, target);
-    } else if (target !== NO_MEMBER && !isVoter(this.#owner.state().config, target)) {
+    } else if (target !== NO_MEMBER && !isVoter(this.#deps.state().config, target)) {
       const refusal = failure(
         'bad-transferee',
         'rejected',
         `leadership cannot move: member ${memberIdText(target)} is not a voter`,
       );
-      this.#owner.requests.end(request, refusal);
+      this.#deps.requests.end(request, refusal);
     } else if (this.#beginTransfer(target)) {
-      this.#owner.priorities.rest();
+      this.#deps.priorities.rest();
       this.#transfers.push(request);
     } else {
       const who =
@@ -315,14 +313,14 @@ export class LeaderDuties {
           ? 'no other voter is up'
           : `member ${memberIdText(target)} is not another voter that is up`;
       const refusal = failure('configuration-refused', 'rejected', `leadership cannot move: ${who}`);
-      const isAlone = this.#owner.state().config.voters.length === 1;
+      const isAlone = this.#deps.state().config.voters.length === 1;
       this.#refuse(request, { failure: refusal, transient: isAlone ? 'new-leader' : 'silence' });
     }
   }
 
   /** Starts a leadership transfer. A target of NO_MEMBER selects the best successor. Returns false if the transfer cannot begin. */
   #beginTransfer(target: MemberId): boolean {
-    const { raft, priorities, peers } = this.#owner;
+    const { raft, priorities, peers } = this.#deps;
     // Writes wait during a transfer, so none begins to a voter that does not acknowledge this leader.
     const chosen = priorities.successors().find((id) => (target === NO_MEMBER || id === target) && !peers.isCutOff(id));
     return chosen !== undefined && raft.transferLeadership(chosen);
@@ -335,23 +333,23 @@ export class LeaderDuties {
   }
 
   #publish(request: AdminRequest, publication: Publication): void {
-    const result = this.#owner.raft.propose(encodePublication(publication));
+    const result = this.#deps.raft.propose(encodePublication(publication));
     if (!result.accepted) {
-      this.#owner.requests.wait(request);
+      this.#deps.requests.wait(request);
       return;
     }
     const applied = (): void => {
-      const urls = this.#owner.state().directory.get(publication.id)?.peerUrls.join(',');
+      const urls = this.#deps.state().directory.get(publication.id)?.peerUrls.join(',');
       // Check that the update took effect. The member list ignores the update if another member has taken one of the URLs in the meantime.
       const isTaken = publication.peerUrls !== undefined && publication.peerUrls.join(',') !== urls;
       if (isTaken) request.done(failure('member-exists', 'rejected', 'another member has one of the URLs'));
       else this.#succeed(request, publication.id);
     };
-    this.#owner.requests.propose(result.index, this.#proposed(request, result.term, applied));
+    this.#deps.requests.propose(result.index, this.#proposalListener(request, result.term, applied));
   }
 
   #promoteCaughtUp(): void {
-    const { raft, state } = this.#owner;
+    const { raft, state } = this.#deps;
     const { config } = state();
     if (config.learners.length === 0) return;
     for (const member of state().directory.list()) {
@@ -366,30 +364,30 @@ export class LeaderDuties {
         context: new Uint8Array(0),
       };
       if (!raft.proposeConfigChange(change).accepted) return;
-      this.#owner.trace.event('member-promoted', { name: member.name, id: member.id });
-      this.#owner.requestTurn();
+      this.#deps.trace.event('member-promoted', { name: member.name, id: member.id });
+      this.#deps.requestTurn();
       return;
     }
   }
 
   /** Fails the matching requests. Leadership transfers fail as "outcome unknown", because they have begun and may still succeed. */
-  #endIf(isOver: (request: AdminRequest) => boolean, reason: Failure): void {
+  #failMatching(isOver: (request: AdminRequest) => boolean, reason: Failure): void {
     const isLeft = (request: AdminRequest): boolean => !isOver(request);
     const untried = [...this.#retries, ...this.#handOvers].filter(isOver);
     const begun = this.#transfers.filter(isOver);
     this.#retries = this.#retries.filter(isLeft);
     this.#handOvers = this.#handOvers.filter(isLeft);
     this.#transfers = this.#transfers.filter(isLeft);
-    for (const request of untried) this.#owner.requests.end(request, reason);
-    for (const request of begun) this.#owner.requests.end(request, { ...reason, outcome: 'unknown' });
+    for (const request of untried) this.#deps.requests.end(request, reason);
+    for (const request of begun) this.#deps.requests.end(request, { ...reason, outcome: 'unknown' });
   }
 
   #view(request: AdminRequest): ClusterView {
-    const { raft, state, peers } = this.#owner;
+    const { raft, state, peers } = this.#deps;
     const { memberId: self, electionTicks } = this.#options;
     // The followers of a new leader have had no time to acknowledge it.
     const isNew = this.#nowTick - this.#leaderSinceTick < electionTicks;
-    const askedTick = this.#askedTick(request);
+    const askedTick = this.#arrivalTick(request);
     const active = new Set(
       raft
         .status()
@@ -408,28 +406,28 @@ export class LeaderDuties {
   }
 
   #progress(id: MemberId): { match: number; lastIndex: number; active: boolean } | undefined {
-    const { lastIndex, progress } = this.#owner.raft.status();
+    const { lastIndex, progress } = this.#deps.raft.status();
     const found = progress.find((p) => p.member === id);
-    return found && { match: found.match, lastIndex, active: found.isActive && !this.#owner.peers.isCutOff(id) };
+    return found && { match: found.match, lastIndex, active: found.isActive && !this.#deps.peers.isCutOff(id) };
   }
 
   /** Picks a random member id, so that ids are not reused even after a restore from a backup. */
   #newMemberId(): MemberId {
-    const { directory } = this.#owner.state();
+    const { directory } = this.#deps.state();
     for (;;) {
-      const id = 1 + this.#owner.identifiers.integer(Number.MAX_SAFE_INTEGER - 1);
+      const id = 1 + this.#deps.identifiers.integer(Number.MAX_SAFE_INTEGER - 1);
       if (directory.get(id) === undefined && !directory.isRemoved(id)) return id;
     }
   }
 
   #succeed(request: AdminRequest, memberId: MemberId): void {
-    const { directory, appliedIndex: index } = this.#owner.state();
-    const answer: AdminAnswer = {
+    const { directory, appliedIndex: index } = this.#deps.state();
+    const response: AdminResponse = {
       clusterId: this.#options.clusterId,
       memberId,
       members: directory.list(),
       index,
     };
-    request.done(success(answer));
+    request.done(success(response));
   }
 }

@@ -11,10 +11,10 @@ import {
   isText,
   type JsonCheck,
   type JsonShape,
-  shaped,
+  parseWithShape,
 } from '../common/json-shape.js';
-import { areMembers, type DirectoryMember, PUBLICATION, type Publication } from '../members/directory.js';
-import type { AddRequest, AdmitRequest } from '../members/membership.js';
+import { areMembers, type ListedMember, PUBLICATION, type Publication } from '../members/directory.js';
+import type { AddByUrlsRequest, AddRequest } from '../members/membership.js';
 import { NEVER } from './taken-requests.js';
 
 /** The lowest revisions that a member's watches still need. A field is undefined if no watch of that kind needs a revision. */
@@ -38,7 +38,7 @@ export type AdminOperation = AdminTask & {
 
 type AdminTask =
   | { readonly kind: 'add'; readonly request: AddRequest }
-  | { readonly kind: 'admit'; readonly request: AdmitRequest }
+  | { readonly kind: 'admit'; readonly request: AddByUrlsRequest }
   /** Gives a member that cannot trust its data a new id. Needs cluster version 6. */
   | ({ readonly kind: 'replace' } & ReplaceRequest)
   | { readonly kind: 'update'; readonly id: MemberId; readonly peerUrls: readonly string[] }
@@ -62,10 +62,10 @@ export function mayAdminister(store: Pick<Store, 'auth' | 'refusalOf'>, caller: 
 }
 
 /** The response to a membership request. `memberId` identifies the affected member. */
-export interface AdminAnswer {
+export interface AdminResponse {
   readonly clusterId: number;
   readonly memberId: MemberId;
-  readonly members: readonly DirectoryMember[];
+  readonly members: readonly ListedMember[];
   /** Log index that the forwarding member must apply before it replies to its client. Earlier releases omit this field. */
   readonly index?: number;
   /**
@@ -75,7 +75,7 @@ export interface AdminAnswer {
   readonly places?: readonly (number | null)[];
 }
 
-export function encodeJson(value: AdminOperation | AdminAnswer | Failure): Uint8Array {
+export function encodeJson(value: AdminOperation | AdminResponse | Failure): Uint8Array {
   return new TextEncoder().encode(JSON.stringify(value));
 }
 
@@ -110,14 +110,14 @@ const isCaller: JsonCheck = (value) => hasShape<NamedAuthor>(value, { user: isTe
 
 /** Returns undefined if the data is malformed or the operation is unknown to this release. */
 export function decodeOperation(bytes: Uint8Array): AdminOperation | undefined {
-  const { kind } = shaped<{ kind: string }>(bytes, { kind: isText }) ?? { kind: '' };
+  const { kind } = parseWithShape<{ kind: string }>(bytes, { kind: isText }) ?? { kind: '' };
   if (!Object.hasOwn(OPERATIONS, kind)) return undefined;
-  return shaped<AdminOperation>(bytes, { ...OPERATIONS[kind as AdminOperation['kind']], caller: [isCaller] });
+  return parseWithShape<AdminOperation>(bytes, { ...OPERATIONS[kind as AdminOperation['kind']], caller: [isCaller] });
 }
 
 const isCommandStatus: JsonCheck = (value) => value === null || value === NEVER || isInteger(value);
 
-const ANSWER: JsonShape<AdminAnswer> = {
+const RESPONSE_SHAPE: JsonShape<AdminResponse> = {
   clusterId: isInteger,
   memberId: isInteger,
   members: areMembers,
@@ -126,8 +126,8 @@ const ANSWER: JsonShape<AdminAnswer> = {
 };
 
 /** Decodes the response to a membership request. Returns undefined if the bytes are malformed. */
-export function decodeAnswer(bytes: Uint8Array): AdminAnswer | undefined {
-  return shaped(bytes, ANSWER);
+export function decodeAdminResponse(bytes: Uint8Array): AdminResponse | undefined {
+  return parseWithShape(bytes, RESPONSE_SHAPE);
 }
 
 const FAILURE: JsonShape<Failure> = {
@@ -139,5 +139,5 @@ const FAILURE: JsonShape<Failure> = {
 
 /** Decodes a failure. Returns undefined if the bytes are malformed. */
 export function decodeFailure(bytes: Uint8Array): Failure | undefined {
-  return shaped(bytes, FAILURE);
+  return parseWithShape(bytes, FAILURE);
 }

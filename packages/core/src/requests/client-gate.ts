@@ -18,7 +18,7 @@ import type { ReadDone, Reads } from './reads.js';
 export type Behind = 'joining' | 'restarted';
 
 /** Returns undefined once the member has caught up. */
-export function behindOf(
+export function catchUpStateOf(
   { reads, state }: { readonly reads: Reads; readonly state: StateMachine },
   self: MemberId,
 ): Behind | undefined {
@@ -38,7 +38,7 @@ export interface GatedDoor {
  * A call's purpose decides whether the call passes a closed gate: every purpose but `data` helps to recover from a lost majority. A login
  * counts as `backup`. A `local-backup` is a backup for a caller on the member's own machine.
  */
-export type Purpose = 'data' | 'status' | 'backup' | 'local-backup';
+export type CallPurpose = 'data' | 'status' | 'backup' | 'local-backup';
 
 export interface ClientGateOptions {
   /** Keeps the gate closed until the cluster has enabled authentication for the first time. */
@@ -49,9 +49,17 @@ export interface ClientGateOptions {
 
 const PASSED = success(undefined);
 // All refusals have the code `no-leader`, because clients react to that code by trying another member.
-const BEHIND = failure('no-leader', 'rejected', 'this member has not caught up with its cluster since it started');
-const UNPROTECTED = failure('no-leader', 'rejected', 'this member serves no client until authentication is enabled');
-const YIELDING = failure(
+const NOT_CAUGHT_UP = failure(
+  'no-leader',
+  'rejected',
+  'this member has not caught up with its cluster since it started',
+);
+const AUTH_NOT_ENABLED = failure(
+  'no-leader',
+  'rejected',
+  'this member serves no client until authentication is enabled',
+);
+const SPLIT_BRAIN = failure(
   'no-leader',
   'rejected',
   'this member refuses clients because of a second cluster: see /readyz',
@@ -70,10 +78,10 @@ export class ClientGate {
   }
 
   get isOpen(): boolean {
-    return this.#canJudge && !this.#isYielding();
+    return this.#canAuthorize && !this.#isYielding();
   }
 
-  get #canJudge(): boolean {
+  get #canAuthorize(): boolean {
     return this.#door.behind === undefined && !this.awaitsAuth;
   }
 
@@ -83,15 +91,15 @@ export class ClientGate {
   }
 
   /** Calls `done` once the member may serve the call, or with the reason why it may not. The caller must still be authorized afterwards. */
-  pass(purpose: Purpose, done: (result: Result<undefined>) => void): void {
+  pass(purpose: CallPurpose, done: (result: Result<undefined>) => void): void {
     const door = this.#door;
     if (purpose === 'data' && this.#isYielding()) {
-      done(YIELDING);
+      done(SPLIT_BRAIN);
       return;
     }
     // A backup contains all secrets, so even an open gate first catches up, in case the caller's user was deleted. An authenticated status
     // call does not wait for a leader, because an operator asks several members with a short timeout.
-    const isImmediate = this.#canJudge
+    const isImmediate = this.#canAuthorize
       ? purpose === 'data' || purpose === 'status'
       : purpose === 'status' && door.rights().auth.isEnabled && this.#helpsRecovery(purpose);
     if (isImmediate) {
@@ -100,13 +108,13 @@ export class ClientGate {
     }
     door.read('linearizable', (result) => {
       if (!result.ok && result.code === 'stopped') done(result);
-      else if (purpose === 'data' && this.#isYielding()) done(YIELDING);
-      else if (this.#canJudge || this.#helpsRecovery(purpose)) done(PASSED);
-      else done(result.ok ? UNPROTECTED : BEHIND);
+      else if (purpose === 'data' && this.#isYielding()) done(SPLIT_BRAIN);
+      else if (this.#canAuthorize || this.#helpsRecovery(purpose)) done(PASSED);
+      else done(result.ok ? AUTH_NOT_ENABLED : NOT_CAUGHT_UP);
     });
   }
 
-  #helpsRecovery(purpose: Purpose): boolean {
+  #helpsRecovery(purpose: CallPurpose): boolean {
     const door = this.#door;
     if (purpose === 'data' || door.behind !== 'restarted' || door.hasLeader() || this.awaitsAuth) return false;
     const { isEnabled, users } = door.rights().auth;

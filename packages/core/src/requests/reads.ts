@@ -14,7 +14,7 @@ import { type Failure, failure, noLeader, type Result, success } from '../common
 import { WAITING_READS_MAX } from '../common/limits.js';
 import { NumberWindow } from '../common/number-window.js';
 
-const late: Failure = failure('timeout', 'rejected', 'the read could not be confirmed in time');
+const timedOut: Failure = failure('timeout', 'rejected', 'the read could not be confirmed in time');
 
 export type ReadDone = (result: Result<undefined>) => void;
 
@@ -33,7 +33,7 @@ interface ConfirmedBatch {
   readonly reads: readonly Read[];
 }
 
-export interface ReadsOwner {
+export interface ReadsDependencies {
   /** Reports an error that a read's `done` has thrown. The other reads are still served. */
   faulted(error: unknown): void;
 }
@@ -50,7 +50,7 @@ export class Reads {
   readonly #issued = new NumberWindow<Batch>();
   /** Batches whose read index is not applied yet, in the order of the responses. */
   #confirmed: ConfirmedBatch[] = [];
-  readonly #owner: ReadsOwner;
+  readonly #deps: ReadsDependencies;
   #context: number;
   #count = 0;
   /** Whether a read has been served since the start, which proves that this member has caught up once. */
@@ -65,9 +65,9 @@ export class Reads {
    * `firstContext` is the first id for read index requests. It is random at each start, so that a response from before a restart confirms
    * nothing.
    */
-  constructor(firstContext: number, owner: ReadsOwner) {
+  constructor(firstContext: number, deps: ReadsDependencies) {
     this.#context = firstContext;
-    this.#owner = owner;
+    this.#deps = deps;
   }
 
   get pending(): number {
@@ -115,7 +115,7 @@ export class Reads {
     this.#confirmed = kept;
     for (const batch of due) {
       this.#count -= batch.reads.length;
-      for (const read of batch.reads) this.#answer(read, refusal ?? success(undefined));
+      for (const read of batch.reads) this.#respond(read, refusal ?? success(undefined));
     }
   }
 
@@ -133,13 +133,13 @@ export class Reads {
    */
   expire(nowTick: number): void {
     if (this.#count === 0) return;
-    this.#waiting = this.#endLate(this.#waiting, nowTick);
+    this.#waiting = this.#failTimedOut(this.#waiting, nowTick);
     this.#issued.forEach((batch) => {
-      batch.reads = this.#endLate(batch.reads, nowTick);
+      batch.reads = this.#failTimedOut(batch.reads, nowTick);
     });
     const kept: ConfirmedBatch[] = [];
     for (const { index, reads } of this.#confirmed) {
-      const left = this.#endLate(reads, nowTick);
+      const left = this.#failTimedOut(reads, nowTick);
       if (left.length > 0) kept.push({ index, reads: left });
     }
     this.#confirmed = kept;
@@ -147,43 +147,43 @@ export class Reads {
 
   /** Fails every read that waits for a leader. */
   failWaiting(): void {
-    this.#endAll(noLeader);
+    this.#failWaitingWith(noLeader);
   }
 
   failAll(reason: Failure): void {
     for (const { reads } of this.#issued.takeIf(() => true)) this.#waiting.push(...reads);
     for (const batch of this.#confirmed) this.#waiting.push(...batch.reads);
     this.#confirmed = [];
-    this.#endAll(reason);
+    this.#failWaitingWith(reason);
   }
 
-  #endAll(reason: Failure): void {
+  #failWaitingWith(reason: Failure): void {
     const reads = this.#waiting;
     this.#waiting = [];
-    for (const read of reads) this.#end(read, reason);
+    for (const read of reads) this.#fail(read, reason);
   }
 
   /** Fails the timed-out reads, and returns the others. */
-  #endLate(reads: readonly Read[], nowTick: number): Read[] {
+  #failTimedOut(reads: readonly Read[], nowTick: number): Read[] {
     const kept: Read[] = [];
     for (const read of reads) {
       if (read.deadlineTick > nowTick) kept.push(read);
-      else this.#end(read, late);
+      else this.#fail(read, timedOut);
     }
     return kept;
   }
 
-  #end(read: Read, reason: Failure): void {
+  #fail(read: Read, reason: Failure): void {
     this.#count -= 1;
     this.failedTotal += 1;
-    this.#answer(read, reason);
+    this.#respond(read, reason);
   }
 
-  #answer(read: Read, result: Result<undefined>): void {
+  #respond(read: Read, result: Result<undefined>): void {
     try {
       read.done(result);
     } catch (error) {
-      this.#owner.faulted(error);
+      this.#deps.faulted(error);
     }
   }
 }

@@ -16,28 +16,28 @@ import type { Platform } from '@quorate/io';
 import { type MemberId, NO_MEMBER, type ProposeResult, type Raft } from '@quorate/raft';
 import type { LogPosition } from '@quorate/raft/internal';
 import {
-  carriesTime,
-  commandIn,
   decodeResponse,
   encodeResponse,
+  hasTimestamp,
   isRenewal,
   type Response,
   StoreCodecError,
   stampTime,
+  tryDecodeCommand,
 } from '@quorate/store';
 import { copyBytes, type Forward, type ForwardReply, type PeerMessage, WireError } from '@quorate/transport/wire';
 import {
-  answerTooLarge,
   type Failure,
   failure,
   noLeader,
   outcomeUnknown,
   type Result,
+  responseTooLarge,
   success,
 } from '../common/failure.js';
-import { FORWARD_ANSWER_BYTES_MAX, FORWARD_PART_BYTES_MAX } from '../common/limits.js';
+import { FORWARD_PART_BYTES_MAX, FORWARD_RESPONSE_BYTES_MAX } from '../common/limits.js';
 import type { Peers } from '../members/peers.js';
-import { type AdminAnswer, decodeAnswer, decodeFailure, decodeOperation, encodeJson } from './admin.js';
+import { type AdminResponse, decodeAdminResponse, decodeFailure, decodeOperation, encodeJson } from './admin.js';
 import { FORWARD_BULK_BYTES } from './channels.js';
 import {
   type ForwardKind,
@@ -52,14 +52,14 @@ import {
 import type { ReadDone } from './reads.js';
 import {
   type AdminRequest,
-  type CommandOwner,
+  type CommandDependencies,
   CommandRequest,
   type CommandWaiter,
-  type Proposed,
+  type ProposalListener,
   type Request,
   type Requests,
 } from './requests.js';
-import { NEVER, PENDING, TakenRequests } from './taken-requests.js';
+import { NEVER, PENDING, ReceivedRequests } from './taken-requests.js';
 
 const notLeader: Failure = failure(REPLY_REASONS.notLeader, 'rejected', 'this member is no longer the leader');
 const tooMuchPending: Failure = failure('busy', 'rejected', 'too many writes are waiting to be committed');
@@ -68,7 +68,7 @@ const NO_BYTES = new Uint8Array(0);
  * Election timeouts to wait for the reply to a forwarded request. After this time, the member asks the leader for the request's status,
  * even if the connection is healthy.
  */
-const LOST_ELECTIONS = 4;
+const REPLY_ELECTION_TIMEOUTS = 4;
 /** Bytes that even a slow link carries in one election timeout. */
 const SLOW_LINK_BYTES: number = 64 * 1024;
 /**
@@ -78,7 +78,7 @@ const SLOW_LINK_BYTES: number = 64 * 1024;
  */
 const ENTRIES_AHEAD_MAX: number = 2 ** 25;
 
-export interface RequestRouterOwner {
+export interface RequestRouterDependencies {
   readonly raft: Raft;
   readonly requests: Requests;
   readonly peers: Peers;
@@ -109,7 +109,7 @@ export interface RequestRouterOwner {
    */
   proposeDate(): ProposeResult | undefined;
   /** Leader only. True while overdue keys are being deleted (overdue-keys.ts). */
-  isHolding(): boolean;
+  isBlockingRequests(): boolean;
   /**
    * Leader only. Returns the refusal if a quota or a rate limit forbids the command, or `wait` if pending writes decide that. Returns the
    * bytes to propose instead if the check of a rate limit needs other keys.
@@ -122,30 +122,30 @@ export interface RequestRouterOwner {
 }
 
 export class RequestRouter {
-  readonly #owner: RequestRouterOwner;
-  readonly #taken = new TakenRequests();
+  readonly #deps: RequestRouterDependencies;
+  readonly #received = new ReceivedRequests();
   readonly #bodies: ReplyBodies;
   /** Listeners that the leader notifies when it applies a forwarded command. All commands from one follower share one listener. */
-  readonly #followers = new Map<MemberId, Proposed>();
-  #isAsking = false;
+  readonly #followers = new Map<MemberId, ProposalListener>();
+  #isQueryingStatus = false;
   /** Tick by which even a slow link will have delivered the large commands in flight. */
   #bulkSentTick = 0;
   /** Bytes of the commands that wait for pending writes. While there are any, later commands wait too, so that they keep their order. */
   #heldBytes = 0;
   #isReleaseDue = false;
 
-  constructor(owner: RequestRouterOwner) {
-    this.#owner = owner;
-    this.#bodies = new ReplyBodies(owner.platform);
+  constructor(deps: RequestRouterDependencies) {
+    this.#deps = deps;
+    this.#bodies = new ReplyBodies(deps.platform);
   }
 
   submitCommand(data: Uint8Array, waiter: CommandWaiter, isForwarded: boolean): void {
-    this.submit(new CommandRequest(data, waiter, this.#owner.deadlineTick(), isForwarded, this.#commandOwner));
+    this.submit(new CommandRequest(data, waiter, this.#deps.deadlineTick(), isForwarded, this.#commandDeps));
   }
 
   submit(request: Request): void {
-    const { raft, requests, peers } = this.#owner;
-    const refusal = this.#owner.refusal();
+    const { raft, requests, peers } = this.#deps;
+    const refusal = this.#deps.refusal();
     if (refusal !== undefined) {
       requests.end(request, refusal);
     } else if (raft.role === 'leader') {
@@ -163,13 +163,13 @@ export class RequestRouter {
 
   /** Discards the state kept for former members. */
   membersChanged(members: ReadonlySet<MemberId>): void {
-    this.#taken.forgetAllBut(members);
+    this.#received.forgetAllBut(members);
     for (const member of this.#followers.keys()) if (!members.has(member)) this.#followers.delete(member);
   }
 
   submitWaiting(): void {
     this.#heldBytes = 0;
-    for (const request of this.#owner.requests.takeWaiting()) this.submit(request);
+    for (const request of this.#deps.requests.takeWaiting()) this.submit(request);
   }
 
   // ---- at the leader, for other members --------------------------------------------------------------------------
@@ -179,14 +179,14 @@ export class RequestRouter {
     const { requestId } = forward;
     // Drop duplicate requests. Also drop all requests from removed members: their request ids are no longer tracked, so duplicates could
     // not be detected.
-    if (this.#owner.isRemoved(from) || !this.#taken.take(from, requestId)) return;
-    if (this.#owner.raft.role !== 'leader') {
-      this.#taken.record(from, requestId, NEVER);
+    if (this.#deps.isRemoved(from) || !this.#received.register(from, requestId)) return;
+    if (this.#deps.raft.role !== 'leader') {
+      this.#received.record(from, requestId, NEVER);
       this.#reply(from, requestId, 'refused', REPLY_REASONS.notLeader, NO_BYTES);
       return;
     }
     const kind = forwardKind(forward);
-    const payload = copyBytes(this.#owner.platform, forward.body.subarray(1));
+    const payload = copyBytes(this.#deps.platform, forward.body.subarray(1));
     if (kind === 'admin') this.#receiveAdmin(from, requestId, payload);
     else this.#receiveCommand(from, requestId, kind, payload);
   }
@@ -204,26 +204,26 @@ export class RequestRouter {
         this.#refuse(from, requestId, result);
         return;
       }
-      if (!isLogged) this.#taken.record(from, requestId, NEVER);
-      const response = encodeResponse(this.#owner.platform, result.value);
-      const bytesMax = kind === 'answered' ? FORWARD_PART_BYTES_MAX : FORWARD_ANSWER_BYTES_MAX;
-      if (response.length > bytesMax) this.#refuse(from, requestId, answerTooLarge(response.length, bytesMax));
+      if (!isLogged) this.#received.record(from, requestId, NEVER);
+      const response = encodeResponse(this.#deps.platform, result.value);
+      const bytesMax = kind === 'answered' ? FORWARD_PART_BYTES_MAX : FORWARD_RESPONSE_BYTES_MAX;
+      if (response.length > bytesMax) this.#refuse(from, requestId, responseTooLarge(response.length, bytesMax));
       else if (kind === 'answered') this.#reply(from, requestId, 'ok', '', response);
-      else this.#replyInParts(from, requestId, this.#bodies.applied(this.#owner.appliedIndex(), response));
+      else this.#replyInParts(from, requestId, this.#bodies.applied(this.#deps.appliedIndex(), response));
     };
-    const logged = (position: LogPosition): Proposed | undefined => {
+    const logged = (position: LogPosition): ProposalListener | undefined => {
       isLogged = true;
-      this.#taken.record(from, requestId, position.index);
+      this.#received.record(from, requestId, position.index);
       if (!isFollowed) return undefined;
       this.#reply(from, requestId, 'ok', REPLY_REASONS.placed, this.#bodies.placed(position));
-      return this.#follower(from, position.term);
+      return this.#followerListener(from, position.term);
     };
     this.submitCommand(payload, { done, logged }, true);
   }
 
   #isCommand(payload: Uint8Array): boolean {
     try {
-      return commandIn(this.#owner.platform, payload) !== undefined;
+      return tryDecodeCommand(this.#deps.platform, payload) !== undefined;
     } catch (error) {
       // The command has a newer format, which this member cannot apply.
       if (error instanceof StoreCodecError) return false;
@@ -236,15 +236,15 @@ export class RequestRouter {
    * is being removed.
    */
   #keepsUp(member: MemberId): boolean {
-    const { core } = this.#owner.raft;
+    const { core } = this.#deps.raft;
     return core.progress.get(member)?.state === 'replicate' && core.pendingConfigIndex <= core.log.applied;
   }
 
   /** Returns one listener for all the commands that a member forwards in this term, to avoid allocating a listener per command. */
-  #follower(member: MemberId, term: number): Proposed {
+  #followerListener(member: MemberId, term: number): ProposalListener {
     const known = this.#followers.get(member);
     if (known?.term === term) return known;
-    const notify = (): void => this.#owner.sendCommitNotice(member);
+    const notify = (): void => this.#deps.sendCommitNotice(member);
     // No deadline or failure handling is needed here: the forwarding member detects failures itself.
     const deadlineTick = Number.POSITIVE_INFINITY;
     const follower = {
@@ -252,8 +252,8 @@ export class RequestRouter {
       deadlineTick,
       ignoresResponse: true,
       applied: notify,
-      overwritten: nothing,
-      fail: nothing,
+      overwritten: noop,
+      fail: noop,
     };
     this.#followers.set(member, follower);
     return follower;
@@ -265,28 +265,28 @@ export class RequestRouter {
       this.#refuse(from, requestId, failure('invalid-argument', 'invalid', 'malformed request about the membership'));
       return;
     }
-    const done = (result: Result<AdminAnswer>): void => {
+    const done = (result: Result<AdminResponse>): void => {
       // If this reply is lost, the sender asks for the request's status. A recorded index, whichever it is, says that the request has ended.
-      this.#taken.record(from, requestId, this.#owner.appliedIndex());
+      this.#received.record(from, requestId, this.#deps.appliedIndex());
       if (result.ok) this.#reply(from, requestId, 'ok', '', encodeJson(result.value));
       else this.#refuse(from, requestId, result);
     };
     if (operation.kind !== 'places') {
-      this.submit({ kind: 'admin', operation, done, deadlineTick: this.#owner.deadlineTick(), isForwarded: true });
+      this.submit({ kind: 'admin', operation, done, deadlineTick: this.#deps.deadlineTick(), isForwarded: true });
       return;
     }
     const { term, requestIds } = operation;
     const about = { clusterId: 0, memberId: from, members: [] };
-    const { role, term: ownTerm } = this.#owner.raft;
+    const { role, term: ownTerm } = this.#deps.raft;
     // The leader can only report on requests that it received in its current term.
     const isKnown = role === 'leader' && term === ownTerm;
-    const statuses = isKnown ? { places: requestIds.map((id) => this.#taken.find(from, id) ?? null) } : {};
+    const statuses = isKnown ? { places: requestIds.map((id) => this.#received.find(from, id) ?? null) } : {};
     done(success({ ...about, ...statuses }));
   }
 
   #refuse(from: MemberId, requestId: number, reason: Failure): void {
     const isUnknown = reason.outcome === 'unknown';
-    if (!isUnknown) this.#taken.record(from, requestId, NEVER);
+    if (!isUnknown) this.#received.record(from, requestId, NEVER);
     this.#reply(from, requestId, isUnknown ? 'unknown' : 'refused', reason.code, encodeJson(reason));
   }
 
@@ -299,19 +299,19 @@ export class RequestRouter {
   }
 
   #reply(to: MemberId, requestId: number, status: ForwardReply['status'], reason: string, body: Uint8Array): void {
-    this.#owner.send(to, { kind: 'forward-reply', requestId, status, reason, body });
+    this.#deps.send(to, { kind: 'forward-reply', requestId, status, reason, body });
   }
 
   // ---- at the member that forwarded ------------------------------------------------------------------------------
 
   receiveReply(from: MemberId, given: ForwardReply): void {
-    const { requests, platform } = this.#owner;
+    const { requests, platform } = this.#deps;
     const parts = requests.partsFrom(given.requestId, from);
     if (given.reason === REPLY_REASONS.part) {
       parts.push(copyBytes(platform, given.body));
       return;
     }
-    const reply = parts.length === 0 ? given : { ...given, body: joined(platform, [...parts, given.body]) };
+    const reply = parts.length === 0 ? given : { ...given, body: concatenate(platform, [...parts, given.body]) };
     const request = requests.takeForwarded(reply.requestId, from);
     if (request === undefined) return;
     if (reply.status !== 'ok') {
@@ -319,69 +319,69 @@ export class RequestRouter {
       else requests.end(request, decodeFailure(reply.body) ?? outcomeUnknown);
       return;
     }
-    const isSensible =
+    const isWellFormed =
       request.kind === 'admin' ? this.#receiveAdminReply(request, reply) : this.#receiveCommandReply(request, reply);
     // The response is malformed, so the outcome is unknown.
-    if (!isSensible) requests.end(request, outcomeUnknown);
+    if (!isWellFormed) requests.end(request, outcomeUnknown);
   }
 
   /** Handles the leader's reply to a forwarded admin request. Returns false if the reply is malformed. */
   #receiveAdminReply(request: AdminRequest, { body }: ForwardReply): boolean {
-    const answer = decodeAnswer(body);
-    if (answer === undefined) return false;
-    this.#answerAfter(answer.index ?? 0, request, () => request.done(success(answer)));
+    const response = decodeAdminResponse(body);
+    if (response === undefined) return false;
+    this.#respondAfterApply(response.index ?? 0, request, () => request.done(success(response)));
     return true;
   }
 
   /** Handles the leader's reply to a forwarded command. Returns false if the reply is malformed. */
   #receiveCommandReply(request: CommandRequest, reply: ForwardReply): boolean {
     if (reply.reason === REPLY_REASONS.placed) {
-      const position = sensible(() => readPosition(reply));
-      if (position !== undefined) this.#follow(request, position);
+      const position = tryDecode(() => readPosition(reply));
+      if (position !== undefined) this.#awaitEntry(request, position);
       return position !== undefined;
     }
-    const { platform } = this.#owner;
-    const answer = sensible(() => {
+    const { platform } = this.#deps;
+    const response = tryDecode(() => {
       // A leader that runs an earlier release does not send the entry's index.
       const { index, response } =
         reply.reason === REPLY_REASONS.applied ? readApplied(reply) : { index: 0, response: reply.body };
       return { index, result: success(decodeResponse(platform, copyBytes(platform, response))) };
     });
-    if (answer !== undefined) this.#answerAfter(answer.index, request, () => request.done(answer.result));
-    return answer !== undefined;
+    if (response !== undefined) this.#respondAfterApply(response.index, request, () => request.done(response.result));
+    return response !== undefined;
   }
 
   /** Delays the response until this member has applied the entry at `index`. Otherwise the client's next read could return older state. */
-  #answerAfter(index: number, { deadlineTick }: Request, answer: () => void): void {
-    if (index <= this.#owner.appliedIndex()) answer();
-    else this.#owner.requests.delay(index, deadlineTick, answer);
+  #respondAfterApply(index: number, { deadlineTick }: Request, response: () => void): void {
+    if (index <= this.#deps.appliedIndex()) response();
+    else this.#deps.requests.delay(index, deadlineTick, response);
   }
 
   /** Waits until the entry at `position` is applied. That entry determines the request's outcome. */
-  #follow(request: CommandRequest, position: LogPosition): void {
+  #awaitEntry(request: CommandRequest, position: LogPosition): void {
     const { index } = position;
-    const { requests } = this.#owner;
+    const { requests } = this.#deps;
     // An index this far ahead of the applied index must be invalid [N5].
-    if (index - this.#owner.appliedIndex() > ENTRIES_AHEAD_MAX) {
+    if (index - this.#deps.appliedIndex() > ENTRIES_AHEAD_MAX) {
       requests.end(request, outcomeUnknown);
       return;
     }
     const proposed = request.logged(position);
-    if (index > this.#owner.appliedIndex()) requests.propose(index, proposed);
-    else if (!requests.decideLate(index, proposed)) requests.end(request, outcomeUnknown);
+    if (index > this.#deps.appliedIndex()) requests.propose(index, proposed);
+    else if (!requests.settleFromCache(index, proposed)) requests.end(request, outcomeUnknown);
   }
 
   /** Asks the leader about forwarded requests whose replies may have been lost, for example when a connection broke. Runs at each tick. */
-  askAfterLost(): void {
-    const { raft, requests, peers, electionTicks } = this.#owner;
+  queryLostReplies(): void {
+    const { raft, requests, peers, electionTicks } = this.#deps;
     const { leader, term } = raft;
-    if (this.#isAsking || leader === NO_MEMBER || raft.role === 'leader' || peers.isUnreachable(leader)) return;
-    const nowTick = this.#owner.nowTick();
+    if (this.#isQueryingStatus || leader === NO_MEMBER || raft.role === 'leader' || peers.isUnreachable(leader)) return;
+    const nowTick = this.#deps.nowTick();
     const requestIds = requests.takeLost(leader, term, nowTick, electionTicks);
     if (requestIds.length === 0) return;
-    this.#isAsking = true;
-    const done = (result: Result<AdminAnswer>): void => {
-      this.#isAsking = false;
+    this.#isQueryingStatus = true;
+    const done = (result: Result<AdminResponse>): void => {
+      this.#isQueryingStatus = false;
       // If the query failed, a later tick retries it, up to a limit.
       if (!result.ok) return;
       for (const [at, id] of requestIds.entries()) this.#receiveStatus(leader, id, term, result.value.places?.[at]);
@@ -391,7 +391,7 @@ export class RequestRouter {
   }
 
   #receiveStatus(leader: MemberId, id: number, term: number, index: number | null | undefined): void {
-    const { requests } = this.#owner;
+    const { requests } = this.#deps;
     if (index === PENDING) {
       requests.keepAsking(id);
       return;
@@ -399,39 +399,39 @@ export class RequestRouter {
     const request = requests.takeForwarded(id, leader);
     if (request === undefined) return;
     if (index === NEVER) this.#resubmit(request);
-    else if (typeof index === 'number' && request.kind === 'command') this.#follow(request, { index, term });
+    else if (typeof index === 'number' && request.kind === 'command') this.#awaitEntry(request, { index, term });
     else requests.end(request, outcomeUnknown);
   }
 
   #submitAtLeader(request: Request): void {
-    const { raft, requests } = this.#owner;
+    const { raft, requests } = this.#deps;
     if (request.kind === 'admin') {
-      this.#owner.perform(request);
-      this.#owner.requestTurn();
+      this.#deps.perform(request);
+      this.#deps.requestTurn();
       return;
     }
     // A lease renewal never waits, because the leader's own proposal to expire the lease would overtake it.
     const renews = isRenewal(request.data);
-    if (this.#owner.isHolding() && !renews) {
+    if (this.#deps.isBlockingRequests() && !renews) {
       requests.wait(request);
       return;
     }
     // Propose the date entry first, because the quota check records the log index that the command will have.
-    const undated = renews ? undefined : this.#owner.proposeDate();
-    const verdict = this.#heldBytes > 0 && !renews ? 'wait' : this.#owner.checkQuota(request.data);
+    const dateRefusal = renews ? undefined : this.#deps.proposeDate();
+    const verdict = this.#heldBytes > 0 && !renews ? 'wait' : this.#deps.checkQuota(request.data);
     if (verdict === 'wait') {
       this.#hold(request);
       return;
     }
     if (verdict !== undefined && !(verdict instanceof Uint8Array)) {
-      if (verdict.ok && verdict.value.kind !== 'error') this.#answerIfLeading(request, verdict);
+      if (verdict.ok && verdict.value.kind !== 'error') this.#respondIfLeading(request, verdict);
       else request.done(verdict);
       return;
     }
     // Leave `request.data` unchanged, because a retry of a rate-limit check may need other keys.
     const data = verdict ?? request.data;
-    if (carriesTime(data)) {
-      const timeMs = this.#owner.stampMs(data);
+    if (hasTimestamp(data)) {
+      const timeMs = this.#deps.stampMs(data);
       if (timeMs === undefined) {
         requests.wait(request);
         return;
@@ -439,10 +439,10 @@ export class RequestRouter {
       // Write the leader's timestamp directly into the command. No copy is needed, because the log takes ownership of these bytes.
       stampTime(data, timeMs);
     }
-    const result = undated ?? raft.propose(data);
+    const result = dateRefusal ?? raft.propose(data);
     if (result.accepted) {
       requests.propose(result.index, request.logged(result));
-      this.#owner.requestTurn();
+      this.#deps.requestTurn();
     } else if (result.reason === 'full') {
       requests.end(request, tooMuchPending);
     } else {
@@ -451,20 +451,20 @@ export class RequestRouter {
   }
 
   /** A response without a log entry is a read of the store, so it needs the same proof that no later leader has changed the store. */
-  #answerIfLeading(request: CommandRequest, answer: Result<Response>): void {
-    const { raft, requests } = this.#owner;
+  #respondIfLeading(request: CommandRequest, response: Result<Response>): void {
+    const { raft, requests } = this.#deps;
     const { term } = raft;
-    this.#owner.read((result) => {
+    this.#deps.read((result) => {
       if (!result.ok) requests.end(request, result);
-      else if (raft.term === term) request.done(answer);
+      else if (raft.term === term) request.done(response);
       else this.submit(request);
     });
   }
 
   /** Submits the command again when the entries that are now in the log have been applied. */
   #hold(request: CommandRequest): void {
-    const { raft, requests } = this.#owner;
-    if (request.deadlineTick <= this.#owner.nowTick() || this.#heldBytes > raft.core.options.uncommittedBytesMax) {
+    const { raft, requests } = this.#deps;
+    if (request.deadlineTick <= this.#deps.nowTick() || this.#heldBytes > raft.core.options.uncommittedBytesMax) {
       requests.end(request, tooMuchPending);
       return;
     }
@@ -478,46 +478,46 @@ export class RequestRouter {
     });
   }
 
-  readonly #commandOwner: CommandOwner = {
+  readonly #commandDeps: CommandDependencies = {
     // A retry uses a copy of the command, because each proposal writes a new timestamp into the command's bytes. The original bytes must
     // not change: the log or a network frame may still refer to them.
     resubmit: (request) => {
       // Do not retry a request that was forwarded here. The forwarding member may retry it too, and the request would then be applied
       // twice.
       if (request.isForwarded) {
-        this.#owner.requests.end(request, notLeader);
+        this.#deps.requests.end(request, notLeader);
         return;
       }
       request.data = request.data.slice();
       this.#resubmit(request);
     },
-    faulted: (error) => this.#owner.faulted(error),
+    faulted: (error) => this.#deps.faulted(error),
   };
 
   /** Retries a request. The caller must be sure that the earlier attempt had no effect and never will. */
   #resubmit(request: Request): void {
-    if (request.deadlineTick <= this.#owner.nowTick()) this.#owner.requests.end(request, noLeader);
-    else this.#owner.requests.wait(request);
+    if (request.deadlineTick <= this.#deps.nowTick()) this.#deps.requests.end(request, noLeader);
+    else this.#deps.requests.wait(request);
   }
 
   #forward(request: Request, leader: MemberId): void {
-    const { requests, raft } = this.#owner;
+    const { requests, raft } = this.#deps;
     const isCommand = request.kind === 'command';
     const body = isCommand
       ? forwardBody('followed', request.data)
       : forwardBody('admin', encodeJson(request.operation));
-    const requestId = requests.forward(request, leader, raft.term, this.#lostTick(body.length));
+    const requestId = requests.forward(request, leader, raft.term, this.#replyDeadlineTick(body.length));
     if (requestId === undefined) return;
-    this.#owner.send(leader, { kind: 'forward', requestId, body });
+    this.#deps.send(leader, { kind: 'forward', requestId, body });
   }
 
   /**
    * Returns the tick at which to ask the leader about a request that is sent now. Large commands travel on a different connection than the
    * query, and one that the query overtakes must be sent again. So they first get time to cross a slow link.
    */
-  #lostTick(bytes: number): number {
-    const { requests, electionTicks } = this.#owner;
-    const [nowTick, replyTicks] = [this.#owner.nowTick(), LOST_ELECTIONS * electionTicks];
+  #replyDeadlineTick(bytes: number): number {
+    const { requests, electionTicks } = this.#deps;
+    const [nowTick, replyTicks] = [this.#deps.nowTick(), REPLY_ELECTION_TIMEOUTS * electionTicks];
     if (requests.forwarded === 0 || this.#bulkSentTick < nowTick) this.#bulkSentTick = nowTick;
     if (bytes < FORWARD_BULK_BYTES) return nowTick + replyTicks;
     this.#bulkSentTick += Math.ceil((electionTicks * bytes) / SLOW_LINK_BYTES);
@@ -525,7 +525,7 @@ export class RequestRouter {
   }
 }
 
-function joined(platform: Platform, parts: readonly Uint8Array[]): Uint8Array {
+function concatenate(platform: Platform, parts: readonly Uint8Array[]): Uint8Array {
   const whole = platform.allocate(parts.reduce((bytes, part) => bytes + part.length, 0));
   let offset = 0;
   for (const part of parts) {
@@ -536,7 +536,7 @@ function joined(platform: Platform, parts: readonly Uint8Array[]): Uint8Array {
 }
 
 /** Runs a decoding function. Returns undefined if the bytes that it decodes are malformed. */
-function sensible<T>(read: () => T): T | undefined {
+function tryDecode<T>(read: () => T): T | undefined {
   try {
     return read();
   } catch (error) {
@@ -545,4 +545,4 @@ function sensible<T>(read: () => T): T | undefined {
   }
 }
 
-function nothing(): void {}
+function noop(): void {}

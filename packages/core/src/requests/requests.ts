@@ -17,11 +17,11 @@
 import { assertionFailed } from '@quorate/common/assert';
 import type { MemberId } from '@quorate/raft';
 import type { LogPosition } from '@quorate/raft/internal';
-import { hasTicket, type LongAnswer, type Response } from '@quorate/store';
+import { hasRequestId, type LongResponse, type Response } from '@quorate/store';
 import { type Failure, failure, noLeader, outcomeUnknown, type Result, success } from '../common/failure.js';
 import { WAITING_REQUESTS_MAX } from '../common/limits.js';
 import { NumberWindow } from '../common/number-window.js';
-import type { AdminAnswer, AdminOperation } from './admin.js';
+import type { AdminOperation, AdminResponse } from './admin.js';
 
 interface RequestBase {
   readonly deadlineTick: number;
@@ -30,7 +30,7 @@ interface RequestBase {
 }
 
 /** Receives a response whose large reads are postponed. `resultsMax` is the number of key-values that the heap can hold as objects. */
-export type LongListener = (answer: LongAnswer, resultsMax: number) => void;
+export type LongListener = (response: LongResponse, resultsMax: number) => void;
 
 export interface CommandWaiter {
   done(result: Result<Response>): void;
@@ -40,7 +40,7 @@ export interface CommandWaiter {
    * Called once the command is in the log. If this method returns a listener, the log entry's outcome goes to that listener instead of to
    * done().
    */
-  logged?(position: LogPosition): Proposed | undefined;
+  logged?(position: LogPosition): ProposalListener | undefined;
 }
 
 export type Request =
@@ -48,13 +48,13 @@ export type Request =
   | (RequestBase & {
       readonly kind: 'admin';
       readonly operation: AdminOperation;
-      readonly done: (result: Result<AdminAnswer>) => void;
+      readonly done: (result: Result<AdminResponse>) => void;
     });
 
 export type AdminRequest = Extract<Request, { kind: 'admin' }>;
 
 /** Listens for a proposal's outcome. The proposal is either applied, or overwritten by another entry at the same log index. */
-export interface Proposed {
+export interface ProposalListener {
   readonly term: number;
   readonly deadlineTick: number;
   /** True if this listener ignores the command's response. The store can then skip collecting the response's key-values. */
@@ -65,7 +65,7 @@ export interface Proposed {
 }
 
 /** The object that submits commands. */
-export interface CommandOwner {
+export interface CommandDependencies {
   /** Called when another entry has overwritten the request's entry in the log. */
   resubmit(request: CommandRequest): void;
   /** Reports an error that the request's waiter has thrown. */
@@ -77,7 +77,7 @@ export interface CommandOwner {
  *
  * If the caller's callback throws, the error is reported and the replica keeps running.
  */
-export class CommandRequest implements RequestBase, Proposed {
+export class CommandRequest implements RequestBase, ProposalListener {
   readonly kind = 'command' as const;
   /** The encoded store command. */
   data: Uint8Array;
@@ -86,24 +86,24 @@ export class CommandRequest implements RequestBase, Proposed {
   /** The term in which the command was last proposed. */
   term = 0;
   readonly #waiter: CommandWaiter;
-  readonly #owner: CommandOwner;
+  readonly #deps: CommandDependencies;
 
   constructor(
     data: Uint8Array,
     waiter: CommandWaiter,
     deadlineTick: number,
     isForwarded: boolean,
-    owner: CommandOwner,
+    deps: CommandDependencies,
   ) {
     this.data = data;
     this.deadlineTick = deadlineTick;
     this.isForwarded = isForwarded;
     this.#waiter = waiter;
-    this.#owner = owner;
+    this.#deps = deps;
   }
 
   /** Called once the command is appended to the log. Returns the listener for the entry's outcome. */
-  logged(position: LogPosition): Proposed {
+  logged(position: LogPosition): ProposalListener {
     this.term = position.term;
     return this.#waiter.logged?.(position) ?? this;
   }
@@ -112,19 +112,19 @@ export class CommandRequest implements RequestBase, Proposed {
     try {
       this.#waiter.done(result);
     } catch (error) {
-      this.#owner.faulted(error);
+      this.#deps.faulted(error);
     }
   }
 
-  get takesLong(): boolean {
+  get acceptsLongResponse(): boolean {
     return this.#waiter.long !== undefined;
   }
 
-  appliedLong(answer: LongAnswer, resultsMax: number): void {
+  appliedLong(response: LongResponse, resultsMax: number): void {
     try {
-      this.#waiter.long?.(answer, resultsMax);
+      this.#waiter.long?.(response, resultsMax);
     } catch (error) {
-      this.#owner.faulted(error);
+      this.#deps.faulted(error);
     }
   }
 
@@ -134,7 +134,7 @@ export class CommandRequest implements RequestBase, Proposed {
   }
 
   overwritten(): void {
-    this.#owner.resubmit(this);
+    this.#deps.resubmit(this);
   }
 
   fail(reason: Failure): void {
@@ -142,7 +142,7 @@ export class CommandRequest implements RequestBase, Proposed {
   }
 }
 
-interface Forwarded {
+interface ForwardedRequest {
   readonly request: Request;
   readonly to: MemberId;
   /** Term of the leader to which the request was forwarded. */
@@ -157,9 +157,9 @@ interface Forwarded {
 }
 
 /** A pending proposal that shares its log index with a later proposal. */
-interface Displaced {
+interface DisplacedProposal {
   readonly index: number;
-  readonly proposed: Proposed;
+  readonly proposed: ProposalListener;
 }
 
 /** The outcome of an entry that no request was waiting for. */
@@ -168,16 +168,16 @@ interface Outcome {
   readonly response: Response | undefined;
 }
 
-interface Delayed {
+interface DelayedResponse {
   readonly index: number;
   readonly deadlineTick: number;
-  readonly answer: () => void;
+  readonly respond: () => void;
 }
 
 /** Maximum number of request ids in one query about lost replies. */
-const LOST_MAX = 1_000;
+const STATUS_QUERY_IDS_MAX = 1_000;
 /** Maximum number of times to ask the leader about a lost reply. A leader that never responds probably lacks this feature. */
-const QUESTIONS = 4;
+const STATUS_QUERIES_MAX = 4;
 /** Maximum number of entry outcomes cached while recovering from lost replies. */
 const OUTCOMES_MAX = 10_000;
 const NONE: readonly number[] = Object.freeze([]);
@@ -185,11 +185,11 @@ const NONE: readonly number[] = Object.freeze([]);
 export class Requests {
   #waiting: Request[] = [];
   /** Pending proposals by log index. */
-  readonly #proposed = new NumberWindow<Proposed>();
+  readonly #proposed = new NumberWindow<ProposalListener>();
   /** Proposals whose log index was reused. Usually empty; see propose(). */
-  #displaced: Displaced[] = [];
-  readonly #forwarded = new NumberWindow<Forwarded>();
-  #delayed: Delayed[] = [];
+  #displaced: DisplacedProposal[] = [];
+  readonly #forwarded = new NumberWindow<ForwardedRequest>();
+  #delayed: DelayedResponse[] = [];
   /**
    * Cache of the outcomes of applied entries, by log index. It exists only while this member recovers from lost replies.
    *
@@ -232,7 +232,7 @@ export class Requests {
     return waiting;
   }
 
-  propose(index: number, proposed: Proposed): void {
+  propose(index: number, proposed: ProposalListener): void {
     // A deposed leader's reply may arrive after the first entry of its successor.
     if (proposed.term < this.#appliedTerm) {
       proposed.overwritten();
@@ -247,54 +247,54 @@ export class Requests {
 
   applied(index: number, term: number, response: Response | undefined): void {
     const proposed = this.#proposed.take(index);
-    if (proposed !== undefined) decide(proposed, term, response);
+    if (proposed !== undefined) settle(proposed, term, response);
     else if (this.#outcomes !== undefined) this.#outcomes.set(index, { term, response });
     if (this.#displaced.length === 0) return;
-    for (const former of this.#takeDisplacedAt(index)) decide(former, term, response);
+    for (const former of this.#takeDisplacedAt(index)) settle(former, term, response);
   }
 
   /**
    * This is a separate method for speed. If its closure were inside applied(), V8 would allocate the captured variables for every log
    * entry.
    */
-  #takeDisplacedAt(index: number): readonly Proposed[] {
+  #takeDisplacedAt(index: number): readonly ProposalListener[] {
     return this.#takeDisplaced((at) => at === index);
   }
 
   /** Which response to an entry the pending requests may need: none, the whole one, or one whose large reads may be postponed. */
-  needOf(index: number, term: number): 'nothing' | 'whole' | 'long' {
+  neededResponseOf(index: number, term: number): 'nothing' | 'whole' | 'long' {
     if (this.#displaced.length > 0) return 'whole';
     const proposed = this.#proposed.get(index);
     if (proposed === undefined) return this.#outcomes === undefined ? 'nothing' : 'whole';
     if (proposed.ignoresResponse === true || proposed.term !== term) return 'nothing';
-    return proposed instanceof CommandRequest && proposed.takesLong ? 'long' : 'whole';
+    return proposed instanceof CommandRequest && proposed.acceptsLongResponse ? 'long' : 'whole';
   }
 
   /** Like applied(), for an entry whose response has large reads that were postponed. */
-  appliedLong(index: number, answer: LongAnswer, resultsMax: number): void {
-    (this.#proposed.take(index) as CommandRequest).appliedLong(answer, resultsMax);
+  appliedLong(index: number, response: LongResponse, resultsMax: number): void {
+    (this.#proposed.take(index) as CommandRequest).appliedLong(response, resultsMax);
   }
 
   /** Like applied(), for an entry whose response could not be built. Its request fails with `reason`. */
-  appliedUnanswered(index: number, term: number, reason: Failure): void {
+  appliedWithoutResponse(index: number, term: number, reason: Failure): void {
     const proposed = this.#proposed.take(index);
     for (const one of [...(proposed === undefined ? [] : [proposed]), ...this.#takeDisplacedAt(index)]) {
       if (one.term === term && one.ignoresResponse !== true) this.#failProposed(one, reason);
-      else decide(one, term, undefined);
+      else settle(one, term, undefined);
     }
   }
 
   /**
    * Completes a proposal whose entry at `index` has already been applied, using the entry's cached outcome. Returns false on a cache miss.
    */
-  decideLate(index: number, proposed: Proposed): boolean {
+  settleFromCache(index: number, proposed: ProposalListener): boolean {
     const outcome = this.#outcomes?.get(index);
     if (outcome === undefined) return false;
-    decide(proposed, outcome.term, outcome.response);
+    settle(proposed, outcome.term, outcome.response);
     return true;
   }
 
-  #takeDisplaced(matches: (index: number, proposed: Proposed) => boolean): readonly Proposed[] {
+  #takeDisplaced(matches: (index: number, proposed: ProposalListener) => boolean): readonly ProposalListener[] {
     const taken = this.#displaced.filter(({ index, proposed }) => matches(index, proposed));
     if (taken.length > 0) this.#displaced = this.#displaced.filter((one) => !taken.includes(one));
     return taken.map(({ proposed }) => proposed);
@@ -318,20 +318,20 @@ export class Requests {
   }
 
   /** Holds back a response until this member has applied the entry at `index`, but no later than `deadlineTick`. */
-  delay(index: number, deadlineTick: number, answer: () => void): void {
-    this.#delayed.push({ index, deadlineTick, answer });
+  delay(index: number, deadlineTick: number, response: () => void): void {
+    this.#delayed.push({ index, deadlineTick, respond: response });
   }
 
   /** Sends the delayed responses that were waiting for entries up to `appliedIndex` to be applied. */
   release(appliedIndex: number): void {
-    if (this.#delayed.length > 0) this.#answerDelayed(({ index }) => index <= appliedIndex);
+    if (this.#delayed.length > 0) this.#sendDelayed(({ index }) => index <= appliedIndex);
   }
 
-  #answerDelayed(isDue: (delayed: Delayed) => boolean): void {
+  #sendDelayed(isDue: (delayed: DelayedResponse) => boolean): void {
     const due = this.#delayed.filter(isDue);
     if (due.length === 0) return;
     this.#delayed = this.#delayed.filter((delayed) => !due.includes(delayed));
-    for (const { answer } of due) answer();
+    for (const { respond: response } of due) response();
   }
 
   /**
@@ -400,22 +400,22 @@ export class Requests {
 
   /**
    * Returns the ids of forwarded requests whose replies are presumed lost. A reply is presumed lost if it is overdue or the connection
-   * broke. The caller asks the leader about these requests, so each id is returned at most once per `questionTicks` ticks.
+   * broke. The caller asks the leader about these requests, so each id is returned at most once per `queryTicks` ticks.
    */
-  takeLost(leader: MemberId, term: number, nowTick: number, questionTicks: number): readonly number[] {
+  takeLost(leader: MemberId, term: number, nowTick: number, queryTicks: number): readonly number[] {
     if (this.#forwarded.size === 0 || (this.#outcomes?.size ?? 0) > OUTCOMES_MAX) this.#outcomes = undefined;
     if (this.#forwarded.size === 0) return NONE;
-    const isLost = ({ to, lostTick }: Forwarded): boolean => to === leader && lostTick <= nowTick;
+    const isLost = ({ to, lostTick }: ForwardedRequest): boolean => to === leader && lostTick <= nowTick;
     // Give up on requests forwarded in an earlier term. The leader may have restarted since then and forgotten those requests.
-    const isMoot = (one: Forwarded): boolean => one.term !== term || one.giveUpTick <= nowTick;
+    const isMoot = (one: ForwardedRequest): boolean => one.term !== term || one.giveUpTick <= nowTick;
     for (const { request } of this.#forwarded.takeIf((one) => isLost(one) && isMoot(one))) {
       this.end(request, outcomeUnknown);
     }
     const lost: number[] = [];
     this.#forwarded.forEach((forwarded, id) => {
-      if (lost.length >= LOST_MAX || !isLost(forwarded)) return;
-      forwarded.lostTick = nowTick + questionTicks;
-      forwarded.giveUpTick = Math.min(forwarded.giveUpTick, nowTick + QUESTIONS * questionTicks);
+      if (lost.length >= STATUS_QUERY_IDS_MAX || !isLost(forwarded)) return;
+      forwarded.lostTick = nowTick + queryTicks;
+      forwarded.giveUpTick = Math.min(forwarded.giveUpTick, nowTick + STATUS_QUERIES_MAX * queryTicks);
       lost.push(id);
     });
     return lost;
@@ -440,7 +440,7 @@ export class Requests {
     this.#forwarded.forEach((forwarded) => {
       if (forwarded.to === leader) return;
       const { request } = forwarded;
-      const graceTicks = request.kind === 'command' && hasTicket(request.data) ? heartbeatTicks : electionTicks;
+      const graceTicks = request.kind === 'command' && hasRequestId(request.data) ? heartbeatTicks : electionTicks;
       const latestTick = isUnreachable(forwarded.to) ? 0 : nowTick + graceTicks;
       forwarded.deadlineTick = Math.min(forwarded.deadlineTick, latestTick);
     });
@@ -456,7 +456,7 @@ export class Requests {
     const isLate = ({ deadlineTick }: { readonly deadlineTick: number }): boolean => deadlineTick <= nowTick;
     for (const proposed of this.#proposed.takeIf(isLate)) this.#failProposed(proposed, outcomeUnknown);
     for (const proposed of this.#takeDisplaced((_, one) => isLate(one))) this.#failProposed(proposed, outcomeUnknown);
-    this.#answerDelayed(isLate);
+    this.#sendDelayed(isLate);
     for (const { request } of this.#forwarded.takeIf(isLate)) this.end(request, outcomeUnknown);
   }
 
@@ -467,7 +467,7 @@ export class Requests {
 
   /** Fails all proposed and forwarded requests with "outcome unknown". Call when there may be no leader to complete them. */
   failUndecided(): void {
-    this.#answerDelayed(() => true);
+    this.#sendDelayed(() => true);
     for (const proposed of this.#proposed.takeIf(() => true)) this.#failProposed(proposed, outcomeUnknown);
     for (const proposed of this.#takeDisplaced(() => true)) this.#failProposed(proposed, outcomeUnknown);
     for (const { request } of this.#forwarded.takeIf(() => true)) this.end(request, outcomeUnknown);
@@ -484,13 +484,13 @@ export class Requests {
     request.done(reason);
   }
 
-  #failProposed(proposed: Proposed, reason: Failure): void {
+  #failProposed(proposed: ProposalListener, reason: Failure): void {
     this.failedTotal += 1;
     proposed.fail(reason);
   }
 }
 
-function decide(proposed: Proposed, term: number, response: Response | undefined): void {
+function settle(proposed: ProposalListener, term: number, response: Response | undefined): void {
   if (proposed.term === term) proposed.applied(response);
   else proposed.overwritten();
 }

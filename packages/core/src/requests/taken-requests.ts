@@ -14,12 +14,12 @@ import { WAITING_REQUESTS_MAX } from '../common/limits.js';
 /** Ring buffer size: a power of two above WAITING_REQUESTS_MAX, so that all of a member's pending requests fit. */
 const SLOTS = 32_768;
 /** Request ids at least this far apart are assumed to come from different runs of the sender's process. */
-const LIFE_SPAN: number = 2 ** 32;
+const IDS_PER_RUN: number = 2 ** 32;
 /**
  * Number of ring buffers per sender: one for each of the most recent runs of the sender's process. Older runs need no buffer, because their
  * frames should no longer be in flight.
  */
-const LIVES = 3;
+const RUNS_TRACKED = 3;
 
 /** Sentinel index: the request was received but not yet proposed. */
 export const PENDING = 0;
@@ -27,34 +27,34 @@ export const PENDING = 0;
 export const NEVER = -1;
 
 /** Ring buffer of the requests received from one run of a member's process. */
-interface Taken {
+interface RequestRing {
   /** The highest request id. */
   last: number;
   readonly ids: Float64Array;
   readonly indexes: Float64Array;
 }
 
-export class TakenRequests {
+export class ReceivedRequests {
   /** Each sender's ring buffers, one per process run, newest first. */
-  readonly #senders = new Map<MemberId, Taken[]>();
+  readonly #senders = new Map<MemberId, RequestRing[]>();
 
   /** Registers a request. Returns false if the request is a duplicate, or too old to be tracked in the ring buffer. */
-  take(from: MemberId, requestId: number): boolean {
-    const taken = this.#of(from, requestId);
-    const { ids, indexes } = taken;
+  register(from: MemberId, requestId: number): boolean {
+    const ring = this.#findOrCreateRing(from, requestId);
+    const { ids, indexes } = ring;
     const slot = requestId % SLOTS;
     if ((ids[slot] as number) >= requestId) return false;
     ids[slot] = requestId;
     indexes[slot] = PENDING;
-    taken.last = Math.max(taken.last, requestId);
+    ring.last = Math.max(ring.last, requestId);
     return true;
   }
 
   /** Records a request's log index. The sentinel NEVER means that the request will not enter the log. */
   record(from: MemberId, requestId: number, index: number): void {
-    const taken = this.#known(from, requestId);
+    const ring = this.#findRing(from, requestId);
     const slot = requestId % SLOTS;
-    if (taken?.ids[slot] === requestId) taken.indexes[slot] = index;
+    if (ring?.ids[slot] === requestId) ring.indexes[slot] = index;
   }
 
   /**
@@ -67,10 +67,10 @@ export class TakenRequests {
    * The result NEVER is final: it is recorded, so that the request is dropped if it arrives later.
    */
   find(from: MemberId, requestId: number): number | undefined {
-    const { ids, indexes } = this.#of(from, requestId);
+    const { ids, indexes } = this.#findOrCreateRing(from, requestId);
     const slot = requestId % SLOTS;
     if ((ids[slot] as number) > requestId) return undefined;
-    if (this.take(from, requestId)) indexes[slot] = NEVER;
+    if (this.register(from, requestId)) indexes[slot] = NEVER;
     return indexes[slot];
   }
 
@@ -79,16 +79,16 @@ export class TakenRequests {
     for (const from of this.#senders.keys()) if (!members.has(from)) this.#senders.delete(from);
   }
 
-  #known(from: MemberId, requestId: number): Taken | undefined {
-    return this.#senders.get(from)?.find(({ last }) => Math.abs(last - requestId) < LIFE_SPAN);
+  #findRing(from: MemberId, requestId: number): RequestRing | undefined {
+    return this.#senders.get(from)?.find(({ last }) => Math.abs(last - requestId) < IDS_PER_RUN);
   }
 
-  #of(from: MemberId, requestId: number): Taken {
-    const known = this.#known(from, requestId);
+  #findOrCreateRing(from: MemberId, requestId: number): RequestRing {
+    const known = this.#findRing(from, requestId);
     if (known !== undefined) return known;
-    const taken = { last: requestId, ids: new Float64Array(SLOTS), indexes: new Float64Array(SLOTS) };
-    this.#senders.set(from, [taken, ...(this.#senders.get(from) ?? [])].slice(0, LIVES));
-    return taken;
+    const ring = { last: requestId, ids: new Float64Array(SLOTS), indexes: new Float64Array(SLOTS) };
+    this.#senders.set(from, [ring, ...(this.#senders.get(from) ?? [])].slice(0, RUNS_TRACKED));
+    return ring;
   }
 }
 

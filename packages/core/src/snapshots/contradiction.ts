@@ -16,7 +16,11 @@ interface State {
 }
 
 /** Yields after each slice, and returns a description of the first difference, if any. `own` may apply entries between slices. */
-export function* contradiction(own: State, offered: State, platform: Platform): Generator<void, string | undefined> {
+export function* findContradiction(
+  own: State,
+  offered: State,
+  platform: Platform,
+): Generator<void, string | undefined> {
   const [earlier, later] = [own.store, offered.store];
   while (own.appliedIndex <= offered.appliedIndex) {
     const { revision } = earlier;

@@ -4,7 +4,7 @@
  * member has since lost.
  */
 import type { Disk, DiskDone, Platform } from '@quorate/io';
-import { type DirectoryIds, type DiskStep, inOrder, SYNC_BYTES, TEMPORARY_SUFFIX } from '@quorate/wal';
+import { type ClusterAndMemberIds, type DiskStep, inOrder, SYNC_BYTES, TEMPORARY_SUFFIX } from '@quorate/wal';
 import { framedState } from '../state/framed-state.js';
 import type { FrozenState } from '../state/state-machine.js';
 
@@ -15,7 +15,7 @@ export function isFormerState(name: string): boolean {
   return /^former-state(?:-\d+)?\.db$/.test(name);
 }
 
-export function freeFormerName(disk: Disk): string {
+export function unusedFormerStateName(disk: Disk): string {
   const names = disk.list('');
   let name = 'former-state.db';
   for (let number = 2; names.includes(name); number += 1) name = `former-state-${number}.db`;
@@ -32,7 +32,7 @@ export function recoverFormerStates(disk: Disk): boolean {
 export interface FormerStateOptions {
   readonly disk: Disk;
   readonly platform: Platform;
-  readonly ids: DirectoryIds;
+  readonly ids: ClusterAndMemberIds;
   readonly name: string;
 }
 

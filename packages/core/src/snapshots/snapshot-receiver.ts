@@ -13,7 +13,7 @@ import type { Clock, Disk, DiskError, Platform, Tracer } from '@quorate/io';
 import type { MemberId, Raft, SnapshotMetadata } from '@quorate/raft';
 import { StoreVersionError } from '@quorate/store';
 import type { PeerMessage, SnapshotAck, SnapshotBegin, SnapshotChunk } from '@quorate/transport/wire';
-import { type DirectoryIds, type SnapshotFile, SnapshotWriter } from '@quorate/wal';
+import { type ClusterAndMemberIds, type SnapshotFile, SnapshotWriter } from '@quorate/wal';
 import { StateMachine, type StateMachineLoader } from '../state/state-machine.js';
 import type { WorkListener } from '../state/work-meter.js';
 
@@ -29,7 +29,7 @@ const PREALLOCATION_FACTOR = 64;
 export interface SnapshotReceiverOptions {
   readonly disk: Disk;
   readonly platform: Platform;
-  readonly ids: DirectoryIds;
+  readonly ids: ClusterAndMemberIds;
   /** Ticks to wait before dropping a transfer from a member that this member does not consider the leader. */
   readonly giveUpTicks: number;
   readonly trace: Tracer;
@@ -40,7 +40,7 @@ export interface SnapshotReceiverOptions {
    * Prepares for replacing the member's state with `state`. Each step runs in one turn of the main loop; a step that waits requests the
    * next turn itself.
    */
-  makeWayFor(state: StateMachine, from: MemberId): Iterator<void, void>;
+  prepareToReplaceState(state: StateMachine, from: MemberId): Iterator<void, void>;
   /** Called with a complete, durable snapshot. The callee reports the outcome to the sender through `snapshot.done`. */
   arrived(snapshot: ArrivedSnapshot): void;
   failed(error: DiskError): void;
@@ -69,16 +69,16 @@ interface Transfer {
   /** Bytes of memory that the snapshot loader has been asked to preallocate. */
   expectedBytes: number;
   /** The last chunk has arrived. */
-  isWhole: boolean;
+  isComplete: boolean;
   /** Ticks since the snapshot's sender was last known to be the leader. */
   leaderlessTicks: number;
-  readonly begunMs: number;
+  readonly startedMs: number;
   /** Pool of free chunk buffers. Allocating a buffer per chunk would trigger garbage collections. */
   readonly buffers: Uint8Array[];
 }
 
 /** A snapshot that is fully written, but not yet passed to Raft. */
-interface Finishing {
+interface FinishingTransfer {
   readonly transfer: Transfer;
   readonly steps: Iterator<void, void>;
 }
@@ -86,9 +86,9 @@ interface Finishing {
 export class SnapshotReceiver {
   readonly #options: SnapshotReceiverOptions;
   #transfer: Transfer | undefined;
-  #finishing: Finishing | undefined;
+  #finishing: FinishingTransfer | undefined;
   /** The latest transfer that has arrived in full. Its status is `receiving` until the snapshot is durably installed, or rejected. */
-  #whole: { readonly transferId: number; status: SnapshotAck['status'] } | undefined;
+  #lastCompleteTransfer: { readonly transferId: number; status: SnapshotAck['status'] } | undefined;
 
   constructor(options: SnapshotReceiverOptions) {
     this.#options = options;
@@ -109,7 +109,7 @@ export class SnapshotReceiver {
    */
   tick({ term, commit, leader }: Pick<Raft, 'term' | 'commit' | 'leader'>): void {
     const transfer = this.#transfer;
-    if (transfer === undefined || transfer.isWhole) return;
+    if (transfer === undefined || transfer.isComplete) return;
     const { from, begin } = transfer;
     transfer.leaderlessTicks = leader === from ? 0 : transfer.leaderlessTicks + 1;
     // Raft would reject the snapshot if this member has already committed the snapshot's index, or if the sender's term is stale.
@@ -144,9 +144,9 @@ export class SnapshotReceiver {
       receivedBytes: 0,
       writtenBytes: 0,
       expectedBytes: 0,
-      isWhole: false,
+      isComplete: false,
       leaderlessTicks: 0,
-      begunMs: clock.nowMs(),
+      startedMs: clock.nowMs(),
       buffers: [],
     };
   }
@@ -155,7 +155,7 @@ export class SnapshotReceiver {
   chunk(from: MemberId, chunk: SnapshotChunk): void {
     const transfer = this.#transfer;
     if (transfer === undefined || transfer.from !== from || transfer.begin.transferId !== chunk.transferId) {
-      this.#answerOther(from, chunk.transferId);
+      this.#replyToInactiveTransfer(from, chunk.transferId);
       return;
     }
     if (chunk.offset !== transfer.receivedBytes) {
@@ -169,7 +169,7 @@ export class SnapshotReceiver {
     const bytes = buffer.subarray(0, length);
     bytes.set(chunk.bytes);
     transfer.receivedBytes += bytes.length;
-    transfer.isWhole = chunk.last;
+    transfer.isComplete = chunk.last;
     try {
       const expectedBytes = Math.min(transfer.begin.totalBytesEstimate, PREALLOCATION_FACTOR * transfer.receivedBytes);
       transfer.loader.expect(expectedBytes - transfer.expectedBytes);
@@ -194,15 +194,15 @@ export class SnapshotReceiver {
       transfer.buffers.push(buffer);
       if (!chunk.last) return this.#acknowledge(transfer);
       this.#transfer = undefined;
-      this.#whole = { transferId: transfer.begin.transferId, status: 'receiving' };
+      this.#lastCompleteTransfer = { transferId: transfer.begin.transferId, status: 'receiving' };
       this.#finishing = { transfer, steps: this.#finish(transfer) };
       this.#options.requestTurn();
     });
   }
 
   /** Responds to a loss probe (snapshot-sender.ts), or to a chunk of a transfer that is complete, dropped, or from before a restart. */
-  #answerOther(from: MemberId, transferId: number): void {
-    const [transfer, whole] = [this.#transfer, this.#whole];
+  #replyToInactiveTransfer(from: MemberId, transferId: number): void {
+    const [transfer, whole] = [this.#transfer, this.#lastCompleteTransfer];
     const isWriting = transfer !== undefined && transfer.writtenBytes < transfer.receivedBytes;
     if (whole?.transferId === transferId) this.#reply(from, transferId, whole.status, 0);
     // Stay silent while an acknowledgement is pending: a rejection would make the sender repeat chunks that have arrived.
@@ -221,7 +221,7 @@ export class SnapshotReceiver {
     const { clock, took } = this.#options;
     const { from, begin, loader, writer } = transfer;
     const done = (status: 'installed' | 'rejected'): void => {
-      if (this.#whole?.transferId === begin.transferId) this.#whole.status = status;
+      if (this.#lastCompleteTransfer?.transferId === begin.transferId) this.#lastCompleteTransfer.status = status;
       this.#reply(from, begin.transferId, status, transfer.writtenBytes);
     };
     while (loader.prepare()) yield this.#options.requestTurn();
@@ -234,8 +234,8 @@ export class SnapshotReceiver {
       done('rejected');
       return;
     }
-    const way = this.#options.makeWayFor(state, from);
-    while (way.next().done !== true) yield;
+    const preparation = this.#options.prepareToReplaceState(state, from);
+    while (preparation.next().done !== true) yield;
     const writtenMs = clock.nowMs();
     const durable: { file?: SnapshotFile | undefined } = {};
     writer.finish((error, file) => {
@@ -243,7 +243,7 @@ export class SnapshotReceiver {
       if (error !== undefined) return this.#options.failed(error);
       const nowMs = clock.nowMs();
       took('received-synced', nowMs - writtenMs);
-      took('snapshot-received', nowMs - transfer.begunMs);
+      took('snapshot-received', nowMs - transfer.startedMs);
       durable.file = file;
       this.#options.requestTurn();
     });

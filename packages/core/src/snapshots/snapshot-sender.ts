@@ -43,28 +43,28 @@ interface Chunk {
   readonly bytes: Uint8Array;
   readonly last: boolean;
   /** The lowest id that a loss probe sent after this chunk can have. */
-  nextMarker: number;
+  nextProbeId: number;
 }
 
 interface Transfer {
   readonly id: number;
   readonly term: number;
   /** True if the store may not abort this transfer. */
-  readonly isSpared: boolean;
+  readonly isAbortExempt: boolean;
   readonly state: FrozenState;
   /** The transfer fails once the log's total appended bytes exceed this value. */
   readonly logBytesMax: number;
   readonly source: StateChunks;
   /** The next chunk, read ahead to detect the end of the stream. Empty if the source has no data ready yet. */
-  ahead: Uint8Array | undefined;
+  nextChunk: Uint8Array | undefined;
   /** Number of snapshot bytes read from `source` so far. */
-  produced: number;
+  producedBytes: number;
   /** Chunks that were sent and not acknowledged, in order. */
   unacknowledged: Chunk[];
   /** Position in `unacknowledged` of the next chunk to send. Resetting the position to 0 resends all unacknowledged chunks. */
   sent: number;
   /** Id of the latest loss probe that the follower has responded to; 0 if none. */
-  returnedMarker: number;
+  returnedProbeId: number;
   lastHeardTick: number;
   lastSentTick: number;
 }
@@ -108,7 +108,7 @@ export class SnapshotSender {
     this.#drop(to);
     // The writes that aborted a transfer would abort every later one too, and the follower would never catch up. Sparing one transfer at a
     // time costs at most one copy of the store.
-    const isSpared = this.#aborted.has(to) && ![...this.#transfers.values()].some((other) => other.isSpared);
+    const isSpared = this.#aborted.has(to) && ![...this.#transfers.values()].some((other) => other.isAbortExempt);
     if (!isSpared) state.allowAbort(() => this.#abort(to));
     const source = state.chunks();
     const { window } = this.#options;
@@ -116,17 +116,17 @@ export class SnapshotSender {
     this.#transfers.set(to, {
       id,
       term,
-      isSpared,
+      isAbortExempt: isSpared,
       state,
       // Limit the log's growth. The log after the snapshot stays in memory, and a follower whose disk crawls or hangs still responds. Once
       // that log is larger than the state, a new snapshot is also cheaper.
       logBytesMax: window.appendedBytes + Math.max(window.bytesMax, state.bytesEstimate),
       source,
-      ahead: source.next(this.#options.chunkBytes),
-      produced: 0,
+      nextChunk: source.next(this.#options.chunkBytes),
+      producedBytes: 0,
       unacknowledged: [],
       sent: 0,
-      returnedMarker: 0,
+      returnedProbeId: 0,
       lastHeardTick: this.#nowTick,
       lastSentTick: this.#nowTick,
     });
@@ -140,7 +140,7 @@ export class SnapshotSender {
     if (transfer === undefined) return;
     if (transfer.id !== ack.transferId) {
       // A higher id stems from before this member's restart.
-      if (ack.transferId < this.#nextId) transfer.returnedMarker = Math.max(transfer.returnedMarker, ack.transferId);
+      if (ack.transferId < this.#nextId) transfer.returnedProbeId = Math.max(transfer.returnedProbeId, ack.transferId);
       return;
     }
     if (ack.status !== 'receiving') {
@@ -165,7 +165,7 @@ export class SnapshotSender {
       if (isDead || window.appendedBytes > transfer.logBytesMax) this.#end(to, 'failed');
       else if (this.#nowTick - transfer.lastSentTick < resendTicks) continue;
       else if (hasLostChunk(transfer)) transfer.sent = 0;
-      else this.#sendMarker(to, transfer);
+      else this.#sendProbe(to, transfer);
     }
   }
 
@@ -201,7 +201,7 @@ export class SnapshotSender {
       const chunk = transfer.unacknowledged[transfer.sent] ?? this.#produce(transfer);
       if (chunk === undefined) continue;
       transfer.sent += 1;
-      chunk.nextMarker = this.#nextId;
+      chunk.nextProbeId = this.#nextId;
       transfer.lastSentTick = this.#nowTick;
       this.#budgetBytes -= chunk.bytes.length;
       bytes += chunk.bytes.length;
@@ -211,21 +211,26 @@ export class SnapshotSender {
     return bytes;
   }
 
-  #sendMarker(to: MemberId, transfer: Transfer): void {
+  #sendProbe(to: MemberId, transfer: Transfer): void {
     transfer.lastSentTick = this.#nowTick;
     // The follower may have restarted, or its acknowledgement may be lost. A chunk at an offset that cannot fit makes it report its state.
-    const empty = { kind: 'snapshot-chunk', offset: transfer.produced + 1, bytes: NO_BYTES, last: false } as const;
+    const empty = { kind: 'snapshot-chunk', offset: transfer.producedBytes + 1, bytes: NO_BYTES, last: false } as const;
     this.#options.send(to, { ...empty, transferId: transfer.id });
     this.#options.send(to, { ...empty, transferId: this.#nextId++ });
   }
 
   #produce(transfer: Transfer): Chunk | undefined {
-    const bytes = transfer.ahead;
+    const bytes = transfer.nextChunk;
     if (bytes === undefined) return undefined;
-    transfer.ahead = transfer.source.next(this.#options.chunkBytes);
+    transfer.nextChunk = transfer.source.next(this.#options.chunkBytes);
     if (bytes.length === 0) return undefined;
-    const chunk: Chunk = { offset: transfer.produced, bytes, last: transfer.ahead === undefined, nextMarker: 0 };
-    transfer.produced += bytes.length;
+    const chunk: Chunk = {
+      offset: transfer.producedBytes,
+      bytes,
+      last: transfer.nextChunk === undefined,
+      nextProbeId: 0,
+    };
+    transfer.producedBytes += bytes.length;
     transfer.unacknowledged.push(chunk);
     return chunk;
   }
@@ -249,10 +254,10 @@ export class SnapshotSender {
 }
 
 /** True if the transfer can send a chunk now: either a retransmission, or new data that fits in the send window. */
-function hasChunk({ unacknowledged, sent, ahead }: Transfer): boolean {
+function hasChunk({ unacknowledged, sent, nextChunk: ahead }: Transfer): boolean {
   return sent < unacknowledged.length || (ahead !== undefined && unacknowledged.length < SNAPSHOT_WINDOW_CHUNKS);
 }
 
-function hasLostChunk({ unacknowledged: [oldest], sent, returnedMarker }: Transfer): boolean {
-  return oldest !== undefined && sent > 0 && oldest.nextMarker <= returnedMarker;
+function hasLostChunk({ unacknowledged: [oldest], sent, returnedProbeId: returnedMarker }: Transfer): boolean {
+  return oldest !== undefined && sent > 0 && oldest.nextProbeId <= returnedMarker;
 }

@@ -11,7 +11,7 @@
  * entries that the snapshot covers are deleted only after the file is durable [B36] [B41] [B65].
  */
 import type { Clock, Disk, DiskError, Platform, Tracer } from '@quorate/io';
-import { type DirectoryIds, type SnapshotFile, SnapshotWriter } from '@quorate/wal';
+import { type ClusterAndMemberIds, type SnapshotFile, SnapshotWriter } from '@quorate/wal';
 import { SNAPSHOT_BYTES_PER_TICK_MAX } from '../common/limits.js';
 import type { FrozenState, StateChunks } from '../state/state-machine.js';
 import type { WorkListener } from '../state/work-meter.js';
@@ -19,7 +19,7 @@ import type { WorkListener } from '../state/work-meter.js';
 export interface SnapshotTakerOptions {
   readonly disk: Disk;
   readonly platform: Platform;
-  readonly ids: DirectoryIds;
+  readonly ids: ClusterAndMemberIds;
   readonly trace: Tracer;
   readonly clock: Clock;
   readonly took: WorkListener['took'];
@@ -31,7 +31,7 @@ export interface SnapshotTakerOptions {
   requestTurn(): void;
 }
 
-interface Running {
+interface RunningSnapshot {
   readonly state: FrozenState;
   readonly source: StateChunks;
   readonly writer: SnapshotWriter;
@@ -39,7 +39,7 @@ interface Running {
   /** All bytes are written; the file only needs its final name. */
   exhausted: boolean;
   isUrgent: boolean;
-  readonly begunMs: number;
+  readonly startedMs: number;
   /** Milliseconds spent serialising this snapshot. */
   encodingMs: number;
 }
@@ -48,7 +48,7 @@ export class SnapshotTaker {
   readonly #options: SnapshotTakerOptions;
   /** The buffer that all slices share. Allocating a buffer per slice would trigger garbage collections. */
   #slice: Uint8Array | undefined;
-  #running: Running | undefined;
+  #running: RunningSnapshot | undefined;
   #budgetBytes = SNAPSHOT_BYTES_PER_TICK_MAX;
 
   constructor(options: SnapshotTakerOptions) {
@@ -74,7 +74,7 @@ export class SnapshotTaker {
       writing: false,
       exhausted: false,
       isUrgent: false,
-      begunMs: clock.nowMs(),
+      startedMs: clock.nowMs(),
       encodingMs: 0,
     };
   }
@@ -86,7 +86,7 @@ export class SnapshotTaker {
   }
 
   /** Lifts the rate limit of the running snapshot from the next tick on. */
-  hurry(): void {
+  liftRateLimit(): void {
     if (this.#running !== undefined) this.#running.isUrgent = true;
   }
 
@@ -102,9 +102,9 @@ export class SnapshotTaker {
     }
     const { sliceBytes, platform, clock } = this.#options;
     this.#slice ??= platform.allocate(sliceBytes);
-    const begunMs = clock.nowMs();
+    const startedMs = clock.nowMs();
     const slice = running.source.next(sliceBytes, this.#slice);
-    running.encodingMs += clock.nowMs() - begunMs;
+    running.encodingMs += clock.nowMs() - startedMs;
     if (slice === undefined) {
       running.exhausted = true;
       running.state.release();
@@ -127,10 +127,10 @@ export class SnapshotTaker {
 
   abort(): void {
     this.#running?.writer.abort();
-    this.#over();
+    this.#cleanUp();
   }
 
-  #finish(running: Running): void {
+  #finish(running: RunningSnapshot): void {
     running.writing = true;
     const { index } = running.state.metadata;
     const { clock, took } = this.#options;
@@ -145,7 +145,7 @@ export class SnapshotTaker {
       const nowMs = clock.nowMs();
       took('snapshot-encoded', running.encodingMs);
       took('snapshot-synced', nowMs - writtenMs);
-      took('snapshot-taken', nowMs - running.begunMs);
+      took('snapshot-taken', nowMs - running.startedMs);
       this.#options.trace.event('snapshot-end', { index, bytes: running.writer.bytesWritten });
       this.#options.taken(file);
     });
@@ -157,7 +157,7 @@ export class SnapshotTaker {
   }
 
   /** Cleans up after a finished or aborted snapshot. If a write is still in flight, its buffer is dropped rather than reused. */
-  #over(): void {
+  #cleanUp(): void {
     if (this.#running?.writing === true) this.#slice = undefined;
     this.#running?.state.release();
     this.#running = undefined;

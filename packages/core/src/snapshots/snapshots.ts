@@ -13,8 +13,8 @@ import type { ReplicaOptions } from '../common/options.js';
 import type { LogWindow } from '../compaction/log-window.js';
 import type { StateMachine } from '../state/state-machine.js';
 import type { WorkListener } from '../state/work-meter.js';
-import { contradiction } from './contradiction.js';
-import { freeFormerName, recoverFormerStates, saveFormerState } from './former-state.js';
+import { findContradiction } from './contradiction.js';
+import { recoverFormerStates, saveFormerState, unusedFormerStateName } from './former-state.js';
 import { type ArrivedSnapshot, SnapshotReceiver } from './snapshot-receiver.js';
 import { SnapshotSender } from './snapshot-sender.js';
 import { SnapshotTaker } from './snapshot-taker.js';
@@ -29,7 +29,7 @@ const TRANSFER_ID_BOUND = 2 ** 52;
  */
 const SNAPSHOT_STAGGER = 8;
 
-export interface SnapshotsOwner {
+export interface SnapshotsDependencies {
   readonly disk: Disk;
   readonly platform: Platform;
   readonly trace: Tracer;
@@ -42,7 +42,7 @@ export interface SnapshotsOwner {
   /** Whether a received state belongs to another history than this member's log [M9]. */
   readonly isOtherHistory: (state: StateMachine) => boolean;
   /** Whether this member may begin to send its state to `to`. */
-  readonly mayCopyTo: (to: MemberId) => boolean;
+  readonly maySendSnapshotTo: (to: MemberId) => boolean;
   sendPeer(to: MemberId, message: PeerMessage): void;
   /** The disk failed: this member must stop. */
   failed(error: DiskError): void;
@@ -59,7 +59,7 @@ export interface ExchangedSnapshots {
 
 export class Snapshots {
   readonly #options: ReplicaOptions;
-  readonly #owner: SnapshotsOwner;
+  readonly #deps: SnapshotsDependencies;
   readonly #sender: SnapshotSender;
   readonly #receiver: SnapshotReceiver;
   readonly #taker: SnapshotTaker;
@@ -71,34 +71,34 @@ export class Snapshots {
   #coveredWorkBytes = 0;
   #aborted = false;
   /** True if the next tick starts a snapshot, however short the log is. */
-  #isWanted = false;
+  #isRequested = false;
   /** True if the snapshot that is being taken was requested by takeSoon(), not triggered by the log's size. */
-  #isExtra = false;
+  #isOnDemand = false;
   takenTotal = 0;
   /** Whether the data directory holds a state that was saved because a received snapshot contradicted it. */
   hasFormerState: boolean;
   /** Snapshot transfer counters for each peer, by member id. */
   readonly #exchanged = new Map<MemberId, ExchangedSnapshots>();
 
-  constructor(options: ReplicaOptions, newest: SnapshotFile | undefined, owner: SnapshotsOwner) {
+  constructor(options: ReplicaOptions, newest: SnapshotFile | undefined, deps: SnapshotsDependencies) {
     this.#options = options;
-    this.#owner = owner;
+    this.#deps = deps;
     this.#newest = newest;
-    const { disk, platform, trace, clock, took } = owner;
+    const { disk, platform, trace, clock, took } = deps;
     this.hasFormerState = recoverFormerStates(disk);
     const { electionTicks, tickMs, snapshotBytesPerSecondMax } = options;
-    const send = (to: MemberId, message: PeerMessage): void => owner.sendPeer(to, message);
-    const requestTurn = (): void => owner.requestTurn();
-    const failed = (error: DiskError): void => owner.failed(error);
+    const send = (to: MemberId, message: PeerMessage): void => deps.sendPeer(to, message);
+    const requestTurn = (): void => deps.requestTurn();
+    const failed = (error: DiskError): void => deps.failed(error);
     const { snapshotChunkBytes: chunkBytes, snapshotSliceBytes: sliceBytes } = { ...REPLICA_LIMITS, ...options.limits };
     const giveUpTicks = GIVE_UP_ELECTIONS * electionTicks;
     this.#sender = new SnapshotSender({
       chunkBytes,
-      firstTransferId: 1 + owner.random.stream('transfer-ids').integer(TRANSFER_ID_BOUND),
+      firstTransferId: 1 + deps.random.stream('transfer-ids').integer(TRANSFER_ID_BOUND),
       bytesPerTickMax: Math.max(1, Math.floor((snapshotBytesPerSecondMax * tickMs) / 1000)),
       resendTicks: electionTicks,
-      window: owner.window,
-      isActive: (to) => owner.raft.status().progress.some(({ member, isActive }) => member === to && isActive),
+      window: deps.window,
+      isActive: (to) => deps.raft.status().progress.some(({ member, isActive }) => member === to && isActive),
       giveUpTicks,
       trace,
       send,
@@ -106,13 +106,13 @@ export class Snapshots {
         const exchanged = this.exchangedWith(to);
         if (outcome === 'finished') exchanged.sent += 1;
         else exchanged.sendFailures += 1;
-        owner.raft.reportSnapshot(to, outcome);
+        deps.raft.reportSnapshot(to, outcome);
         requestTurn();
       },
     });
-    const arrived = (snapshot: ArrivedSnapshot): void => this.#offer(snapshot);
+    const arrived = (snapshot: ArrivedSnapshot): void => this.#passToRaft(snapshot);
     const ends = { arrived, failed, requestTurn, clock, took };
-    const makeWayFor = this.#makeWayFor.bind(this);
+    const prepareToReplaceState = this.#saveStateIfContradicted.bind(this);
     this.#receiver = new SnapshotReceiver({
       disk,
       platform,
@@ -120,7 +120,7 @@ export class Snapshots {
       giveUpTicks,
       trace,
       send,
-      makeWayFor,
+      prepareToReplaceState,
       ...ends,
     });
     const taken = (snapshot: SnapshotFile): void => {
@@ -130,7 +130,7 @@ export class Snapshots {
     // Only log these two failures. A requested snapshot replaces a damaged file, and `not-found` means that another program removes files.
     // A member that halted for either failure could lose the only intact copy, in its memory.
     const notTaken = (error: DiskError): void =>
-      this.#isExtra || error.code === 'not-found'
+      this.#isOnDemand || error.code === 'not-found'
         ? trace.event('file-check-failed', { reason: error.message })
         : failed(error);
     const outcomes = { ...ends, taken, failed: notTaken };
@@ -154,8 +154,8 @@ export class Snapshots {
 
   /** Asks for a snapshot, or hurries the one under way. It may have the index of the newest one, and then replaces that file. */
   takeSoon(): void {
-    this.#taker.hurry();
-    this.#isWanted = !this.#taker.active && !this.#receiver.active && this.#owner.state().appliedIndex > 0;
+    this.#taker.liftRateLimit();
+    this.#isRequested = !this.#taker.active && !this.#receiver.active && this.#deps.state().appliedIndex > 0;
   }
 
   /** True while a snapshot from the leader is being received or loaded. */
@@ -183,13 +183,13 @@ export class Snapshots {
    * applying any more entries.
    */
   send(message: InstallSnapshotMessage): void {
-    if (!this.#owner.mayCopyTo(message.to)) {
+    if (!this.#deps.maySendSnapshotTo(message.to)) {
       // Raft asks again after the follower's next response to a heartbeat.
-      this.#owner.raft.reportSnapshot(message.to, 'failed');
+      this.#deps.raft.reportSnapshot(message.to, 'failed');
       return;
     }
-    assert(!this.#owner.state().directory.differs(this.#options.memberId), '[V4] a differing member sends no snapshot');
-    const state = this.#owner.state().freeze(this.#options.memberId);
+    assert(!this.#deps.state().directory.differs(this.#options.memberId), '[V4] a differing member sends no snapshot');
+    const state = this.#deps.state().freeze(this.#options.memberId);
     assert(
       state.metadata.index === message.snapshot.index,
       () => `the snapshot to send is of ${message.snapshot.index}, the state is at ${state.metadata.index}`,
@@ -213,7 +213,7 @@ export class Snapshots {
 
   tick(): void {
     this.#sender.tick();
-    this.#receiver.tick(this.#owner.raft);
+    this.#receiver.tick(this.#deps.raft);
     this.#taker.tick();
     this.#maybeTake();
   }
@@ -226,14 +226,14 @@ export class Snapshots {
     const arrived = this.#arrived;
     if (arrived !== undefined) {
       this.#arrived = undefined;
-      this.#owner.trace.event('snapshot-rejected', { index: arrived.metadata.index, from: arrived.from });
+      this.#deps.trace.event('snapshot-rejected', { index: arrived.metadata.index, from: arrived.from });
       this.#remove(arrived.file);
       arrived.done('rejected');
     }
     this.#receiver.turn();
     const sentBytes = this.#sender.pump();
-    if (this.#sender.hasChunk) this.#owner.requestTurn();
-    return sentBytes + this.#taker.step(this.#owner.raft.persistedIndex);
+    if (this.#sender.hasChunk) this.#deps.requestTurn();
+    return sentBytes + this.#taker.step(this.#deps.raft.persistedIndex);
   }
 
   /** Returns the received snapshot that Raft has accepted. The caller must replace the member's state with it, then call installed(). */
@@ -243,9 +243,9 @@ export class Snapshots {
     this.#arrived = undefined;
     this.#taker.abort();
     this.#coveredWorkBytes = 0;
-    arrived.state.adopt(this.#options.memberId, arrived.from);
+    arrived.state.restoreOrigin(this.#options.memberId, arrived.from);
     this.exchangedWith(arrived.from).received += 1;
-    this.#owner.trace.event('snapshot-installed', { index, from: arrived.from });
+    this.#deps.trace.event('snapshot-installed', { index, from: arrived.from });
     return arrived;
   }
 
@@ -253,7 +253,7 @@ export class Snapshots {
    * True if the message has entries that must be dropped, because another leader's snapshot is about to be installed. Until then, nothing
    * has compared the two leaders' histories.
    */
-  excludes({ type, from }: Message): boolean {
+  mustDrop({ type, from }: Message): boolean {
     return this.#arrived !== undefined && type === 'append' && this.#arrived.from !== from;
   }
 
@@ -284,79 +284,79 @@ export class Snapshots {
   }
 
   #receiveBegin(from: MemberId, begin: SnapshotBegin): void {
-    if (begin.metadata.index > this.#owner.raft.commit) {
+    if (begin.metadata.index > this.#deps.raft.commit) {
       this.#receiver.begin(from, begin);
       return;
     }
     // Skip the transfer, because this member already has the entries that the snapshot covers. Raft's response tells the leader how far
     // this member's log reaches.
     this.#stepInstall(from, begin);
-    this.#owner.sendPeer(from, { kind: 'snapshot-ack', transferId: begin.transferId, offset: 0, status: 'installed' });
+    this.#deps.sendPeer(from, { kind: 'snapshot-ack', transferId: begin.transferId, offset: 0, status: 'installed' });
   }
 
   /** Saves this member's state if `later` contradicts it, unless a majority has already found this member to differ. */
-  *#makeWayFor(later: StateMachine, from: MemberId): Generator<void, void> {
-    const { disk, platform, trace } = this.#owner;
-    const own = this.#owner.state();
-    if (own.directory.differs(this.#options.memberId) || this.#owner.isOtherHistory(later)) return;
-    const slices = contradiction(own, later, platform);
+  *#saveStateIfContradicted(later: StateMachine, from: MemberId): Generator<void, void> {
+    const { disk, platform, trace } = this.#deps;
+    const own = this.#deps.state();
+    if (own.directory.differs(this.#options.memberId) || this.#deps.isOtherHistory(later)) return;
+    const slices = findContradiction(own, later, platform);
     let slice = slices.next();
-    for (; slice.done !== true; slice = slices.next()) yield this.#owner.requestTurn();
+    for (; slice.done !== true; slice = slices.next()) yield this.#deps.requestTurn();
     const reason = slice.value;
     if (reason === undefined) return;
     const { revision } = own.store;
     const saving = { isDone: false };
     const isWanted = (): boolean => !this.#aborted;
-    const name = freeFormerName(disk);
+    const name = unusedFormerStateName(disk);
     saveFormerState({ disk, platform, ids: this.#options, name }, own.freeze(), isWanted, (error) => {
-      if (error !== undefined) return this.#owner.failed(error);
+      if (error !== undefined) return this.#deps.failed(error);
       saving.isDone = true;
       this.hasFormerState = true;
       trace.event('snapshot-contradicts', { from, reason, revision, kept: name });
-      this.#owner.requestTurn();
+      this.#deps.requestTurn();
     });
     while (!saving.isDone) yield;
   }
 
   /** Passes a fully received snapshot to Raft, which accepts or rejects it in the next iteration of the main loop. */
-  #offer(arrived: ArrivedSnapshot): void {
+  #passToRaft(arrived: ArrivedSnapshot): void {
     if (this.#aborted) return;
     this.#arrived = arrived;
     // The next turn rejects a snapshot that Raft has not taken.
-    if (!this.#owner.isOtherHistory(arrived.state)) this.#stepInstall(arrived.from, arrived);
-    this.#owner.requestTurn();
+    if (!this.#deps.isOtherHistory(arrived.state)) this.#stepInstall(arrived.from, arrived);
+    this.#deps.requestTurn();
   }
 
   #stepInstall(from: MemberId, { term, metadata: snapshot }: Pick<SnapshotBegin, 'term' | 'metadata'>): void {
-    this.#owner.raft.step({ type: 'install-snapshot', from, to: this.#options.memberId, term, snapshot });
+    this.#deps.raft.step({ type: 'install-snapshot', from, to: this.#options.memberId, term, snapshot });
   }
 
   #maybeTake(): void {
-    if (this.#taker.active || this.#receiver.active || !(this.#isWanted || this.#isDue())) return;
-    this.#isWanted = false;
-    this.#isExtra = !this.#isDue();
-    this.#coveredWorkBytes = this.#owner.state().workBytes;
-    this.#taker.start(this.#owner.state().freeze(this.#options.memberId));
+    if (this.#taker.active || this.#receiver.active || !(this.#isRequested || this.#isDue())) return;
+    this.#isRequested = false;
+    this.#isOnDemand = !this.#isDue();
+    this.#coveredWorkBytes = this.#deps.state().workBytes;
+    this.#taker.start(this.#deps.state().freeze(this.#options.memberId));
   }
 
   #isDue(): boolean {
-    const { store, workBytes, appliedIndex } = this.#owner.state();
+    const { store, workBytes, appliedIndex } = this.#deps.state();
     if (appliedIndex <= this.index) return false;
     // Take a snapshot when the log outgrows the serialised state or the last snapshot, whichever is smaller. Without the second limit, a
     // growing state could postpone snapshots forever.
     //
     // The state's size in memory would be a poor threshold: it can be three times the serialised size, so restarts would replay more log.
     const bytes = Math.min(store.streamBytes, this.#newest?.bytes ?? 0);
-    const dueBytes = Math.max(this.#options.snapshotLogBytesMin, bytes) * this.#patience();
-    return this.#owner.wal.bytesAfter(this.index) + workBytes - this.#coveredWorkBytes >= dueBytes;
+    const dueBytes = Math.max(this.#options.snapshotLogBytesMin, bytes) * this.#staggerFactor();
+    return this.#deps.wal.bytesAfter(this.index) + workBytes - this.#coveredWorkBytes >= dueBytes;
   }
 
   /**
    * Returns the factor by which this voter raises its snapshot threshold. Each voter gets a different factor, so that the voters do not all
    * take snapshots at the same time.
    */
-  #patience(): number {
-    const { voters } = this.#owner.state().config;
+  #staggerFactor(): number {
+    const { voters } = this.#deps.state().config;
     return 1 + Math.max(0, voters.indexOf(this.#options.memberId)) / SNAPSHOT_STAGGER;
   }
 
@@ -365,16 +365,16 @@ export class Snapshots {
     const former = this.#newest;
     this.#newest = snapshot;
     if (former !== undefined) this.#remove(former);
-    this.#owner.wal.release(snapshot.index, this.#tolerate);
+    this.#deps.wal.release(snapshot.index, this.#logRemoveFailure);
   }
 
   /** Deletes a snapshot's file, unless the newest snapshot uses the same file. That happens if they have the same index and term. */
   #remove(snapshot: SnapshotFile): void {
-    if (snapshot.file !== this.#newest?.file) this.#owner.disk.remove(snapshot.file, this.#tolerate);
+    if (snapshot.file !== this.#newest?.file) this.#deps.disk.remove(snapshot.file, this.#logRemoveFailure);
   }
 
   /** Ignores a failed removal: the next start removes the file. */
-  readonly #tolerate = (error: DiskError | undefined): void => {
-    if (error !== undefined) this.#owner.trace.event('remove-failed', { reason: error.message });
+  readonly #logRemoveFailure = (error: DiskError | undefined): void => {
+    if (error !== undefined) this.#deps.trace.event('remove-failed', { reason: error.message });
   };
 }

@@ -5,7 +5,7 @@ import type { AppliedCommand } from './state-machine.js';
  * Number of buckets for lease TTLs. As in etcd's metric, their bounds double from 1 s to 2^23 s (97 days). Longer leases go into an extra
  * bucket.
  */
-export const LEASE_DOUBLINGS = 24;
+export const LEASE_TTL_BUCKETS = 24;
 
 export interface ReplicaCounters {
   leaderChanges: number;
@@ -36,7 +36,7 @@ export function zeroCounters(): ReplicaCounters {
     compactions: 0,
     leasesGranted: 0,
     leaseSeconds: 0,
-    leaseDoublings: Array.from({ length: LEASE_DOUBLINGS + 1 }, () => 0),
+    leaseDoublings: Array.from({ length: LEASE_TTL_BUCKETS + 1 }, () => 0),
     leasesRenewed: 0,
     leasesRevoked: 0,
     leasesExpired: 0,
@@ -45,7 +45,7 @@ export function zeroCounters(): ReplicaCounters {
 }
 
 /** Counts an applied command, unless the store refused it. `bytes` is the command's encoded length. */
-export function count(counters: ReplicaCounters, { kind, response }: AppliedCommand, bytes = 0): void {
+export function countCommand(counters: ReplicaCounters, { kind, response }: AppliedCommand, bytes = 0): void {
   if (response.kind === 'error') return;
   switch (kind) {
     case 'put':
@@ -84,7 +84,7 @@ export function count(counters: ReplicaCounters, { kind, response }: AppliedComm
 }
 
 function countLease(counters: ReplicaCounters, seconds: number): void {
-  const bucket = Math.min(LEASE_DOUBLINGS, Math.ceil(Math.log2(seconds)));
+  const bucket = Math.min(LEASE_TTL_BUCKETS, Math.ceil(Math.log2(seconds)));
   counters.leaseSeconds += seconds;
   counters.leaseDoublings[bucket] = (counters.leaseDoublings[bucket] ?? 0) + 1;
 }

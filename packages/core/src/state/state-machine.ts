@@ -16,12 +16,19 @@ import {
   type MemberId,
   type SnapshotMetadata,
 } from '@quorate/raft';
-import { type Applied, commandIn, type FrozenStore, Store, type StoreLoader, type StoreOptions } from '@quorate/store';
+import {
+  type ApplyResult,
+  type FrozenStore,
+  Store,
+  type StoreLoader,
+  type StoreOptions,
+  tryDecodeCommand,
+} from '@quorate/store';
 import type { Origin } from '@quorate/transport/wire';
 import type { EntryRun } from '@quorate/wal';
-import { dateIn, type EntryKind, entryKind, raisedTo } from '../common/log-entries.js';
+import { decodeDateEntry, decodeVersionEntry, type EntryKind, entryKind } from '../common/log-entries.js';
 import { decodeCheckResult } from '../members/check-record.js';
-import { Directory, decodePublication } from '../members/directory.js';
+import { decodePublication, MemberList } from '../members/directory.js';
 import { OWN_ORIGIN, originAfter, originOfLoaded } from '../members/origin.js';
 import { encodeHead, StateStream } from './state-stream.js';
 import type { CommandKind, WorkMeter } from './work-meter.js';
@@ -29,11 +36,11 @@ import type { CommandKind, WorkMeter } from './work-meter.js';
 /** The store collects no watch events by default. The WatchHub enables collection while there are watchers. */
 const STORE_OPTIONS: StoreOptions = { collectEvents: false };
 
-export interface AppliedCommand extends Applied {
+export interface AppliedCommand extends ApplyResult {
   readonly kind: CommandKind;
 }
 
-const NO_EVENTS: Applied['events'] = [];
+const NO_EVENTS: ApplyResult['events'] = [];
 /** The result of applying an entry that contains no valid command. */
 const NO_COMMAND: AppliedCommand = {
   kind: 'no-command',
@@ -44,7 +51,7 @@ const NO_COMMAND: AppliedCommand = {
 export class StateMachine {
   readonly #platform: Platform;
   readonly store: Store;
-  readonly directory: Directory;
+  readonly directory: MemberList;
   // The position of the last applied entry. Separate fields avoid allocating a `position` object for every entry.
   #index: number;
   #term: number;
@@ -57,7 +64,7 @@ export class StateMachine {
   constructor(
     platform: Platform,
     store: Store = new Store(platform, STORE_OPTIONS),
-    directory: Directory = new Directory(),
+    directory: MemberList = new MemberList(),
     position: SnapshotMetadata = { index: 0, term: 0, config: EMPTY_CONFIG },
   ) {
     this.#platform = platform;
@@ -129,7 +136,7 @@ export class StateMachine {
       this.#applyNonCommand(kind, data);
       return undefined;
     }
-    const command = commandIn(this.#platform, data);
+    const command = tryDecodeCommand(this.#platform, data);
     if (command === undefined) return NO_COMMAND;
     const { keyspace } = this.store;
     const { workBytes } = keyspace;
@@ -163,11 +170,11 @@ export class StateMachine {
         break;
       }
       case 'version':
-        this.store.raiseClusterVersion(raisedTo(data) as number);
+        this.store.raiseClusterVersion(decodeVersionEntry(data) as number);
         break;
       case 'date':
-        this.store.dates.note(dateIn(data) as number, this.store);
-        this.store.numbered.expire();
+        this.store.dates.record(decodeDateEntry(data) as number, this.store);
+        this.store.deduplicator.expire();
         break;
       case 'empty':
       case 'check':
@@ -204,8 +211,8 @@ export class StateMachine {
   }
 
   /** Call this when a member makes a loaded snapshot its state, before it applies an entry. */
-  adopt(self: MemberId, sender: MemberId = self): void {
-    this.origin = originOfLoaded(this.directory.stamp, this.#index, self, sender);
+  restoreOrigin(self: MemberId, sender: MemberId = self): void {
+    this.origin = originOfLoaded(this.directory.originStamp, this.#index, self, sender);
   }
 
   /** Returns a point-in-time view of the state in O(1). With the id of the state's `holder`, the view includes the origin. */
@@ -242,18 +249,18 @@ export class FrozenState {
   readonly metadata: SnapshotMetadata;
   readonly bytesEstimate: number;
   readonly store: FrozenStore;
-  readonly #directory: Uint8Array;
+  readonly #memberListBytes: Uint8Array;
 
   constructor(metadata: SnapshotMetadata, directory: Uint8Array, store: FrozenStore) {
     this.metadata = metadata;
-    this.#directory = directory;
+    this.#memberListBytes = directory;
     this.store = store;
     this.bytesEstimate = directory.length + store.bytes;
   }
 
   /** Starts serialising the state from the beginning. Every call produces the same bytes. */
   chunks({ hasKeys = true }: { readonly hasKeys?: boolean } = {}): StateChunks {
-    const head = encodeHead(this.#directory);
+    const head = encodeHead(this.#memberListBytes);
     let headOffset = 0;
     const body = hasKeys ? this.store.chunks() : this.store.chunksWithoutKeys();
     return {
@@ -299,7 +306,7 @@ export class StateMachineLoader {
 
   /** Preallocates the store's memory. See StoreLoader.expect(). */
   expect(bytes: number, laterBytes = 0): void {
-    this.#store.expect(bytes, laterBytes);
+    this.#store.preallocate(bytes, laterBytes);
   }
 
   /** See StateReader.push(). */

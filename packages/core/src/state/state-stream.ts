@@ -1,17 +1,17 @@
 /** The serialised form of a state machine: the member list's length, the list, then the serialised store. */
-import { DIRECTORY_BYTES_MAX } from '@quorate/transport/wire';
-import { Directory } from '../members/directory.js';
+import { MEMBER_LIST_BYTES_MAX } from '@quorate/transport/wire';
+import { MemberList } from '../members/directory.js';
 
 /** Size of the little-endian length field that precedes the member list. */
-const DIRECTORY_LENGTH_BYTES = 4;
+const MEMBER_LIST_LENGTH_BYTES = 4;
 
 /** Encodes the header that precedes the serialised store. Throws a RangeError for a member list that StateStream would refuse. */
 export function encodeHead(directory: Uint8Array): Uint8Array {
-  if (directory.length > DIRECTORY_BYTES_MAX)
+  if (directory.length > MEMBER_LIST_BYTES_MAX)
     throw new RangeError(`a directory of ${directory.length} bytes is too long`);
-  const head = new Uint8Array(DIRECTORY_LENGTH_BYTES + directory.length);
+  const head = new Uint8Array(MEMBER_LIST_LENGTH_BYTES + directory.length);
   new DataView(head.buffer).setUint32(0, directory.length, true);
-  head.set(directory, DIRECTORY_LENGTH_BYTES);
+  head.set(directory, MEMBER_LIST_LENGTH_BYTES);
   return head;
 }
 
@@ -19,7 +19,7 @@ export function encodeHead(directory: Uint8Array): Uint8Array {
 export class StateStream {
   readonly #store: { push(chunk: Uint8Array, checksum?: number): void };
   #head = new Uint8Array(0);
-  #directory: Directory | undefined;
+  #memberList: MemberList | undefined;
 
   /** `store` receives the serialised store: the rest of the stream after the member list (the members' names and addresses). */
   constructor(store: { push(chunk: Uint8Array, checksum?: number): void }) {
@@ -27,7 +27,7 @@ export class StateStream {
   }
 
   push(chunk: Uint8Array, checksum?: number): void {
-    if (this.#directory !== undefined) {
+    if (this.#memberList !== undefined) {
       this.#store.push(chunk, checksum);
       return;
     }
@@ -35,19 +35,20 @@ export class StateStream {
     head.set(this.#head);
     head.set(chunk, this.#head.length);
     this.#head = head;
-    if (head.length < DIRECTORY_LENGTH_BYTES) return;
+    if (head.length < MEMBER_LIST_LENGTH_BYTES) return;
     const length = new DataView(head.buffer).getUint32(0, true);
-    if (length > DIRECTORY_BYTES_MAX) throw new RangeError(`snapshot: a directory of ${length} bytes is not credible`);
-    const end = DIRECTORY_LENGTH_BYTES + length;
+    if (length > MEMBER_LIST_BYTES_MAX)
+      throw new RangeError(`snapshot: a directory of ${length} bytes is not credible`);
+    const end = MEMBER_LIST_LENGTH_BYTES + length;
     if (head.length < end) return;
-    this.#directory = Directory.decode(head.subarray(DIRECTORY_LENGTH_BYTES, end));
+    this.#memberList = MemberList.decode(head.subarray(MEMBER_LIST_LENGTH_BYTES, end));
     this.#head = new Uint8Array(0);
     if (head.length > end) this.#store.push(head.subarray(end));
   }
 
   /** Returns the member list. Call this once the store has received data, or after the whole stream has been pushed. */
-  finish(): Directory {
-    if (this.#directory === undefined) throw new RangeError('snapshot: the stream ends before its directory');
-    return this.#directory;
+  finish(): MemberList {
+    if (this.#memberList === undefined) throw new RangeError('snapshot: the stream ends before its directory');
+    return this.#memberList;
   }
 }

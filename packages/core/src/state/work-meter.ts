@@ -40,7 +40,7 @@ export const noWorkListener: WorkListener = { took: () => {}, applied: () => {} 
 export class WorkMeter {
   readonly #clock: Clock;
   readonly #listener: WorkListener;
-  #begunMs = 0;
+  #startedMs = 0;
   /** The end of the last measured interval. */
   #atMs = 0;
   #plainPuts = 0;
@@ -52,8 +52,8 @@ export class WorkMeter {
   }
 
   begin(): void {
-    this.#begunMs = this.#clock.nowMs();
-    this.#atMs = this.#begunMs;
+    this.#startedMs = this.#clock.nowMs();
+    this.#atMs = this.#startedMs;
   }
 
   plainPut(): void {
@@ -66,17 +66,17 @@ export class WorkMeter {
   }
 
   endCommand(kind: CommandKind, isDone: boolean): void {
-    this.#listener.applied(kind, isDone, this.#passed(), 1);
+    this.#listener.applied(kind, isDone, this.#takeElapsedMs(), 1);
   }
 
   eventsPublished(events: number): void {
-    const milliseconds = this.#passed();
+    const milliseconds = this.#takeElapsedMs();
     this.#listener.took('events-published', milliseconds);
     this.#listener.took('event-published', milliseconds / events);
   }
 
   end(): void {
-    this.#listener.took('batch-applied', this.#atMs - this.#begunMs);
+    this.#listener.took('batch-applied', this.#atMs - this.#startedMs);
   }
 
   /** Whether a sweep of compacted versions is in progress. */
@@ -86,12 +86,12 @@ export class WorkMeter {
 
   /** Runs and times one step of the sweep that frees compacted versions. The `sweep` callback returns true if work remains. */
   sweep(sweep: () => boolean): void {
-    const begunMs = this.#clock.nowMs();
+    const startedMs = this.#clock.nowMs();
     const hasMore = sweep();
     if (!hasMore && this.#sweptSinceMs === undefined) return;
     const endedMs = this.#clock.nowMs();
-    this.#sweptSinceMs ??= begunMs;
-    this.#listener.took('slice-swept', endedMs - begunMs);
+    this.#sweptSinceMs ??= startedMs;
+    this.#listener.took('slice-swept', endedMs - startedMs);
     if (hasMore) return;
     this.#listener.took('swept', endedMs - this.#sweptSinceMs);
     this.#sweptSinceMs = undefined;
@@ -100,13 +100,13 @@ export class WorkMeter {
   /** Call this after applying the last command in an iteration of the main loop. */
   endCommands(): void {
     const count = this.#plainPuts;
-    const milliseconds = this.#passed();
+    const milliseconds = this.#takeElapsedMs();
     if (count === 0) return;
     this.#plainPuts = 0;
     this.#listener.applied('put', true, milliseconds, count);
   }
 
-  #passed(): number {
+  #takeElapsedMs(): number {
     const beforeMs = this.#atMs;
     this.#atMs = this.#clock.nowMs();
     return this.#atMs - beforeMs;

@@ -57,7 +57,7 @@ export class ClusterTime {
    * Call this after applying any timestamped command, even if the state's time did not change. `stampedMs` is the state's time. `isOwn`
    * is true if this member stamped the command as the leader of the current term.
    */
-  follow(stampedMs: number, isOwn: boolean): void {
+  syncTo(stampedMs: number, isOwn: boolean): void {
     if (isOwn) return;
     this.#estimateMs = stampedMs;
     this.#anchorMs = this.#clock.nowMs();

@@ -6,30 +6,30 @@
  * committed without its time, even if the leader crashes. An idle cluster writes none.
  */
 
-import type { Calendar } from '@quorate/io';
+import type { WallClock } from '@quorate/io';
 import type { ProposeResult, Raft } from '@quorate/raft';
 import { type Store } from '@quorate/store';
 import { SINCE } from '@quorate/store/model/features';
-import { encodeDate, raisedTo } from '../common/log-entries.js';
+import { decodeVersionEntry, encodeDateEntry } from '../common/log-entries.js';
 
 /** Milliseconds by which the leader's clock may be ahead of another member's. */
-export const AHEAD_MS_MAX = 60_000;
+export const CLOCK_AHEAD_MS_MAX = 60_000;
 
-export interface DateEntriesOwner {
+export interface DateEntriesDependencies {
   readonly raft: Raft;
-  readonly calendar: Calendar;
+  readonly calendar: WallClock;
   store(): Pick<Store, 'clusterVersion' | 'dates'>;
 }
 
 export class DateEntries {
-  readonly #owner: DateEntriesOwner;
+  readonly #deps: DateEntriesDependencies;
   /** The term in which this member last proposed a write, and the wall-clock time that it has proposed in that term, in seconds. */
   #term = 0;
   #second: number | undefined;
   #isAllowed = false;
 
-  constructor(owner: DateEntriesOwner) {
-    this.#owner = owner;
+  constructor(deps: DateEntriesDependencies) {
+    this.#deps = deps;
   }
 
   /**
@@ -37,12 +37,12 @@ export class DateEntries {
    * proposed. Leader only.
    */
   propose(): ProposeResult | undefined {
-    const { raft, calendar } = this.#owner;
-    if (raft.term !== this.#term) this.#review();
+    const { raft, calendar } = this.#deps;
+    if (raft.term !== this.#term) this.#refresh();
     if (!this.#isAllowed) return undefined;
     const second = Math.max(0, Math.floor(calendar.dateMs() / 1000));
     if (second === this.#second) return undefined;
-    const result = raft.propose(encodeDate(second));
+    const result = raft.propose(encodeDateEntry(second));
     if (!result.accepted) return result;
     this.#second = second;
     return undefined;
@@ -53,16 +53,16 @@ export class DateEntries {
    * Call it at each tick.
    */
   checkClock(): void {
-    const { raft, calendar } = this.#owner;
-    const dateMs = calendar.dateMs() + (raft.role === 'leader' ? 0 : AHEAD_MS_MAX);
-    this.#owner.store().dates.clockShows(Math.max(0, Math.floor(dateMs / 1000)));
+    const { raft, calendar } = this.#deps;
+    const dateMs = calendar.dateMs() + (raft.role === 'leader' ? 0 : CLOCK_AHEAD_MS_MAX);
+    this.#deps.store().dates.clockShows(Math.max(0, Math.floor(dateMs / 1000)));
   }
 
   /**
    * Call this after proposing a cluster version. The first date entry follows at once, so that the time before the first write is known.
    */
   versionProposed(): void {
-    this.#review();
+    this.#refresh();
     this.propose();
   }
 
@@ -70,15 +70,15 @@ export class DateEntries {
    * Checks whether the cluster version allows date entries. An unapplied version entry counts too, because an earlier leader may already
    * have written date entries after it, and they must continue.
    */
-  #review(): void {
-    const { raft } = this.#owner;
+  #refresh(): void {
+    const { raft } = this.#deps;
     const { log } = raft.core;
     this.#term = raft.term;
     this.#second = undefined;
-    this.#isAllowed = this.#owner.store().clusterVersion >= SINCE.revisionDates;
+    this.#isAllowed = this.#deps.store().clusterVersion >= SINCE.revisionDates;
     for (let index = log.lastIndex; !this.#isAllowed && index > log.applied; index--) {
       const { type, data } = log.entry(index);
-      this.#isAllowed = type === 'normal' && (raisedTo(data) ?? 0) >= SINCE.revisionDates;
+      this.#isAllowed = type === 'normal' && (decodeVersionEntry(data) ?? 0) >= SINCE.revisionDates;
     }
   }
 }

@@ -21,17 +21,17 @@
  * fewer at any rate of writes.
  *
  * Cluster time stops while all members are down, and resumes from the last timestamp in the log. Leases gain the time that has passed since
- * that timestamp. To keep the timestamp recent, the leader makes an empty proposal once the timestamp is TIME_MARK_MS old, provided that
+ * that timestamp. To keep the timestamp recent, the leader makes an empty proposal once the timestamp is TIME_CHECKPOINT_MS old, provided that
  * leases exist.
  */
 
 import type { Clock } from '@quorate/io';
 import type { LeaseId, Store } from '@quorate/store';
-import { EXPIRED_AT_ONCE_MAX, EXPIRY_MATCHED_MAX, OVERDUE_AT_ONCE_MAX, TIME_MARK_MS } from '../common/limits.js';
+import { EXPIRED_AT_ONCE_MAX, EXTRA_EXPIRIES_MAX, OVERDUE_AT_ONCE_MAX, TIME_CHECKPOINT_MS } from '../common/limits.js';
 import type { ClusterTime } from './cluster-time.js';
 
 /** A gap between ticks longer than this many heartbeat intervals means that the process was paused [E31]. */
-const STANDSTILL_HEARTBEATS = 3;
+const PAUSE_HEARTBEATS = 3;
 
 export interface LessorOptions {
   readonly tickMs: number;
@@ -39,14 +39,14 @@ export interface LessorOptions {
   readonly electionTicks: number;
 }
 
-export interface LessorOwner {
+export interface LessorDependencies {
   readonly clock: Clock;
   readonly time: ClusterTime;
   store(): Store;
   /** The current term if this member is the leader and has applied an entry of that term; otherwise undefined. */
   leaderTerm(): number | undefined;
   /** True while requests wait for the deletion of overdue keys (overdue-keys.ts). */
-  isHolding(): boolean;
+  isBlockingRequests(): boolean;
   hasPeers(): boolean;
   /**
    * Submits a proposal to expire these leases. Returns false if it is not accepted. Calls `over()` when the proposal succeeds or fails.
@@ -56,73 +56,73 @@ export interface LessorOwner {
 
 export class Lessor {
   readonly #options: LessorOptions;
-  readonly #owner: LessorOwner;
+  readonly #deps: LessorDependencies;
   #term: number | undefined;
   #lastTickMs: number;
   /** End of the grace period, during which no granted lease expires. */
   #graceUntilMs = 0;
   /** Leases with a deadline up to this cluster time get no grace period. */
-  #gracelessMs = Number.NEGATIVE_INFINITY;
+  #noGraceUpToMs = Number.NEGATIVE_INFINITY;
   /** Number of the current batch's entries that are in flight. */
-  #underWay = 0;
+  #entriesInFlight = 0;
 
-  constructor(options: LessorOptions, owner: LessorOwner) {
+  constructor(options: LessorOptions, deps: LessorDependencies) {
     this.#options = options;
-    this.#owner = owner;
-    this.#lastTickMs = owner.clock.nowMs();
+    this.#deps = deps;
+    this.#lastTickMs = deps.clock.nowMs();
   }
 
   /** Expires the leases that are due, if this member is the leader. Every member must call this at each tick, and may call it in between. */
   tick(): void {
     const { tickMs, electionTicks } = this.#options;
-    const nowMs = this.#owner.clock.nowMs();
-    const term = this.#owner.leaderTerm();
-    if (term !== this.#term || this.#stoodStill(nowMs)) this.#graceUntilMs = nowMs + electionTicks * tickMs;
+    const nowMs = this.#deps.clock.nowMs();
+    const term = this.#deps.leaderTerm();
+    if (term !== this.#term || this.#wasPaused(nowMs)) this.#graceUntilMs = nowMs + electionTicks * tickMs;
     if (term !== this.#term) {
-      const overdueMs = Math.max(0, this.#owner.store().timeMs - electionTicks * tickMs);
-      this.#gracelessMs = this.#owner.hasPeers() ? Number.NEGATIVE_INFINITY : overdueMs;
+      const overdueMs = Math.max(0, this.#deps.store().timeMs - electionTicks * tickMs);
+      this.#noGraceUpToMs = this.#deps.hasPeers() ? Number.NEGATIVE_INFINITY : overdueMs;
     }
     this.#lastTickMs = nowMs;
     this.#term = term;
-    this.#endWhatIsDue(nowMs, 0);
+    this.#expireDueLeases(nowMs, 0);
   }
 
-  #stoodStill(nowMs: number): boolean {
+  #wasPaused(nowMs: number): boolean {
     const { tickMs, heartbeatTicks } = this.#options;
-    return nowMs - this.#lastTickMs > STANDSTILL_HEARTBEATS * heartbeatTicks * tickMs;
+    return nowMs - this.#lastTickMs > PAUSE_HEARTBEATS * heartbeatTicks * tickMs;
   }
 
   /** `newLeases` is the number of leases that were created while the previous batch was in flight. */
-  #endWhatIsDue(clockMs: number, newLeases: number): void {
-    if (this.#term === undefined || this.#underWay > 0) return;
-    const { time } = this.#owner;
-    const store = this.#owner.store();
+  #expireDueLeases(clockMs: number, newLeases: number): void {
+    if (this.#term === undefined || this.#entriesInFlight > 0) return;
+    const { time } = this.#deps;
+    const store = this.#deps.store();
     if (store.nextLeaseDeadline() === undefined) return;
     const nowMs = time.nowMs;
     const isGrace = clockMs < this.#graceUntilMs;
-    const entryMax = this.#owner.isHolding() ? OVERDUE_AT_ONCE_MAX : EXPIRED_AT_ONCE_MAX;
+    const entryMax = this.#deps.isBlockingRequests() ? OVERDUE_AT_ONCE_MAX : EXPIRED_AT_ONCE_MAX;
     // A lease and its key count as two.
-    const extra = 2 * Math.min(newLeases, EXPIRY_MATCHED_MAX);
+    const extra = 2 * Math.min(newLeases, EXTRA_EXPIRIES_MAX);
     const max = entryMax + extra;
-    const due = isGrace ? store.keyLeasesDue(nowMs, max, this.#gracelessMs) : store.leasesDue(nowMs, max);
+    const due = isGrace ? store.keyLeasesDue(nowMs, max, this.#noGraceUpToMs) : store.leasesDue(nowMs, max);
     for (const lease of store.abandonedLeases(EXPIRED_AT_ONCE_MAX + extra - due.length)) due.push(lease);
-    if (due.length === 0 && (isGrace || nowMs - store.timeMs < TIME_MARK_MS)) return;
+    if (due.length === 0 && (isGrace || nowMs - store.timeMs < TIME_CHECKPOINT_MS)) return;
     const { grants } = store.keyspace.leases;
     for (let from = 0; from === 0 || from < due.length; from += entryMax) {
-      if (!this.#owner.propose(due.slice(from, from + entryMax), () => this.#over(due[0], grants))) return;
-      this.#underWay++;
+      if (!this.#deps.propose(due.slice(from, from + entryMax), () => this.#onProposalSettled(due[0], grants))) return;
+      this.#entriesInFlight++;
     }
   }
 
-  #over(first: LeaseId | undefined, grantsBefore: number): void {
-    if (--this.#underWay > 0) return;
-    const store = this.#owner.store();
+  #onProposalSettled(first: LeaseId | undefined, grantsBefore: number): void {
+    if (--this.#entriesInFlight > 0) return;
+    const store = this.#deps.store();
     // Check that the first lease of the batch is really gone. The store expires no leases while a corruption alarm is active.
     const hasEnded = first !== undefined && store.lease(first) === undefined;
-    const nowMs = this.#owner.clock.nowMs();
+    const nowMs = this.#deps.clock.nowMs();
     // If this member is still the leader of the same term and was not paused, expire the next batch of leases at once. Otherwise leave the
     // batch to the next tick, which starts a grace period.
-    if (!hasEnded || this.#owner.leaderTerm() !== this.#term || this.#stoodStill(nowMs)) return;
-    this.#endWhatIsDue(nowMs, store.keyspace.leases.grants - grantsBefore);
+    if (!hasEnded || this.#deps.leaderTerm() !== this.#term || this.#wasPaused(nowMs)) return;
+    this.#expireDueLeases(nowMs, store.keyspace.leases.grants - grantsBefore);
   }
 }

@@ -19,12 +19,12 @@
  * proves.
  */
 
-import type { Calendar, Clock } from '@quorate/io';
+import type { Clock, WallClock } from '@quorate/io';
 import type { ConfigState, MemberId } from '@quorate/raft';
-import { type DateMark, type Store } from '@quorate/store';
+import { type Store, type WallClockSync } from '@quorate/store';
 import { SINCE } from '@quorate/store/model/features';
 import type { DateMessage } from '@quorate/transport/wire';
-import { TIME_MARK_MS } from '../common/limits.js';
+import { TIME_CHECKPOINT_MS } from '../common/limits.js';
 import type { ClusterTime } from './cluster-time.js';
 
 /** Milliseconds by which the epoch (wall-clock time minus cluster time) must change before the leader records it again. */
@@ -34,76 +34,78 @@ const ROUNDING_MS = 2;
 /** Allowance for the uptime, which some systems round to seconds. */
 const UPTIME_ROUNDING_MS = 1_000;
 
-export interface DateMarksOwner {
+export interface OutageTrackerDependencies {
   readonly self: MemberId;
   readonly clock: Clock;
-  readonly calendar: Calendar;
+  readonly calendar: WallClock;
   readonly time: ClusterTime;
   store(): Pick<Store, 'clusterVersion' | 'epochMs'>;
   config(): ConfigState;
   send(to: MemberId, message: DateMessage): void;
   /** Returns false if the proposal is not accepted. */
-  propose(date: DateMark): boolean;
+  propose(date: WallClockSync): boolean;
 }
 
 /** Bounds on a member's wall-clock time minus this member's monotonic time. */
-interface Offset {
+interface ClockOffset {
   readonly leastMs: number;
   readonly mostMs: number;
 }
 
 /** This leader's latest WallClockSync, with the offsets of its wall clock and uptime from its monotonic clock at that moment. */
-interface Marked {
+interface LastSync {
   readonly term: number;
   readonly epochMs: number;
   readonly dateOffsetMs: number;
   readonly uptimeOffsetMs: number;
 }
 
-export class DateMarks {
-  readonly #owner: DateMarksOwner;
-  readonly #offsets = new Map<MemberId, Offset>();
+export class OutageTracker {
+  readonly #deps: OutageTrackerDependencies;
+  readonly #offsets = new Map<MemberId, ClockOffset>();
   /** Monotonic time of the latest request for the voters' wall-clock times, which also identifies the responses to that request. */
-  #askedMs: number | undefined;
+  #queriedMs: number | undefined;
   /** The configuration at the time of that request. */
-  #asked: ConfigState | undefined;
+  #queriedConfig: ConfigState | undefined;
   #hasNewOffsets = false;
-  #marked: Marked | undefined;
+  #lastSync: LastSync | undefined;
 
-  constructor(owner: DateMarksOwner) {
-    this.#owner = owner;
+  constructor(deps: OutageTrackerDependencies) {
+    this.#deps = deps;
   }
 
   /** Drops the wall-clock times that other members have reported, because they may be outdated. */
-  forget(): void {
+  forgetClocks(): void {
     this.#offsets.clear();
-    this.#askedMs = undefined;
+    this.#queriedMs = undefined;
   }
 
   /**
    * Asks the other voters for their wall-clock times, unless these voters were asked recently. A candidate asks first, so that the
    * responses arrive before the votes.
    */
-  ask(): void {
-    const owner = this.#owner;
-    const askedMs = Math.floor(owner.clock.nowMs());
+  queryClocks(): void {
+    const deps = this.#deps;
+    const askedMs = Math.floor(deps.clock.nowMs());
     const isRecent =
-      this.#askedMs !== undefined && askedMs - this.#askedMs < TIME_MARK_MS && this.#asked === owner.config();
-    if (isRecent || owner.store().clusterVersion < SINCE.dateMarks) return;
-    this.#askedMs = askedMs;
-    this.#asked = owner.config();
+      this.#queriedMs !== undefined &&
+      askedMs - this.#queriedMs < TIME_CHECKPOINT_MS &&
+      this.#queriedConfig === deps.config();
+    if (isRecent || deps.store().clusterVersion < SINCE.dateMarks) return;
+    this.#queriedMs = askedMs;
+    this.#queriedConfig = deps.config();
     this.#hasNewOffsets = true;
-    for (const voter of this.#asked.voters) {
-      if (voter !== owner.self) owner.send(voter, { kind: 'date-request', requestId: askedMs });
+    for (const voter of this.#queriedConfig.voters) {
+      if (voter !== deps.self) deps.send(voter, { kind: 'date-request', requestId: askedMs });
     }
   }
 
   receive(from: MemberId, message: DateMessage): void {
-    const { clock, calendar } = this.#owner;
+    const { clock, calendar } = this.#deps;
     const { requestId } = message;
     if (message.kind === 'date-request') {
-      this.#owner.send(from, { kind: 'date', requestId, dateMs: Math.max(0, Math.floor(calendar.dateMs())) });
-    } else if (requestId === this.#askedMs) {
+      this.#deps.send(from, { kind: 'date', requestId, dateMs: Math.max(0, Math.floor(calendar.dateMs())) });
+    } else if (requestId === this.#queriedMs) {
       this.#offsets.set(from, { leastMs: message.dateMs - clock.nowMs(), mostMs: message.dateMs - requestId });
       this.#hasNewOffsets = true;
     }
@@ -113,44 +115,44 @@ export class DateMarks {
    * Proposes a WallClockSync if this term has none, or if the epoch has changed. Returns false if one is due but was not accepted. Only a
    * leader that has applied an entry of its own `term` may call this.
    */
-  mark(term: number): boolean {
-    const { clock, calendar, time } = this.#owner;
-    const store = this.#owner.store();
+  syncIfDue(term: number): boolean {
+    const { clock, calendar, time } = this.#deps;
+    const store = this.#deps.store();
     if (store.clusterVersion < SINCE.dateMarks) return true;
-    const marked = this.#marked?.term === term ? this.#marked : undefined;
+    const lastSync = this.#lastSync?.term === term ? this.#lastSync : undefined;
     const beforeMs = clock.nowMs();
     const dateMs = calendar.dateMs();
-    const jumpMs = marked === undefined ? 0 : dateMs - beforeMs - marked.dateOffsetMs;
+    const jumpMs = lastSync === undefined ? 0 : dateMs - beforeMs - lastSync.dateOffsetMs;
     const hasJumped = Math.abs(jumpMs) > JUMP_MS;
-    if (marked !== undefined && !hasJumped && !this.#hasNewOffsets) return true;
-    if (hasJumped) this.forget();
-    this.ask();
+    if (lastSync !== undefined && !hasJumped && !this.#hasNewOffsets) return true;
+    if (hasJumped) this.forgetClocks();
+    this.queryClocks();
     const timeMs = time.nowMs;
     const uptimeMs = calendar.uptimeMs();
     const afterMs = clock.nowMs();
     const own = { leastMs: dateMs - afterMs, mostMs: dateMs - beforeMs };
-    const majority = this.#ofMajority(own);
+    const majority = this.#majorityOffset(own);
     const epochMs = majority === undefined ? 0 : Math.ceil(majority.mostMs + afterMs - timeMs) + ROUNDING_MS;
     const uptimeOffsetMs = uptimeMs - afterMs;
-    let unseenMs = 0;
-    if (marked !== undefined) {
-      unseenMs = Math.min(jumpMs, uptimeOffsetMs - marked.uptimeOffsetMs - UPTIME_ROUNDING_MS);
+    let outageMs = 0;
+    if (lastSync !== undefined) {
+      outageMs = Math.min(jumpMs, uptimeOffsetMs - lastSync.uptimeOffsetMs - UPTIME_ROUNDING_MS);
     } else if (majority !== undefined && store.epochMs !== 0) {
-      unseenMs = majority.leastMs + beforeMs - timeMs - store.epochMs;
+      outageMs = majority.leastMs + beforeMs - timeMs - store.epochMs;
     }
-    const isDue = marked === undefined || hasJumped || Math.abs(epochMs - marked.epochMs) > JUMP_MS;
+    const isDue = lastSync === undefined || hasJumped || Math.abs(epochMs - lastSync.epochMs) > JUMP_MS;
     if (isDue) {
-      if (!this.#owner.propose({ epochMs, skippedMs: Math.max(0, Math.floor(unseenMs) - ROUNDING_MS) })) return false;
-      this.#marked = { term, epochMs, dateOffsetMs: own.mostMs, uptimeOffsetMs };
+      if (!this.#deps.propose({ epochMs, skippedMs: Math.max(0, Math.floor(outageMs) - ROUNDING_MS) })) return false;
+      this.#lastSync = { term, epochMs, dateOffsetMs: own.mostMs, uptimeOffsetMs };
     }
     this.#hasNewOffsets = false;
     return true;
   }
 
   /** Returns two clock offsets: a majority of the voters is at or above `leastMs`, and a majority is at or below `mostMs`. */
-  #ofMajority(own: Offset): Offset | undefined {
-    const { self } = this.#owner;
-    const { voters, votersOutgoing } = this.#owner.config();
+  #majorityOffset(own: ClockOffset): ClockOffset | undefined {
+    const { self } = this.#deps;
+    const { voters, votersOutgoing } = this.#deps.config();
     // A majority of the new voters need not share a member with a majority of the old ones.
     if (votersOutgoing.length > 0) return undefined;
     const known = voters.flatMap((voter) => (voter === self ? own : this.#offsets.get(voter)) ?? []);

@@ -8,36 +8,36 @@ import type { Message, Raft } from '@quorate/raft';
 import { putsWithTtl, type Store } from '@quorate/store';
 
 /** Maximum number of held read requests of followers. A follower repeats a request that was dropped. */
-const HELD_MAX = 1_024;
+const HELD_READS_MAX = 1_024;
 
-export interface OverdueKeysOwner {
+export interface OverdueKeysDependencies {
   readonly raft: Raft;
   store(): Store;
   /** Submits the reads and writes that have waited. */
-  released(): void;
+  onUnblocked(): void;
 }
 
 export class OverdueKeys {
-  readonly #owner: OverdueKeysOwner;
+  readonly #deps: OverdueKeysDependencies;
   /** The latest term in which this member has led. */
   #term = 0;
-  #isHolding = false;
+  #isBlockingRequests = false;
   /** Index of the entry that reports the outage, or a later one. Undefined until that entry is proposed. */
-  #markIndex: number | undefined;
+  #syncIndex: number | undefined;
   /**
    * Keys that expired by this cluster time are overdue. It is fixed once, so that keys which expire later cannot block requests for longer.
    */
   #overdueMs: number | undefined;
-  #held: Message[] = [];
+  #heldReads: Message[] = [];
 
-  constructor(owner: OverdueKeysOwner) {
-    this.#owner = owner;
+  constructor(deps: OverdueKeysDependencies) {
+    this.#deps = deps;
   }
 
   /** Whether the store has a key with a TTL, or may have one when the whole log is applied. */
-  get mayExist(): boolean {
-    if (this.#owner.store().nextKeyDeadlineMs !== Number.POSITIVE_INFINITY) return true;
-    const { log } = this.#owner.raft.core;
+  get mayHaveTtlKeys(): boolean {
+    if (this.#deps.store().nextKeyDeadlineMs !== Number.POSITIVE_INFINITY) return true;
+    const { log } = this.#deps.raft.core;
     for (let index = log.applied + 1; index <= log.lastIndex; index++) {
       const { type, data } = log.entry(index);
       if (type === 'normal' && putsWithTtl(data)) return true;
@@ -45,37 +45,37 @@ export class OverdueKeys {
     return false;
   }
 
-  get isHolding(): boolean {
-    const { role, term } = this.#owner.raft;
+  get isBlockingRequests(): boolean {
+    const { role, term } = this.#deps.raft;
     if (role !== 'leader') return false;
     if (term !== this.#term) {
       this.#term = term;
-      this.#isHolding = this.mayExist;
-      this.#markIndex = undefined;
+      this.#isBlockingRequests = this.mayHaveTtlKeys;
+      this.#syncIndex = undefined;
       this.#overdueMs = undefined;
-      this.#held = [];
+      this.#heldReads = [];
     }
-    return this.#isHolding;
+    return this.#isBlockingRequests;
   }
 
   /** Returns true if the message is a follower's request for a read index, and must wait. */
-  holds(message: Message): boolean {
-    if (message.type !== 'read-index' || !this.isHolding) return false;
-    if (this.#held.length < HELD_MAX) this.#held.push(message);
+  holdIfRead(message: Message): boolean {
+    if (message.type !== 'read-index' || !this.isBlockingRequests) return false;
+    if (this.#heldReads.length < HELD_READS_MAX) this.#heldReads.push(message);
     return true;
   }
 
   /** Unblocks requests if no overdue key is left. Call this only after this term's WallClockSync has been proposed. */
-  review(): void {
-    const { raft } = this.#owner;
-    const store = this.#owner.store();
-    this.#markIndex ??= raft.lastIndex;
-    if (raft.core.log.applied < this.#markIndex) return;
+  unblockIfDone(): void {
+    const { raft } = this.#deps;
+    const store = this.#deps.store();
+    this.#syncIndex ??= raft.lastIndex;
+    if (raft.core.log.applied < this.#syncIndex) return;
     this.#overdueMs ??= store.timeMs;
     // The store deletes no keys during a corruption alarm, and the request that clears the alarm must pass.
     if (store.nextKeyDeadlineMs <= this.#overdueMs && !store.alarms().some(({ alarm }) => alarm === 'corrupt')) return;
-    this.#isHolding = false;
-    for (const message of this.#held.splice(0)) raft.step(message);
-    this.#owner.released();
+    this.#isBlockingRequests = false;
+    for (const message of this.#heldReads.splice(0)) raft.step(message);
+    this.#deps.onUnblocked();
   }
 }

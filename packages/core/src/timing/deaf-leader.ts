@@ -8,16 +8,16 @@ import type { Reads } from '../requests/reads.js';
 import type { Requests } from '../requests/requests.js';
 
 /** Election timeouts for which requests wait for a broken connection to the leader. */
-const PATIENCE_ELECTIONS = 4;
+const WAIT_ELECTION_TIMEOUTS = 4;
 
-export class DeafLeader {
-  readonly #patienceTicks: number;
+export class UnreachableLeaderDetector {
+  readonly #timeoutTicks: number;
   /** The leader, if the connection to it has broken since its last response. A leader that is merely slow fails no request. */
   #suspect: MemberId | undefined;
   #waitedTicks = 0;
 
   constructor(electionTicks: number) {
-    this.#patienceTicks = PATIENCE_ELECTIONS * electionTicks;
+    this.#timeoutTicks = WAIT_ELECTION_TIMEOUTS * electionTicks;
   }
 
   disconnected(leader: MemberId): void {
@@ -32,7 +32,7 @@ export class DeafLeader {
   tick(leader: MemberId, requests: Requests, reads: Reads): void {
     const isWaiting = leader === this.#suspect && requests.pending + reads.pending > 0;
     this.#waitedTicks = isWaiting ? this.#waitedTicks + 1 : 0;
-    if (this.#waitedTicks < this.#patienceTicks) return;
+    if (this.#waitedTicks < this.#timeoutTicks) return;
     this.#waitedTicks = 0;
     requests.failAll(noLeader);
     reads.failAll(noLeader);

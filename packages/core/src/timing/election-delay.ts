@@ -20,10 +20,10 @@ import { PRIORITY_DEFAULT } from '../common/limits.js';
 const SPREAD = 1 / 3;
 
 /** Minimum number of distinct random delays. With fewer, split votes would keep recurring. */
-const DRAWS_MIN = 5;
+const DISTINCT_DELAYS_MIN = 5;
 
 /** The state machine fields needed to compute an election delay. */
-export interface AppliedElections {
+export interface ElectionDelayState {
   readonly config: ConfigState;
   /** Term of the last applied entry. */
   readonly appliedTerm: number;
@@ -34,11 +34,11 @@ export function electionDelays(
   self: MemberId,
   random: RandomStream,
   hasLeader: () => boolean,
-  applied: () => AppliedElections,
+  applied: () => ElectionDelayState,
   priority: number = PRIORITY_DEFAULT,
 ): (electionTicks: number) => number {
   return (electionTicks) => {
-    if (!hasLeader()) return random.integer(Math.ceil(Math.max(electionTicks * SPREAD, DRAWS_MIN)));
+    if (!hasLeader()) return random.integer(Math.ceil(Math.max(electionTicks * SPREAD, DISTINCT_DELAYS_MIN)));
     const { config, appliedTerm } = applied();
     const count = Math.max(1, config.voters.length);
     const slot =

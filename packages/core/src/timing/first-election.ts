@@ -34,12 +34,12 @@ interface ElectionOptions {
   readonly priority?: number;
 }
 
-type Stored = Pick<InitialState, 'hardState' | 'compacted' | 'entries'>;
+type StoredRaftState = Pick<InitialState, 'hardState' | 'compacted' | 'entries'>;
 
 export class FirstElection {
   readonly #self: MemberId;
   readonly #heartbeatTicks: number;
-  readonly #isLow: boolean;
+  readonly #hasLowPriority: boolean;
   readonly #hasMet: (id: MemberId) => boolean;
   /**
    * The term at startup if this member seems to have led in that term: it voted for itself, and has an entry of the term. A candidate that
@@ -53,9 +53,9 @@ export class FirstElection {
   #isOver = false;
 
   /** `hasMet` returns whether a peer has completed a handshake with this member. `stored` is the state found on the disk. */
-  constructor(options: ElectionOptions, hasMet: (id: MemberId) => boolean, stored: Stored) {
+  constructor(options: ElectionOptions, hasMet: (id: MemberId) => boolean, stored: StoredRaftState) {
     const { memberId: self, heartbeatTicks, priority = PRIORITY_DEFAULT } = options;
-    this.#isLow = priority < PRIORITY_DEFAULT;
+    this.#hasLowPriority = priority < PRIORITY_DEFAULT;
     this.#self = self;
     this.#heartbeatTicks = heartbeatTicks;
     this.#hasMet = hasMet;
@@ -71,7 +71,7 @@ export class FirstElection {
     if (this.#isOver || applied.appliedIndex < raft.commit) return false;
     // Restart the wait when the term changes: another member is campaigning and may already have this member's vote.
     if (this.#dueTick === undefined || raft.term !== this.#term) {
-      this.#dueTick = this.#turnOf(applied.config, raft.term, nowTick);
+      this.#dueTick = this.#campaignTick(applied.config, raft.term, nowTick);
       this.#term = raft.term;
     }
     return this.#dueTick !== undefined && nowTick >= this.#dueTick;
@@ -82,15 +82,15 @@ export class FirstElection {
     this.#isOver = true;
   }
 
-  #turnOf({ voters, votersOutgoing }: ConfigState, term: number, nowTick: number): number | undefined {
+  #campaignTick({ voters, votersOutgoing }: ConfigState, term: number, nowTick: number): number | undefined {
     const rank = voters.indexOf(this.#self);
     const present = voters.filter((id) => id === this.#self || this.#hasMet(id)).length;
     if (rank < 0 || present < majorityOf(voters.length)) return undefined;
     if (term === this.#ownTerm) return nowTick;
     // A sole voter need not wait for an existing leader, because no other member can be the leader.
     const isSole = voters.length === 1 && votersOutgoing.length === 0;
-    const place = rank + (this.#isLow && !isSole ? voters.length : 0);
-    const heartbeats = place + (term > BOOTSTRAP_TERM && !isSole ? HEARTBEATS_AWAITED : 0);
+    const position = rank + (this.#hasLowPriority && !isSole ? voters.length : 0);
+    const heartbeats = position + (term > BOOTSTRAP_TERM && !isSole ? HEARTBEATS_AWAITED : 0);
     return nowTick + heartbeats * this.#heartbeatTicks;
   }
 }

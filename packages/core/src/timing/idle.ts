@@ -26,7 +26,7 @@ export class IdleDetector {
    * Returns how many ticks may be deferred and run as one batch. `idleTicks` is the number of upcoming ticks in which Raft has
    * no work.
    */
-  ticksTogether(idleTicks: number): number {
+  deferrableTicks(idleTicks: number): number {
     const { electionTicks, heartbeatTicks } = this.#options;
     // Defer ticks for at most two heartbeat intervals. That is long enough for the leader's next heartbeat to wake a follower, so the
     // follower's own timer rarely has to fire.

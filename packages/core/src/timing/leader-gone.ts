@@ -4,21 +4,26 @@ import type { Tracer } from '@quorate/io';
 import type { MemberId } from '@quorate/raft';
 import { type Raft, suspectLeader } from '@quorate/raft/internal';
 import { PRIORITY_DEFAULT } from '../common/limits.js';
-import type { Leaderless } from './leaderless.js';
+import type { LeaderlessTimer } from './leaderless.js';
 
-export interface SignOwner {
+export interface FailureHintDependencies {
   readonly raft: Raft;
-  readonly seams: { readonly trace: Tracer };
-  readonly owner: { requestTurn(): void };
+  readonly io: { readonly trace: Tracer };
+  readonly deps: { requestTurn(): void };
 }
 
-export function heedSign(parts: SignOwner, peer: MemberId, leaderless: Leaderless, isStopping: boolean): void {
+export function handleFailureHint(
+  parts: FailureHintDependencies,
+  peer: MemberId,
+  leaderless: LeaderlessTimer,
+  isStopping: boolean,
+): void {
   const { core } = parts.raft;
   const { priority, heartbeatTicks } = core.options;
   // A member with a low priority lets the others campaign first, and a stopping member only votes.
   const delayTicks = priority < PRIORITY_DEFAULT ? heartbeatTicks + 1 : 0;
   if (!suspectLeader(core, peer, isStopping ? Number.POSITIVE_INFINITY : delayTicks)) return;
-  parts.seams.trace.event('leader-gone', { leader: peer, term: core.term });
+  parts.io.trace.event('leader-gone', { leader: peer, term: core.term });
   leaderless.postpone(core.electionTimeout - core.electionElapsed);
-  parts.owner.requestTurn();
+  parts.deps.requestTurn();
 }

@@ -10,23 +10,23 @@ import { type MemberId, NO_MEMBER } from '@quorate/raft';
 import { noLeader } from '../common/failure.js';
 import type { Reads } from '../requests/reads.js';
 import type { Requests } from '../requests/requests.js';
-import { DeafLeader } from './deaf-leader.js';
+import { UnreachableLeaderDetector } from './deaf-leader.js';
 
 /** After startup, requests wait for a leader for two election timeouts plus this many milliseconds. etcd uses the same value. */
-const START_PATIENCE_MS = 5_000;
+const STARTUP_WAIT_MS = 5_000;
 
-export class Leaderless {
-  readonly deaf: DeafLeader;
+export class LeaderlessTimer {
+  readonly unreachableLeader: UnreachableLeaderDetector;
   readonly #electionTicks: number;
-  #patienceTicks: number;
+  #timeoutTicks: number;
   #ticks = 0;
   /** Ticks for which the lack of a leader does not count yet. */
   #postponedTicks = 0;
 
   constructor(options: { readonly electionTicks: number; readonly tickMs: number }) {
-    this.deaf = new DeafLeader(options.electionTicks);
+    this.unreachableLeader = new UnreachableLeaderDetector(options.electionTicks);
     this.#electionTicks = options.electionTicks;
-    this.#patienceTicks = Math.ceil(START_PATIENCE_MS / options.tickMs) + 2 * options.electionTicks;
+    this.#timeoutTicks = Math.ceil(STARTUP_WAIT_MS / options.tickMs) + 2 * options.electionTicks;
   }
 
   /** Number of ticks that this member has been without a leader. */
@@ -35,10 +35,10 @@ export class Leaderless {
   }
 
   tick(leader: MemberId, requests: Requests, reads: Reads): void {
-    if (leader !== NO_MEMBER) this.ended();
+    if (leader !== NO_MEMBER) this.onLeaderKnown();
     else if (this.#postponedTicks === 0) this.#ticks += 1;
     if (this.#postponedTicks > 0) this.#postponedTicks -= 1;
-    this.deaf.tick(leader, requests, reads);
+    this.unreachableLeader.tick(leader, requests, reads);
     if (leader === NO_MEMBER) this.#giveUp(requests, reads);
   }
 
@@ -51,7 +51,7 @@ export class Leaderless {
   }
 
   /** Call this when the member learns of a leader again. */
-  ended(): void {
+  onLeaderKnown(): void {
     this.#ticks = 0;
     this.endStartup();
   }
@@ -61,29 +61,29 @@ export class Leaderless {
    * do not delay the shutdown.
    */
   endStartup(): void {
-    this.#patienceTicks = this.#electionTicks;
+    this.#timeoutTicks = this.#electionTicks;
   }
 
   /** True if the member has had no leader for so long that waiting requests should time out. */
-  get isLong(): boolean {
-    return this.#ticks >= this.#patienceTicks;
+  get hasWaitTimedOut(): boolean {
+    return this.#ticks >= this.#timeoutTicks;
   }
 
   /**
    * True if the member has had no leader for so long that even proposed requests should time out. Another member may still commit those
    * requests.
    */
-  get isVeryLong(): boolean {
-    return this.#ticks >= this.#patienceTicks + this.#electionTicks;
+  get haveProposalsTimedOut(): boolean {
+    return this.#ticks >= this.#timeoutTicks + this.#electionTicks;
   }
 
   /** Fails the requests and reads that have waited too long for a leader. */
   #giveUp(requests: Requests, reads: Reads): void {
-    if (this.isLong) {
+    if (this.hasWaitTimedOut) {
       requests.failWaiting(noLeader);
       reads.failWaiting();
     }
-    if (!this.isVeryLong) return;
+    if (!this.haveProposalsTimedOut) return;
     requests.failUndecided();
     // A confirmed read may wait for entries that no leader sends any more.
     reads.failAll(noLeader);

@@ -20,7 +20,7 @@ import type { HeartbeatMessage, MemberId } from '@quorate/raft';
 
 /** The leader's progress in confirming its heartbeat rounds. */
 export interface HeartbeatRounds {
-  readonly confirmed: number;
+  readonly confirmedRound: number;
   /** Last round that each member has acknowledged. */
   readonly acknowledged: ReadonlyMap<MemberId, number>;
 }
@@ -51,8 +51,8 @@ export class SpareHeartbeats {
   }
 
   /** Records which members confirmed the latest heartbeat round. Call this after Raft has processed a heartbeat response. */
-  answered(): void {
-    const { confirmed, acknowledged } = this.#rounds;
+  onResponse(): void {
+    const { confirmedRound: confirmed, acknowledged } = this.#rounds;
     if (confirmed === this.#confirmed) return;
     this.#confirmed = confirmed;
     this.#quorum = [];
@@ -87,7 +87,7 @@ export class SpareHeartbeats {
    * confirmed in the meantime. Returns true if any heartbeat is still postponed.
    */
   sendOld(): boolean {
-    const { confirmed } = this.#rounds;
+    const { confirmedRound: confirmed } = this.#rounds;
     let isWaiting = false;
     for (const follower of this.#followers.values()) {
       const { spare } = follower;

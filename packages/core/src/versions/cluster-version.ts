@@ -18,16 +18,16 @@ import { type Store } from '@quorate/store';
 import { INITIAL_CLUSTER_VERSION, SINCE } from '@quorate/store/model/features';
 import { VERSIONS, type VersionRange } from '@quorate/transport/wire';
 import { type Failure, failure } from '../common/failure.js';
-import { encodeRaise, outgrown, versionOf } from '../common/log-entries.js';
+import { encodeVersionEntry, requiredVersionOf, unsupportedVersionFailure } from '../common/log-entries.js';
 import type { ReplicaOptions } from '../common/options.js';
 
 /**
  * Cluster versions whose commands are refused at once instead of held, because clients have a fallback for them. A member that restarts
  * during an upgrade must not delay these commands.
  */
-const WITH_FALLBACK: readonly number[] = [SINCE.slidingWindows, SINCE.sessions, SINCE.boundedIncrements];
+const VERSIONS_WITH_FALLBACK: readonly number[] = [SINCE.slidingWindows, SINCE.sessions, SINCE.boundedIncrements];
 
-export interface ClusterVersionOwner {
+export interface ClusterVersionDependencies {
   readonly raft: Pick<Raft, 'config' | 'propose'>;
   readonly trace: Tracer;
   store(): Pick<Store, 'clusterVersion'>;
@@ -44,45 +44,45 @@ export class ClusterVersion {
   readonly #self: MemberId;
   readonly #versions: VersionRange;
   readonly #versionMax: number;
-  readonly #owner: ClusterVersionOwner;
+  readonly #deps: ClusterVersionDependencies;
   /** The cluster version that this member last proposed, and the term of that proposal. */
   #proposed = { term: 0, version: 0 };
 
-  constructor(options: ClusterVersionOptions, owner: ClusterVersionOwner) {
+  constructor(options: ClusterVersionOptions, deps: ClusterVersionDependencies) {
     const { versions = VERSIONS } = options;
     this.#self = options.memberId;
     this.#versions = versions;
     this.#versionMax = options.clusterVersionMax ?? versions.highest;
-    this.#owner = owner;
+    this.#deps = deps;
   }
 
   /** Refuses a command that some member may not support. Check every command before it is proposed or forwarded. */
   refusalOf(data: Uint8Array): Failure | undefined {
-    const needed = versionOf(data);
-    const { clusterVersion } = this.#owner.store();
+    const needed = requiredVersionOf(data);
+    const { clusterVersion } = this.#deps.store();
     if (needed <= clusterVersion) return undefined;
     const reason = `this needs cluster version ${needed}, and the cluster is at ${clusterVersion}: ${this.#remedyFor(needed)}`;
     return failure('configuration-refused', 'rejected', reason);
   }
 
   /** True if the command needs a later cluster version, and no member is known to lack that version. */
-  isEarly(data: Uint8Array): boolean {
-    const needed = versionOf(data);
-    const reached = this.#owner.store().clusterVersion;
+  awaitsClusterVersion(data: Uint8Array): boolean {
+    const needed = requiredVersionOf(data);
+    const reached = this.#deps.store().clusterVersion;
     if (needed <= reached || needed > this.#versionMax) return false;
-    if (WITH_FALLBACK.includes(needed) && reached > INITIAL_CLUSTER_VERSION) return false;
-    return this.#others().every((member) => (this.#owner.versionOf(member) ?? needed) >= needed);
+    if (VERSIONS_WITH_FALLBACK.includes(needed) && reached > INITIAL_CLUSTER_VERSION) return false;
+    return this.#others().every((member) => (this.#deps.versionOf(member) ?? needed) >= needed);
   }
 
   /** True if all members that must support a new cluster version are connected, so that their versions are known. */
   get knowsAllVersions(): boolean {
-    return this.#others().every((member) => this.#owner.versionOf(member) !== undefined);
+    return this.#others().every((member) => this.#deps.versionOf(member) !== undefined);
   }
 
   /** Describes which members prevent upgrading the cluster to version `needed`, and how to fix that. */
   #remedyFor(needed: number): string {
-    const owner = this.#owner;
-    const others = this.#others().map((member) => ({ name: owner.nameOf(member), version: owner.versionOf(member) }));
+    const deps = this.#deps;
+    const others = this.#others().map((member) => ({ name: deps.nameOf(member), version: deps.versionOf(member) }));
     const older = others.filter(({ version = needed }) => version < needed).map(({ name }) => name);
     const silent = others.filter(({ version }) => version === undefined).map(({ name }) => name);
     if (this.#versionMax < needed) older.push('this one');
@@ -95,32 +95,32 @@ export class ClusterVersion {
 
   /** Returns a reason to stop if this release does not support the cluster's version. */
   get reasonToStop(): Failure | undefined {
-    return outgrown(this.#owner.store().clusterVersion, this.#versions);
+    return unsupportedVersionFailure(this.#deps.store().clusterVersion, this.#versions);
   }
 
   /** Proposes the next version if all members support it. Only the leader may call this, after it has applied an entry of its own term. */
   raise(term: number): boolean {
-    const { raft, trace } = this.#owner;
-    const from = this.#owner.store().clusterVersion;
-    const to = this.#knownToAll();
+    const { raft, trace } = this.#deps;
+    const from = this.#deps.store().clusterVersion;
+    const to = this.#highestCommonVersion();
     const isProposed = this.#proposed.term === term && this.#proposed.version >= to;
-    if (to <= from || isProposed || !raft.propose(encodeRaise(to)).accepted) return false;
+    if (to <= from || isProposed || !raft.propose(encodeVersionEntry(to)).accepted) return false;
     this.#proposed = { term, version: to };
     trace.event('cluster-version', { from, to });
     return true;
   }
 
-  #knownToAll(): number {
-    const versions = this.#others().map((member) => this.#owner.versionOf(member) ?? INITIAL_CLUSTER_VERSION);
+  #highestCommonVersion(): number {
+    const versions = this.#others().map((member) => this.#deps.versionOf(member) ?? INITIAL_CLUSTER_VERSION);
     return Math.min(this.#versionMax, ...versions);
   }
 
   /** The other members that must support a new cluster version. A new cluster ignores those that have never started. */
   #others(): readonly MemberId[] {
-    const owner = this.#owner;
-    const others = configMembers(owner.raft.config).filter((member) => member !== this.#self);
-    return owner.store().clusterVersion === INITIAL_CLUSTER_VERSION
-      ? others.filter((one) => owner.hasStarted(one))
+    const deps = this.#deps;
+    const others = configMembers(deps.raft.config).filter((member) => member !== this.#self);
+    return deps.store().clusterVersion === INITIAL_CLUSTER_VERSION
+      ? others.filter((one) => deps.hasStarted(one))
       : others;
   }
 }

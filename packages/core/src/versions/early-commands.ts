@@ -10,16 +10,16 @@
 import type { Failure } from '../common/failure.js';
 import type { CommandWaiter } from '../requests/requests.js';
 
-export interface EarlyCommandsOwner {
+export interface EarlyCommandsDependencies {
   /** True if the command needs a later cluster version, and no member is known to lack that version. */
-  isEarly(data: Uint8Array): boolean;
+  awaitsClusterVersion(data: Uint8Array): boolean;
   /** True if all members that must support a new cluster version are connected. */
   knowsAllVersions(): boolean;
   /** Proposes or refuses the command, without holding it again. */
   release(data: Uint8Array, waiter: CommandWaiter): void;
 }
 
-interface Held {
+interface HeldCommand {
   readonly data: Uint8Array;
   readonly waiter: CommandWaiter;
   readonly untilTick: number;
@@ -27,13 +27,13 @@ interface Held {
 
 export class EarlyCommands {
   readonly #waitTicks: number;
-  readonly #owner: EarlyCommandsOwner;
-  #held: Held[] = [];
+  readonly #deps: EarlyCommandsDependencies;
+  #held: HeldCommand[] = [];
 
   /** A command waits for half of the request timeout, so that its caller gets the reason of a refusal instead of a timeout. */
-  constructor(requestTimeoutTicks: number, owner: EarlyCommandsOwner) {
+  constructor(requestTimeoutTicks: number, deps: EarlyCommandsDependencies) {
     this.#waitTicks = Math.floor(requestTimeoutTicks / 2);
-    this.#owner = owner;
+    this.#deps = deps;
   }
 
   get pending(): number {
@@ -51,12 +51,12 @@ export class EarlyCommands {
     if (this.#held.length === 0) return;
     for (const held of this.#held.splice(0)) {
       if (nowTick < held.untilTick && this.#mustWait(held.data)) this.#held.push(held);
-      else this.#owner.release(held.data, held.waiter);
+      else this.#deps.release(held.data, held.waiter);
     }
   }
 
   #mustWait(data: Uint8Array): boolean {
-    return this.#owner.isEarly(data) || (this.#held.length > 0 && this.#owner.knowsAllVersions());
+    return this.#deps.awaitsClusterVersion(data) || (this.#held.length > 0 && this.#deps.knowsAllVersions());
   }
 
   failAll(failure: Failure): void {

@@ -96,8 +96,8 @@ it('a permission check skips the keys of a lease that a range deletion has not d
   const puts = [...timed(3_000).map(({ key }) => key), 'x'].map((key) => putOf(key, Buffer.alloc(1), { lease: 1n }));
   apply(store, txn([], puts));
   apply(store, del('k', 'l'));
-  assert.ok(store.keyspace.leases.keysNow(1n).size > 1);
-  assert.deepEqual([...store.keyspace.judgedLeases.keysOf(1n)], ['x']);
+  assert.ok(store.keyspace.leases.attachedKeys(1n).size > 1);
+  assert.deepEqual([...store.keyspace.leasesForAuth.keysOf(1n)], ['x']);
 });
 
 function guarded(options: { readonly quotaBytes?: number } = {}): VirtualCluster {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type AuthChange, type Author, Store, SYSTEM } from '@quorate/store';
 import { platform, put } from '@quorate/testkit/common/store';
-import { hasRoomForLimits } from '../../src/admission/rate-limit-memory.js';
+import { hasSpaceForRateLimits } from '../../src/admission/rate-limit-memory.js';
 
 let lease = 0n;
 
@@ -18,7 +18,7 @@ function fill(store: Store, name: string, kind: 'slots' | 'tokens', author: Auth
   for (let count = 0; ; count++) {
     const key = `quorate/limits/${name}/${++lease}/${kind === 'tokens' ? 'bucket' : ''}`;
     const operation = put(key, '', { lease, update: { computation: undefined, ttlMs: 1_000, [kind]: 5 } });
-    if (!hasRoomForLimits(store, [operation], { bytes: 1e9, heapBytes: 100_000 - store.heapBytes }, author))
+    if (!hasSpaceForRateLimits(store, [operation], { bytes: 1e9, heapBytes: 100_000 - store.heapBytes }, author))
       return count;
     assert.equal(store.apply({ operation, limits: undefined, timeMs: 0, author }).response.kind, 'put');
   }

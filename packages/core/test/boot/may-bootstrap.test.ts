@@ -2,28 +2,31 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import {
+  type BootstrapPeer,
   type BootstrapPlan,
-  type Cofounder,
-  type Finding,
-  foundersToken,
+  bootstrapToken,
   mayBootstrap,
-  remembered,
+  mergeProbeResults,
+  type ProbeResult,
 } from '../../src/boot/may-bootstrap.js';
 
 const [one, two, three, four] = ['one', 'two', 'three', 'four'].map((name, index) => ({
   name,
   peerAddress: `10.0.0.${index + 1}:7000`,
   instance: `directory of ${name}`,
-})) as [Cofounder, Cofounder, Cofounder, Cofounder];
-const itself: Finding = { kind: 'self' };
-const absent: Finding = { kind: 'absent' };
-const silent: Finding = { kind: 'silent' };
-const member: Finding = { kind: 'member' };
-const empty = (founder: Cofounder): Finding => ({ kind: 'empty', founder });
+})) as [BootstrapPeer, BootstrapPeer, BootstrapPeer, BootstrapPeer];
+const itself: ProbeResult = { kind: 'self' };
+const absent: ProbeResult = { kind: 'absent' };
+const silent: ProbeResult = { kind: 'silent' };
+const member: ProbeResult = { kind: 'member' };
+const empty = (founder: BootstrapPeer): ProbeResult => ({ kind: 'empty', founder });
 
 /** Returns the bootstrap members with which `self` bootstraps a cluster of three after these rounds, if it does. */
-function founders(self: Cofounder, ...rounds: readonly (readonly Finding[])[]): readonly Cofounder[] | undefined {
-  const findings = rounds.reduce((earlier, round) => remembered(earlier, round, true), []);
+function founders(
+  self: BootstrapPeer,
+  ...rounds: readonly (readonly ProbeResult[])[]
+): readonly BootstrapPeer[] | undefined {
+  const findings = rounds.reduce((earlier, round) => mergeProbeResults(earlier, round, true), []);
   const verdict = mayBootstrap({ kind: 'together', size: 3, self, findings }, false);
   return verdict.kind === 'go' ? verdict.value.founders : undefined;
 }
@@ -41,7 +44,7 @@ it('[M9] a member that has belonged to a cluster bootstraps under no plan', () =
 });
 
 describe('a member that bootstraps alone', () => {
-  const cases: readonly (readonly [readonly Finding['kind'][], 'at once' | 'at the last call' | 'never'])[] = [
+  const cases: readonly (readonly [readonly ProbeResult['kind'][], 'at once' | 'at the last call' | 'never'])[] = [
     [[], 'at once'],
     [['self'], 'at once'],
     [['empty', 'absent'], 'at once'],
@@ -58,7 +61,7 @@ describe('a member that bootstraps alone', () => {
       const [early, late] = [false, true].map((isLastCall) =>
         mayBootstrap({ kind: 'alone', findings, isLastCall }, false),
       );
-      const isDoubtful = late?.kind === 'go' && late.value.isDoubtful === true;
+      const isDoubtful = late?.kind === 'go' && late.value.mayClusterExist === true;
       assert.equal(early?.kind === 'go' ? 'at once' : isDoubtful ? 'at the last call' : 'never', expected);
       assert.equal(late?.kind, expected === 'never' ? 'wait' : 'go');
     });
@@ -96,15 +99,15 @@ describe('members that bootstrap together', () => {
   });
 
   it('take the list of a quicker bootstrap member after an interruption, but not after losing the data directory', () => {
-    const quicker: Finding = { kind: 'member', founders: [one, two, three] };
+    const quicker: ProbeResult = { kind: 'member', founders: [one, two, three] };
     assert.deepEqual(founders(three, [quicker, absent, itself]), [one, two, three]);
     assert.equal(founders({ ...three, instance: 'another' }, [quicker, empty(two), itself]), undefined);
   });
 
   it('derive one token in any order, and another one from other data directories', () => {
-    const token = foundersToken([one, two, three]);
+    const token = bootstrapToken([one, two, three]);
     assert.equal(token, 'quorate directory of one directory of three directory of two');
-    assert.equal(foundersToken([three, one, two]), token);
-    assert.notEqual(foundersToken([one, two, { ...three, instance: 'another' }]), token);
+    assert.equal(bootstrapToken([three, one, two]), token);
+    assert.notEqual(bootstrapToken([one, two, { ...three, instance: 'another' }]), token);
   });
 });

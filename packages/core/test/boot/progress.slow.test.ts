@@ -22,7 +22,7 @@ async function reportsOf(dir: string, sliceMs: number): Promise<readonly Readonl
       clientAddress: '',
       segmentBytes: 2 ** 26,
       forceNewCluster: false,
-      beginning: { kind: 'found' },
+      bootstrapMode: { kind: 'found' },
     },
     { disk, trace, platform: nodePlatform, random: systemRandom, clock: { ...systemClock, nowMs: () => nowMs } },
   );

@@ -1,5 +1,5 @@
 /**
- * Tests whether a member with an empty data directory may create or join a cluster (judgeBootstrap, judgeJoining). Also tests the log
+ * Tests whether a member with an empty data directory may create or join a cluster (decideBootstrap, decideJoin). Also tests the log
  * entries that bootstrap a cluster.
  */
 import assert from 'node:assert/strict';
@@ -12,10 +12,10 @@ import {
   EMPTY_CONFIG,
   type InitialState,
 } from '@quorate/raft';
-import { commonBootstrapBatch } from '../../src/boot/bootstrap.js';
-import { meetListed } from '../../src/boot/listed-start.js';
+import { staticBootstrapBatch } from '../../src/boot/bootstrap.js';
+import { startFromMemberList } from '../../src/boot/listed-start.js';
 import { planSoleMember } from '../../src/boot/sole-member.js';
-import { judgeBootstrap, judgeJoining } from '../../src/boot/static-bootstrap.js';
+import { decideBootstrap, decideJoin } from '../../src/boot/static-bootstrap.js';
 import { decodePeerView, encodePeerView, type KnownMember, type PeerView } from '../../src/members/peer-view.js';
 
 const START = { clusterVersion: 1, revision: 1, timeMs: 0 };
@@ -39,43 +39,43 @@ function known(id: number, isStarted: boolean): KnownMember {
 
 describe('a bootstrap member', () => {
   it('starts when all members have answered, bootstrapped or not', () => {
-    assert.equal(judgeBootstrap(plan, [founder(2), founder(3)], false).kind, 'go');
-    assert.equal(judgeBootstrap(plan, [member(2), founder(3)], false).kind, 'go');
-    assert.equal(judgeBootstrap({ ...plan, size: 1 }, [], false).kind, 'go');
+    assert.equal(decideBootstrap(plan, [founder(2), founder(3)], false).kind, 'go');
+    assert.equal(decideBootstrap(plan, [member(2), founder(3)], false).kind, 'go');
+    assert.equal(decideBootstrap({ ...plan, size: 1 }, [], false).kind, 'go');
   });
 
   it('starts with a majority after the last call', () => {
-    assert.equal(judgeBootstrap(plan, [founder(2)], false).kind, 'wait');
-    assert.equal(judgeBootstrap(plan, [founder(2)], true).kind, 'go');
-    assert.equal(judgeBootstrap({ ...plan, size: 4 }, [founder(2)], true).kind, 'wait');
+    assert.equal(decideBootstrap(plan, [founder(2)], false).kind, 'wait');
+    assert.equal(decideBootstrap(plan, [founder(2)], true).kind, 'go');
+    assert.equal(decideBootstrap({ ...plan, size: 4 }, [founder(2)], true).kind, 'wait');
   });
 
   it('waits without limit while it is alone', () => {
-    const verdict = judgeBootstrap(plan, [], true);
+    const verdict = decideBootstrap(plan, [], true);
     assert.deepEqual(verdict, { kind: 'wait', reason: '1 of 3 members are up, 2 are needed' });
   });
 
   it('may start after the others, if it never ran', () => {
-    assert.equal(judgeBootstrap(plan, [member(2, [2, 3]), member(3, [2, 3])], false).kind, 'go');
+    assert.equal(decideBootstrap(plan, [member(2, [2, 3]), member(3, [2, 3])], false).kind, 'go');
   });
 
   it('[M4] is refused if any member knows it as started', () => {
-    const verdict = judgeBootstrap(plan, [member(2), member(3, [1])], true);
+    const verdict = decideBootstrap(plan, [member(2), member(3, [1])], true);
     assert.match(verdict.kind === 'refuse' ? verdict.reason : verdict.kind, /member 1 has already been bootstrapped/);
   });
 
   it('is refused if it was removed, and by members of another cluster', () => {
-    const removed = judgeBootstrap(plan, [member(2, [], { isRemoved: true, members: [known(2, true)] })], true);
+    const removed = decideBootstrap(plan, [member(2, [], { isRemoved: true, members: [known(2, true)] })], true);
     assert.match(removed.kind === 'refuse' ? removed.reason : removed.kind, /permanently removed/);
-    const foreign = judgeBootstrap(plan, [member(2, [], { clusterId: 78 })], true);
+    const foreign = decideBootstrap(plan, [member(2, [], { clusterId: 78 })], true);
     assert.match(foreign.kind === 'refuse' ? foreign.reason : foreign.kind, /cluster ID mismatch/);
   });
 
   it('does not count bootstrap members of another cluster, joining members, and a second response of one member', () => {
     for (const view of [founder(2, 78), founder(2, 0), founder(1)]) {
-      assert.equal(judgeBootstrap(plan, [view], true).kind, 'wait');
+      assert.equal(decideBootstrap(plan, [view], true).kind, 'wait');
     }
-    assert.equal(judgeBootstrap(plan, [founder(2), founder(2)], false).kind, 'wait');
+    assert.equal(decideBootstrap(plan, [founder(2), founder(2)], false).kind, 'wait');
   });
 });
 
@@ -84,33 +84,33 @@ describe('a member that was added', () => {
   const joining = { peerUrls: ['http://host1:1'], listed };
 
   it('finds its id by its URLs', () => {
-    const verdict = judgeJoining(joining, [member(2, [2, 3]), member(3, [2, 3])], false);
+    const verdict = decideJoin(joining, [member(2, [2, 3]), member(3, [2, 3])], false);
     assert.deepEqual(verdict.kind === 'go' && [verdict.value.clusterId, verdict.value.memberId], [CLUSTER, 1]);
   });
 
   it('waits for all members, and joins without the silent ones after the last call', () => {
-    assert.equal(judgeJoining(joining, [], true).kind, 'wait');
-    assert.equal(judgeJoining(joining, [member(2, [2, 3])], false).kind, 'wait');
-    assert.equal(judgeJoining(joining, [member(2, [2, 3])], true).kind, 'go');
+    assert.equal(decideJoin(joining, [], true).kind, 'wait');
+    assert.equal(decideJoin(joining, [member(2, [2, 3])], false).kind, 'wait');
+    assert.equal(decideJoin(joining, [member(2, [2, 3])], true).kind, 'go');
   });
 
   it('believes the one member that knows it, and gives up after the last call if none does', () => {
     const behind = member(2, [2, 3], { members: [known(2, true), known(3, true)] });
-    assert.equal(judgeJoining(joining, [behind, member(3, [2, 3])], false).kind, 'go');
-    assert.equal(judgeJoining(joining, [behind], false).kind, 'wait');
-    const verdict = judgeJoining(joining, [behind], true);
+    assert.equal(decideJoin(joining, [behind, member(3, [2, 3])], false).kind, 'go');
+    assert.equal(decideJoin(joining, [behind], false).kind, 'wait');
+    const verdict = decideJoin(joining, [behind], true);
     assert.match(verdict.kind === 'refuse' ? verdict.reason : verdict.kind, /error validating peerURLs: no member/);
   });
 
   it('[M4] is refused if it has run before', () => {
-    const verdict = judgeJoining(joining, [member(2, [1, 2, 3])], true);
+    const verdict = decideJoin(joining, [member(2, [1, 2, 3])], true);
     assert.match(verdict.kind === 'refuse' ? verdict.reason : verdict.kind, /already been bootstrapped/);
   });
 
   it("is refused if its list differs from the cluster's", () => {
-    const short = judgeJoining({ ...joining, listed: listed.slice(0, 2) }, [member(2)], true);
+    const short = decideJoin({ ...joining, listed: listed.slice(0, 2) }, [member(2)], true);
     assert.match(short.kind === 'refuse' ? short.reason : short.kind, /member count is unequal/);
-    const other = judgeJoining({ ...joining, listed: [...listed.slice(0, 2), ['http://x:1']] }, [member(2)], true);
+    const other = decideJoin({ ...joining, listed: [...listed.slice(0, 2), ['http://x:1']] }, [member(2)], true);
     assert.match(other.kind === 'refuse' ? other.reason : other.kind, /unmatched member/);
   });
 });
@@ -123,11 +123,11 @@ describe('a list of bootstrap members', () => {
   function waitAlone(isFromJoin: boolean): number | undefined {
     let seconds = 0;
     const seams = { clock: { nowMs: () => seconds * 1000 }, trace: noTrace };
-    const meeting = meetListed(
+    const meeting = startFromMemberList(
       seams,
       identity,
       { clusterId: CLUSTER, members, state: 'new' },
-      { times: {}, hasBelonged: false, isFromJoin },
+      { times: {}, wasMember: false, isFromJoin },
     );
     meeting.next();
     for (; seconds < 3600; seconds += 1) {
@@ -150,10 +150,10 @@ describe('the entries of bootstrap members', () => {
     { id: 9, name: 'b', peerUrls: ['http://b:2380'] },
     { id: 4, name: 'a', peerUrls: ['http://a:2380', 'http://a:7001'] },
   ];
-  const batch = commonBootstrapBatch(members);
+  const batch = staticBootstrapBatch(members);
 
   it('are the same for every order of the list, and lead to a configuration of all members', () => {
-    assert.deepEqual(commonBootstrapBatch(members.toReversed()), batch);
+    assert.deepEqual(staticBootstrapBatch(members.toReversed()), batch);
     assert.deepEqual(batch.hardState, { term: 1, vote: 0, commit: 2 });
     let config = EMPTY_CONFIG;
     for (const entry of batch.entries) config = applyConfigChange(config, decodeConfigChange(entry.data));

@@ -4,8 +4,8 @@ import { test } from 'node:test';
 import { nodePlatform } from '@quorate/io/node';
 import { putOf } from '@quorate/store';
 import { StateHash } from '../../src/checks/state-hash.js';
-import { withinConfig } from '../../src/members/check-record.js';
-import { Directory, type RecordedMember } from '../../src/members/directory.js';
+import { restrictToConfig } from '../../src/members/check-record.js';
+import { MemberList, type RecordedMember } from '../../src/members/directory.js';
 import { StateMachine } from '../../src/state/state-machine.js';
 import { ELECTION_MS } from '../virtual-cluster.js';
 import { ask, attempt, check, clusterOf, flip, latest, lead, pair, restart } from './support.js';
@@ -280,17 +280,17 @@ const MEMBER: RecordedMember = {
   promoteWhenCaughtUp: false,
 };
 
-function hashOf(directory: Directory): number | undefined {
+function hashOf(directory: MemberList): number | undefined {
   const hash = new StateHash(nodePlatform, new StateMachine(nodePlatform, undefined, directory));
   while (hash.isRunning) hash.step(64);
   return hash.hash;
 }
 
 test('the hash covers the member directory, but not what older releases have recorded differently', () => {
-  const expected = hashOf(Directory.of([MEMBER]));
-  assert.notEqual(hashOf(Directory.of([{ ...MEMBER, peerAddress: 'a:3' }])), expected);
+  const expected = hashOf(MemberList.of([MEMBER]));
+  assert.notEqual(hashOf(MemberList.of([{ ...MEMBER, peerAddress: 'a:3' }])), expected);
   const reordered = Object.fromEntries(Object.entries(MEMBER).toReversed()) as RecordedMember;
-  const directory = Directory.of([reordered]);
+  const directory = MemberList.of([reordered]);
   directory.applyPublication({ id: 0, firstVoters: [{ id: 1 }] });
   assert.equal(hashOf(directory), expected);
 });
@@ -298,6 +298,6 @@ test('the hash covers the member directory, but not what older releases have rec
 test('a differing member that is forced to continue alone loses its verdict', () => {
   const check = { result: 'different', index: 5, revision: 2, dateMs: 0, members: [], clusterVersion: 6 } as const;
   const config = { ...new StateMachine(nodePlatform).config, voters: [3] };
-  const { differing, stopped } = withinConfig({ ...check, differing: [3], stopped: 3 }, config, (id) => id === 3);
+  const { differing, stopped } = restrictToConfig({ ...check, differing: [3], stopped: 3 }, config, (id) => id === 3);
   assert.deepEqual([differing, stopped], [[], undefined]);
 });

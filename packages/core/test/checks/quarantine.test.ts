@@ -148,7 +148,7 @@ test('a snapshot that is under way fails at the verdict', () => {
   raft.transferLeadership = () => false;
   flip(bad);
   checks.request(() => {});
-  cluster.until(() => checks.isInDoubt);
+  cluster.until(() => checks.hasDiverged);
   assert.deepEqual(snapshots.exchangedWith(lagging.id), { sent: 0, sendFailures: 1, received: 0 });
 });
 

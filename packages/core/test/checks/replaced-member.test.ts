@@ -10,7 +10,7 @@ test('a check is due at once when a member that it missed has been replaced', ()
     dateMs: 1,
     runningMs: 1,
     clusterVersion: 7,
-    isComplete: () => true,
+    areAllMembersReady: () => true,
   };
   const due = [true, false].map((isMember) => isCheckDue(last as never, { ...situation, isMember: () => isMember }));
   assert.deepEqual(due, [false, true]);

@@ -1,14 +1,14 @@
 /** The meaning of the members' hashes, for clusters of every size [V2] [V3]. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Circumstances, judge } from '../../src/checks/verdict.js';
+import { type CheckContext, compareHashes } from '../../src/checks/verdict.js';
 
 /**
  * One word for each member, with ids from 1: its hash as a letter, or `-` for none. `l` after it marks a learner, and `!` a member that has
  * gone down since. `<1` marks a copy of member 1, `<0` an unknown origin, and `=` a state that has been in an equal check after all copies.
  * Returns the result, the differing members, the stopped one, and whether the alarm is due.
  */
-function verdictOf(words: string, circumstances: Partial<Circumstances> = {}): string {
+function verdictOf(words: string, circumstances: Partial<CheckContext> = {}): string {
   const witnesses = words.split(' ').map((word, at) => ({
     id: at + 1,
     name: `n${at + 1}`,
@@ -21,12 +21,12 @@ function verdictOf(words: string, circumstances: Partial<Circumstances> = {}): s
       agreedIndex: word.includes('=') ? 20 : 0,
     },
   }));
-  const verdict = judge(witnesses, { leader: 1, previous: undefined, isAlarmed: false, ...circumstances });
+  const verdict = compareHashes(witnesses, { leader: 1, previous: undefined, isAlarmed: false, ...circumstances });
   const { result, differing, stopped, isUndecided } = verdict;
   return [result, differing.join('+'), stopped && `stop ${stopped}`, isUndecided && 'alarm'].filter(Boolean).join(' ');
 }
 
-const CASES: readonly (readonly [string, string, string, Partial<Circumstances>?])[] = [
+const CASES: readonly (readonly [string, string, string, Partial<CheckContext>?])[] = [
   ['all agree', 'A A A', 'equal'],
   ['a voter is down', 'A A -', 'not-checked'],
   ['a learner is down', 'A A A -l', 'not-checked'],

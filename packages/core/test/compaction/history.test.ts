@@ -2,15 +2,15 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type HistoryOptions } from '../../src/common/options.js';
-import { HistoryKeeper, type HistoryView } from '../../src/compaction/history.js';
+import { CompactionPolicy, type HistoryView } from '../../src/compaction/history.js';
 import { type NeededRevisions } from '../../src/requests/admin.js';
 
 const NOBODY = (): NeededRevisions => ({});
 const needing = (revision: number) => (): NeededRevisions => ({ revision });
 const pausedAt = (pausedRevision: number) => (): NeededRevisions => ({ pausedRevision });
 
-function keeper(options: Partial<HistoryOptions>): HistoryKeeper {
-  return new HistoryKeeper({
+function keeper(options: Partial<HistoryOptions>): CompactionPolicy {
+  return new CompactionPolicy({
     historyMode: 'off',
     historyRetentionMs: 1_000,
     historyRetentionRevisions: 100,
@@ -35,7 +35,7 @@ describe('history by budget', () => {
     for (; compacted === undefined && revision < 10_000; revision++) {
       const view = viewOf(revision, 0, revision);
       history.sample(view, revision);
-      compacted = history.due(view, revision, NOBODY);
+      compacted = history.revisionToCompact(view, revision, NOBODY);
     }
     assert.ok(revision > 800, `compacted at ${revision}`);
     assert.ok(compacted !== undefined && compacted > 200 && compacted < 600, `compacts at ${compacted}`);
@@ -45,7 +45,7 @@ describe('history by budget', () => {
     const view = viewOf(5, 5, 100);
     const history = keeper({ historyBytesMax: 10 });
     history.sample(view, 0);
-    assert.equal(history.due(view, 0, NOBODY), undefined);
+    assert.equal(history.revisionToCompact(view, 0, NOBODY), undefined);
   });
 
   for (const [who, needs] of [
@@ -58,11 +58,11 @@ describe('history by budget', () => {
       for (let revision = 1; revision <= 40; revision++) {
         const view = viewOf(revision, compactRevision, revision);
         history.sample(view, revision);
-        compactRevision = history.due(view, revision, needs) ?? compactRevision;
+        compactRevision = history.revisionToCompact(view, revision, needs) ?? compactRevision;
         assert.ok(compactRevision <= 3, `compacted at ${compactRevision} of ${revision}`);
       }
       assert.equal(compactRevision, 3);
-      const forced = history.due(viewOf(50, compactRevision, 50), 50, needs);
+      const forced = history.revisionToCompact(viewOf(50, compactRevision, 50), 50, needs);
       assert.ok(forced !== undefined && forced > 3);
     });
   }
@@ -80,7 +80,8 @@ describe('history by budget', () => {
         const hasEnded = neededAt(revision) < compactRevision;
         history.sample(view, revision);
         compactRevision =
-          history.due(view, revision, hasEnded ? NOBODY : pausedAt(neededAt(revision)), 1_000) ?? compactRevision;
+          history.revisionToCompact(view, revision, hasEnded ? NOBODY : pausedAt(neededAt(revision)), 1_000) ??
+          compactRevision;
         peakBytes = Math.max(peakBytes, view.bytes);
       }
       assert.ok(peakBytes > 500 && peakBytes < 600, `${peakBytes} bytes`);
@@ -89,17 +90,17 @@ describe('history by budget', () => {
 
   it('is compacted again in a full store, where it cannot grow', () => {
     const history = keeper({ historyBytesMax: 250 });
-    assert.equal(history.due(weighing(1_000), 0, pausedAt(3), 1_000), 3);
-    assert.equal(history.due(viewOf(1_000, 3, 998), 0, pausedAt(3), 1_000), undefined);
-    assert.equal(history.due({ ...viewOf(1_000, 3, 998), isSwept: true }, 0, pausedAt(3), 1_000), 1_000);
+    assert.equal(history.revisionToCompact(weighing(1_000), 0, pausedAt(3), 1_000), 3);
+    assert.equal(history.revisionToCompact(viewOf(1_000, 3, 998), 0, pausedAt(3), 1_000), undefined);
+    assert.equal(history.revisionToCompact({ ...viewOf(1_000, 3, 998), isSwept: true }, 0, pausedAt(3), 1_000), 1_000);
   });
 
   it('waits for the sweep to free memory before the next compaction', () => {
     const history = keeper({ historyBytesMax: 800 });
     history.sample(weighing(801), 0);
-    assert.equal(history.due(weighing(801), 0, NOBODY), 1_000);
-    assert.equal(history.due(weighing(805), 0, NOBODY), undefined);
-    assert.equal(history.due(weighing(950), 0, NOBODY), 1_000);
+    assert.equal(history.revisionToCompact(weighing(801), 0, NOBODY), 1_000);
+    assert.equal(history.revisionToCompact(weighing(805), 0, NOBODY), undefined);
+    assert.equal(history.revisionToCompact(weighing(950), 0, NOBODY), 1_000);
   });
 });
 
@@ -111,7 +112,7 @@ describe('history by time', () => {
       // The revision rises by one every 100 ms, so revision r stops being the current one at 100 * r ms.
       const view = viewOf(1 + Math.floor(nowMs / 100), compactRevision, 0);
       history.sample(view, nowMs);
-      const due = history.due(view, nowMs, NOBODY);
+      const due = history.revisionToCompact(view, nowMs, NOBODY);
       if (due === undefined) continue;
       assert.ok(due > compactRevision);
       assert.ok(100 * (due - 1) <= nowMs - 1_000, `at ${nowMs} compacts at ${due}`);
@@ -125,19 +126,19 @@ describe('history by time', () => {
     const view = viewOf(9, 0, 0);
     for (let nowMs = 0; nowMs < 1_000; nowMs += 10) {
       history.sample(view, nowMs);
-      assert.equal(history.due(view, nowMs, NOBODY), undefined);
+      assert.equal(history.revisionToCompact(view, nowMs, NOBODY), undefined);
     }
     history.sample(view, 1_000);
-    assert.equal(history.due(view, 1_000, NOBODY), 9);
+    assert.equal(history.revisionToCompact(view, 1_000, NOBODY), 9);
   });
 
   it('stays for a watch that catches up, but not for one whose client does not read', () => {
     const history = keeper({ historyMode: 'periodic', historyRetentionMs: 1_000 });
     const view = viewOf(9, 0, 0);
     history.sample(view, 0);
-    assert.equal(history.due(view, 2_000, needing(5)), 5);
-    assert.equal(history.due({ ...view, compactRevision: 5 }, 2_000, needing(5)), undefined);
-    assert.equal(history.due({ ...view, compactRevision: 5 }, 2_000, pausedAt(5)), 9);
+    assert.equal(history.revisionToCompact(view, 2_000, needing(5)), 5);
+    assert.equal(history.revisionToCompact({ ...view, compactRevision: 5 }, 2_000, needing(5)), undefined);
+    assert.equal(history.revisionToCompact({ ...view, compactRevision: 5 }, 2_000, pausedAt(5)), 9);
   });
 });
 
@@ -145,7 +146,7 @@ describe('history by count', () => {
   it('keeps the configured number of revisions, and up to a tenth more', () => {
     const history = keeper({ historyMode: 'revision', historyRetentionRevisions: 100 });
     const at = (revision: number, compactRevision: number): number | undefined =>
-      history.due(viewOf(revision, compactRevision, 0), 0, NOBODY);
+      history.revisionToCompact(viewOf(revision, compactRevision, 0), 0, NOBODY);
     assert.equal(at(105, 0), undefined);
     assert.equal(at(110, 0), 10);
     assert.equal(at(115, 10), undefined);

@@ -21,7 +21,7 @@ function overwrite(cluster: VirtualCluster, rounds = 1): void {
 function stalledList({ store }: VirtualMember): RangeWalk {
   const walk = store.walkRange(ALL);
   assert.ok(!('kind' in walk));
-  walk.keep();
+  walk.retain();
   return walk;
 }
 
@@ -56,10 +56,10 @@ test('a list is aborted when a snapshot replaces its store', () => {
   const list = stalledList(follower);
   cluster.network.partition([cluster.members.filter((member) => member !== follower).map(({ id }) => id)]);
   for (let n = 0; n < 300; n++) cluster.theLeader.put(`key${n % 7}`, 'x'.repeat(100));
-  assert.equal(list.isGivenUp, false);
+  assert.equal(list.isAborted, false);
   cluster.network.heal();
   cluster.until(() => follower.store !== store);
-  assert.equal(list.isGivenUp, true);
+  assert.equal(list.isAborted, true);
 });
 
 test('writes pay for the sweep, so that a long tick does not let them outrun it', () => {

@@ -3,21 +3,26 @@ import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { EMPTY_CONFIG, type Entry } from '@quorate/raft';
 import { isOtherHistory } from '@quorate/transport/wire';
-import { recordOf } from '../../src/boot/bootstrap.js';
-import { Directory, decodePublication, encodePublication, SEVERED_CONTEXT } from '../../src/members/directory.js';
-import { DirectoryMarks } from '../../src/members/directory-marks.js';
+import { initialMemberRecord } from '../../src/boot/bootstrap.js';
+import {
+  decodePublication,
+  encodePublication,
+  FORCED_REMOVAL_CONTEXT,
+  MemberList,
+} from '../../src/members/directory.js';
+import { DirectoryIdTracker } from '../../src/members/directory-marks.js';
 
-const record = (id: number): ReturnType<typeof recordOf> =>
-  recordOf({ id, name: `node${id}`, peerUrls: [`http://node${id}:2380`] });
+const record = (id: number): ReturnType<typeof initialMemberRecord> =>
+  initialMemberRecord({ id, name: `node${id}`, peerUrls: [`http://node${id}:2380`] });
 
 /** A member of a static cluster with the members 1 to 3, before its first election. */
 class Node {
   readonly state = {
     appliedIndex: 3,
     config: { ...EMPTY_CONFIG, voters: [1, 2, 3] },
-    directory: Directory.of([1, 2, 3].map(record)),
+    directory: MemberList.of([1, 2, 3].map(record)),
   };
-  readonly judge: DirectoryMarks;
+  readonly judge: DirectoryIdTracker;
   readonly #unapplied: Entry[] = [];
 
   constructor(memberId: number, instance: string) {
@@ -30,7 +35,7 @@ class Node {
       entry: (index: number): Entry => entries[index] as Entry,
     };
     const self = { memberId, instance, directoryOfGivenId: instance === 'joined' ? undefined : instance };
-    this.judge = new DirectoryMarks(self, { state: this.state, raft: { core: { vote: 0, log } } });
+    this.judge = new DirectoryIdTracker(self, { state: this.state, raft: { core: { vote: 0, log } } });
   }
 
   /** Returns this member's first entry as leader, after an election by these voters with these marks. */
@@ -66,14 +71,14 @@ class Node {
 
   force(voter: number): this {
     this.state.config = { ...EMPTY_CONFIG, voters: [voter] };
-    const change = { changes: [], transition: 'auto', context: SEVERED_CONTEXT } as const;
+    const change = { changes: [], transition: 'auto', context: FORCED_REMOVAL_CONTEXT } as const;
     this.state.directory.applyConfigChange(change, this.state.config);
     return this.#applied();
   }
 
   /** Every step passes through a snapshot, which must keep what the member knows. */
   #applied(): this {
-    this.state.directory = Directory.decode(this.state.directory.encode());
+    this.state.directory = MemberList.decode(this.state.directory.encode());
     this.state.appliedIndex += 1;
     this.judge.changed();
     return this;

@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { ConfigState } from '@quorate/raft';
-import { DIRECTORY_FULL_BYTES, Directory, encodeMembers } from '../../src/members/directory.js';
+import { encodeMembers, MEMBER_LIST_FULL_BYTES, MemberList } from '../../src/members/directory.js';
 import {
   type AddRequest,
   type ClusterView,
   planAdd,
-  planAdmit,
+  planAddByUrls,
   planPromote,
   planRemove,
   planUpdate,
@@ -33,7 +33,7 @@ function cluster(
   const { unstarted = [], toVote = [] } = options;
   const { voters = [1, 2, 3], learners = [], active = [...voters, ...learners], self = 1 } = options;
   const config: ConfigState = { voters, learners, votersOutgoing: [], learnersNext: [], autoLeave: false };
-  const directory = new Directory();
+  const directory = new MemberList();
   const members = [...voters, ...learners].map((id) => ({
     id,
     name: unstarted.includes(id) ? '' : `node${id}`,
@@ -68,7 +68,7 @@ function request(changes: Partial<AddRequest> = {}): AddRequest {
 
 /** Plans the admission of a new member. Returns its future role, or the error code if the admission is refused. */
 function admit(view: ClusterView, peerUrls: string[], isLearner = false, isStrict = false): string {
-  const plan = planAdmit(view, { peerUrls, isLearner, isStrict }, NEW_ID, 1);
+  const plan = planAddByUrls(view, { peerUrls, isLearner, isStrict }, NEW_ID, 1);
   if (plan.kind === 'refused') return plan.failure.code;
   assert.ok(plan.kind === 'change');
   assert.deepEqual(plan.change.changes, [{ type: 'add-learner', member: NEW_ID }]);
@@ -178,10 +178,10 @@ describe('planAdd', () => {
 
   it('refuses to grow a full directory, but lets members move and be replaced', () => {
     const view = cluster({ active: [1, 3] });
-    view.directory.applyPublication({ id: 3, name: 'x'.repeat(DIRECTORY_FULL_BYTES) });
+    view.directory.applyPublication({ id: 3, name: 'x'.repeat(MEMBER_LIST_FULL_BYTES) });
     const grown = [
       planAdd(view, request({}), NEW_ID),
-      planAdmit(view, { peerUrls: ['http://new:1'], isLearner: true }, NEW_ID, 1),
+      planAddByUrls(view, { peerUrls: ['http://new:1'], isLearner: true }, NEW_ID, 1),
       planUpdate(view, 2, ['http://a:1', 'http://b:1']),
       planUpdate(view, 2, ['http://a-longer-name:1']),
     ];
@@ -200,7 +200,7 @@ describe('planAdmit', () => {
   it('adds a future voter or a learner by its URLs, without a name', () => {
     assert.equal(admit(cluster(), ['http://new:1']), 'to vote');
     assert.equal(admit(cluster(), ['http://new:1'], true), 'to learn');
-    const plan = planAdmit(cluster(), { peerUrls: ['http://b:2', 'http://a:1'], isLearner: false }, NEW_ID, 1);
+    const plan = planAddByUrls(cluster(), { peerUrls: ['http://b:2', 'http://a:1'], isLearner: false }, NEW_ID, 1);
     assert.deepEqual(plan.kind === 'change' && plan.member, {
       id: NEW_ID,
       name: '',
@@ -277,7 +277,7 @@ describe('the directory', () => {
   it('derives URLs from addresses for members of earlier releases', () => {
     assert.deepEqual(cluster().directory.get(2)?.peerUrls, ['http://host2:1']);
     assert.deepEqual(cluster().directory.get(2)?.clientUrls, []);
-    assert.deepEqual(Directory.decode(cluster().directory.encode()).list(), cluster().directory.list());
+    assert.deepEqual(MemberList.decode(cluster().directory.encode()).list(), cluster().directory.list());
   });
 
   it('takes URLs, or addresses alone, that a member publishes', () => {

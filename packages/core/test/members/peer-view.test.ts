@@ -2,14 +2,14 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { EMPTY_CONFIG, type Entry, type EntryType } from '@quorate/raft';
-import { Directory, encodeMembers, encodePublication } from '../../src/members/directory.js';
-import { peerViewOf, tracesIn } from '../../src/members/peer-view.js';
+import { encodeMembers, encodePublication, MemberList } from '../../src/members/directory.js';
+import { peerViewOf, startedMembersIn } from '../../src/members/peer-view.js';
 
-type Traced = Parameters<typeof tracesIn>[0];
+type Traced = Parameters<typeof startedMembersIn>[0];
 
 const own = { clusterId: 77, memberId: 1 };
 
-function directoryOf(...ids: readonly number[]): Directory {
+function directoryOf(...ids: readonly number[]): MemberList {
   const members = ids.map((id) => ({
     id,
     name: `n${id}`,
@@ -18,7 +18,7 @@ function directoryOf(...ids: readonly number[]): Directory {
     instance: '',
     promoteWhenCaughtUp: false,
   }));
-  const directory = new Directory();
+  const directory = new MemberList();
   const config = { ...EMPTY_CONFIG, voters: ids };
   directory.applyConfigChange({ changes: [], transition: 'auto', context: encodeMembers(members) }, config);
   return directory;
@@ -30,7 +30,7 @@ function traced(vote: number, applied: number, contents: readonly Uint8Array[], 
   return { core: { vote, log: { applied, entry, lastIndex: contents.length } } };
 }
 
-function startedIn(directory: Directory, heardOf: readonly number[]): readonly number[] {
+function startedIn(directory: MemberList, heardOf: readonly number[]): readonly number[] {
   const { members } = peerViewOf(own, directory, heardOf, 2);
   return members.filter(({ isStarted }) => isStarted).map(({ id }) => id);
 }
@@ -53,19 +53,23 @@ describe('[M4] traces of members', () => {
   const command = Uint8Array.of(1, 2, 3);
 
   it('are votes given', () => {
-    assert.deepEqual(tracesIn(traced(2, 0, [])), [2]);
+    assert.deepEqual(startedMembersIn(traced(2, 0, [])), [2]);
   });
 
   it('are publications in the log, applied or not: a restart may have lost the commit index', () => {
     const published = encodePublication({ id: 2, instance: 'folder' });
     const addressed = encodePublication({ id: 3, clientUrls: ['http://host:3'] });
-    assert.deepEqual(tracesIn(traced(0, 1, [command, published, new Uint8Array(0), addressed])), [0, 2, 3]);
-    assert.deepEqual(tracesIn(traced(0, 2, [command, published])), [0], 'what is applied stands in the directory');
+    assert.deepEqual(startedMembersIn(traced(0, 1, [command, published, new Uint8Array(0), addressed])), [0, 2, 3]);
+    assert.deepEqual(
+      startedMembersIn(traced(0, 2, [command, published])),
+      [0],
+      'what is applied stands in the directory',
+    );
   });
 
   it('are not publications by an operator about another member, nor other entries that look similar', () => {
     const moved = encodePublication({ id: 2, peerUrls: ['http://host:9'] });
-    assert.deepEqual(tracesIn(traced(0, 0, [moved])), [0]);
-    assert.deepEqual(tracesIn(traced(0, 0, [Uint8Array.of(0xfe)], 'config')), [0]);
+    assert.deepEqual(startedMembersIn(traced(0, 0, [moved])), [0]);
+    assert.deepEqual(startedMembersIn(traced(0, 0, [Uint8Array.of(0xfe)], 'config')), [0]);
   });
 });

@@ -3,12 +3,12 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { PeerAddress } from '@quorate/io';
 import { EMPTY_CONFIG } from '@quorate/raft';
-import { Directory } from '../../src/members/directory.js';
+import { MemberList } from '../../src/members/directory.js';
 import { Peers } from '../../src/members/peers.js';
 
 const config = { ...EMPTY_CONFIG, voters: [1, 2, 3] };
 
-function peersOf(directory: Directory): { peers: Peers; dialled: () => readonly PeerAddress[] } {
+function peersOf(directory: MemberList): { peers: Peers; dialled: () => readonly PeerAddress[] } {
   let dialled: readonly PeerAddress[] = [];
   const network = {
     setPeers: (given: readonly PeerAddress[]) => void (dialled = given),
@@ -20,7 +20,7 @@ function peersOf(directory: Directory): { peers: Peers; dialled: () => readonly 
   return { peers, dialled: () => dialled };
 }
 
-function directoryAt(place: string): Directory {
+function directoryAt(place: string): MemberList {
   const members = [1, 2, 3].map((id) => ({
     id,
     name: `n${id}`,
@@ -29,7 +29,7 @@ function directoryAt(place: string): Directory {
     instance: '',
     promoteWhenCaughtUp: false,
   }));
-  return Directory.of(members);
+  return MemberList.of(members);
 }
 
 describe('a member that has introduced itself', () => {
@@ -57,7 +57,7 @@ describe('a member whose address others have reported', () => {
     peers.introduced({ peer: { id: 2, address: 'host:2' }, version: 1, mark: undefined });
     const said = [2, 3, 4].map((id) => ({ id, address: `moved:${id}` }));
     assert.deepEqual(
-      said.map((peer) => peers.located(peer)),
+      said.map((peer) => peers.learnAddress(peer)),
       [false, true, true],
     );
     peers.update(directory, config, 0);
@@ -69,13 +69,13 @@ describe('a member whose address others have reported', () => {
   });
 
   it('is dialled by a new member whose log contains no members yet', () => {
-    const { peers, dialled } = peersOf(new Directory());
+    const { peers, dialled } = peersOf(new MemberList());
     const said = [1, 2].map((id) => ({ id, address: `host:${id}` }));
     assert.deepEqual(
-      said.map((peer) => peers.located(peer)),
+      said.map((peer) => peers.learnAddress(peer)),
       [false, true],
     );
-    peers.update(new Directory(), config, 0);
+    peers.update(new MemberList(), config, 0);
     assert.deepEqual(dialled(), [{ id: 2, address: 'host:2' }]);
   });
 });

@@ -1,10 +1,10 @@
 /** Tests how a member publishes its own name and addresses to the cluster. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { Directory, type DirectoryMember } from '../../src/members/directory.js';
-import { type Publisher, publicationOf } from '../../src/requests/address-publisher.js';
+import { type ListedMember, MemberList } from '../../src/members/directory.js';
+import { type PublisherOptions, publicationOf } from '../../src/requests/address-publisher.js';
 
-const known: DirectoryMember = {
+const known: ListedMember = {
   id: 2,
   name: 'b',
   peerAddress: 'peer:1',
@@ -16,8 +16,8 @@ const known: DirectoryMember = {
 };
 const self = { memberId: 2, name: 'b', peerAddress: 'peer:1', clientAddress: 'client:1' };
 
-const publish = (publisher: Publisher, ...members: DirectoryMember[]): ReturnType<typeof publicationOf> =>
-  publicationOf(publisher, Directory.of(members));
+const publish = (publisher: PublisherOptions, ...members: ListedMember[]): ReturnType<typeof publicationOf> =>
+  publicationOf(publisher, MemberList.of(members));
 
 describe('a member that joined by its own call', () => {
   it('publishes its changes, its peer address included', () => {

@@ -5,7 +5,7 @@ import { type Caller, UserDoor } from '@quorate/replica';
 import { ReplicaDoor } from '@quorate/replica/internal';
 import { type AuthChange, type Command, putOf, SYSTEM } from '@quorate/store';
 import type { Result } from '../../src/common/failure.js';
-import { ClientGate, type Purpose } from '../../src/requests/client-gate.js';
+import { type CallPurpose, ClientGate } from '../../src/requests/client-gate.js';
 import { VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
 
 const ENABLE: AuthChange = { change: 'enable', tokenKey: Uint8Array.of(1) };
@@ -73,7 +73,7 @@ class Trio {
   }
 
   /** Restarts the follower without a majority, and returns the purposes for which its gate lets a call pass. */
-  passedAlone(): readonly Purpose[] {
+  passedAlone(): readonly CallPurpose[] {
     this.cluster.catchUp();
     this.cluster.run(200);
     for (const member of this.cluster.members) member.kill();

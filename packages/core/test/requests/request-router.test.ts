@@ -6,11 +6,11 @@ import { encodeCommand, putOf, type Response } from '@quorate/store';
 import { TCP_LIMITS } from '@quorate/transport/tcp';
 import type { Forward, ForwardReply, PeerMessage } from '@quorate/transport/wire';
 import type { Result } from '../../src/common/failure.js';
-import { FORWARD_ANSWER_BYTES_MAX, FORWARD_PART_BYTES_MAX } from '../../src/common/limits.js';
+import { FORWARD_PART_BYTES_MAX, FORWARD_RESPONSE_BYTES_MAX } from '../../src/common/limits.js';
 import { decodeFailure } from '../../src/requests/admin.js';
 import { channelOf } from '../../src/requests/channels.js';
 import { FORWARD_KINDS, ReplyBodies } from '../../src/requests/forwards.js';
-import { RequestRouter, type RequestRouterOwner } from '../../src/requests/request-router.js';
+import { RequestRouter, type RequestRouterDependencies } from '../../src/requests/request-router.js';
 import { CommandRequest, Requests } from '../../src/requests/requests.js';
 
 function forwardOf(requestId: number): Forward {
@@ -23,7 +23,7 @@ function forwardOf(requestId: number): Forward {
   return { kind: 'forward', requestId, body };
 }
 
-function routerAtLeader(owner: Partial<RequestRouterOwner>): RequestRouter {
+function routerAtLeader(owner: Partial<RequestRouterDependencies>): RequestRouter {
   return new RequestRouter({
     requests: new Requests(),
     peers: { isUnreachable: () => false },
@@ -33,7 +33,7 @@ function routerAtLeader(owner: Partial<RequestRouterOwner>): RequestRouter {
     proposeDate: () => undefined,
     checkQuota: () => undefined,
     stampMs: () => 0,
-    isHolding: () => false,
+    isBlockingRequests: () => false,
     nowTick: () => 0,
     deadlineTick: () => 100,
     send: () => {},
@@ -41,13 +41,13 @@ function routerAtLeader(owner: Partial<RequestRouterOwner>): RequestRouter {
     requestTurn: () => {},
     faulted: assert.fail,
     ...owner,
-  } as RequestRouterOwner);
+  } as RequestRouterDependencies);
 }
 
-function leader(propose: () => number): RequestRouterOwner['raft'] {
+function leader(propose: () => number): RequestRouterDependencies['raft'] {
   const core = { progress: new Map() };
   const raft = { role: 'leader', leader: 1, core, propose: () => ({ accepted: true, index: propose(), term: 1 }) };
-  return raft as unknown as RequestRouterOwner['raft'];
+  return raft as unknown as RequestRouterDependencies['raft'];
 }
 
 /**
@@ -137,7 +137,7 @@ describe('RequestRouter', () => {
 
   it('sends a response in parts if it is too large for one frame', () => {
     assert.ok(FORWARD_PART_BYTES_MAX + 1024 < TCP_LIMITS.frameBytesMax);
-    assert.ok(FORWARD_ANSWER_BYTES_MAX + 1024 < TCP_LIMITS.queues.append.bytes);
+    assert.ok(FORWARD_RESPONSE_BYTES_MAX + 1024 < TCP_LIMITS.queues.append.bytes);
     const replies = answerOf(40, 'followed');
     assert.equal(replies.length, 2);
     assert.deepEqual(new Set(replies.map(channelOf)), new Set(['append']));

@@ -2,17 +2,17 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { nodePlatform } from '@quorate/io/node';
-import { withTicket } from '@quorate/store';
+import { withRequestId } from '@quorate/store';
 import { outcomeUnknown } from '../../src/common/failure.js';
 import { WAITING_REQUESTS_MAX } from '../../src/common/limits.js';
 import {
-  type CommandOwner,
+  type CommandDependencies,
   CommandRequest,
   type CommandWaiter,
   type Request,
   Requests,
 } from '../../src/requests/requests.js';
-import { NEVER, PENDING, TakenRequests } from '../../src/requests/taken-requests.js';
+import { NEVER, PENDING, ReceivedRequests } from '../../src/requests/taken-requests.js';
 
 const FAR = 1_000;
 
@@ -38,44 +38,44 @@ function proposed(ends: string[], name: string, term: number, deadlineTick = FAR
 
 describe('TakenRequests', () => {
   it('[R6] accepts a forwarded request once from each sender', () => {
-    const taken = new TakenRequests();
-    assert.equal(taken.take(2, 7), true);
-    assert.equal(taken.take(2, 7), false);
-    assert.equal(taken.take(3, 7), true);
+    const taken = new ReceivedRequests();
+    assert.equal(taken.register(2, 7), true);
+    assert.equal(taken.register(2, 7), false);
+    assert.equal(taken.register(3, 7), true);
     taken.forgetAllBut(new Set([3]));
-    assert.equal(taken.take(3, 7), false);
+    assert.equal(taken.register(3, 7), false);
   });
 
   it('remembers more requests than a sender can have in progress, and accepts no older ones', () => {
-    const taken = new TakenRequests();
+    const taken = new ReceivedRequests();
     const last = 2 * WAITING_REQUESTS_MAX;
-    for (let id = 1; id <= last; id++) taken.take(2, id);
-    for (const id of [1, last - WAITING_REQUESTS_MAX, last]) assert.equal(taken.take(2, id), false);
+    for (let id = 1; id <= last; id++) taken.register(2, id);
+    for (const id of [1, last - WAITING_REQUESTS_MAX, last]) assert.equal(taken.register(2, id), false);
     assert.equal(taken.find(2, 1), undefined);
     assert.equal(taken.find(2, last), PENDING);
   });
 
   it('accepts the requests of a restarted sender, wherever their numbers begin', () => {
-    const taken = new TakenRequests();
+    const taken = new ReceivedRequests();
     const lives = [2 ** 51, 2 ** 50, 1, 2 ** 49];
     for (const first of lives) {
-      for (let id = first; id < first + 2 * WAITING_REQUESTS_MAX; id++) assert.equal(taken.take(2, id), true);
+      for (let id = first; id < first + 2 * WAITING_REQUESTS_MAX; id++) assert.equal(taken.register(2, id), true);
     }
     // The sender's old connection may still deliver requests sent before its restart. The receiver must refuse those requests.
-    assert.equal(taken.take(2, 1 + WAITING_REQUESTS_MAX), false);
-    assert.equal(taken.take(2, 2 ** 49 + WAITING_REQUESTS_MAX), false);
+    assert.equal(taken.register(2, 1 + WAITING_REQUESTS_MAX), false);
+    assert.equal(taken.register(2, 2 ** 49 + WAITING_REQUESTS_MAX), false);
   });
 
   it("[R6] reports a request's log position, and refuses a request that it has reported as never received", () => {
-    const taken = new TakenRequests();
-    for (const id of [7, 8]) taken.take(2, id);
+    const taken = new ReceivedRequests();
+    for (const id of [7, 8]) taken.register(2, id);
     taken.record(2, 7, 100);
     assert.deepEqual(
       [7, 8, 9].map((id) => taken.find(2, id)),
       [100, PENDING, NEVER],
     );
-    assert.equal(taken.take(2, 9), false);
-    assert.equal(taken.take(2, 10), true);
+    assert.equal(taken.register(2, 9), false);
+    assert.equal(taken.register(2, 10), true);
   });
 });
 
@@ -94,7 +94,7 @@ describe('Requests', () => {
   it('[R4] answers a command, proposes it again when it was overwritten, and reports an unknown outcome', () => {
     const heard: unknown[] = [];
     const requests = new Requests();
-    const owner: CommandOwner = {
+    const owner: CommandDependencies = {
       resubmit: ({ data }) => void heard.push(['again', data[0]]),
       faulted: assert.fail,
     };
@@ -203,7 +203,7 @@ describe('Requests', () => {
     const requests = new Requests();
     requests.forward(command(ends, 'a'), 2, 1, FAR);
     requests.forward(command(ends, 'b'), 3, 1, FAR);
-    const data = withTicket(nodePlatform, new Uint8Array(2), {
+    const data = withRequestId(nodePlatform, new Uint8Array(2), {
       session: 1,
       sinceMs: 1,
       number: 0,

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { nodePlatform } from '@quorate/io/node';
 import { type Command, putOf, Store } from '@quorate/store';
-import { contradiction } from '../../src/snapshots/contradiction.js';
+import { findContradiction } from '../../src/snapshots/contradiction.js';
 
 type Operation = Command['operation'];
 
@@ -27,7 +27,7 @@ function storeOf(operations: readonly Operation[]): State {
 }
 
 function compared(earlier: State, later: State, between: () => void = () => {}): string | undefined {
-  const slices = contradiction(earlier, later, nodePlatform);
+  const slices = findContradiction(earlier, later, nodePlatform);
   for (let slice = slices.next(); ; slice = slices.next()) {
     if (slice.done === true) return slice.value;
     between();

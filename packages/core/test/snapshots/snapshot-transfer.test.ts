@@ -83,7 +83,7 @@ class Pair {
       clock: { nowMs: () => 0 },
       took: () => {},
       send: (_to, message) => void this.toSender.push(message),
-      makeWayFor: () => ({ next: () => ({ done: !this.isComparing, value: undefined }) }),
+      prepareToReplaceState: () => ({ next: () => ({ done: !this.isComparing, value: undefined }) }),
       arrived: (snapshot) => {
         this.arrived.push(snapshot);
         if (this.installsAtOnce) snapshot.done('installed');

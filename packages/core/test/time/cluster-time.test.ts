@@ -71,7 +71,7 @@ class Model {
     const stamp = this.#log[this.#applied[by] ?? 0];
     if (stamp === undefined) return;
     this.#applied[by] = (this.#applied[by] ?? 0) + 1;
-    this.#times[by]?.follow(stamp.stateMs, by === this.#leader && stamp.term === this.#term);
+    this.#times[by]?.syncTo(stamp.stateMs, by === this.#leader && stamp.term === this.#term);
   }
 
   /** Appends a timestamped command to the model's log. Before that, the leader applies all entries from earlier terms. */
@@ -115,12 +115,12 @@ describe('ClusterTime', () => {
   it('[L1] is set back by a stamp equal to the one before', () => {
     const clock = { now: 0, nowMs: (): number => clock.now };
     const time = new ClusterTime(clock, 0);
-    time.follow(1_000, false);
+    time.syncTo(1_000, false);
     clock.now += 5_000;
     assert.equal(time.nowMs, 6_000);
     // A new leader repeats the timestamp 1,000. This can happen if it timestamps a command within a millisecond of applying the previous
     // one.
-    time.follow(1_000, false);
+    time.syncTo(1_000, false);
     assert.equal(time.nowMs, 1_000);
   });
 
@@ -130,7 +130,7 @@ describe('ClusterTime', () => {
     for (let stamped = 0; stamped < 100; stamped++) {
       const stampMs = time.nowMs;
       nowMs += 7;
-      time.follow(stampMs, true);
+      time.syncTo(stampMs, true);
       assert.equal(time.nowMs, 1_000 + nowMs - 50);
     }
   });

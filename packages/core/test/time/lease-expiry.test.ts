@@ -30,7 +30,7 @@ class Leader {
       time: { nowMs: 0 } as ClusterTime,
       store: () => store as unknown as Store,
       leaderTerm: () => 1,
-      isHolding: () => false,
+      isBlockingRequests: () => false,
       hasPeers: () => true,
       propose: () => {
         this.proposals += 1;

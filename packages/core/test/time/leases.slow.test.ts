@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ReplicaDoor } from '@quorate/replica/internal';
 import { type LeaseId, putOf, renewalSlackMs } from '@quorate/store';
-import { TIME_MARK_MS } from '../../src/common/limits.js';
+import { TIME_CHECKPOINT_MS } from '../../src/common/limits.js';
 import { ELECTION_MS, VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
 
 const LEASE: LeaseId = 77n;
@@ -133,7 +133,7 @@ describe('a lease', () => {
       cluster.until(() => !isThere(cluster.theLeader));
       const lastedMs = cluster.nowMs - grantedMs;
       assert.ok(
-        lastedMs >= 20_000 && lastedMs <= 20_000 + TIME_MARK_MS + LATE_MS,
+        lastedMs >= 20_000 && lastedMs <= 20_000 + TIME_CHECKPOINT_MS + LATE_MS,
         `lasted ${lastedMs} ms, seed ${seed}`,
       );
     }
@@ -206,7 +206,7 @@ describe('a lease', () => {
     for (const member of cluster.members) member.start();
     cluster.until(() => cluster.leader !== undefined);
     const leftMs = cluster.until(() => !isThere(cluster.theLeader));
-    assert.ok(leftMs >= 19_000 && leftMs <= 20_000 + TIME_MARK_MS + LATE_MS, `had ${leftMs} ms left`);
+    assert.ok(leftMs >= 19_000 && leftMs <= 20_000 + TIME_CHECKPOINT_MS + LATE_MS, `had ${leftMs} ms left`);
   });
 
   it('causes marks of the time, which stop with it', () => {

@@ -8,7 +8,7 @@ import { nodePlatform } from '@quorate/io/node';
 import { encodeCommand, putOf, Store, StoreVersionError } from '@quorate/store';
 import { SNAPSHOT_FORMAT } from '@quorate/store/snapshot/snapshot';
 import { VERSIONS, type VersionRange } from '@quorate/transport/wire';
-import { encodeRaise, outgrown, raisedTo } from '../../src/common/log-entries.js';
+import { decodeVersionEntry, encodeVersionEntry, unsupportedVersionFailure } from '../../src/common/log-entries.js';
 import { StateMachine } from '../../src/state/state-machine.js';
 import { VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
 
@@ -169,14 +169,18 @@ describe('a store command', () => {
 
   it('that raises the version is the first one of that version', () => {
     const state = new StateMachine(nodePlatform);
-    assert.equal(state.apply({ index: 1, term: 1, type: 'normal', data: encodeRaise(2) }), undefined);
+    assert.equal(state.apply({ index: 1, term: 1, type: 'normal', data: encodeVersionEntry(2) }), undefined);
     assert.equal(state.store.clusterVersion, 2);
     assert.deepEqual(
-      [raisedTo(encodeRaise(7)), raisedTo(Uint8Array.of(1)), raisedTo(Uint8Array.of(0xfe))],
+      [
+        decodeVersionEntry(encodeVersionEntry(7)),
+        decodeVersionEntry(Uint8Array.of(1)),
+        decodeVersionEntry(Uint8Array.of(0xfe)),
+      ],
       [7, undefined, undefined],
     );
-    assert.equal(outgrown(2, VERSIONS), undefined);
-    assert.equal(outgrown(VERSIONS.highest + 1, VERSIONS)?.code, 'data-folder');
+    assert.equal(unsupportedVersionFailure(2, VERSIONS), undefined);
+    assert.equal(unsupportedVersionFailure(VERSIONS.highest + 1, VERSIONS)?.code, 'data-folder');
   });
 });
 

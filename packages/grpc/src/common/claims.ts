@@ -1,11 +1,11 @@
 /** Interfaces through which the application reserves memory for calls in its own budget, in addition to the per-connection limits. */
 
-export interface Claimant {
+export interface Evictable {
   /** Ends the call or connection. Its memory reservation is already released. */
   evict(reason: string): void;
 }
 
-export interface CallClaim {
+export interface CallReservation {
   /** Sets the number of buffered input bytes. Returns false if they do not fit, after evicting the call or connection. */
   keep(bytes: number): boolean;
   /**
@@ -35,7 +35,7 @@ export interface Accountant {
   /** Returns the trailers of a call that ends for lack of memory. `isUnread` says that no handler has seen a request of that call. */
   trailersOf?(isUnread: boolean): readonly (readonly [name: string, value: string])[];
   /** Reserves memory for a new call. If the budget is exhausted, returns the reason as a string. */
-  claimCall(head: ClaimedHead, headBytes: number, nowMs: number, claimant: Claimant): CallClaim | string;
+  claimCall(head: ClaimedHead, headBytes: number, nowMs: number, claimant: Evictable): CallReservation | string;
   /** Returns an empty memory reservation for a buffer of the connection itself. */
-  claimBuffer(claimant: Claimant): CallClaim;
+  claimBuffer(claimant: Evictable): CallReservation;
 }

@@ -6,22 +6,22 @@
 /** Size from which a request counts as CPU-heavy. A compressed request always does. */
 export const COSTLY_BYTES = 1024;
 /** Time budget per event-loop iteration. Once it is spent, no further CPU-heavy request begins. */
-const TURN_MS = 10;
+const ITERATION_BUDGET_MS = 10;
 /** Minimum bytes charged per socket read, because each read has a fixed overhead. */
 const READ_BYTES_MIN = 64;
 
 export class Turns {
   /** Whether this event-loop iteration's time budget is spent. CPU-heavy work must then call wait(). */
   isSpent = false;
-  readonly #line = new Set<() => void>();
+  readonly #waitQueue = new Set<() => void>();
   /** Bytes that each connection has received since the time budget ran out. */
-  readonly #brought = new Map<object, number>();
+  readonly #bytesOverBudget = new Map<object, number>();
   #spentMs = 0;
   #isScheduled = false;
 
   spend(milliseconds: number): void {
     this.#spentMs += milliseconds;
-    if (this.#spentMs >= TURN_MS) this.isSpent = true;
+    if (this.#spentMs >= ITERATION_BUDGET_MS) this.isSpent = true;
     this.#schedule();
   }
 
@@ -32,14 +32,14 @@ export class Turns {
    */
   admits(connection: object, bytes: number): boolean {
     if (!this.isSpent) return true;
-    const brought = (this.#brought.get(connection) ?? 0) + Math.max(bytes, READ_BYTES_MIN);
-    this.#brought.set(connection, brought);
-    return brought < COSTLY_BYTES;
+    const total = (this.#bytesOverBudget.get(connection) ?? 0) + Math.max(bytes, READ_BYTES_MIN);
+    this.#bytesOverBudget.set(connection, total);
+    return total < COSTLY_BYTES;
   }
 
   /** Calls `then` in a later event-loop iteration, in FIFO order. `then` must not throw. */
   wait(then: () => void): void {
-    this.#line.add(then);
+    this.#waitQueue.add(then);
     this.#schedule();
   }
 
@@ -57,16 +57,16 @@ export class Turns {
   #schedule(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
-    setImmediate(() => this.#serve());
+    setImmediate(() => this.#runWaiters());
   }
 
-  #serve(): void {
+  #runWaiters(): void {
     this.#isScheduled = false;
     this.#spentMs = 0;
     this.isSpent = false;
-    if (this.#brought.size > 0) this.#brought.clear();
-    for (const then of this.#line) {
-      this.#line.delete(then);
+    if (this.#bytesOverBudget.size > 0) this.#bytesOverBudget.clear();
+    for (const then of this.#waitQueue) {
+      this.#waitQueue.delete(then);
       then();
       if (this.isSpent) break;
     }

@@ -5,7 +5,7 @@
  * reassembled in an Inbox. The Sender class implements sending, and manages the fields in the "Sending" section below.
  */
 import { gunzipSync } from 'node:zlib';
-import type { Accountant, CallClaim } from '../common/claims.js';
+import type { Accountant, CallReservation } from '../common/claims.js';
 import type { ServerLimits } from '../common/options.js';
 import { readU32, STREAM_ID_MAX } from '../common/protocol.js';
 import { GrpcStatus } from '../common/status.js';
@@ -22,7 +22,7 @@ const FREE_REQUEST_BYTES = 512;
 
 /** Backpressure: decides when a handler may produce more responses. */
 export interface CallBackpressure {
-  isLong(call: ServerCall): boolean;
+  checkQueueLong(call: ServerCall): boolean;
   isFull(call: ServerCall): boolean;
   mayRespond(call: ServerCall): boolean;
 }
@@ -41,7 +41,7 @@ export interface CallSender {
   drop(call: ServerCall): void;
 }
 
-export interface CallOwner {
+export interface CallDependencies {
   readonly limits: ServerLimits;
   readonly peer: string;
   readonly certificateName: string | undefined;
@@ -55,7 +55,7 @@ export interface CallOwner {
   /** Returns flow-control credit to the client for the bytes that the call's handler has consumed. */
   credit(call: ServerCall): void;
   /** Resets a stream whose response is complete. */
-  stopClient(call: ServerCall): void;
+  resetAfterResponse(call: ServerCall): void;
   handlerFailed(error: unknown): void;
 }
 
@@ -74,7 +74,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   readonly head: RequestHead;
   readonly deadlineMs: number;
   readonly startedMs: number;
-  private readonly owner: CallOwner;
+  private readonly deps: CallDependencies;
 
   // Sending.
   /**
@@ -108,24 +108,24 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   // Receiving.
   receiveWindow: number;
   /** Received bytes not yet acknowledged with a WINDOW_UPDATE. */
-  uncredited = 0;
+  uncreditedBytes = 0;
   dataBytes = 0;
   isRemoteClosed = false;
   reservedBytes = 0;
   private inbox: Inbox | undefined = undefined;
-  private messages = 0;
+  private messageCount = 0;
   /** Size of a call's only request, which its handler may keep until the call ends. */
   private requestBytes = 0;
   private isParsing = false;
   private isPaused = false;
-  private awaitsTurn = false;
+  private isThrottled = false;
   private hasSeenEnd = false;
 
   // Lifecycle.
-  claim: CallClaim | undefined = undefined;
+  reservation: CallReservation | undefined = undefined;
   isCancelled = false;
   /** Whether the connection has removed the call. */
-  isGone = false;
+  isRemoved = false;
   lingerTicks = 0;
   deadlinePrevious: DeadlineEntry | undefined = undefined;
   deadlineNext: DeadlineEntry | undefined = undefined;
@@ -137,14 +137,14 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   /** Called when backpressure eases. A unary call uses this callback once; a stream keeps it registered. */
   private resumeHandler: (() => void) | undefined = undefined;
 
-  constructor(owner: CallOwner, id: number, head: RequestHead, nowMs: number) {
+  constructor(deps: CallDependencies, id: number, head: RequestHead, nowMs: number) {
     if (id > STREAM_ID_MAX) throw new Error('a stream id has 31 bits');
-    this.owner = owner;
+    this.deps = deps;
     this.id = id;
     this.head = head;
     this.deadlineMs = nowMs + head.timeoutMs;
     this.startedMs = nowMs;
-    this.receiveWindow = owner.limits.callWindowBytes;
+    this.receiveWindow = deps.limits.callWindowBytes;
   }
 
   get path(): string {
@@ -160,49 +160,49 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   }
 
   get peer(): string {
-    return this.owner.peer;
+    return this.deps.peer;
   }
 
   get certificateName(): string | undefined {
-    return this.owner.certificateName;
+    return this.deps.certificateName;
   }
 
   // Methods called by handlers.
 
   reply(message: Uint8Array, trailers?: MetadataFields): void {
     if (this.isCancelled) return;
-    this.mustBeOpen();
-    this.owner.sender.reply(this, message, trailers);
+    this.assertOpen();
+    this.deps.sender.reply(this, message, trailers);
   }
 
   replyParts(parts: readonly Uint8Array[], trailers?: MetadataFields): void {
     if (this.isCancelled) return;
-    this.mustBeOpen();
-    this.owner.sender.replyParts(this, parts, trailers);
+    this.assertOpen();
+    this.deps.sender.replyParts(this, parts, trailers);
   }
 
   replyBegin(bytes: number): void {
     if (this.isCancelled) return;
-    this.mustBeOpen();
-    this.owner.sender.replyBegin(this, bytes);
+    this.assertOpen();
+    this.deps.sender.replyBegin(this, bytes);
   }
 
   replyPart(part: Uint8Array): void {
-    if (!this.isCancelled) this.owner.sender.replyPart(this, part);
+    if (!this.isCancelled) this.deps.sender.replyPart(this, part);
   }
 
   whenRoom(fn: () => void): void {
-    if (this.isCancelled || this.owner.sender.backpressure.mayRespond(this)) this.run(fn, undefined);
+    if (this.isCancelled || this.deps.sender.backpressure.mayRespond(this)) this.run(fn, undefined);
     else this.resumeHandler = fn;
   }
 
   keep(bytes: number): boolean {
     this.requestBytes += bytes;
     // Count the request as undelivered meanwhile, so that evict() would report to the client that it had no effect.
-    this.messages = 0;
-    const isKept = this.claim?.keep(this.requestBytes) !== false;
-    this.messages = 1;
-    return isKept;
+    this.messageCount = 0;
+    const isReserved = this.reservation?.keep(this.requestBytes) !== false;
+    this.messageCount = 1;
+    return isReserved;
   }
 
   fail(code: GrpcStatus, message: string, trailers?: MetadataFields): void {
@@ -211,39 +211,39 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
 
   end(code: GrpcStatus, message = '', trailers?: MetadataFields): void {
     if (this.isCancelled) return;
-    this.mustBeOpen();
-    this.owner.sender.end(this, { code, message, metadata: trailers });
+    this.assertOpen();
+    this.deps.sender.end(this, { code, message, metadata: trailers });
   }
 
   send(message: Uint8Array, head?: Uint8Array): boolean {
     if (this.isCancelled) return false;
-    this.mustBeOpen();
-    this.owner.sender.send(this, message, head);
-    return !this.owner.sender.backpressure.isLong(this);
+    this.assertOpen();
+    this.deps.sender.send(this, message, head);
+    return !this.deps.sender.backpressure.checkQueueLong(this);
   }
 
   sendParts(parts: readonly Uint8Array[], head?: Uint8Array): boolean {
     if (this.isCancelled) return false;
-    this.mustBeOpen();
-    this.owner.sender.sendParts(this, parts, head);
-    return !this.owner.sender.backpressure.isLong(this);
+    this.assertOpen();
+    this.deps.sender.sendParts(this, parts, head);
+    return !this.deps.sender.backpressure.checkQueueLong(this);
   }
 
   get isFull(): boolean {
-    return this.isCancelled || this.owner.sender.backpressure.isFull(this);
+    return this.isCancelled || this.deps.sender.backpressure.isFull(this);
   }
 
   sendMetadata(metadata: MetadataFields): void {
     if (this.isCancelled) return;
-    this.mustBeOpen();
+    this.assertOpen();
     if (this.hasSentHead) throw new Error('the response head has been sent already');
-    this.owner.sender.sendHead(this, metadata);
+    this.deps.sender.sendHead(this, metadata);
   }
 
   onCancel(fn: (reason: CancelReason) => void): void {
     this.cancelHandler = fn;
     // Treat the call as long-lived: a unary handler listens for cancellation only if it may wait indefinitely, as for a lock.
-    if (this.head.method?.kind === 'unary') this.claim?.enter('standing');
+    if (this.head.method?.kind === 'unary') this.reservation?.enter('standing');
     if (this.cancelReason !== undefined) this.run(fn, this.cancelReason);
   }
 
@@ -264,16 +264,16 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   pause(): void {
     this.isPaused = true;
     // The rest of a message cannot arrive while the call is paused, so stop the timeout for incomplete messages.
-    if (this.isDuplex) this.claim?.enter('standing');
+    if (this.isDuplex) this.reservation?.enter('standing');
   }
 
   resume(): void {
-    if (this.isPaused && this.isDuplex && this.inbox !== undefined) this.claim?.enter('waiting');
+    if (this.isPaused && this.isDuplex && this.inbox !== undefined) this.reservation?.enter('waiting');
     this.isPaused = false;
     this.drainInbox();
   }
 
-  private mustBeOpen(): void {
+  private assertOpen(): void {
     if (this.isEnding) throw new Error(`the call of ${this.path} has ended already`);
   }
 
@@ -283,7 +283,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   get isReceiving(): boolean {
     return (
       !this.isPaused &&
-      !this.awaitsTurn &&
+      !this.isThrottled &&
       !this.isQueueLong &&
       (this.messageHandler !== undefined || this.head.method?.kind !== 'stream')
     );
@@ -298,7 +298,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
    * True if the `unreadMs` timeout applies to this call. That timeout aborts a call whose client reads nothing. Client-streaming and
    * bidirectional calls are exempt until their final status is known.
    */
-  get mustBeRead(): boolean {
+  get hasUnreadTimeout(): boolean {
     return this.isEnding || this.head.method?.kind !== 'stream';
   }
 
@@ -315,7 +315,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
       from = this.parse(bytes, from, end);
       this.isParsing = false;
     }
-    if (from < end && !this.isEnding) this.gather(bytes, from, end);
+    if (from < end && !this.isEnding) this.bufferInput(bytes, from, end);
   }
 
   /**
@@ -331,7 +331,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     this.hasSeenEnd = true;
     if (this.head.method?.kind === 'stream') {
       if (this.halfCloseHandler !== undefined) this.run(this.halfCloseHandler, undefined);
-    } else if (this.messages === 0) {
+    } else if (this.messageCount === 0) {
       this.abort(GrpcStatus.internal, 'cardinality violation: received no request message', 'protocol');
     }
   }
@@ -345,40 +345,40 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
    * once.
    */
   abort(code: GrpcStatus, message: string, reason: CancelReason, metadata?: MetadataFields): void {
-    if (this.isLocalClosed || this.isGone) return;
+    if (this.isLocalClosed || this.isRemoved) return;
     const wasEnding = this.isEnding;
-    this.owner.sender.drop(this);
-    this.owner.sender.end(this, { code, message, metadata });
-    if (!wasEnding) this.cancelled(reason);
+    this.deps.sender.drop(this);
+    this.deps.sender.end(this, { code, message, metadata });
+    if (!wasEnding) this.notifyCancelled(reason);
   }
 
   /** Ends the call for lack of memory, and frees its stream at once. */
   evict(reason: string): void {
     // RESOURCE_EXHAUSTED tells a client that its request had no effect. UNAVAILABLE makes etcd's clients open a stream again.
-    const isUnserved = this.messages === 0 && this.head.method?.kind === 'unary';
+    const isUnserved = this.messageCount === 0 && this.head.method?.kind === 'unary';
     this.abort(
       isUnserved ? GrpcStatus.resourceExhausted : GrpcStatus.unavailable,
       reason,
       'protocol',
-      this.noRoomTrailers,
+      this.evictionTrailers,
     );
-    if (!this.isGone) this.owner.stopClient(this);
+    if (!this.isRemoved) this.deps.resetAfterResponse(this);
   }
 
-  get noRoomTrailers(): readonly (readonly [string, string])[] | undefined {
-    return this.owner.accountant?.trailersOf?.(this.messages === 0);
+  get evictionTrailers(): readonly (readonly [string, string])[] | undefined {
+    return this.deps.accountant?.trailersOf?.(this.messageCount === 0);
   }
 
   /** Notifies the handler, as a cancellation, that the server has evicted the call and sent the response itself. */
   reportEviction(): void {
-    this.cancelled('protocol');
+    this.notifyCancelled('protocol');
   }
 
   /** Ends the call without a status, because its stream was reset or its connection is closed. */
   cancel(reason: CancelReason): void {
     const wasEnding = this.isEnding;
     this.isEnding = true;
-    if (!wasEnding) this.cancelled(reason);
+    if (!wasEnding) this.notifyCancelled(reason);
   }
 
   /** Frees the call's buffered input. Those bytes and the call's metadata then stop counting towards the connection's `heldBytesMax`. */
@@ -388,7 +388,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   }
 
   reserve(bytes: number): boolean {
-    if (!this.owner.reserve(bytes)) return false;
+    if (!this.deps.reserve(bytes)) return false;
     this.reservedBytes += bytes;
     return true;
   }
@@ -406,11 +406,11 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   }
 
   private unreserve(bytes: number): void {
-    this.owner.reserve(-bytes);
+    this.deps.reserve(-bytes);
     this.reservedBytes -= bytes;
   }
 
-  private cancelled(reason: CancelReason): void {
+  private notifyCancelled(reason: CancelReason): void {
     this.isCancelled = true;
     this.cancelReason = reason;
     if (this.cancelHandler !== undefined) this.run(this.cancelHandler, reason);
@@ -429,31 +429,31 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
 
   private handlerFailed(error: unknown): void {
     this.abort(GrpcStatus.internal, 'internal error', 'protocol');
-    this.owner.handlerFailed(error);
+    this.deps.handlerFailed(error);
   }
 
   private get isDuplex(): boolean {
     return this.head.method?.kind === 'stream' && !this.head.isHttp;
   }
 
-  private gather(bytes: Buffer, start: number, end: number): void {
+  private bufferInput(bytes: Buffer, start: number, end: number): void {
     const isBeginning = this.inbox === undefined;
     this.inbox ??= new Inbox();
     const { inbox } = this;
     const capacity = Math.ceil(inbox.capacityFor(end - start));
     const growth = capacity - inbox.buffer.length;
-    if (growth > 0 && this.claim?.keep(capacity + this.requestBytes) === false) return;
+    if (growth > 0 && this.reservation?.keep(capacity + this.requestBytes) === false) return;
     if (this.isEnding) return;
-    if (isBeginning && this.isDuplex && this.isReceiving) this.claim?.enter('waiting');
+    if (isBeginning && this.isDuplex && this.isReceiving) this.reservation?.enter('waiting');
     if (growth > 0 && !this.reserve(growth)) {
       return this.abort(
         GrpcStatus.resourceExhausted,
         'grpc: too many incomplete messages on this connection',
         'protocol',
-        this.noRoomTrailers,
+        this.evictionTrailers,
       );
     }
-    this.claim?.progress(end - start);
+    this.reservation?.progress(end - start);
     inbox.append(bytes, start, end);
     this.drainInbox();
   }
@@ -464,29 +464,29 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     if (this.isParsing) return;
     const inbox = this.inbox;
     if (inbox !== undefined && this.isReceiving) {
-      const before = this.messages;
+      const before = this.messageCount;
       this.isParsing = true;
       inbox.from = this.parse(inbox.buffer, inbox.from, inbox.to);
       this.isParsing = false;
       if (inbox.from === inbox.to && this.inbox !== undefined) {
         this.unreserve(inbox.buffer.length);
         this.inbox = undefined;
-        this.claim?.keep(this.requestBytes);
+        this.reservation?.keep(this.requestBytes);
       }
-      if (this.isDuplex && this.messages > before && !this.isEnding) {
-        this.claim?.enter(this.inbox !== undefined && this.isReceiving ? 'waiting' : 'standing');
+      if (this.isDuplex && this.messageCount > before && !this.isEnding) {
+        this.reservation?.enter(this.inbox !== undefined && this.isReceiving ? 'waiting' : 'standing');
       }
     }
-    if (this.isReceiving && !this.isGone) {
-      this.owner.credit(this);
+    if (this.isReceiving && !this.isRemoved) {
+      this.deps.credit(this);
       this.receiveEnd();
     }
   }
 
   /** Delivers the complete messages between `start` and `end`. Returns the offset of the first incomplete message. */
   private parse(bytes: Buffer, start: number, end: number): number {
-    if (this.head.isHttp) return this.passOn(bytes, start, end);
-    const max = this.owner.limits.messageBytesMax;
+    if (this.head.isHttp) return this.deliverHttpBody(bytes, start, end);
+    const max = this.deps.limits.messageBytesMax;
     let from = start;
     while (end - from >= PREFIX_BYTES && this.isReceiving && !this.isEnding) {
       const flag = bytes[from] as number;
@@ -517,9 +517,9 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
    */
   private deliverCostly(message: Uint8Array, isCompressed: boolean, isSmall: boolean): boolean {
     if (turns.isSpent && this.isDuplex && !(isSmall && turns.admits(this, message.length))) {
-      this.awaitsTurn = true;
+      this.isThrottled = true;
       turns.wait(() => {
-        this.awaitsTurn = false;
+        this.isThrottled = false;
         this.receiveMore();
       });
       return false;
@@ -532,7 +532,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   }
 
   /** Like parse(), for the body of an HTTP request, which is not divided into messages. */
-  private passOn(bytes: Buffer, start: number, end: number): number {
+  private deliverHttpBody(bytes: Buffer, start: number, end: number): number {
     if (this.isEnding) return end;
     if (!this.isReceiving) return start;
     this.deliver(bytes.subarray(start, end));
@@ -543,19 +543,19 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     const method = this.head.method;
     if (method === undefined) return;
     if (method.kind === 'stream') {
-      this.messages += 1;
+      this.messageCount += 1;
       if (this.messageHandler !== undefined) this.run(this.messageHandler, message);
       return;
     }
-    if (this.messages > 0) {
+    if (this.messageCount > 0) {
       return this.abort(GrpcStatus.internal, 'cardinality violation: received multiple request messages', 'protocol');
     }
     if (message.length > FREE_REQUEST_BYTES) {
       this.requestBytes = message.length;
-      if (this.claim?.keep(message.length) === false) return;
+      if (this.reservation?.keep(message.length) === false) return;
     }
-    this.messages = 1;
-    this.claim?.enter(method.kind === 'unary' ? 'working' : 'standing');
+    this.messageCount = 1;
+    this.reservation?.enter(method.kind === 'unary' ? 'working' : 'standing');
     try {
       method.handler(this, message);
     } catch (error) {
@@ -569,7 +569,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
       const text = 'grpc: compressed flag set with identity or empty encoding';
       return this.abort(GrpcStatus.internal, text, 'protocol');
     }
-    const max = this.owner.limits.messageBytesMax;
+    const max = this.deps.limits.messageBytesMax;
     let plain: Uint8Array;
     try {
       plain = gunzipSync(message, { maxOutputLength: max });

@@ -64,11 +64,11 @@ export class DeadlineWheel {
     this.#armedTick = tick;
     // Cap the delay: a deadline may exceed setTimeout's maximum.
     const delayMs = Math.min(SLOTS * SLOT_MS, Math.max(1, Math.ceil(tick * SLOT_MS - this.#now())));
-    this.#timer = setTimeout(() => this.#visit(), delayMs);
+    this.#timer = setTimeout(() => this.#expireDueEntries(), delayMs);
     this.#timer.unref();
   }
 
-  #visit(): void {
+  #expireDueEntries(): void {
     this.#timer = undefined;
     this.#armedTick = Infinity;
     const nowTick = Math.floor(this.#now() / SLOT_MS);

@@ -23,15 +23,15 @@ export class Inbox {
     if (capacity > this.buffer.length) {
       const larger = Buffer.allocUnsafeSlow(capacity);
       this.buffer.copy(larger, 0, this.from, this.to);
-      this.#moved(larger);
+      this.#resetOffsets(larger);
     } else if (this.buffer.length - this.to < end - start) {
       this.buffer.copy(this.buffer, 0, this.from, this.to);
-      this.#moved(this.buffer);
+      this.#resetOffsets(this.buffer);
     }
     this.to += bytes.copy(this.buffer, this.to, start, end);
   }
 
-  #moved(buffer: Buffer): void {
+  #resetOffsets(buffer: Buffer): void {
     this.to -= this.from;
     this.from = 0;
     this.buffer = buffer;

@@ -132,19 +132,19 @@ export function parseRequestHead(fields: readonly string[], methods: MethodTable
   };
   let isPseudo = true;
   let seen = '';
-  const texts = new TextCheck(fields);
+  const texts = new HeaderValidator(fields);
   for (let at = 0; at < fields.length; at += 2) {
     const name = fields[at] as string;
     const value = fields[at + 1] as string;
     if (!texts.isValue(value)) return undefined;
     if (name.charCodeAt(0) === 0x3a) {
       // Pseudo-header fields must come first and must not repeat (RFC 9113 8.3).
-      if (!isPseudo || seen.includes(name) || !takePseudo(request, name, value)) return undefined;
+      if (!isPseudo || seen.includes(name) || !recordPseudoHeader(request, name, value)) return undefined;
       seen += name;
       continue;
     }
     isPseudo = false;
-    if (!texts.isName(name) || !takeField(request, name, value)) return undefined;
+    if (!texts.isName(name) || !recordHeader(request, name, value)) return undefined;
   }
   if (request.method === undefined || request.scheme === undefined || request.path === '') return undefined;
   return requestHead(fields, request, methods);
@@ -152,14 +152,14 @@ export function parseRequestHead(fields: readonly string[], methods: MethodTable
 
 /** Checks that a request's trailers are well formed and have no pseudo-header fields (RFC 9113 8.1). gRPC ignores their content. */
 export function areTrailersValid(fields: readonly string[]): boolean {
-  const texts = new TextCheck(fields);
+  const texts = new HeaderValidator(fields);
   for (let at = 0; at < fields.length; at += 2) {
     if (!texts.isName(fields[at] as string) || !texts.isValue(fields[at + 1] as string)) return false;
   }
   return true;
 }
 
-function takePseudo(request: RequestFields, name: string, value: string): boolean {
+function recordPseudoHeader(request: RequestFields, name: string, value: string): boolean {
   switch (name) {
     case ':method':
       request.method = value;
@@ -179,7 +179,7 @@ function takePseudo(request: RequestFields, name: string, value: string): boolea
 }
 
 /** Records a header field. Returns false if its value is invalid or it is a connection-specific field (forbidden by RFC 9113 8.2.2). */
-function takeField(request: RequestFields, name: string, value: string): boolean {
+function recordHeader(request: RequestFields, name: string, value: string): boolean {
   switch (name) {
     case 'content-type':
       request.contentType = value;
@@ -206,19 +206,19 @@ function takeField(request: RequestFields, name: string, value: string): boolean
   }
 }
 
-/** Header lists with at most this many strings are checked without TextCheck's cache. Each header has two strings: a name and a value. */
-const SHORT_LIST = 64;
+/** Header lists with at most this many strings are checked without HeaderValidator's cache. Each header has two strings: a name and a value. */
+const UNCACHED_STRINGS_MAX = 64;
 
 /**
  * Validates header names and values. HPACK lets a client repeat a 4 KiB string with a single byte, so checking every copy could cost a lot
  * of CPU time. In a long header list, this class therefore checks each distinct string only once.
  */
-class TextCheck {
+class HeaderValidator {
   readonly #names: Set<string> | undefined;
   readonly #values: Set<string> | undefined;
 
   constructor(fields: readonly string[]) {
-    if (fields.length <= SHORT_LIST) return;
+    if (fields.length <= UNCACHED_STRINGS_MAX) return;
     this.#names = new Set();
     this.#values = new Set();
   }

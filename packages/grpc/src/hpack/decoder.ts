@@ -194,12 +194,12 @@ export class HpackDecoder {
     const start = this.#position;
     if (length > this.#end - start) throw malformed('string is cut off');
     this.#position = start + length;
-    const text = isHuffman ? this.#decoded(start) : this.#block.toString('latin1', start, this.#position);
+    const text = isHuffman ? this.#huffmanString(start) : this.#block.toString('latin1', start, this.#position);
     this.literalBytes += STRING_BYTES + text.length;
     return text;
   }
 
-  #decoded(start: number): string {
+  #huffmanString(start: number): string {
     const needed = decodedBytesMax(this.#position - start);
     const into = needed > SCRATCH.length ? Buffer.allocUnsafe(needed) : SCRATCH;
     return into.toString('latin1', 0, decodeHuffman(this.#block, start, this.#position, into));

@@ -46,11 +46,11 @@ export class Backpressure {
   #bytesAdded = 0;
   #bytesStalled = 0;
   /** Unary calls waiting for queue space before they build their response. */
-  readonly #unary = new Set<ServerCall>();
+  readonly #waitingUnary = new Set<ServerCall>();
   /** Streams waiting for the connection's backlog to shrink. */
-  readonly #streams = new Set<ServerCall>();
+  readonly #waitingStreams = new Set<ServerCall>();
   /** Streams whose send queue was too long but has now drained. Their handlers have yet to be resumed. */
-  readonly #shortened = new Set<ServerCall>();
+  readonly #drainedStreams = new Set<ServerCall>();
 
   /** `wake` must lead to a later call of serve(). */
   constructor(limits: ServerLimits, memory: QueuedMemory, wake: () => void) {
@@ -63,8 +63,8 @@ export class Backpressure {
    * Returns true if the call's send queue exceeds the high-water mark, or the client's share of the memory budget. The call then receives
    * no requests, and its handler is called back when the queue drains.
    */
-  isLong(call: ServerCall): boolean {
-    if (call.bytesQueued <= this.#limits.callQueueBytesHigh && !isBeyondShare(call)) return false;
+  checkQueueLong(call: ServerCall): boolean {
+    if (call.bytesQueued <= this.#limits.callQueueBytesHigh && !isOverMemoryShare(call)) return false;
     call.isQueueLong = true;
     return true;
   }
@@ -76,11 +76,11 @@ export class Backpressure {
    * If the result is true, the call is also registered as waiting: its onDrain callback runs once there is free space.
    */
   isFull(call: ServerCall): boolean {
-    if (this.isLong(call)) return true;
-    if (this.#lacksShare(call, this.#streams)) return true;
+    if (this.checkQueueLong(call)) return true;
+    if (this.#waitIfOverShare(call, this.#waitingStreams)) return true;
     if (this.readyBytes <= this.#streamsBytesMax) return false;
     call.isBlocked = true;
-    this.#streams.add(call);
+    this.#waitingStreams.add(call);
     return true;
   }
 
@@ -88,12 +88,12 @@ export class Backpressure {
    * Whether the call's client has too many unread responses at this server. If so, the call joins `waitQueue` once the client is within its
    * share again.
    */
-  #lacksShare(call: ServerCall, line: Set<ServerCall>): boolean {
-    if (call.claim === undefined || call.claim.hasRoom) return false;
-    call.claim.whenRoom(() => {
+  #waitIfOverShare(call: ServerCall, waitQueue: Set<ServerCall>): boolean {
+    if (call.reservation === undefined || call.reservation.hasRoom) return false;
+    call.reservation.whenRoom(() => {
       if (call.isEnding) return;
       call.isBlocked = true;
-      line.add(call);
+      waitQueue.add(call);
       if (this.serve()) this.#wake();
     });
     return true;
@@ -106,10 +106,10 @@ export class Backpressure {
 
   /** Whether a unary call may build its response now. If not, the call's handler is resumed when the send queues have free space. */
   mayRespond(call: ServerCall): boolean {
-    if (this.#lacksShare(call, this.#unary)) return false;
-    if (this.#unary.size === 0 && this.#hasCapacityForResponses) return true;
+    if (this.#waitIfOverShare(call, this.#waitingUnary)) return false;
+    if (this.#waitingUnary.size === 0 && this.#hasCapacityForResponses) return true;
     call.isBlocked = true;
-    this.#unary.add(call);
+    this.#waitingUnary.add(call);
     return false;
   }
 
@@ -120,40 +120,40 @@ export class Backpressure {
   }
 
   /** Accounts for newly queued bytes. Must be called before `call.bytesQueued` is increased. */
-  added(call: ServerCall, bytes: number): void {
+  onEnqueued(call: ServerCall, bytes: number): void {
     if (call.bytesQueued === 0) this.queued.add(call);
     this.#bytesQueued += bytes;
     this.#bytesAdded += bytes;
-    call.claim?.setUnread(call.bytesQueued + bytes + entryBytesOf(call));
+    call.reservation?.setUnread(call.bytesQueued + bytes + entryBytesOf(call));
     if (call.stalledTicks >= STALLED_TICKS) this.#bytesStalled += bytes;
   }
 
   /** Accounts for bytes that were sent or dropped. Must be called before `call.bytesQueued` is decreased. */
-  removed(call: ServerCall, bytes: number): void {
+  onDequeued(call: ServerCall, bytes: number): void {
     if (call.stalledTicks >= STALLED_TICKS) this.#bytesStalled -= call.bytesQueued;
     call.stalledTicks = 0;
     this.#bytesQueued -= bytes;
-    call.claim?.setUnread(call.bytesQueued - bytes + entryBytesOf(call));
+    call.reservation?.setUnread(call.bytesQueued - bytes + entryBytesOf(call));
     if (call.bytesQueued === bytes) this.queued.delete(call);
   }
 
   /** Schedules the handler to resume once a backed-up send queue has drained to half the high-water mark. */
-  shrunk(call: ServerCall): void {
-    if (!call.isQueueLong || call.bytesQueued * 2 > this.#limits.callQueueBytesHigh || isBeyondShare(call)) return;
+  resumeIfDrained(call: ServerCall): void {
+    if (!call.isQueueLong || call.bytesQueued * 2 > this.#limits.callQueueBytesHigh || isOverMemoryShare(call)) return;
     call.isBlocked = true;
-    this.#shortened.add(call);
+    this.#drainedStreams.add(call);
   }
 
   /** Removes a finished call from all wait lists. */
   forget(call: ServerCall): void {
     call.isBlocked = false;
-    this.#unary.delete(call);
-    this.#streams.delete(call);
-    this.#shortened.delete(call);
+    this.#waitingUnary.delete(call);
+    this.#waitingStreams.delete(call);
+    this.#drainedStreams.delete(call);
   }
 
-  get isAwaited(): boolean {
-    return this.#unary.size + this.#streams.size + this.#shortened.size > 0;
+  get hasWaiters(): boolean {
+    return this.#waitingUnary.size + this.#waitingStreams.size + this.#drainedStreams.size > 0;
   }
 
   /** Resumes a batch of handlers blocked by backpressure. Returns true if serve() should run again in a later event-loop iteration. */
@@ -170,21 +170,21 @@ export class Backpressure {
 
   /** Dequeues the next waiting call that can be resumed. */
   #next(): ServerCall | undefined {
-    const [shortened] = this.#shortened;
-    if (shortened !== undefined) {
-      this.#shortened.delete(shortened);
-      shortened.isQueueLong = false;
-      shortened.receiveMore();
-      return shortened;
+    const [drained] = this.#drainedStreams;
+    if (drained !== undefined) {
+      this.#drainedStreams.delete(drained);
+      drained.isQueueLong = false;
+      drained.receiveMore();
+      return drained;
     }
-    for (const unary of this.#unary) {
+    for (const unary of this.#waitingUnary) {
       if (!this.#hasCapacityForResponses) break;
-      this.#unary.delete(unary);
-      if (!this.#lacksShare(unary, this.#unary)) return unary;
+      this.#waitingUnary.delete(unary);
+      if (!this.#waitIfOverShare(unary, this.#waitingUnary)) return unary;
     }
-    const [stream] = this.#streams;
+    const [stream] = this.#waitingStreams;
     if (stream === undefined || this.readyBytes * 2 > this.#streamsBytesMax) return undefined;
-    this.#streams.delete(stream);
+    this.#waitingStreams.delete(stream);
     return stream;
   }
 
@@ -199,18 +199,18 @@ export class Backpressure {
     for (const call of this.queued) {
       call.stalledTicks += 1;
       if (call.stalledTicks === STALLED_TICKS) this.#bytesStalled += call.bytesQueued;
-      if (call.mustBeRead && call.stalledTicks * tickMs >= this.#limits.unreadMs) unread.push(call);
+      if (call.hasUnreadTimeout && call.stalledTicks * tickMs >= this.#limits.unreadMs) unread.push(call);
     }
     return unread;
   }
 
-  stalled(): readonly ServerCall[] {
+  stalledCalls(): readonly ServerCall[] {
     return [...this.queued].filter(({ stalledTicks }) => stalledTicks >= STALLED_TICKS);
   }
 }
 
-function isBeyondShare({ bytesQueued, claim }: ServerCall): boolean {
-  return bytesQueued > 0 && claim?.hasRoom === false;
+function isOverMemoryShare({ bytesQueued, reservation }: ServerCall): boolean {
+  return bytesQueued > 0 && reservation?.hasRoom === false;
 }
 
 function entryBytesOf({ queue, queueAt }: ServerCall): number {

@@ -9,32 +9,32 @@
 export class TokenBucket {
   readonly #burst: number;
   readonly #perMs: number;
-  #left: number;
+  #tokens: number;
   #refilledMs: number;
 
   constructor(burst: number, perSecond: number, nowMs: number) {
     this.#burst = burst;
     this.#perMs = perSecond / 1000;
-    this.#left = burst;
+    this.#tokens = burst;
     this.#refilledMs = nowMs;
   }
 
   /** Takes `amount` from the budget. Returns false and takes nothing if too little is left. */
   take(nowMs: number, amount: number): boolean {
-    if (this.#left < amount) {
-      this.#left = Math.min(this.#burst, this.#left + (nowMs - this.#refilledMs) * this.#perMs);
+    if (this.#tokens < amount) {
+      this.#tokens = Math.min(this.#burst, this.#tokens + (nowMs - this.#refilledMs) * this.#perMs);
       this.#refilledMs = nowMs;
-      if (this.#left < amount) return false;
-    } else if (this.#left === this.#burst) {
+      if (this.#tokens < amount) return false;
+    } else if (this.#tokens === this.#burst) {
       this.#refilledMs = nowMs;
     }
-    this.#left -= amount;
+    this.#tokens -= amount;
     return true;
   }
 
   /** Adds `amount` to the budget, without exceeding the burst size. */
   give(amount: number): void {
-    if (this.#left < this.#burst) this.#left = Math.min(this.#burst, this.#left + amount);
+    if (this.#tokens < this.#burst) this.#tokens = Math.min(this.#burst, this.#tokens + amount);
   }
 }
 
@@ -43,7 +43,7 @@ const IDLE_PING_INTERVAL_MS = 7_200_000;
 const STRIKES_MAX = 2;
 
 /** Limits how often a client may ping. Follows grpc-go's policy, with etcd's minimum interval. */
-export class PingRule {
+export class PingPolicy {
   readonly #intervalMs: number;
   #lastMs = -Infinity;
   #strikes = 0;
@@ -51,22 +51,22 @@ export class PingRule {
    * True if the server has sent data since the last ping. The next ping is then always allowed, because clients that are receiving data
    * use pings to estimate the bandwidth.
    */
-  #isForgiven = false;
+  #isNextPingAllowed = false;
 
   constructor(intervalMs: number) {
     this.#intervalMs = intervalMs;
   }
 
-  forgive(): void {
-    this.#isForgiven = true;
+  allowNextPing(): void {
+    this.#isNextPingAllowed = true;
   }
 
   /** Records a ping from the client. Returns false if the client has pinged too often, in which case the connection must be closed. */
   ping(nowMs: number, hasCalls: boolean): boolean {
     const interval = hasCalls ? this.#intervalMs : IDLE_PING_INTERVAL_MS;
-    if (this.#isForgiven) this.#strikes = 0;
+    if (this.#isNextPingAllowed) this.#strikes = 0;
     else if (nowMs < this.#lastMs + interval) this.#strikes += 1;
-    this.#isForgiven = false;
+    this.#isNextPingAllowed = false;
     this.#lastMs = nowMs;
     return this.#strikes <= STRIKES_MAX;
   }

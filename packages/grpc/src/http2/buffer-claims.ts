@@ -1,13 +1,13 @@
 /** Reserves memory for the buffers that belong to a connection itself: an incomplete header block, and unwritten output. */
-import type { Accountant, CallClaim, Claimant } from '../common/claims.js';
+import type { Accountant, CallReservation, Evictable } from '../common/claims.js';
 
-export class BufferClaims {
+export class BufferReservations {
   readonly #accountant: Accountant;
-  readonly #connection: Claimant;
-  #block: CallClaim | undefined;
-  #output: CallClaim | undefined;
+  readonly #connection: Evictable;
+  #headerBlock: CallReservation | undefined;
+  #output: CallReservation | undefined;
 
-  constructor(accountant: Accountant, connection: Claimant) {
+  constructor(accountant: Accountant, connection: Evictable) {
     this.#accountant = accountant;
     this.#connection = connection;
   }
@@ -15,15 +15,15 @@ export class BufferClaims {
   /** Sets the size of the unfinished header block, or 0. */
   setBlock(bytes: number): void {
     if (bytes === 0) {
-      this.#block?.release();
-      this.#block = undefined;
+      this.#headerBlock?.release();
+      this.#headerBlock = undefined;
       return;
     }
-    if (this.#block === undefined) {
-      this.#block = this.#accountant.claimBuffer(this.#connection);
-      this.#block.enter('waiting');
+    if (this.#headerBlock === undefined) {
+      this.#headerBlock = this.#accountant.claimBuffer(this.#connection);
+      this.#headerBlock.enter('waiting');
     }
-    this.#block.keep(bytes);
+    this.#headerBlock.keep(bytes);
   }
 
   /** Sets the bytes that wait in a socket that is backed up, or 0. */

@@ -23,7 +23,7 @@ const SLOTS_MIN = 8;
  *
  * Stream ids are hashed because ascending ids would otherwise fill one long run of slots, which slows down lookups.
  */
-const FACTOR = Math.floor(Math.random() * 0x80000000) * 2 + 1;
+const HASH_MULTIPLIER = Math.floor(Math.random() * 0x80000000) * 2 + 1;
 const HASH_BITS = 32;
 
 export class CallTable<Call extends StreamState> {
@@ -56,7 +56,7 @@ export class CallTable<Call extends StreamState> {
     for (let slot = (gap + 1) & mask; slots[slot] !== undefined; slot = (slot + 1) & mask) {
       // Move this call back into the freed slot (`gap`), unless its hash points to a slot after the gap. A lookup for such a call would
       // start after the gap and miss it.
-      const distance = (slot - this.#home((slots[slot] as Call).id)) & mask;
+      const distance = (slot - this.#hashSlot((slots[slot] as Call).id)) & mask;
       if (distance < ((slot - gap) & mask)) continue;
       slots[gap] = slots[slot];
       gap = slot;
@@ -88,7 +88,7 @@ export class CallTable<Call extends StreamState> {
   #find(streamId: number): number {
     const slots = this.#slots;
     const mask = slots.length - 1;
-    let slot = this.#home(streamId);
+    let slot = this.#hashSlot(streamId);
     for (let call = slots[slot]; call !== undefined && call.id !== streamId; call = slots[slot])
       slot = (slot + 1) & mask;
     return slot;
@@ -102,8 +102,8 @@ export class CallTable<Call extends StreamState> {
   }
 
   /** The slot where the search for an id begins. */
-  #home(streamId: number): number {
-    return Math.imul(streamId, FACTOR) >>> this.#shift;
+  #hashSlot(streamId: number): number {
+    return Math.imul(streamId, HASH_MULTIPLIER) >>> this.#shift;
   }
 }
 

@@ -5,7 +5,7 @@
  * `lingerMs` to read the reason.
  */
 import type { Socket } from 'node:net';
-import type { Accountant, Claimant } from '../common/claims.js';
+import type { Accountant, Evictable } from '../common/claims.js';
 import type { GrpcServerOptions, ServerLimits } from '../common/options.js';
 import {
   CLIENT_PREFACE,
@@ -17,13 +17,13 @@ import {
 } from '../common/protocol.js';
 import { GrpcStatus } from '../common/status.js';
 import { turns } from '../common/turns.js';
-import { type CallOwner, ServerCall } from '../grpc/call.js';
+import { type CallDependencies, ServerCall } from '../grpc/call.js';
 import type { DeadlineWheel } from '../grpc/deadline-wheel.js';
 import type { MethodTable } from '../grpc/method-table.js';
 import type { EarlyRefusal, RequestHead } from '../grpc/request-head.js';
 import { ResponseEncoder } from '../hpack/encoder.js';
-import { PingRule, TokenBucket } from './budgets.js';
-import { BufferClaims } from './buffer-claims.js';
+import { PingPolicy, TokenBucket } from './budgets.js';
+import { BufferReservations } from './buffer-claims.js';
 import { CallQueue } from './call-queue.js';
 import { CallTable } from './call-table.js';
 import { ClosedStreams, StreamEnding } from './closed-streams.js';
@@ -31,10 +31,10 @@ import { ControlWriter } from './control-writer.js';
 import { FrameReader } from './frame-reader.js';
 import type { HeadSize } from './header-blocks.js';
 import { type HttpHandler, HttpStream } from './http-stream.js';
-import { Output, type OutputOwner, type OutputPool } from './output.js';
+import { Output, type OutputDependencies, type OutputPool } from './output.js';
 import type { QueuedMemory } from './queued-memory.js';
-import { Receiver, type ReceiverOwner } from './receiver.js';
-import { Sender, type SenderOwner } from './sender.js';
+import { Receiver, type ReceiverDependencies } from './receiver.js';
+import { Sender, type SenderDependencies } from './sender.js';
 import { type PeerSettings, serverSettings } from './settings.js';
 
 /** Cumulative counters since the server started. */
@@ -47,7 +47,7 @@ export interface ServerCounters {
   bytesWritten: number;
 }
 
-export interface ConnectionOwner {
+export interface ConnectionDependencies {
   readonly limits: ServerLimits;
   readonly methods: MethodTable;
   readonly deadlines: DeadlineWheel;
@@ -105,7 +105,7 @@ const TOO_MUCH_BUFFERED: EarlyRefusal = {
   message: 'grpc: too much metadata on this connection',
 };
 
-export class Connection implements CallOwner, SenderOwner, ReceiverOwner, OutputOwner {
+export class Connection implements CallDependencies, SenderDependencies, ReceiverDependencies, OutputDependencies {
   readonly limits: ServerLimits;
   readonly methods: MethodTable;
   readonly pool: OutputPool;
@@ -116,35 +116,35 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   readonly control: ControlWriter;
   readonly peer: string;
   readonly certificateName: string | undefined;
-  readonly #owner: ConnectionOwner;
+  readonly #deps: ConnectionDependencies;
   readonly #socket: Socket;
   readonly #onHttp: HttpHandler | undefined;
   readonly accountant: Accountant | undefined;
-  readonly #buffers: BufferClaims | undefined;
+  readonly #bufferReservations: BufferReservations | undefined;
   readonly #output: Output;
   readonly #encoder: ResponseEncoder = new ResponseEncoder();
   readonly #receiver: Receiver;
   readonly #reader: FrameReader;
-  readonly #cancels: TokenBucket;
-  readonly #idleFrames: TokenBucket;
-  readonly #pings: PingRule;
+  readonly #cancelLimiter: TokenBucket;
+  readonly #controlFrameLimiter: TokenBucket;
+  readonly #pingPolicy: PingPolicy;
   #state: State = 'open';
   #prefaceBytes = 0;
   /** Input that waits for a later iteration of the event loop. The socket is paused meanwhile. */
-  #deferred: Buffer | undefined;
+  #deferredInput: Buffer | undefined;
   /** The time when the current chunk arrived. */
   #nowMs: number;
   readonly #startedMs: number;
-  #heardMs: number;
+  #lastReceivedMs: number;
   /** When the unanswered keep-alive ping was sent, or 0 if none is outstanding. */
-  #pingedMs = 0;
+  #pingSentMs = 0;
   #blockedSinceMs = 0;
   #closingSinceMs = 0;
   /**
    * True during a graceful close. The client then gets `keepAliveTimeoutMs` to read the remaining output, instead of the shorter
    * `lingerMs`.
    */
-  #isPatient = false;
+  #isGraceful = false;
   #drainingSinceMs = 0;
   #isDrainAnnounced = false;
   #reservedBytes = 0;
@@ -156,70 +156,74 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
    * Number of late RST_STREAM frames that are exempt from the rate limit. A client may reset a call just as the server ends it, so each
    * call that ends without a client reset adds one to this number.
    */
-  #resetsDue = 0;
+  #lateResetsAllowed = 0;
   #isChangingWindows = false;
 
-  constructor(owner: ConnectionOwner, socket: Socket, certificateName?: string, onHttp?: HttpHandler) {
+  constructor(deps: ConnectionDependencies, socket: Socket, certificateName?: string, onHttp?: HttpHandler) {
     this.#onHttp = onHttp;
-    this.#owner = owner;
-    this.limits = owner.limits;
-    this.methods = owner.methods;
-    this.pool = owner.pool;
-    this.memory = owner.memory;
+    this.#deps = deps;
+    this.limits = deps.limits;
+    this.methods = deps.methods;
+    this.pool = deps.pool;
+    this.memory = deps.memory;
     this.#socket = socket;
-    this.accountant = owner.accountantOf?.(socket);
-    this.#buffers = this.accountant && new BufferClaims(this.accountant, this);
+    this.accountant = deps.accountantOf?.(socket);
+    this.#bufferReservations = this.accountant && new BufferReservations(this.accountant, this);
     this.peer = `${socket.remoteAddress ?? ''}:${socket.remotePort ?? 0}`;
     this.certificateName = certificateName;
-    this.#nowMs = owner.now();
+    this.#nowMs = deps.now();
     this.#startedMs = this.#nowMs;
-    this.#heardMs = this.#nowMs;
-    this.#output = new Output(socket, this, owner.limits.socketQueueBytesHigh);
+    this.#lastReceivedMs = this.#nowMs;
+    this.#output = new Output(socket, this, deps.limits.socketQueueBytesHigh);
     this.control = new ControlWriter(this.#output);
     this.sender = new Sender(this, this.#output, this.#encoder);
     this.#receiver = new Receiver(this);
     this.#reader = new FrameReader(this.#receiver, FRAME_BYTES_DEFAULT);
-    this.#cancels = new TokenBucket(owner.limits.cancelBurst, owner.limits.cancelsPerSecond, this.#nowMs);
-    this.#idleFrames = new TokenBucket(owner.limits.idleFrameBurst, owner.limits.idleFramesPerSecond, this.#nowMs);
-    this.#pings = new PingRule(owner.limits.pingIntervalMsMin);
+    this.#cancelLimiter = new TokenBucket(deps.limits.cancelBurst, deps.limits.cancelsPerSecond, this.#nowMs);
+    this.#controlFrameLimiter = new TokenBucket(
+      deps.limits.idleFrameBurst,
+      deps.limits.idleFramesPerSecond,
+      this.#nowMs,
+    );
+    this.#pingPolicy = new PingPolicy(deps.limits.pingIntervalMsMin);
   }
 
   /** Starts serving the connection. `head` contains any bytes that the caller has already read from the socket. */
   start(head: Uint8Array | undefined): void {
     const socket = this.#socket;
     socket.setNoDelay(true);
-    socket.on('data', (chunk: Buffer) => this.#received(chunk));
-    socket.on('drain', () => this.#drained());
+    socket.on('data', (chunk: Buffer) => this.#onData(chunk));
+    socket.on('drain', () => this.#onDrain());
     socket.on('end', () => this.#finish());
     // Ignore errors: Node.js always emits `close` afterwards, and #onClose() cleans up then.
     socket.on('error', () => undefined);
-    socket.on('close', () => this.#gone());
+    socket.on('close', () => this.#onClose());
     this.control.settings(serverSettings(this.limits));
     const more = this.limits.connectionWindowBytes - INITIAL_WINDOW_BYTES;
     if (more > 0) this.control.windowUpdate(0, more);
     if (head !== undefined && head.length > 0) {
-      this.#received(Buffer.from(head.buffer, head.byteOffset, head.byteLength));
+      this.#onData(Buffer.from(head.buffer, head.byteOffset, head.byteLength));
     }
     // The code that accepted the socket may have paused it.
     socket.resume();
-    if (socket.destroyed) this.#gone();
+    if (socket.destroyed) this.#onClose();
   }
 
   // Reading.
 
-  #received(chunk: Buffer): void {
+  #onData(chunk: Buffer): void {
     if (this.#state === 'closing' || this.#state === 'gone') return;
-    this.#owner.counters.bytesRead += chunk.length;
-    if (this.#deferred === undefined) this.#read(chunk);
+    this.#deps.counters.bytesRead += chunk.length;
+    if (this.#deferredInput === undefined) this.#read(chunk);
     else {
-      this.#deferred = Buffer.concat([this.#deferred, chunk]);
+      this.#deferredInput = Buffer.concat([this.#deferredInput, chunk]);
       this.#socket.pause();
     }
   }
 
   #read(chunk: Buffer): void {
-    this.#nowMs = this.#owner.now();
-    this.#heardMs = this.#nowMs;
+    this.#nowMs = this.#deps.now();
+    this.#lastReceivedMs = this.#nowMs;
     if (!turns.admits(this, chunk.length)) return this.#defer(chunk);
     const begunMs = performance.now();
     try {
@@ -229,7 +233,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     } catch (error) {
       if (error instanceof ConnectionError) return this.#fail(error.code, error.message);
       this.#fail(ErrorCode.internalError, 'internal error');
-      this.#owner.handlerFailed(error);
+      this.#deps.handlerFailed(error);
     } finally {
       turns.spend(performance.now() - begunMs);
     }
@@ -237,14 +241,14 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
 
   /** Postpones parsing `rest` to a later event-loop iteration. Copies it, because the next socket read overwrites the buffer. */
   #defer(rest: Buffer): void {
-    this.#deferred = Buffer.from(rest);
+    this.#deferredInput = Buffer.from(rest);
     this.#socket.pause();
     turns.wait(() => {
-      const deferred = this.#deferred;
-      this.#deferred = undefined;
+      const deferred = this.#deferredInput;
+      this.#deferredInput = undefined;
       if (deferred === undefined || this.#state === 'closing' || this.#state === 'gone') return;
       this.#read(deferred);
-      if (this.#deferred === undefined && this.#blockedSinceMs === 0) this.#socket.resume();
+      if (this.#deferredInput === undefined && this.#blockedSinceMs === 0) this.#socket.resume();
     });
   }
 
@@ -264,47 +268,47 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     // REFUSED_STREAM promises that the call had no effect, so the client may retry it elsewhere (RFC 9113 8.7).
     const isFull = this.calls.size >= this.limits.callsPerConnectionMax;
     if (isFull || this.#isDrainAnnounced) return this.#refuseStream(streamId, ErrorCode.refusedStream);
-    this.#owner.counters.callsStarted += 1;
+    this.#deps.counters.callsStarted += 1;
     const call = new ServerCall(this, streamId, head, this.#nowMs);
     call.isRemoteClosed = isLast;
     this.calls.add(call);
     if (head.isHttp && this.#onHttp !== undefined) return this.#beginHttp(call, size, this.#onHttp);
-    if (!this.#claim(call, size.heapBytes, call)) return;
-    call.claim?.enter(head.method?.kind === 'stream' ? 'standing' : 'waiting');
+    if (!this.#reserveMemory(call, size.heapBytes, call)) return;
+    call.reservation?.enter(head.method?.kind === 'stream' ? 'standing' : 'waiting');
     let refusal = head.refusal;
     if (size.freshBytes > FREE_HEAD_BYTES && !call.reserve(size.freshBytes)) refusal ??= TOO_MUCH_BUFFERED;
     if (refusal !== undefined) {
-      this.#owner.counters.callsRefused += 1;
+      this.#deps.counters.callsRefused += 1;
       return this.sender.refuse(call, refusal);
     }
-    if (call.deadlineMs !== Infinity) this.#owner.deadlines.add(call);
+    if (call.deadlineMs !== Infinity) this.#deps.deadlines.add(call);
     call.begin();
-    if (isLast && !call.isGone) call.receiveEnd();
+    if (isLast && !call.isRemoved) call.receiveEnd();
   }
 
   #beginHttp(call: ServerCall, size: HeadSize, onHttp: HttpHandler): void {
     const stream = new HttpStream(call, this.sender);
-    if (!this.#claim(call, size.heapBytes, stream)) return;
+    if (!this.#reserveMemory(call, size.heapBytes, stream)) return;
     if (size.freshBytes > FREE_HEAD_BYTES && !call.reserve(size.freshBytes)) stream.refuse();
     else onHttp(stream);
   }
 
   /** Reserves memory for a new call. Returns false if the call has failed for lack of memory. */
-  #claim(call: ServerCall, headBytes: number, claimant: Claimant): boolean {
-    const claim = this.accountant?.claimCall(call.head, headBytes, this.#nowMs, claimant);
-    if (typeof claim === 'string') {
-      this.#owner.counters.callsRefused += 1;
-      claimant.evict(claim);
+  #reserveMemory(call: ServerCall, headBytes: number, evictable: Evictable): boolean {
+    const reservation = this.accountant?.claimCall(call.head, headBytes, this.#nowMs, evictable);
+    if (typeof reservation === 'string') {
+      this.#deps.counters.callsRefused += 1;
+      evictable.evict(reservation);
       return false;
     }
     // The reservation may have evicted this very connection to free memory.
-    if (call.isGone) claim?.release();
-    else call.claim = claim;
-    return !call.isGone;
+    if (call.isRemoved) reservation?.release();
+    else call.reservation = reservation;
+    return !call.isRemoved;
   }
 
-  blockHeld(bytes: number): void {
-    this.#buffers?.setBlock(bytes);
+  setHeaderBlockBytes(bytes: number): void {
+    this.#bufferReservations?.setBlock(bytes);
   }
 
   /** Closes the connection, because the memory budget has evicted its header block or its unread output. */
@@ -321,47 +325,47 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     this.#isChangingWindows = true;
     const callsVisited = this.sender.setPeerInitialWindow(settings.initialWindowBytes, this.calls);
     this.#isChangingWindows = false;
-    if (callsVisited > 0) this.#takeIdle(Math.ceil(callsVisited / CALLS_PER_IDLE_FRAME));
+    if (callsVisited > 0) this.#chargeControlFrames(Math.ceil(callsVisited / CALLS_PER_IDLE_FRAME));
   }
 
-  pinged(payload: Uint8Array): void {
-    if (!this.#pings.ping(this.#nowMs, this.calls.size > 0)) {
+  onPing(payload: Uint8Array): void {
+    if (!this.#pingPolicy.ping(this.#nowMs, this.calls.size > 0)) {
       throw new ConnectionError(ErrorCode.enhanceYourCalm, 'too_many_pings');
     }
     this.control.ping(payload, true);
   }
 
-  pingAnswered(payload: Uint8Array): void {
+  onPingAck(payload: Uint8Array): void {
     if (this.#state === 'draining' && PING_DRAIN.equals(payload)) this.#announceDrain();
   }
 
   resetByClient(call: ServerCall): void {
     // A cancellation counts against the rate limit only if the call has just begun and is still unanswered. Such cancellations waste the
     // server's work.
-    if (!call.isLocalClosed && this.#nowMs - call.startedMs < CANCEL_FREE_MS) this.#takeCancel();
+    if (!call.isLocalClosed && this.#nowMs - call.startedMs < CANCEL_FREE_MS) this.#chargeCancellation();
     this.#remove(call, StreamEnding.resetByPeer);
-    this.#owner.counters.callsCancelled += 1;
+    this.#deps.counters.callsCancelled += 1;
     call.cancel(this.#nowMs + DEADLINE_SLACK_MS >= call.deadlineMs ? 'deadline' : 'client');
   }
 
   /** Handles a reset for a call that has already ended. */
   resetAfterEnd(): void {
-    if (this.#resetsDue > 0) this.#resetsDue -= 1;
-    else this.#takeIdle(1);
+    if (this.#lateResetsAllowed > 0) this.#lateResetsAllowed -= 1;
+    else this.#chargeControlFrames(1);
   }
 
   /** Counts a frame that carries no request or data. Throws a ConnectionError if there are too many. */
-  idleFrame(): void {
-    this.#takeIdle(1);
+  countControlFrame(): void {
+    this.#chargeControlFrames(1);
   }
 
-  #takeIdle(amount: number): void {
-    if (this.#idleFrames.take(this.#nowMs, amount)) return;
+  #chargeControlFrames(amount: number): void {
+    if (this.#controlFrameLimiter.take(this.#nowMs, amount)) return;
     throw new ConnectionError(ErrorCode.enhanceYourCalm, 'too many frames that do nothing');
   }
 
-  #takeCancel(): void {
-    if (this.#cancels.take(this.#nowMs, 1)) return;
+  #chargeCancellation(): void {
+    if (this.#cancelLimiter.take(this.#nowMs, 1)) return;
     throw new ConnectionError(ErrorCode.enhanceYourCalm, 'too many cancelled calls');
   }
 
@@ -374,31 +378,31 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   }
 
   credit(call: ServerCall): void {
-    if (call.isRemoteClosed || call.isEnding || call.uncredited * 2 < this.limits.callWindowBytes) return;
-    this.control.windowUpdate(call.id, call.uncredited);
-    call.receiveWindow += call.uncredited;
-    call.uncredited = 0;
+    if (call.isRemoteClosed || call.isEnding || call.uncreditedBytes * 2 < this.limits.callWindowBytes) return;
+    this.control.windowUpdate(call.id, call.uncreditedBytes);
+    call.receiveWindow += call.uncreditedBytes;
+    call.uncreditedBytes = 0;
   }
 
   handlerFailed(error: unknown): void {
-    this.#owner.handlerFailed(error);
+    this.#deps.handlerFailed(error);
   }
 
   dataSent(): void {
     // Clients respond to DATA frames with control frames, so each DATA frame sent adds to the client's budget for control frames. Data that
     // a SETTINGS frame has unblocked adds nothing, or else a flood of SETTINGS frames could refill its own budget.
-    if (!this.#isChangingWindows) this.#idleFrames.give(FRAMES_PER_DATA);
+    if (!this.#isChangingWindows) this.#controlFrameLimiter.give(FRAMES_PER_DATA);
     // Exempt the client's next ping from the ping rate limit. While receiving a long response, grpc-go sends one ping per round trip to
     // estimate the bandwidth.
-    this.#pings.forgive();
+    this.#pingPolicy.allowNextPing();
   }
 
   localClosed(call: ServerCall): void {
-    this.#pings.forgive();
-    this.#owner.deadlines.remove(call);
+    this.#pingPolicy.allowNextPing();
+    this.#deps.deadlines.remove(call);
     if (call.isRemoteClosed) return this.complete(call);
     this.#lingering.add(call);
-    call.claim?.enter('waiting');
+    call.reservation?.enter('waiting');
   }
 
   /** Removes a call after both sides have closed its stream. */
@@ -407,7 +411,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   }
 
   /** Asks the client not to send the rest of its request, since the response is complete (RFC 9113 8.1). */
-  stopClient(call: ServerCall): void {
+  resetAfterResponse(call: ServerCall): void {
     this.abandon(call, ErrorCode.noError);
   }
 
@@ -425,7 +429,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     this.control.resetStream(call.id, code);
     this.#remove(call, StreamEnding.resetByUs);
     call.cancel('protocol');
-    this.#takeCancel();
+    this.#chargeCancellation();
   }
 
   resetClosedStream(streamId: number, code: number): void {
@@ -434,57 +438,57 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   }
 
   #refuseStream(streamId: number, code: number): void {
-    this.#takeCancel();
-    this.#owner.counters.callsRefused += 1;
+    this.#chargeCancellation();
+    this.#deps.counters.callsRefused += 1;
     this.resetClosedStream(streamId, code);
   }
 
   #remove(call: ServerCall, ending: StreamEnding): void {
-    if (call.isGone) return;
-    call.isGone = true;
+    if (call.isRemoved) return;
+    call.isRemoved = true;
     this.calls.delete(call.id);
     this.closed.add(call.id, ending);
-    if (ending !== StreamEnding.resetByPeer && this.#resetsDue < this.limits.callsPerConnectionMax)
-      this.#resetsDue += 1;
+    if (ending !== StreamEnding.resetByPeer && this.#lateResetsAllowed < this.limits.callsPerConnectionMax)
+      this.#lateResetsAllowed += 1;
     if (call.isLocalClosed) this.#lingering.delete(call);
-    if (call.deadlineSlot >= 0) this.#owner.deadlines.remove(call);
+    if (call.deadlineSlot >= 0) this.#deps.deadlines.remove(call);
     if (call.bytesQueued > 0 || call.isBlocked) this.sender.drop(call);
     if (call.reservedBytes > 0) call.release();
-    call.claim?.release();
+    call.reservation?.release();
     if (this.#isDrainAnnounced && this.calls.size === 0) this.#finish();
   }
 
   // Writing.
 
   scheduleFlush(): void {
-    this.#owner.scheduleFlush(this);
+    this.#deps.scheduleFlush(this);
   }
 
   /** Writes the buffered output to the socket. Stops reading from a client that is not reading its responses. */
   flush(): void {
     this.#output.flush();
     this.resumeBlocked();
-    this.#owner.counters.bytesWritten += this.#output.bytesWritten - this.#countedBytes;
+    this.#deps.counters.bytesWritten += this.#output.bytesWritten - this.#countedBytes;
     this.#countedBytes = this.#output.bytesWritten;
     // Pause reading only if `writableNeedDrain` is set. Without that flag, Node.js would not emit the `drain` event, and reading would
     // never resume.
     const { writableLength, writableNeedDrain } = this.#socket;
-    if (this.#state === 'open') this.#buffers?.setOutput(writableNeedDrain ? writableLength : 0);
+    if (this.#state === 'open') this.#bufferReservations?.setOutput(writableNeedDrain ? writableLength : 0);
     const isBehind = writableNeedDrain && writableLength > this.limits.socketQueueBytesMax;
     if (!isBehind || this.#blockedSinceMs > 0 || this.#state === 'closing') return;
-    this.#blockedSinceMs = this.#owner.now();
+    this.#blockedSinceMs = this.#deps.now();
     this.#socket.pause();
   }
 
   /** Resumes handlers blocked by backpressure, if the send queues have free space. */
   resumeBlocked(): void {
     const { backpressure } = this.sender;
-    if (backpressure.isAwaited && this.#state !== 'gone' && backpressure.serve()) this.#owner.scheduleResume(this);
+    if (backpressure.hasWaiters && this.#state !== 'gone' && backpressure.serve()) this.#deps.scheduleResume(this);
   }
 
-  #drained(): void {
+  #onDrain(): void {
     if (this.#state === 'gone') return;
-    this.#buffers?.setOutput(0);
+    this.#bufferReservations?.setOutput(0);
     if (this.#blockedSinceMs > 0) {
       this.#blockedSinceMs = 0;
       this.#socket.resume();
@@ -497,8 +501,8 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   /** Checks every time limit; called every `tickMs`. */
   tick(nowMs: number): void {
     if (this.#state === 'closing') {
-      const isPatient = this.#isPatient && this.#socket.writableLength > 0;
-      const limitMs = isPatient ? this.limits.keepAliveTimeoutMs : this.limits.lingerMs;
+      const isGraceful = this.#isGraceful && this.#socket.writableLength > 0;
+      const limitMs = isGraceful ? this.limits.keepAliveTimeoutMs : this.limits.lingerMs;
       if (nowMs - this.#closingSinceMs >= limitMs) this.#socket.destroy();
       return;
     }
@@ -512,25 +516,25 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     this.#keepAlive(nowMs);
     this.#endLingering();
     this.calls.trim();
-    for (const call of this.sender.backpressure.tick(this.#owner.tickMs)) this.endUnread(call);
+    for (const call of this.sender.backpressure.tick(this.#deps.tickMs)) this.abortStalledCall(call);
     this.resumeBlocked();
     if (this.#state === 'draining' && nowMs - this.#drainingSinceMs >= this.limits.lingerMs) this.#announceDrain();
   }
 
   /** Ends a call whose client does not read the response. */
-  endUnread(call: ServerCall): void {
+  abortStalledCall(call: ServerCall): void {
     // Use UNAVAILABLE, because it makes etcd's clients resume their watches where they left off.
     call.abort(GrpcStatus.unavailable, 'grpc: the client did not read the response', 'protocol');
   }
 
   #keepAlive(nowMs: number): void {
-    if (this.#pingedMs > 0 && this.#heardMs >= this.#pingedMs) this.#pingedMs = 0;
-    if (this.#pingedMs > 0) {
-      if (nowMs - this.#pingedMs >= this.limits.keepAliveTimeoutMs) this.#socket.destroy();
+    if (this.#pingSentMs > 0 && this.#lastReceivedMs >= this.#pingSentMs) this.#pingSentMs = 0;
+    if (this.#pingSentMs > 0) {
+      if (nowMs - this.#pingSentMs >= this.limits.keepAliveTimeoutMs) this.#socket.destroy();
       return;
     }
-    if (nowMs - this.#heardMs < this.limits.keepAliveIntervalMs) return;
-    this.#pingedMs = nowMs;
+    if (nowMs - this.#lastReceivedMs < this.limits.keepAliveIntervalMs) return;
+    this.#pingSentMs = nowMs;
     this.control.ping(PING_ALIVE, false);
   }
 
@@ -538,7 +542,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     for (let call = this.#lingering.first; call !== undefined; ) {
       const next = call.readyNext;
       call.lingerTicks += 1;
-      if (call.lingerTicks > LINGER_TICKS) this.stopClient(call);
+      if (call.lingerTicks > LINGER_TICKS) this.resetAfterResponse(call);
       call = next;
     }
   }
@@ -550,8 +554,8 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   drain(): void {
     if (this.#state !== 'open') return;
     this.#state = 'draining';
-    this.#isPatient = true;
-    this.#drainingSinceMs = this.#owner.now();
+    this.#isGraceful = true;
+    this.#drainingSinceMs = this.#deps.now();
     this.control.goAway(STREAM_ID_MAX, ErrorCode.noError, 'server is stopping');
     this.control.ping(PING_DRAIN, false);
   }
@@ -565,7 +569,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
 
   /** Fails all open calls with UNAVAILABLE and closes the connection. */
   stop(): void {
-    this.#isPatient = false;
+    this.#isGraceful = false;
     if (this.#state === 'closing' || this.#state === 'gone') return;
     for (const call of this.calls.all()) call.abort(GrpcStatus.unavailable, 'server is stopping', 'stopping');
     this.#announceDrain();
@@ -574,8 +578,8 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
 
   #fail(code: number, message: string): void {
     if (this.#state === 'closing' || this.#state === 'gone') return;
-    this.#owner.counters.connectionErrors += 1;
-    this.#isPatient = false;
+    this.#deps.counters.connectionErrors += 1;
+    this.#isGraceful = false;
     this.control.goAway(this.#receiver.lastStreamId, code, message);
     this.#finish();
   }
@@ -587,7 +591,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   #finish(): void {
     if (this.#state === 'closing' || this.#state === 'gone') return;
     this.#state = 'closing';
-    this.#closingSinceMs = this.#owner.now();
+    this.#closingSinceMs = this.#deps.now();
     this.#reader.stop();
     this.#cancelAll();
     this.flush();
@@ -595,17 +599,17 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     this.#socket.end();
   }
 
-  #gone(): void {
+  #onClose(): void {
     if (this.#state === 'gone') return;
     this.#state = 'gone';
     this.#reader.stop();
     this.#cancelAll();
-    this.#owner.connectionClosed(this);
+    this.#deps.connectionClosed(this);
   }
 
   #cancelAll(): void {
     this.#receiver.stop();
-    this.#buffers?.setOutput(0);
+    this.#bufferReservations?.setOutput(0);
     for (const call of this.calls.all()) {
       this.#remove(call, StreamEnding.resetByUs);
       call.cancel('connection');

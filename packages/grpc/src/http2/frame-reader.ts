@@ -49,7 +49,7 @@ export class FrameReader {
       this.#sink.frame(type, chunk[offset + 4] as number, streamId, chunk, start, end);
       offset = end;
     }
-    if (!this.#isStopped && offset < chunk.length) this.#keep(chunk, offset);
+    if (!this.#isStopped && offset < chunk.length) this.#bufferPartial(chunk, offset);
     return undefined;
   }
 
@@ -84,7 +84,7 @@ export class FrameReader {
   }
 
   /** Buffers the partial frame at the end of the chunk. */
-  #keep(chunk: Buffer, offset: number): void {
+  #bufferPartial(chunk: Buffer, offset: number): void {
     const taken = Math.min(FRAME_HEADER_BYTES, chunk.length - offset);
     // Overwriting `#header` is safe, because #resume() has already finished the previous frame.
     this.#header.set(chunk.subarray(offset, offset + taken));

@@ -11,7 +11,7 @@ const HEAD_BYTES = 256;
 /** Heap bytes per array element for a header name or value, including the array's spare capacity. */
 const SLOT_BYTES = 12;
 
-interface Known {
+interface CachedHead {
   readonly head: RequestHead;
   readonly heapBytes: number;
 }
@@ -29,7 +29,7 @@ export class HeaderBlocks {
   readonly #decoder: HpackDecoder;
   readonly #methods: MethodTable;
   readonly #listBytesMax: number;
-  readonly #cache = new BlockCache<Known>();
+  readonly #cache = new BlockCache<CachedHead>();
 
   constructor(limits: ServerLimits, methods: MethodTable) {
     this.#decoder = new HpackDecoder(limits.headerListBytesMax);

@@ -79,7 +79,7 @@ export class HttpStream {
       this.respond(503, [
         ['content-type', 'text/plain; charset=utf-8'],
         ['retry-after', '1'],
-        ...(call.noRoomTrailers ?? []),
+        ...(call.evictionTrailers ?? []),
       ]);
       this.write(Buffer.from(`${reason}\n`));
       if (call.bytesQueued === 0) this.#sender.endHttp(call);

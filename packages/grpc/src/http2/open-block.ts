@@ -6,7 +6,7 @@ const PIECES_MAX = 17;
 const PIECE_BYTES_MIN = 1024;
 
 /** An incomplete header block, awaiting CONTINUATION frames (RFC 9113 6.10). */
-export class OpenBlock {
+export class PartialHeaderBlock {
   readonly streamId: number;
   readonly flags: number;
   readonly #bytesMax: number;
@@ -26,8 +26,8 @@ export class OpenBlock {
   append(bytes: Buffer, start: number, end: number): void {
     this.#bytes += end - start;
     this.#pieces.push(new Uint8Array(bytes.subarray(start, end)));
-    const isCutUp = this.#pieces.length > PIECES_MAX && this.#pieces.length * PIECE_BYTES_MIN > this.#bytes;
-    if (this.#bytes <= this.#bytesMax && !isCutUp) return;
+    const isTooFragmented = this.#pieces.length > PIECES_MAX && this.#pieces.length * PIECE_BYTES_MIN > this.#bytes;
+    if (this.#bytes <= this.#bytesMax && !isTooFragmented) return;
     // Close the whole connection: skipping this block would leave the HPACK dynamic table out of sync with the peer's.
     throw new ConnectionError(
       ErrorCode.enhanceYourCalm,
@@ -35,7 +35,7 @@ export class OpenBlock {
     );
   }
 
-  whole(): Buffer {
+  concat(): Buffer {
     return Buffer.concat(this.#pieces);
   }
 }

@@ -20,7 +20,7 @@ const NO_BYTES = Buffer.alloc(0);
  * Output is flushed before the end of the event-loop iteration once this many bytes are buffered. `isBlocked` sees only flushed bytes, so
  * it would otherwise report backpressure too late.
  */
-const TURN_BYTES_MAX = 262_144;
+const BUFFERED_BYTES_MAX = 262_144;
 
 export class OutputPool {
   readonly #free: Buffer[] = [];
@@ -35,7 +35,7 @@ export class OutputPool {
   }
 }
 
-export interface OutputOwner {
+export interface OutputDependencies {
   readonly pool: OutputPool;
   /** Schedules flush() for the end of this event-loop iteration. */
   scheduleFlush(): void;
@@ -44,7 +44,7 @@ export interface OutputOwner {
 }
 
 /** An output buffer from the pool, and the number of its bytes that are filled with frames. */
-interface Filled {
+interface FilledBlock {
   readonly block: Buffer;
   readonly bytes: number;
 }
@@ -56,20 +56,20 @@ export class Output {
   isScheduled = false;
   readonly #socket: Socket;
   readonly #usesCallbacks: boolean;
-  readonly #owner: OutputOwner;
+  readonly #deps: OutputDependencies;
   readonly #highWaterBytes: number;
   #block: Buffer | undefined;
-  #full: Filled[] = [];
-  #fullBytes = 0;
+  #filledBlocks: FilledBlock[] = [];
+  #filledBytes = 0;
 
   /**
    * `socket` must be a real TCP, Unix or TLS socket, because this class reuses a buffer as soon as its write completes. Other kinds of
    * stream may keep using a buffer after that.
    */
-  constructor(socket: Socket, owner: OutputOwner, highWaterBytes: number) {
+  constructor(socket: Socket, deps: OutputDependencies, highWaterBytes: number) {
     this.#socket = socket;
-    this.#usesCallbacks = 'encrypted' in socket || owner.written !== undefined;
-    this.#owner = owner;
+    this.#usesCallbacks = 'encrypted' in socket || deps.written !== undefined;
+    this.#deps = deps;
     this.#highWaterBytes = highWaterBytes;
   }
 
@@ -86,13 +86,13 @@ export class Output {
     if (!this.isScheduled) this.schedule();
     if (this.#block !== undefined) {
       if (this.#block.length - this.offset >= bytes) return this.#block;
-      this.#full.push({ block: this.#block, bytes: this.offset });
-      this.#fullBytes += this.offset;
+      this.#filledBlocks.push({ block: this.#block, bytes: this.offset });
+      this.#filledBytes += this.offset;
       this.offset = 0;
       this.#block = undefined;
-      if (this.#fullBytes >= TURN_BYTES_MAX) this.#write();
+      if (this.#filledBytes >= BUFFERED_BYTES_MAX) this.#write();
     }
-    this.#block = this.#owner.pool.take(bytes);
+    this.#block = this.#deps.pool.take(bytes);
     return this.#block;
   }
 
@@ -100,7 +100,7 @@ export class Output {
   schedule(): void {
     if (this.isScheduled) return;
     this.isScheduled = true;
-    this.#owner.scheduleFlush();
+    this.#deps.scheduleFlush();
   }
 
   flush(): void {
@@ -110,20 +110,20 @@ export class Output {
 
   #write(): void {
     if (this.#block !== undefined) {
-      if (this.offset > 0) this.#full.push({ block: this.#block, bytes: this.offset });
-      else this.#owner.pool.give(this.#block);
-      this.#fullBytes += this.offset;
+      if (this.offset > 0) this.#filledBlocks.push({ block: this.#block, bytes: this.offset });
+      else this.#deps.pool.give(this.#block);
+      this.#filledBytes += this.offset;
       this.#block = undefined;
       this.offset = 0;
     }
-    if (this.#full.length === 0) return;
-    const blocks = this.#full;
-    this.#full = [];
-    this.bytesWritten += this.#fullBytes;
-    this.#fullBytes = 0;
+    if (this.#filledBlocks.length === 0) return;
+    const blocks = this.#filledBlocks;
+    this.#filledBlocks = [];
+    this.bytesWritten += this.#filledBytes;
+    this.#filledBytes = 0;
     const socket = this.#socket;
     if (!socket.writable) return;
-    const last = blocks[blocks.length - 1] as Filled;
+    const last = blocks[blocks.length - 1] as FilledBlock;
     const isCorked = blocks.length > 1;
     if (isCorked) socket.cork();
     for (const filled of blocks) {
@@ -141,15 +141,15 @@ export class Output {
   }
 
   /** Returns a callback for socket.write(). */
-  #recycleLater(blocks: readonly Filled[]): (error: Error | null | undefined) => void {
+  #recycleLater(blocks: readonly FilledBlock[]): (error: Error | null | undefined) => void {
     return (error) => {
       if (error) return;
       this.#recycle(blocks);
-      this.#owner.written?.();
+      this.#deps.written?.();
     };
   }
 
-  #recycle(blocks: readonly Filled[]): void {
-    for (const { block } of blocks) this.#owner.pool.give(block);
+  #recycle(blocks: readonly FilledBlock[]): void {
+    for (const { block } of blocks) this.#deps.pool.give(block);
   }
 }

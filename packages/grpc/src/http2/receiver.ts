@@ -14,13 +14,13 @@ import { type ClosedStreams, StreamEnding } from './closed-streams.js';
 import { type ControlWriter, PING_BYTES } from './control-writer.js';
 import type { FrameSink } from './frame-reader.js';
 import { HeaderBlocks, type HeadSize } from './header-blocks.js';
-import { OpenBlock } from './open-block.js';
+import { PartialHeaderBlock } from './open-block.js';
 import type { Sender } from './sender.js';
 import { type PeerSettings, parsePeerSettings } from './settings.js';
 
 const PRIORITY_BYTES = 5;
 
-export interface ReceiverOwner {
+export interface ReceiverDependencies {
   readonly limits: ServerLimits;
   readonly methods: MethodTable;
   readonly calls: CallTable<ServerCall>;
@@ -30,17 +30,17 @@ export interface ReceiverOwner {
   begin(streamId: number, head: RequestHead | undefined, isLast: boolean, size: HeadSize): void;
   complete(call: ServerCall): void;
   credit(call: ServerCall): void;
-  stopClient(call: ServerCall): void;
+  resetAfterResponse(call: ServerCall): void;
   resetStream(call: ServerCall, code: number): void;
   resetClosedStream(streamId: number, code: number): void;
   resetByClient(call: ServerCall): void;
   resetAfterEnd(): void;
   applySettings(settings: PeerSettings): void;
-  pinged(payload: Uint8Array): void;
-  pingAnswered(payload: Uint8Array): void;
-  idleFrame(): void;
+  onPing(payload: Uint8Array): void;
+  onPingAck(payload: Uint8Array): void;
+  countControlFrame(): void;
   /** Reports the size of the unfinished header block, or 0. */
-  blockHeld(bytes: number): void;
+  setHeaderBlockBytes(bytes: number): void;
 }
 
 export class Receiver implements FrameSink {
@@ -48,27 +48,27 @@ export class Receiver implements FrameSink {
   hasSettings = false;
   /** The highest stream id that the client has opened. */
   lastStreamId = 0;
-  readonly #owner: ReceiverOwner;
+  readonly #deps: ReceiverDependencies;
   readonly #blocks: HeaderBlocks;
-  #openBlock: OpenBlock | undefined;
+  #partialBlock: PartialHeaderBlock | undefined;
   /** Bytes that the client may still send on the connection. */
   #windowBytes: number;
   /** Received bytes not yet acknowledged with a WINDOW_UPDATE. */
   #uncreditedBytes = 0;
 
-  constructor(owner: ReceiverOwner) {
-    this.#owner = owner;
-    this.#blocks = new HeaderBlocks(owner.limits, owner.methods);
-    this.#windowBytes = owner.limits.connectionWindowBytes;
+  constructor(deps: ReceiverDependencies) {
+    this.#deps = deps;
+    this.#blocks = new HeaderBlocks(deps.limits, deps.methods);
+    this.#windowBytes = deps.limits.connectionWindowBytes;
   }
 
   mustWait(type: number, streamId: number, length: number): boolean {
     if (!turns.isSpent || type !== FrameType.data) return false;
-    return length >= COSTLY_BYTES || this.#owner.calls.get(streamId)?.mayBeCostly === true;
+    return length >= COSTLY_BYTES || this.#deps.calls.get(streamId)?.mayBeCostly === true;
   }
 
   frame(type: number, flags: number, streamId: number, bytes: Buffer, start: number, end: number): void {
-    if (this.#openBlock !== undefined && type !== FrameType.continuation) {
+    if (this.#partialBlock !== undefined && type !== FrameType.continuation) {
       throw protocolError('a header block was interrupted by another frame');
     }
     if (!this.hasSettings && type !== FrameType.settings) throw protocolError('the first frame is not SETTINGS');
@@ -90,14 +90,14 @@ export class Receiver implements FrameSink {
       case FrameType.goAway:
         if (streamId !== 0) throw protocolError('GOAWAY on a stream');
         if (end - start < 8) throw frameSizeError('GOAWAY');
-        return this.#owner.idleFrame();
+        return this.#deps.countControlFrame();
       case FrameType.windowUpdate:
         return this.#windowUpdate(streamId, bytes, start, end);
       case FrameType.continuation:
         return this.#continuation(flags, streamId, bytes, start, end);
       default:
         // Frames of unknown types are ignored (RFC 9113 4.1).
-        return this.#owner.idleFrame();
+        return this.#deps.countControlFrame();
     }
   }
 
@@ -112,17 +112,17 @@ export class Receiver implements FrameSink {
     const to = end - paddingBytes(flags, bytes, start, end);
     const isLast = (flags & Flag.endStream) !== 0;
     // A DATA frame that carries no data and does not end the stream counts against the rate limit. Padding is not data.
-    if (from === to && !isLast) this.#owner.idleFrame();
-    const call = this.#owner.calls.get(streamId);
+    if (from === to && !isLast) this.#deps.countControlFrame();
+    const call = this.#deps.calls.get(streamId);
     if (call === undefined) return this.#dataAfterEnd(streamId);
-    if (call.isRemoteClosed) return this.#owner.resetStream(call, ErrorCode.streamClosed);
+    if (call.isRemoteClosed) return this.#deps.resetStream(call, ErrorCode.streamClosed);
     call.receiveWindow -= frameBytes;
-    if (call.receiveWindow < 0) return this.#owner.resetStream(call, ErrorCode.flowControlError);
-    call.uncredited += frameBytes;
+    if (call.receiveWindow < 0) return this.#deps.resetStream(call, ErrorCode.flowControlError);
+    call.uncreditedBytes += frameBytes;
     call.dataBytes += to - from;
     const announced = call.head.contentLength;
     if (announced >= 0 && (call.dataBytes > announced || (isLast && call.dataBytes < announced))) {
-      return this.#owner.resetStream(call, ErrorCode.protocolError);
+      return this.#deps.resetStream(call, ErrorCode.protocolError);
     }
     this.#content(call, isLast, bytes, from, to);
   }
@@ -130,24 +130,24 @@ export class Receiver implements FrameSink {
   #content(call: ServerCall, isLast: boolean, bytes: Buffer, from: number, to: number): void {
     call.isRemoteClosed = isLast;
     if (call.isLocalClosed) {
-      if (isLast) this.#owner.complete(call);
-      else if (from < to) this.#owner.stopClient(call);
+      if (isLast) this.#deps.complete(call);
+      else if (from < to) this.#deps.resetAfterResponse(call);
       return;
     }
     if (from < to) call.receive(bytes, from, to);
-    if (call.isGone) return;
+    if (call.isRemoved) return;
     if (isLast) call.receiveEnd();
-    else if (call.isReceiving) this.#owner.credit(call);
+    else if (call.isReceiving) this.#deps.credit(call);
   }
 
   /** Handles DATA for a stream that has ended or has never begun (RFC 9113 5.1). */
   #dataAfterEnd(streamId: number): void {
     if (streamId > this.lastStreamId || streamId % 2 === 0) throw protocolError('DATA on an idle stream');
-    this.#owner.idleFrame();
-    const ending = this.#owner.closed.ending(streamId);
+    this.#deps.countControlFrame();
+    const ending = this.#deps.closed.ending(streamId);
     if (ending === StreamEnding.resetByUs) return;
     if (ending === StreamEnding.complete) throw streamClosed();
-    this.#owner.resetClosedStream(streamId, ErrorCode.streamClosed);
+    this.#deps.resetClosedStream(streamId, ErrorCode.streamClosed);
   }
 
   #headers(flags: number, streamId: number, bytes: Buffer, start: number, end: number): void {
@@ -157,44 +157,44 @@ export class Receiver implements FrameSink {
     const to = end - paddingBytes(flags, bytes, start, end);
     if (from > to)
       throw (flags & Flag.padded) !== 0 ? protocolError('more padding than frame') : frameSizeError('HEADERS');
-    if ((flags & Flag.endHeaders) !== 0) return this.#block(flags, streamId, bytes, from, to);
-    this.#openBlock = new OpenBlock(streamId, flags, this.#owner.limits.headerBlockBytesMax);
-    this.#openBlock.append(bytes, from, to);
-    this.#owner.blockHeld(this.#openBlock.bytes);
+    if ((flags & Flag.endHeaders) !== 0) return this.#headerBlock(flags, streamId, bytes, from, to);
+    this.#partialBlock = new PartialHeaderBlock(streamId, flags, this.#deps.limits.headerBlockBytesMax);
+    this.#partialBlock.append(bytes, from, to);
+    this.#deps.setHeaderBlockBytes(this.#partialBlock.bytes);
   }
 
   /** Frees the unfinished header block of a connection that reads no more. */
   stop(): void {
-    this.#openBlock = undefined;
-    this.#owner.blockHeld(0);
+    this.#partialBlock = undefined;
+    this.#deps.setHeaderBlockBytes(0);
   }
 
   #continuation(flags: number, streamId: number, bytes: Buffer, start: number, end: number): void {
-    const open = this.#openBlock;
+    const open = this.#partialBlock;
     if (open === undefined || open.streamId !== streamId) throw protocolError('CONTINUATION without HEADERS');
     open.append(bytes, start, end);
-    if ((flags & Flag.endHeaders) === 0) return this.#owner.blockHeld(open.bytes);
-    this.#openBlock = undefined;
-    this.#owner.blockHeld(0);
-    const block = open.whole();
-    this.#block(open.flags, streamId, block, 0, block.length);
+    if ((flags & Flag.endHeaders) === 0) return this.#deps.setHeaderBlockBytes(open.bytes);
+    this.#partialBlock = undefined;
+    this.#deps.setHeaderBlockBytes(0);
+    const block = open.concat();
+    this.#headerBlock(open.flags, streamId, block, 0, block.length);
   }
 
   /** Handles a complete header block. Decodes it even if its stream is closed, to keep the HPACK dynamic table in sync. */
-  #block(flags: number, streamId: number, bytes: Buffer, start: number, end: number): void {
+  #headerBlock(flags: number, streamId: number, bytes: Buffer, start: number, end: number): void {
     const isLast = (flags & Flag.endStream) !== 0;
     if (streamId > this.lastStreamId) {
       this.lastStreamId = streamId;
       const head = this.#blocks.request(bytes, start, end);
-      return this.#owner.begin(streamId, head, isLast, this.#blocks);
+      return this.#deps.begin(streamId, head, isLast, this.#blocks);
     }
     const fields = this.#blocks.fields(bytes, start, end);
-    const call = this.#owner.calls.get(streamId);
+    const call = this.#deps.calls.get(streamId);
     if (call !== undefined) return this.#trailers(call, isLast, fields);
-    this.#owner.idleFrame();
-    const ending = this.#owner.closed.ending(streamId);
+    this.#deps.countControlFrame();
+    const ending = this.#deps.closed.ending(streamId);
     if (ending === StreamEnding.resetByUs) return;
-    if (ending === StreamEnding.resetByPeer) return this.#owner.resetClosedStream(streamId, ErrorCode.streamClosed);
+    if (ending === StreamEnding.resetByPeer) return this.#deps.resetClosedStream(streamId, ErrorCode.streamClosed);
     // Stream ids must increase (RFC 9113 5.1.1), so a client may not go back and open a stream with an id that it skipped.
     throw ending === StreamEnding.complete
       ? streamClosed()
@@ -202,34 +202,34 @@ export class Receiver implements FrameSink {
   }
 
   #trailers(call: ServerCall, isLast: boolean, fields: readonly string[]): void {
-    if (call.isRemoteClosed) return this.#owner.resetStream(call, ErrorCode.streamClosed);
+    if (call.isRemoteClosed) return this.#deps.resetStream(call, ErrorCode.streamClosed);
     const announced = call.head.contentLength;
     const isComplete = announced < 0 || announced === call.dataBytes;
     if (!isLast || !isComplete || !areTrailersValid(fields)) {
-      return this.#owner.resetStream(call, ErrorCode.protocolError);
+      return this.#deps.resetStream(call, ErrorCode.protocolError);
     }
     call.isRemoteClosed = true;
-    if (call.isLocalClosed) this.#owner.complete(call);
+    if (call.isLocalClosed) this.#deps.complete(call);
     else call.receiveEnd();
   }
 
   /** Checks a PRIORITY frame's form and ignores its content (RFC 9113 5.3.2). */
   #priority(streamId: number, payloadBytes: number): void {
     if (streamId === 0) throw protocolError('PRIORITY on stream 0');
-    this.#owner.idleFrame();
+    this.#deps.countControlFrame();
     if (payloadBytes === PRIORITY_BYTES) return;
-    const call = this.#owner.calls.get(streamId);
-    if (call === undefined) this.#owner.resetClosedStream(streamId, ErrorCode.frameSizeError);
-    else this.#owner.resetStream(call, ErrorCode.frameSizeError);
+    const call = this.#deps.calls.get(streamId);
+    if (call === undefined) this.#deps.resetClosedStream(streamId, ErrorCode.frameSizeError);
+    else this.#deps.resetStream(call, ErrorCode.frameSizeError);
   }
 
   #resetStream(streamId: number, payloadBytes: number): void {
     if (streamId === 0) throw protocolError('RST_STREAM on stream 0');
     if (payloadBytes !== 4) throw frameSizeError('RST_STREAM');
-    const call = this.#owner.calls.get(streamId);
-    if (call !== undefined) return this.#owner.resetByClient(call);
+    const call = this.#deps.calls.get(streamId);
+    if (call !== undefined) return this.#deps.resetByClient(call);
     this.#mustNotBeIdle(streamId, 'RST_STREAM');
-    this.#owner.resetAfterEnd();
+    this.#deps.resetAfterEnd();
   }
 
   #settings(flags: number, streamId: number, bytes: Buffer, start: number, end: number): void {
@@ -237,34 +237,34 @@ export class Receiver implements FrameSink {
     if ((flags & Flag.ack) !== 0) {
       if (!this.hasSettings) throw protocolError('the first frame is not SETTINGS');
       if (end !== start) throw frameSizeError('acknowledgement of SETTINGS');
-      return this.#owner.idleFrame();
+      return this.#deps.countControlFrame();
     }
-    this.#owner.idleFrame();
+    this.#deps.countControlFrame();
     this.hasSettings = true;
-    this.#owner.applySettings(parsePeerSettings(bytes, start, end));
+    this.#deps.applySettings(parsePeerSettings(bytes, start, end));
   }
 
   #ping(flags: number, streamId: number, bytes: Buffer, start: number, end: number): void {
     if (streamId !== 0) throw protocolError('PING on a stream');
     if (end - start !== PING_BYTES) throw frameSizeError('PING');
-    this.#owner.idleFrame();
+    this.#deps.countControlFrame();
     const payload = bytes.subarray(start, end);
-    if ((flags & Flag.ack) !== 0) this.#owner.pingAnswered(payload);
-    else this.#owner.pinged(payload);
+    if ((flags & Flag.ack) !== 0) this.#deps.onPingAck(payload);
+    else this.#deps.onPing(payload);
   }
 
   #windowUpdate(streamId: number, bytes: Buffer, start: number, end: number): void {
     if (end - start !== 4) throw frameSizeError('WINDOW_UPDATE');
-    this.#owner.idleFrame();
+    this.#deps.countControlFrame();
     const increment = readU31(bytes, start);
     if (streamId === 0) {
       if (increment === 0) throw protocolError('WINDOW_UPDATE of 0');
-      return this.#owner.sender.addConnectionWindow(increment);
+      return this.#deps.sender.addConnectionWindow(increment);
     }
-    const call = this.#owner.calls.get(streamId);
+    const call = this.#deps.calls.get(streamId);
     if (call === undefined) return this.#mustNotBeIdle(streamId, 'WINDOW_UPDATE');
-    if (increment === 0) return this.#owner.resetStream(call, ErrorCode.protocolError);
-    this.#owner.sender.addStreamWindow(call, increment);
+    if (increment === 0) return this.#deps.resetStream(call, ErrorCode.protocolError);
+    this.#deps.sender.addStreamWindow(call, increment);
   }
 
   #mustNotBeIdle(streamId: number, frame: string): void {
@@ -279,9 +279,9 @@ export class Receiver implements FrameSink {
    */
   #creditConnection(bytes: number): void {
     this.#uncreditedBytes += bytes;
-    if (this.#uncreditedBytes * 2 < this.#owner.limits.connectionWindowBytes) return;
+    if (this.#uncreditedBytes * 2 < this.#deps.limits.connectionWindowBytes) return;
     this.#windowBytes += this.#uncreditedBytes;
-    this.#owner.control.windowUpdate(0, this.#uncreditedBytes);
+    this.#deps.control.windowUpdate(0, this.#uncreditedBytes);
     this.#uncreditedBytes = 0;
   }
 }

@@ -40,7 +40,7 @@ const COPY_BYTES_MAX = 1024;
 /** Maximum DATA payload. Every client accepts this size. Larger frames would be no faster and would delay other streams. */
 const DATA_BYTES_MAX = FRAME_BYTES_DEFAULT;
 
-export interface SenderOwner {
+export interface SenderDependencies {
   readonly limits: ServerLimits;
   /** Called after END_STREAM has been written. */
   localClosed(call: ServerCall): void;
@@ -57,7 +57,7 @@ export interface SenderOwner {
 
 export class Sender implements CallSender {
   readonly backpressure: Backpressure;
-  readonly #owner: SenderOwner;
+  readonly #deps: SenderDependencies;
   readonly #output: Output;
   readonly #encoder: ResponseEncoder;
   readonly #ready = new CallQueue<ServerCall>();
@@ -70,11 +70,11 @@ export class Sender implements CallSender {
   #creditHighest = 0;
   #isPumping = false;
 
-  constructor(owner: SenderOwner, output: Output, encoder: ResponseEncoder) {
-    this.#owner = owner;
+  constructor(deps: SenderDependencies, output: Output, encoder: ResponseEncoder) {
+    this.#deps = deps;
     this.#output = output;
     this.#encoder = encoder;
-    this.backpressure = new Backpressure(owner.limits, owner.memory, () => output.schedule());
+    this.backpressure = new Backpressure(deps.limits, deps.memory, () => output.schedule());
   }
 
   /** Sends a message and the status OK. The caller may reuse the message's buffer afterwards. */
@@ -122,7 +122,7 @@ export class Sender implements CallSender {
     this.#windowBytes -= dataBytes;
     call.hasSentHead = true;
     call.isEnding = true;
-    this.#owner.dataSent();
+    this.#deps.dataSent();
     this.#closeLocal(call);
   }
 
@@ -137,7 +137,7 @@ export class Sender implements CallSender {
       at = writePrefix(out, at, messageBytes);
       at = copy(head, out, at);
       this.#output.offset = copy(message, out, at);
-      this.#sent(call, bytes);
+      this.#consumeWindow(call, bytes);
       return;
     }
     const isSmall = message.length < COPY_BYTES_MAX;
@@ -192,7 +192,7 @@ export class Sender implements CallSender {
 
   resetHttp(call: ServerCall, code: number): void {
     call.isEnding = true;
-    this.#owner.abandon(call, code);
+    this.#deps.abandon(call, code);
   }
 
   /** Rejects a call before it reaches a handler, with a gRPC "Trailers-Only" response. */
@@ -215,10 +215,10 @@ export class Sender implements CallSender {
   drop(call: ServerCall): void {
     const { queue } = call;
     if (queue !== undefined) {
-      for (let at = call.queueAt; at < queue.length; at++) this.#owner.memory.remove(queue[at] as Uint8Array);
+      for (let at = call.queueAt; at < queue.length; at++) this.#deps.memory.remove(queue[at] as Uint8Array);
       call.queue = undefined;
-      this.#unready(call);
-      this.backpressure.removed(call, call.bytesQueued);
+      this.#removeFromReady(call);
+      this.backpressure.onDequeued(call, call.bytesQueued);
       call.bytesQueued = 0;
     }
     if (call.isBlocked) this.backpressure.forget(call);
@@ -236,7 +236,7 @@ export class Sender implements CallSender {
   addStreamWindow(call: ServerCall, bytes: number): void {
     call.sendCredit += bytes;
     if (this.#peerInitialWindowBytes + call.sendCredit > WINDOW_BYTES_MAX) {
-      return this.#owner.resetStream(call, ErrorCode.flowControlError);
+      return this.#deps.resetStream(call, ErrorCode.flowControlError);
     }
     if (call.sendCredit > this.#creditHighest) this.#creditHighest = call.sendCredit;
     if (call.bytesQueued > 0 && this.#peerInitialWindowBytes + call.sendCredit > 0) {
@@ -277,7 +277,7 @@ export class Sender implements CallSender {
     // Each pass takes the first call off the ready queue. #sendQueued() puts the call back at the end if the call has more data to send.
     for (let call = this.#ready.first; call !== undefined; call = this.#ready.first) {
       if (this.#windowBytes <= 0 || this.#output.isBlocked) break;
-      this.#unready(call);
+      this.#removeFromReady(call);
       const streamWindowBytes = this.#peerInitialWindowBytes + call.sendCredit;
       if (streamWindowBytes <= 0) continue;
       this.#sendQueued(call, Math.min(this.#windowBytes, streamWindowBytes, DATA_BYTES_MAX, call.bytesQueued));
@@ -291,7 +291,7 @@ export class Sender implements CallSender {
     this.backpressure.readyBytes += call.bytesQueued;
   }
 
-  #unready(call: ServerCall): void {
+  #removeFromReady(call: ServerCall): void {
     if (!call.isReady) return;
     this.#ready.delete(call);
     this.backpressure.readyBytes -= call.bytesQueued;
@@ -313,11 +313,11 @@ export class Sender implements CallSender {
     for (const part of parts) {
       if (part.length === 0) continue;
       call.queue.push(part);
-      this.#owner.memory.add(part);
+      this.#deps.memory.add(part);
       bytes += part.length;
     }
-    this.#unready(call);
-    this.backpressure.added(call, bytes);
+    this.#removeFromReady(call);
+    this.backpressure.onEnqueued(call, bytes);
     call.bytesQueued += bytes;
     if (this.#peerInitialWindowBytes + call.sendCredit > 0) this.#makeReady(call);
     this.pump();
@@ -332,8 +332,8 @@ export class Sender implements CallSender {
     const rest = Uint8Array.prototype.slice.call(message, sentBytes);
     queue[last] = rest;
     if (call.queueAt === last) call.queueOffset = 0;
-    this.#owner.memory.remove(message);
-    this.#owner.memory.add(rest);
+    this.#deps.memory.remove(message);
+    this.#deps.memory.add(rest);
   }
 
   #sendQueued(call: ServerCall, bytes: number): void {
@@ -348,14 +348,14 @@ export class Sender implements CallSender {
       at += taken;
       call.queueOffset += taken;
       if (call.queueOffset < chunk.length) continue;
-      this.#owner.memory.remove(chunk);
+      this.#deps.memory.remove(chunk);
       call.queueAt += 1;
       call.queueOffset = 0;
     }
     this.#output.offset = at;
-    this.backpressure.removed(call, bytes);
+    this.backpressure.onDequeued(call, bytes);
     call.bytesQueued -= bytes;
-    this.#sent(call, bytes);
+    this.#consumeWindow(call, bytes);
     this.#afterQueued(call, queue);
   }
 
@@ -370,13 +370,13 @@ export class Sender implements CallSender {
       }
       this.#makeReady(call);
     }
-    this.backpressure.shrunk(call);
+    this.backpressure.resumeIfDrained(call);
   }
 
-  #sent(call: ServerCall, bytes: number): void {
+  #consumeWindow(call: ServerCall, bytes: number): void {
     this.#windowBytes -= bytes;
     call.sendCredit -= bytes;
-    this.#owner.dataSent();
+    this.#deps.dataSent();
   }
 
   #writeTrailers(call: ServerCall): void {
@@ -412,7 +412,7 @@ export class Sender implements CallSender {
   #closeLocal(call: ServerCall): void {
     call.isLocalClosed = true;
     call.trailers = undefined;
-    this.#owner.localClosed(call);
+    this.#deps.localClosed(call);
   }
 }
 

@@ -14,7 +14,7 @@ let observe: ((counter: Int32Array) => void) | undefined;
 let counter: Int32Array | undefined;
 /** The value that this thread last gave the counter. */
 let count = 0;
-let periodMs = 0;
+let periodStartMs = 0;
 let writes = 0;
 
 /**
@@ -27,21 +27,21 @@ export function observeBlockingWrites(listener: (counter: Int32Array) => void): 
 
 /** Returns false if the write must not block the main thread, because no watchdog would detect a hang. */
 export function beginBlockingWrite(nowMs: number): boolean {
-  if (observe === undefined || advance()) return true;
-  if (nowMs - periodMs > PERIOD_MS) [periodMs, writes] = [nowMs, 0];
+  if (observe === undefined || incrementCounter()) return true;
+  if (nowMs - periodStartMs > PERIOD_MS) [periodStartMs, writes] = [nowMs, 0];
   writes += 1;
   if (writes < FREQUENT_WRITES) return false;
   [counter, count, writes] = [new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT)), 0, 0];
   observe(counter);
-  return advance();
+  return incrementCounter();
 }
 
 export function endBlockingWrite(): void {
-  advance();
+  incrementCounter();
 }
 
 /** Increments the counter. Returns false if no watchdog observes it. */
-function advance(): boolean {
+function incrementCounter(): boolean {
   const next = (count + 1) | 0;
   if (counter !== undefined && Atomics.compareExchange(counter, 0, count, next) !== count) counter = undefined;
   count = next;

@@ -11,10 +11,10 @@
 import { existsSync, readdirSync, readFileSync, statfsSync, unlinkSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
-import { isHeldByKernel } from '../system/kernel-lock.js';
+import { isKernelLockHeld } from '../system/kernel-lock.js';
 import { operatingSystem } from '../system/operating-system.js';
 
-export interface DirectoryClaim {
+export interface LockOwner {
   readonly pid: number;
   /** Start time of the process, from /proc; '' on systems without /proc. */
   readonly startTime: string;
@@ -30,10 +30,10 @@ export interface DirectoryClaim {
   readonly mayAttach?: boolean;
 }
 
-const CLAIM_NAME = /^lock-(\d+)-(\d*)$/;
-export const HELD_SUFFIX = '.held';
-export const TAKEN_SUFFIX = '.taken';
-/** Positions in the array returned by statOf(). That array starts at field 3 of /proc/<pid>/stat. */
+const LOCK_FILE_NAME = /^lock-(\d+)-(\d*)$/;
+export const KERNEL_LOCK_SUFFIX = '.held';
+export const REVOKED_SUFFIX = '.taken';
+/** Positions in the array returned by readProcStat(). That array starts at field 3 of /proc/<pid>/stat. */
 const STATE_FIELD = 0;
 const START_TIME_FIELD = 22 - 3;
 
@@ -43,31 +43,38 @@ const LOCAL_FILE_SYSTEMS: ReadonlySet<number> = new Set([
 ]);
 
 /** Whether `name` is a lock file, including the `.held` and `.taken` variants. */
-export function isClaim(name: string): boolean {
-  return CLAIM_NAME.test(name.replace(/\.(?:held|taken)$/, ''));
+export function isLockFile(name: string): boolean {
+  return LOCK_FILE_NAME.test(name.replace(/\.(?:held|taken)$/, ''));
 }
 
-export function ownClaim(folder: string, isHeld: boolean): DirectoryClaim {
+export function describeThisProcess(directory: string, isHeld: boolean): LockOwner {
   const { pid } = process;
-  return { pid, startTime: startTimeOf(pid), boot: currentBoot(), host: hostname(), isLocal: isLocal(folder), isHeld };
+  return {
+    pid,
+    startTime: startTimeOf(pid),
+    boot: currentBootId(),
+    host: hostname(),
+    isLocal: isLocal(directory),
+    isHeld,
+  };
 }
 
 /** Names of the lock files in the directory, without the `.held` and `.taken` variants. */
-export function claimsIn(folder: string): readonly string[] {
-  return readdirSync(folder).filter((name) => CLAIM_NAME.test(name));
+export function listLockFiles(directory: string): readonly string[] {
+  return readdirSync(directory).filter((name) => LOCK_FILE_NAME.test(name));
 }
 
-export function takenIn(folder: string): readonly string[] {
-  return readdirSync(folder).filter((name) => name.endsWith(TAKEN_SUFFIX) && isClaim(name));
+export function listRevokedLockFiles(directory: string): readonly string[] {
+  return readdirSync(directory).filter((name) => name.endsWith(REVOKED_SUFFIX) && isLockFile(name));
 }
 
 /**
  * Reads a lock file. If its content is incomplete, for example after a power loss, takes the process id from the file name instead. File
  * names from version 0.1.0 also contain the process's start time.
  */
-export function readClaim(folder: string, name: string, own: DirectoryClaim): DirectoryClaim {
+export function readLockFile(directory: string, name: string, own: LockOwner): LockOwner {
   try {
-    const found = JSON.parse(readFileSync(join(folder, name), 'utf8')) as Partial<DirectoryClaim>;
+    const found = JSON.parse(readFileSync(join(directory, name), 'utf8')) as Partial<LockOwner>;
     const { pid, startTime, boot } = found;
     if (typeof pid === 'number' && typeof startTime === 'string' && typeof boot === 'string') {
       return { ...found, pid, startTime, boot };
@@ -75,9 +82,11 @@ export function readClaim(folder: string, name: string, own: DirectoryClaim): Di
   } catch {
     // The content is unreadable: fall back to the file name.
   }
-  const [, pid, startTime = ''] = CLAIM_NAME.exec(name) ?? [];
+  const [, pid, startTime = ''] = LOCK_FILE_NAME.exec(name) ?? [];
   const named = { pid: Number(pid), startTime, boot: '', mayAttach: true };
-  return existsSync(join(folder, `${name}${HELD_SUFFIX}`)) ? { ...named, isHeld: true, isLocal: own.isLocal } : named;
+  return existsSync(join(directory, `${name}${KERNEL_LOCK_SUFFIX}`))
+    ? { ...named, isHeld: true, isLocal: own.isLocal }
+    : named;
 }
 
 /**
@@ -87,89 +96,90 @@ export function readClaim(folder: string, name: string, own: DirectoryClaim): Di
  * - `unknown`: the process may be running on another machine or in another container. If so, its only sign of life is that it renews the
  *   lock file.
  */
-export type ClaimState = 'alive' | 'dead' | 'unknown';
+export type LockOwnerState = 'alive' | 'dead' | 'unknown';
 
-export async function stateOf(
-  folder: string,
+export async function checkLockOwner(
+  directory: string,
   name: string,
-  own: DirectoryClaim,
-): Promise<{ state: ClaimState; claim: DirectoryClaim }> {
-  const isHeld = await isHeldByKernel(folder, `${name}${HELD_SUFFIX}`);
-  const claim = readClaim(folder, name, own);
-  if (isHeld) return { state: 'alive', claim };
-  if (isWithdrawn(folder, name)) return { state: 'dead', claim };
+  own: LockOwner,
+): Promise<{ state: LockOwnerState; owner: LockOwner }> {
+  const isHeld = await isKernelLockHeld(directory, `${name}${KERNEL_LOCK_SUFFIX}`);
+  const owner = readLockFile(directory, name, own);
+  if (isHeld) return { state: 'alive', owner };
+  if (wasDeleted(directory, name)) return { state: 'dead', owner };
   // Somebody may have deleted the `.held` file of a running process. A missing socket is usual, because archives leave sockets out.
-  const isDeleted = operatingSystem().kernelLock !== 'socket' && !existsSync(join(folder, `${name}${HELD_SUFFIX}`));
-  if (claim.isHeld === true && isDeleted) return { state: 'unknown', claim };
-  return { state: claim.isHeld === undefined ? stateByProcess(claim, own) : stateByLock(claim, own), claim };
+  const isDeleted =
+    operatingSystem().kernelLock !== 'socket' && !existsSync(join(directory, `${name}${KERNEL_LOCK_SUFFIX}`));
+  if (owner.isHeld === true && isDeleted) return { state: 'unknown', owner };
+  return { state: owner.isHeld === undefined ? stateByProcess(owner, own) : stateByLock(owner, own), owner };
 }
 
 /**
  * True if a lock file was deleted after the directory was listed, as happens when processes start together. A revoked file may be renamed
  * back at any moment, so the function looks for the original name twice.
  */
-function isWithdrawn(folder: string, name: string): boolean {
-  return [name, `${name}${TAKEN_SUFFIX}`, name].every((file) => !existsSync(join(folder, file)));
+function wasDeleted(directory: string, name: string): boolean {
+  return [name, `${name}${REVOKED_SUFFIX}`, name].every((file) => !existsSync(join(directory, file)));
 }
 
 /**
  * Classifies the owner of a lock file whose kernel lock is not held on this machine. Returns `dead` if the owner has certainly ended, and
  * `unknown` if the owner may be running elsewhere.
  */
-function stateByLock(claim: DirectoryClaim, own: DirectoryClaim): ClaimState {
-  const isSameKernel = claim.boot === own.boot && (own.boot !== '' || claim.host === own.host);
-  const isLocalToBoth = claim.isLocal === true && own.isLocal === true;
-  return claim.isHeld === true && (isSameKernel || isLocalToBoth) ? 'dead' : 'unknown';
+function stateByLock(owner: LockOwner, own: LockOwner): LockOwnerState {
+  const isSameKernel = owner.boot === own.boot && (own.boot !== '' || owner.host === own.host);
+  const isLocalToBoth = owner.isLocal === true && own.isLocal === true;
+  return owner.isHeld === true && (isSameKernel || isLocalToBoth) ? 'dead' : 'unknown';
 }
 
 /** Uses the process id to check whether a lock file's owner is alive. Needed for version 0.1.0, which took no kernel locks. */
-function stateByProcess(claim: DirectoryClaim, own: DirectoryClaim): ClaimState {
-  if (claim.boot !== '' && claim.boot !== own.boot) return own.isLocal === true ? 'dead' : 'unknown';
-  if (isRunning(claim)) return 'alive';
+function stateByProcess(owner: LockOwner, own: LockOwner): LockOwnerState {
+  if (owner.boot !== '' && owner.boot !== own.boot) return own.isLocal === true ? 'dead' : 'unknown';
+  if (isRunning(owner)) return 'alive';
   // No process has this id here, but the lock file's owner may be running in another container. Containers exist only on systems with
   // /proc, so on any other system the owner is dead.
   return own.boot === '' ? 'dead' : 'unknown';
 }
 
 /** Deletes a lock file, revoked or not, and the `.held` file that carries its kernel lock. */
-export function removeClaim(folder: string, name: string): void {
-  for (const file of [name, `${name}${HELD_SUFFIX}`]) {
+export function removeLockFile(directory: string, name: string): void {
+  for (const file of [name, `${name}${KERNEL_LOCK_SUFFIX}`]) {
     try {
-      unlinkSync(join(folder, file));
+      unlinkSync(join(directory, file));
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
     }
   }
 }
 
-function isLocal(folder: string): boolean {
+function isLocal(directory: string): boolean {
   try {
-    return operatingSystem().hasContainers && LOCAL_FILE_SYSTEMS.has(statfsSync(folder).type);
+    return operatingSystem().hasContainers && LOCAL_FILE_SYSTEMS.has(statfsSync(directory).type);
   } catch {
     return false;
   }
 }
 
-function isRunning(claim: DirectoryClaim): boolean {
+function isRunning(owner: LockOwner): boolean {
   try {
-    process.kill(claim.pid, 0);
+    process.kill(owner.pid, 0);
   } catch (error) {
     // EPERM: the process exists and belongs to another user.
     if ((error as NodeJS.ErrnoException).code !== 'EPERM') return false;
   }
-  const stat = statOf(claim.pid);
+  const stat = readProcStat(owner.pid);
   // A zombie: the process has ended, and its parent has not read the exit code yet.
   if (stat[STATE_FIELD] === 'Z') return false;
   const startTime = stat[START_TIME_FIELD] ?? '';
-  return startTime === '' || claim.startTime === '' || startTime === claim.startTime;
+  return startTime === '' || owner.startTime === '' || startTime === owner.startTime;
 }
 
 function startTimeOf(pid: number): string {
-  return statOf(pid)[START_TIME_FIELD] ?? '';
+  return readProcStat(pid)[START_TIME_FIELD] ?? '';
 }
 
 /** Returns the fields of /proc/<pid>/stat, starting with the third. Empty if the file does not exist. */
-function statOf(pid: number): readonly string[] {
+function readProcStat(pid: number): readonly string[] {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'latin1');
     // The second field is the program's name in parentheses, and may contain parentheses itself.
@@ -179,7 +189,7 @@ function statOf(pid: number): readonly string[] {
   }
 }
 
-function currentBoot(): string {
+function currentBootId(): string {
   try {
     return readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim();
   } catch {

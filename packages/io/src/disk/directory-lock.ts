@@ -9,24 +9,31 @@
  *
  * Kernel locks are visible to all processes and containers on one machine, but not to other machines that share the directory. To show
  * those machines that it is alive, the holder regularly updates its lock file's mtime (ownership/ownership.ts). Another machine may revoke
- * the file only after `stillMs` without such a renewal (ownership/takeover.ts).
+ * the file only after `takeoverTimeoutMs` without such a renewal (ownership/takeover.ts).
  *
  * A holder whose lock file is gone has lost the directory for good, because it cannot tell a cleanup from a move or a restore.
  */
 import { randomInt } from 'node:crypto';
 import { realpathSync, statSync } from 'node:fs';
 import path from 'node:path';
-import { wakeful } from '@quorate/api/common';
+import { suspendAwareNow } from '@quorate/api/common';
 import { DiskError } from '../interfaces/disk.js';
-import { HeldDirectory, type Ownership } from '../ownership/ownership.js';
+import { LockRenewer, type Ownership } from '../ownership/ownership.js';
 import { Takeover } from '../ownership/takeover.js';
 import { nodeLoop } from '../system/event-loop.js';
 import { systemClock } from '../system/system.js';
 import { sleep } from '../system/timeouts.js';
-import { later } from '../system/timers.js';
-import { claimsIn, type DirectoryClaim, ownClaim, readClaim, removeClaim, stateOf } from './directory-claim.js';
+import { realSetTimeout } from '../system/timers.js';
+import {
+  checkLockOwner,
+  describeThisProcess,
+  type LockOwner,
+  listLockFiles,
+  readLockFile,
+  removeLockFile,
+} from './directory-claim.js';
 import { FormerHolders } from './former-holder.js';
-import { OwnClaim } from './own-claim.js';
+import { OwnLockFile } from './own-claim.js';
 
 export interface DirectoryLock extends Ownership {
   /** Name of the lock file, whose mtime changes with each renewal. */
@@ -44,7 +51,7 @@ export interface DirectoryLockOptions {
    * Milliseconds to wait when this process cannot tell whether the directory's owner is alive. If the owner does not renew its lock file in
    * that time, this process takes over the directory. Default: 10 s.
    */
-  readonly stillMs?: number;
+  readonly takeoverTimeoutMs?: number;
   /** Announces in the lock file that other processes can attach to this process's member. */
   readonly mayAttach?: boolean;
 }
@@ -56,16 +63,16 @@ export class DirectoryInUse extends DiskError {
   /** The mtime of the owner's lock file, which changes while the owner runs. */
   renewedMs: number | undefined;
 
-  constructor(folder: string, detail: string, mayAttach: boolean) {
-    super('denied', 'lock', folder, detail);
+  constructor(directory: string, detail: string, mayAttach: boolean) {
+    super('denied', 'lock', directory, detail);
     this.mayAttach = mayAttach;
   }
 }
 
-const STILL_MS = 10_000;
-const LOOK_MS = 250;
+const TAKEOVER_TIMEOUT_MS = 10_000;
+const POLL_INTERVAL_MS = 250;
 /** Fraction of `takeoverTimeoutMs` after which a warning explains the wait. A live owner has renewed its lock file by then. */
-const SILENT_SHARE = 0.2;
+const WARN_AFTER_FRACTION = 0.2;
 /**
  * Number of attempts to lock the directory, with a random pause between attempts. Retries are needed because two processes that start
  * together can both fail to get the lock.
@@ -76,18 +83,18 @@ const PAUSE_MS_MAX = 150;
  * Milliseconds between finding the lock file gone and reporting the loss. A test may be removing the parent directory too, and that removal
  * would fail if the member saved its backup there meanwhile.
  */
-const LOSS_PAUSE_MS = 500;
+const LOSS_REPORT_DELAY_MS = 500;
 
 /** Locks an existing directory. If the directory is in use, rejects with a DirectoryInUse that names the process using it. */
 export async function lockDirectory(root: string, options: DirectoryLockOptions = {}): Promise<DirectoryLock> {
-  const folder = realpathSync(root);
+  const directory = realpathSync(root);
   for (let attempt = 1; ; attempt += 1) {
-    let lock: ClaimedDirectory | undefined;
+    let lock: FileDirectoryLock | undefined;
     try {
       // Check before writing a lock file, because even a failing attempt's file could make another process give up.
-      await refuseLiving(folder, claimsIn(folder), ownClaim(folder, false));
-      lock = new ClaimedDirectory(folder, await OwnClaim.write(folder, options.mayAttach === true), options);
-      await lock.refuseOthers(options.stillMs ?? STILL_MS);
+      await throwIfOwnerAlive(directory, listLockFiles(directory), describeThisProcess(directory, false));
+      lock = new FileDirectoryLock(directory, await OwnLockFile.write(directory, options.mayAttach === true), options);
+      await lock.acquire(options.takeoverTimeoutMs ?? TAKEOVER_TIMEOUT_MS);
       return lock;
     } catch (error) {
       lock?.release();
@@ -97,20 +104,24 @@ export async function lockDirectory(root: string, options: DirectoryLockOptions 
   }
 }
 
-class ClaimedDirectory implements DirectoryLock {
-  readonly #folder: string;
-  readonly #held: HeldDirectory;
-  readonly #own: OwnClaim;
+class FileDirectoryLock implements DirectoryLock {
+  readonly #directory: string;
+  readonly #renewer: LockRenewer;
+  readonly #lockFile: OwnLockFile;
   isLost = false;
   #isReleased = false;
 
-  constructor(folder: string, own: OwnClaim, { lost = () => {}, stillMs = STILL_MS }: DirectoryLockOptions) {
-    this.#folder = folder;
-    this.#own = own;
-    this.#held = new HeldDirectory({
-      clock: { nowMs: wakeful(systemClock) },
+  constructor(
+    directory: string,
+    own: OwnLockFile,
+    { lost = () => {}, takeoverTimeoutMs = TAKEOVER_TIMEOUT_MS }: DirectoryLockOptions,
+  ) {
+    this.#directory = directory;
+    this.#lockFile = own;
+    this.#renewer = new LockRenewer({
+      clock: { nowMs: suspendAwareNow(systemClock) },
       loop: nodeLoop,
-      stillMs,
+      takeoverTimeoutMs,
       renew: (done) => this.#renew(done),
       lost,
     });
@@ -118,77 +129,82 @@ class ClaimedDirectory implements DirectoryLock {
   }
 
   get file(): string {
-    return this.#own.name;
+    return this.#lockFile.name;
   }
 
-  get isDoubtful(): boolean {
-    return this.isLost || this.#held.isDoubtful;
+  get mayBeLost(): boolean {
+    return this.isLost || this.#renewer.mayBeLost;
   }
 
   confirm(done: (error: DiskError | undefined) => void): void {
-    this.#held.confirm(done);
+    this.#renewer.confirm(done);
   }
 
   release(): void {
     if (this.#isReleased) return;
     this.#isReleased = true;
-    this.#held.release();
-    this.#own.release();
+    this.#renewer.release();
+    this.#lockFile.release();
   }
 
   #renew(done: (error: DiskError | undefined) => void): void {
-    this.#own.renew((error) => {
+    this.#lockFile.renew((error) => {
       if (error?.code !== 'not-found' || this.#isReleased) return done(error);
       this.isLost = true;
-      later(() => done(error), LOSS_PAUSE_MS);
+      realSetTimeout(() => done(error), LOSS_REPORT_DELAY_MS);
     });
   }
 
   /**
    * Removes stale lock files, and throws if another live process is using the directory. If it is unknown whether a lock file's owner is
-   * alive, waits up to `stillMs` to see whether the owner renews the file.
+   * alive, waits up to `takeoverTimeoutMs` to see whether the owner renews the file.
    */
-  async refuseOthers(stillMs: number): Promise<void> {
-    const others = claimsIn(this.#folder).filter((name) => name !== this.file);
-    const unknown = await refuseLiving(this.#folder, others, this.#own.claim);
-    const former = new FormerHolders(this.#folder, this.file);
-    if (unknown.length > 0) await this.#takeFrom(former, unknown, stillMs);
-    await former.shutOut(() => this.#confirmed());
-    for (const name of others) removeClaim(this.#folder, name);
+  async acquire(takeoverTimeoutMs: number): Promise<void> {
+    const others = listLockFiles(this.#directory).filter((name) => name !== this.file);
+    const unknown = await throwIfOwnerAlive(this.#directory, others, this.#lockFile.owner);
+    const former = new FormerHolders(this.#directory, this.file);
+    if (unknown.length > 0) await this.#takeOver(former, unknown, takeoverTimeoutMs);
+    await former.fenceOff(() => this.#confirmOwnership());
+    for (const name of others) removeLockFile(this.#directory, name);
   }
 
   /** Rejects if another process has taken the directory. */
-  #confirmed(): Promise<void> {
+  #confirmOwnership(): Promise<void> {
     return new Promise((resolve, reject) => {
       this.confirm((error) => (error === undefined ? resolve() : reject(error)));
     });
   }
 
   /**
-   * Takes the directory from other processes: revokes their lock files if none is renewed within `stillMs`. If a file is renewed during
+   * Takes the directory from other processes: revokes their lock files if none is renewed within `takeoverTimeoutMs`. If a file is renewed during
    * that wait, its owner is alive, and this method throws at once.
    */
-  async #takeFrom(former: FormerHolders, names: readonly string[], stillMs: number): Promise<void> {
-    const takeover = new Takeover(former, names, stillMs, performance.now());
-    let explainAtMs = performance.now() + stillMs * SILENT_SHARE;
+  async #takeOver(former: FormerHolders, names: readonly string[], takeoverTimeoutMs: number): Promise<void> {
+    const takeover = new Takeover(former, names, takeoverTimeoutMs, performance.now());
+    let explainAtMs = performance.now() + takeoverTimeoutMs * WARN_AFTER_FRACTION;
     for (;;) {
-      const seen = takeover.look(performance.now());
+      const seen = takeover.poll(performance.now());
       if (seen === 'over') return;
       if (seen !== undefined)
-        throw refusal(this.#folder, readClaim(this.#folder, seen.alive, this.#own.claim), this.#own.claim, false);
+        throw inUseError(
+          this.#directory,
+          readLockFile(this.#directory, seen.alive, this.#lockFile.owner),
+          this.#lockFile.owner,
+          false,
+        );
       if (performance.now() >= explainAtMs) {
         explainAtMs = Infinity;
-        for (const name of names) this.#explainWait(name, stillMs);
+        for (const name of names) this.#explainWait(name, takeoverTimeoutMs);
       }
-      await sleep(Math.min(LOOK_MS, stillMs));
+      await sleep(Math.min(POLL_INTERVAL_MS, takeoverTimeoutMs));
     }
   }
 
-  #explainWait(name: string, stillMs: number): void {
-    const { pid, host = 'an unknown host' } = readClaim(this.#folder, name, this.#own.claim);
+  #explainWait(name: string, takeoverTimeoutMs: number): void {
+    const { pid, host = 'an unknown host' } = readLockFile(this.#directory, name, this.#lockFile.owner);
     const reason = `the process with pid ${pid} on ${host} did not close it, and may still run on another machine`;
     process.emitWarning(
-      `waiting ${stillMs / 1000} s for ${this.#folder}: ${reason} (this is ${this.#own.claim.host})`,
+      `waiting ${takeoverTimeoutMs / 1000} s for ${this.#directory}: ${reason} (this is ${this.#lockFile.owner.host})`,
       {
         code: 'QUORATE_DIRECTORY',
       },
@@ -197,13 +213,17 @@ class ClaimedDirectory implements DirectoryLock {
 }
 
 /** Throws if a live process has one of the lock files. Returns those whose owners may be alive on another machine. */
-async function refuseLiving(folder: string, names: readonly string[], own: DirectoryClaim): Promise<readonly string[]> {
+async function throwIfOwnerAlive(
+  directory: string,
+  names: readonly string[],
+  own: LockOwner,
+): Promise<readonly string[]> {
   const unknown: string[] = [];
   for (const name of names) {
-    const { state, claim } = await stateOf(folder, name, own);
+    const { state, owner } = await checkLockOwner(directory, name, own);
     if (state === 'alive') {
-      const inUse = refusal(folder, claim, own, claim.mayAttach === true);
-      inUse.renewedMs = statSync(path.join(folder, name), { throwIfNoEntry: false })?.mtimeMs;
+      const inUse = inUseError(directory, owner, own, owner.mayAttach === true);
+      inUse.renewedMs = statSync(path.join(directory, name), { throwIfNoEntry: false })?.mtimeMs;
       throw inUse;
     }
     if (state === 'unknown') unknown.push(name);
@@ -211,10 +231,10 @@ async function refuseLiving(folder: string, names: readonly string[], own: Direc
   return unknown;
 }
 
-function refusal(
-  folder: string,
-  { pid, startTime, host }: DirectoryClaim,
-  own: DirectoryClaim,
+function inUseError(
+  directory: string,
+  { pid, startTime, host }: LockOwner,
+  own: LockOwner,
   mayAttach: boolean,
 ): DirectoryInUse {
   const isThisProcess = pid === own.pid && startTime === own.startTime && (host ?? own.host) === own.host;
@@ -222,5 +242,5 @@ function refusal(
   const detail = isThisProcess
     ? `already open in this process (pid ${pid})`
     : `in use by the process with pid ${pid}${where}`;
-  return new DirectoryInUse(folder, detail, mayAttach);
+  return new DirectoryInUse(directory, detail, mayAttach);
 }

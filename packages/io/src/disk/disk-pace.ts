@@ -10,20 +10,20 @@
 const QUICK_WRITE_MS = 0.4;
 
 /** Assumed write duration in milliseconds, until the first write has been measured. */
-const UNKNOWN_MS = 10;
-const WEIGHT: number = 1 / 16;
+const INITIAL_AVERAGE_MS = 10;
+const SAMPLE_WEIGHT: number = 1 / 16;
 
-export interface Pace {
+export interface WriteLatency {
   /** Adds the duration of one write. */
   add(milliseconds: number): void;
   readonly isQuick: boolean;
 }
 
-export class DiskPace implements Pace {
-  #averageMs = UNKNOWN_MS;
+export class AverageWriteLatency implements WriteLatency {
+  #averageMs = INITIAL_AVERAGE_MS;
 
   add(milliseconds: number): void {
-    this.#averageMs += (milliseconds - this.#averageMs) * WEIGHT;
+    this.#averageMs += (milliseconds - this.#averageMs) * SAMPLE_WEIGHT;
   }
 
   get isQuick(): boolean {

@@ -8,19 +8,19 @@ import type { Clock } from '../interfaces/clock.js';
 import type { Tracer } from '../interfaces/trace.js';
 
 /** Operations that pause between their steps on purpose. If the disk hangs under one of them, the probe hangs too. */
-const PACED: ReadonlySet<string> = new Set(['create', 'remove']);
+const THROTTLED_OPERATIONS: ReadonlySet<string> = new Set(['create', 'remove']);
 /** Milliseconds between two reports of the same hang. */
 const REPEAT_MS = 60_000;
 
 export interface PendingDiskOperation {
   readonly operation: string;
   readonly file: string;
-  readonly begunMs: number;
+  readonly startedMs: number;
   /** Whether an earlier check() has seen the operation. Avoids false alarms after a process pause, which makes every operation seem old. */
   isSeen: boolean;
 }
 
-export interface DiskWatchOptions {
+export interface DiskHangDetectorOptions {
   readonly directory: string;
   readonly timeoutMs: number;
   readonly trace: Tracer;
@@ -28,34 +28,34 @@ export interface DiskWatchOptions {
   probe(): void;
 }
 
-export class DiskWatch {
+export class DiskHangDetector {
   readonly #clock: Clock;
   /** The operations in flight, the oldest first. There are rarely more than two. */
   readonly #running: PendingDiskOperation[] = [];
-  #options: DiskWatchOptions | undefined;
-  #endedMs: number;
-  #hung: PendingDiskOperation | undefined;
-  #reportedMs = 0;
+  #options: DiskHangDetectorOptions | undefined;
+  #lastCompletionMs: number;
+  #hungOperation: PendingDiskOperation | undefined;
+  #lastReportMs = 0;
 
   constructor(clock: Clock) {
     this.#clock = clock;
-    this.#endedMs = clock.nowMs();
+    this.#lastCompletionMs = clock.nowMs();
   }
 
   /** Nothing is reported before this call. The caller must then call check() several times per timeout. */
-  start(options: DiskWatchOptions): void {
+  start(options: DiskHangDetectorOptions): void {
     this.#options = options;
   }
 
   /** The operation that hangs, if any. */
   get hang(): { readonly operation: string; readonly milliseconds: number } | undefined {
-    const hung = this.#hung;
-    return hung && { operation: hung.operation, milliseconds: Math.round(this.#clock.nowMs() - hung.begunMs) };
+    const hung = this.#hungOperation;
+    return hung && { operation: hung.operation, milliseconds: Math.round(this.#clock.nowMs() - hung.startedMs) };
   }
 
   begin(operation: string, file: string): PendingDiskOperation | undefined {
-    if (PACED.has(operation)) return undefined;
-    const begun = { operation, file, begunMs: this.#clock.nowMs(), isSeen: false };
+    if (THROTTLED_OPERATIONS.has(operation)) return undefined;
+    const begun = { operation, file, startedMs: this.#clock.nowMs(), isSeen: false };
     this.#running.push(begun);
     return begun;
   }
@@ -64,38 +64,39 @@ export class DiskWatch {
     if (ended === undefined) return;
     const at = this.#running.indexOf(ended);
     this.#running.copyWithin(at, at + 1).pop();
-    this.#endedMs = this.#clock.nowMs();
-    if (ended !== this.#hung) return;
+    this.#lastCompletionMs = this.#clock.nowMs();
+    if (ended !== this.#hungOperation) return;
     const timeoutMs = this.#options?.timeoutMs ?? 0;
-    this.#hung = this.#running.find(({ begunMs }) => this.#endedMs - begunMs >= timeoutMs);
-    if (this.#hung === undefined) this.#report('disk-recovered', ended);
+    this.#hungOperation = this.#running.find(({ startedMs }) => this.#lastCompletionMs - startedMs >= timeoutMs);
+    if (this.#hungOperation === undefined) this.#report('disk-recovered', ended);
   }
 
   /** Reports that the newest operation has blocked the main thread, so check() could not run meanwhile. */
-  blocked(milliseconds: number): void {
-    if (milliseconds >= (this.#options?.timeoutMs ?? Number.POSITIVE_INFINITY)) this.#hung ??= this.#running.at(-1);
+  recordBlockingWrite(milliseconds: number): void {
+    if (milliseconds >= (this.#options?.timeoutMs ?? Number.POSITIVE_INFINITY))
+      this.#hungOperation ??= this.#running.at(-1);
   }
 
-  look(): void {
+  check(): void {
     if (this.#options === undefined) return;
     const { timeoutMs } = this.#options;
     const nowMs = this.#clock.nowMs();
     const [oldest] = this.#running;
     if (oldest === undefined) {
-      if (nowMs - this.#endedMs >= timeoutMs / 2) this.#options.probe();
+      if (nowMs - this.#lastCompletionMs >= timeoutMs / 2) this.#options.probe();
       return;
     }
-    const isDue = this.#hung === undefined || nowMs - this.#reportedMs >= REPEAT_MS;
-    if (oldest.isSeen && nowMs - oldest.begunMs >= timeoutMs && isDue) {
-      this.#hung = oldest;
-      this.#reportedMs = nowMs;
+    const isDue = this.#hungOperation === undefined || nowMs - this.#lastReportMs >= REPEAT_MS;
+    if (oldest.isSeen && nowMs - oldest.startedMs >= timeoutMs && isDue) {
+      this.#hungOperation = oldest;
+      this.#lastReportMs = nowMs;
       this.#report('disk-hangs', oldest);
     }
     for (const running of this.#running) running.isSeen = true;
   }
 
-  #report(event: 'disk-hangs' | 'disk-recovered', { operation, file, begunMs }: PendingDiskOperation): void {
-    const milliseconds = Math.round(this.#clock.nowMs() - begunMs);
+  #report(event: 'disk-hangs' | 'disk-recovered', { operation, file, startedMs }: PendingDiskOperation): void {
+    const milliseconds = Math.round(this.#clock.nowMs() - startedMs);
     this.#options?.trace.event(event, { directory: this.#options.directory, operation, file, milliseconds });
   }
 }

@@ -2,7 +2,7 @@
  * Implements the Disk interface on one real data directory. Reads are synchronous and happen only during member startup. Writes use Node's
  * thread pool, so that a hanging disk does not stop the main thread.
  *
- * There is one exception, which allowWaiting() enables. While the disk is fast, small writes that need a sync run on the main thread. This
+ * There is one exception, which allowBlockingWrites() enables. While the disk is fast, small writes that need a sync run on the main thread. This
  * saves a thread switch.
  */
 import {
@@ -27,27 +27,27 @@ import { join } from 'node:path';
 import type { Disk, DiskDone } from '../interfaces/disk.js';
 import { isFileManagerFile, operatingSystem } from '../system/operating-system.js';
 import { systemClock } from '../system/system.js';
-import { next } from '../system/timers.js';
+import { inMicrotask } from '../system/timers.js';
 import { beginBlockingWrite, endBlockingWrite } from './blocking-writes.js';
 import type { DirectoryLock } from './directory-lock.js';
-import { DiskPace, type Pace } from './disk-pace.js';
-import { DiskWatch } from './disk-watch.js';
+import { AverageWriteLatency, type WriteLatency } from './disk-pace.js';
+import { DiskHangDetector } from './disk-watch.js';
 import { type FileCallback, fillWithZeros, writeAll } from './file-writing.js';
 import { GradualRemoval } from './gradual-removal.js';
 import { makeFolder } from './make-directory.js';
-import { PathOrder } from './path-order.js';
-import { patiently } from './patience.js';
+import { PerPathQueue } from './path-order.js';
+import { retryTransient } from './patience.js';
 import { toDiskError } from './to-disk-error.js';
 
 /** Maximum number of open files. Above this limit, the oldest idle file is closed. */
 const OPEN_FILES_MAX = 32;
 /** Maximum size of a blocking write on the main thread. */
-const BRIEF_WRITE_BYTES_MAX: number = 16 * 1024;
+const BLOCKING_WRITE_BYTES_MAX: number = 16 * 1024;
 /**
  * Operations that always confirm the directory lock first. They use a path rather than an open file, and an operator may just have replaced
  * or removed the directory at that path.
  */
-const BY_PATH: ReadonlySet<string> = new Set(['make directory', 'create', 'rename', 'remove']);
+const PATH_OPERATIONS: ReadonlySet<string> = new Set(['make directory', 'create', 'rename', 'remove']);
 
 interface OpenFile {
   readonly fd: number;
@@ -60,7 +60,7 @@ interface OpenFile {
 }
 
 /** Decides when blocking writes on the main thread are allowed. */
-export interface DiskWaiting {
+export interface BlockingWritePolicy {
   /** Whether a blocking write is allowed now. Called before each small write. */
   mayWait(): boolean;
   /** Reports how long the main thread has waited for a write. */
@@ -71,42 +71,42 @@ export interface DiskWaiting {
  * Flags for open() that make every write durable without a separate sync call. This cuts the latency of a small write by about a fifth.
  * Used only on Linux: elsewhere, O_DSYNC is missing or weaker than fdatasync.
  */
-const SYNCED_WRITES: number | undefined = operatingSystem().hasSyncedWrites
+const DSYNC_FLAGS: number | undefined = operatingSystem().hasSyncedWrites
   ? constants.O_RDWR | constants.O_DSYNC
   : undefined;
 
 export class FileDisk implements Disk {
-  readonly watch: DiskWatch = new DiskWatch(systemClock);
+  readonly hangDetector: DiskHangDetector = new DiskHangDetector(systemClock);
   /** The directory's real path. Symbolic links are resolved, because a deployment may repoint them. */
   readonly root: string;
-  readonly #order = new PathOrder();
+  readonly #queue = new PerPathQueue();
   readonly #removal = new GradualRemoval();
-  readonly #pace: Pace;
+  readonly #latency: WriteLatency;
   /** Receives errors thrown by completion callbacks. By default they are rethrown, which ends the process. */
-  escaped: (error: unknown) => void = rethrow;
-  #lock: Pick<DirectoryLock, 'isDoubtful' | 'confirm'> | undefined;
-  #waiting: DiskWaiting = { mayWait: () => false, waited: () => {} };
-  awaitedWrites = 0;
+  onCallbackError: (error: unknown) => void = rethrow;
+  #lock: Pick<DirectoryLock, 'mayBeLost' | 'confirm'> | undefined;
+  #blockingPolicy: BlockingWritePolicy = { mayWait: () => false, waited: () => {} };
+  blockingWrites = 0;
   /** The files that are currently open, oldest first. */
   readonly #files = new Map<string, OpenFile>();
   /** The callback passed to close(), deferred until all operations in flight have finished. */
-  #closing: (() => void) | undefined;
+  #onClosed: (() => void) | undefined;
   #closed = false;
 
   /** `root` must exist. A relative path is resolved now, because the process may change its working directory. */
-  constructor(root: string, pace: Pace = new DiskPace()) {
+  constructor(root: string, latency: WriteLatency = new AverageWriteLatency()) {
     this.root = realpathSync(root);
-    this.#pace = pace;
+    this.#latency = latency;
   }
 
   /** Makes each write check `lock` first, in case another process has taken over the data directory. */
-  guardBy(lock: Pick<DirectoryLock, 'isDoubtful' | 'confirm'>): void {
+  setLock(lock: Pick<DirectoryLock, 'mayBeLost' | 'confirm'>): void {
     this.#lock = lock;
   }
 
   /** Lets the main thread block on small writes that need a sync. */
-  allowWaiting(waiting: DiskWaiting): void {
-    this.#waiting = waiting;
+  allowBlockingWrites(policy: BlockingWritePolicy): void {
+    this.#blockingPolicy = policy;
   }
 
   /**
@@ -114,7 +114,7 @@ export class FileDisk implements Disk {
    * used after `done` is called.
    */
   close(done: () => void = () => {}): void {
-    this.#closing = done;
+    this.#onClosed = done;
     this.#closeIfIdle();
   }
 
@@ -167,8 +167,8 @@ export class FileDisk implements Disk {
 
   create(path: string, sizeBytes: number, done: DiskDone): void {
     this.#run('create', [path], done, (finished) => {
-      this.#forget(path);
-      openPatiently(this.#path(path), 'w+', (error, fd) => {
+      this.#closeFile(path);
+      openWithRetry(this.#path(path), 'w+', (error, fd) => {
         if (fd === undefined) {
           finished(error);
           return;
@@ -199,7 +199,7 @@ export class FileDisk implements Disk {
     this.#withFile('write', path, done, (file, finished) => {
       // Use O_DSYNC only if all earlier writes to the file are synced, because O_DSYNC covers only the write itself. Otherwise call
       // fdatasync() after the write.
-      if (SYNCED_WRITES === undefined || file.isUnsynced) writeAndSync(file, offset, chunks, finished);
+      if (DSYNC_FLAGS === undefined || file.isUnsynced) writeAndSync(file, offset, chunks, finished);
       else if (file.syncedFd !== undefined) this.#writeThrough(file.syncedFd, offset, chunks, finished);
       else {
         this.#openSynced(file, path, () => {
@@ -219,36 +219,36 @@ export class FileDisk implements Disk {
 
   rename(from: string, to: string, done: DiskDone): void {
     this.#run('rename', [from, to], done, (finished) => {
-      this.#forget(from);
-      this.#forget(to);
-      patiently((done) => rename(this.#path(from), this.#path(to), done), finished);
+      this.#closeFile(from);
+      this.#closeFile(to);
+      retryTransient((done) => rename(this.#path(from), this.#path(to), done), finished);
     });
   }
 
   remove(path: string, done: DiskDone): void {
     this.#run('remove', [path], done, (finished) => {
-      this.#forget(path);
-      patiently((done) => this.#removal.remove(this.#path(path), done), finished);
+      this.#closeFile(path);
+      retryTransient((done) => this.#removal.remove(this.#path(path), done), finished);
     });
   }
 
   syncDirectory(directory: string, done: DiskDone): void {
-    this.#syncWhole('sync directory', directory, done);
+    this.#fsyncPath('sync directory', directory, done);
   }
 
   /** Syncs a file with its metadata, to see whether the disk responds. Ignores errors, which the next real operation will report. */
   probe(path: string): void {
-    if (!this.#closed && this.#closing === undefined) this.#syncWhole('sync', path, () => {});
+    if (!this.#closed && this.#onClosed === undefined) this.#fsyncPath('sync', path, () => {});
   }
 
-  #syncWhole(operation: string, path: string, done: DiskDone): void {
+  #fsyncPath(operation: string, path: string, done: DiskDone): void {
     this.#run(operation, [path], done, (finished) => {
       // Windows cannot sync a directory, and journals its changes by itself. A missing directory is still an error.
       if (!operatingSystem().syncsDirectories) {
-        patiently((checked) => access(this.#path(path), checked), finished);
+        retryTransient((checked) => access(this.#path(path), checked), finished);
         return;
       }
-      openPatiently(this.#path(path), 'r', (openError, fd) => {
+      openWithRetry(this.#path(path), 'r', (openError, fd) => {
         if (fd === undefined) {
           finished(openError);
           return;
@@ -267,37 +267,37 @@ export class FileDisk implements Disk {
 
   #run(operation: string, paths: readonly string[], done: DiskDone, start: (finished: FileCallback) => void): void {
     if (this.#closed) throw new Error(`assertion failed: ${operation} on a closed disk`);
-    this.#order.run(paths, (leave) => {
-      const watched = this.watch.begin(operation, paths[0] ?? '');
+    this.#queue.run(paths, (leave) => {
+      const watched = this.hangDetector.begin(operation, paths[0] ?? '');
       const finished: FileCallback = (error) => {
-        this.watch.end(watched);
+        this.hangDetector.end(watched);
         leave();
         const failure = error ? toDiskError(operation, paths[0] ?? '', error, this.root) : undefined;
-        if (failure?.code === 'full') this.#removal.hasten();
+        if (failure?.code === 'full') this.#removal.freeAllNow();
         try {
           done(failure);
         } catch (escaped) {
-          this.escaped(escaped);
+          this.onCallbackError(escaped);
         }
         this.#closeIfIdle();
       };
       const lock = this.#lock;
-      if (lock === undefined || !(lock.isDoubtful || BY_PATH.has(operation))) start(finished);
-      else lock.confirm((error) => (error !== undefined && lock.isDoubtful ? finished(error) : start(finished)));
+      if (lock === undefined || !(lock.mayBeLost || PATH_OPERATIONS.has(operation))) start(finished);
+      else lock.confirm((error) => (error !== undefined && lock.mayBeLost ? finished(error) : start(finished)));
     });
   }
 
   #closeIfIdle(): void {
-    const closed = this.#closing;
-    if (closed === undefined || this.#order.unfinished > 0) return;
-    this.#closing = undefined;
+    const closed = this.#onClosed;
+    if (closed === undefined || this.#queue.unfinished > 0) return;
+    this.#onClosed = undefined;
     this.#closed = true;
     for (const { fd, syncedFd } of this.#files.values()) {
       closeSync(fd);
       if (syncedFd !== undefined) closeSync(syncedFd);
     }
     this.#files.clear();
-    this.#removal.hasten();
+    this.#removal.freeAllNow();
     closed();
   }
 
@@ -320,7 +320,7 @@ export class FileDisk implements Disk {
         run(present);
         return;
       }
-      openPatiently(this.#path(path), 'r+', (error, fd) => {
+      openWithRetry(this.#path(path), 'r+', (error, fd) => {
         if (fd === undefined) {
           finished(error);
           return;
@@ -338,7 +338,7 @@ export class FileDisk implements Disk {
    * until the member notices the loss and writes its files again.
    */
   #openSynced(file: OpenFile, path: string, then: () => void): void {
-    open(this.#path(path), SYNCED_WRITES as number, (error, fd) => {
+    open(this.#path(path), DSYNC_FLAGS as number, (error, fd) => {
       if (!error && isSameFile(fd, file.fd)) file.syncedFd = fd;
       else if (!error) close(fd, () => {});
       then();
@@ -348,14 +348,14 @@ export class FileDisk implements Disk {
   /** Writes to a descriptor opened with O_DSYNC. A short write to a fast disk may run synchronously on the main thread. */
   #writeThrough(fd: number, offset: number, chunks: readonly Uint8Array[], finished: FileCallback): void {
     const [only] = chunks;
-    if (only === undefined || chunks.length > 1 || only.length > BRIEF_WRITE_BYTES_MAX) {
+    if (only === undefined || chunks.length > 1 || only.length > BLOCKING_WRITE_BYTES_MAX) {
       writeAll(fd, offset, chunks, finished);
       return;
     }
-    const begunMs = performance.now();
-    if (!this.#pace.isQuick || !this.#waiting.mayWait() || !beginBlockingWrite(begunMs)) {
+    const startedMs = performance.now();
+    if (!this.#latency.isQuick || !this.#blockingPolicy.mayWait() || !beginBlockingWrite(startedMs)) {
       writeAll(fd, offset, chunks, (error) => {
-        this.#pace.add(performance.now() - begunMs);
+        this.#latency.add(performance.now() - startedMs);
         finished(error);
       });
       return;
@@ -364,17 +364,17 @@ export class FileDisk implements Disk {
     try {
       written = writeSync(fd, only, 0, only.length, offset);
     } catch (error) {
-      next(() => finished(error as Error));
+      inMicrotask(() => finished(error as Error));
       return;
     } finally {
       endBlockingWrite();
     }
-    const waitedMs = performance.now() - begunMs;
-    this.watch.blocked(waitedMs);
-    this.awaitedWrites += 1;
-    this.#pace.add(waitedMs);
-    this.#waiting.waited(waitedMs);
-    if (written === only.length) next(finished);
+    const waitedMs = performance.now() - startedMs;
+    this.hangDetector.recordBlockingWrite(waitedMs);
+    this.blockingWrites += 1;
+    this.#latency.add(waitedMs);
+    this.#blockingPolicy.waited(waitedMs);
+    if (written === only.length) inMicrotask(finished);
     else writeAll(fd, offset + written, [only.subarray(written)], finished);
   }
 
@@ -382,13 +382,13 @@ export class FileDisk implements Disk {
     if (this.#files.size <= OPEN_FILES_MAX) return;
     for (const [path, file] of this.#files) {
       if (file.users > 0) continue;
-      this.#forget(path);
+      this.#closeFile(path);
       return;
     }
   }
 
   /** Closes a path's descriptors before the file is replaced, renamed or removed. Ignores errors: all needed data is already synced. */
-  #forget(path: string): void {
+  #closeFile(path: string): void {
     const file = this.#files.get(path);
     if (file === undefined) return;
     this.#files.delete(path);
@@ -424,13 +424,13 @@ function syncFile(file: OpenFile, finished: FileCallback): void {
 }
 
 /** Opens a file, retrying on transient errors. `fd` is undefined on failure. */
-function openPatiently(
+function openWithRetry(
   path: string,
   flags: string | number,
   opened: (error?: Error | null, fd?: number) => void,
 ): void {
   let descriptor: number | undefined;
-  patiently(
+  retryTransient(
     (done) =>
       open(path, flags, 0o600, (error, fd) => {
         if (!error) descriptor = fd;

@@ -1,6 +1,6 @@
 /** Writes whole buffers to a file, and reserves space with zeros. */
 import { fdatasync, write, writev } from 'node:fs';
-import { later, soon } from '../system/timers.js';
+import { realSetImmediate, realSetTimeout } from '../system/timers.js';
 
 /** A node:fs callback. On success, Node.js passes null as the error and Deno passes undefined. */
 export type FileCallback = (error?: Error | null) => void;
@@ -33,7 +33,7 @@ export function writeAll(fd: number, offset: number, chunks: readonly Uint8Array
   const filled = chunks.filter((chunk) => chunk.length > 0);
   const [first] = filled;
   if (first === undefined) {
-    soon(finished, null);
+    realSetImmediate(finished, null);
     return;
   }
   const onWritten = (error: Error | null | undefined, written: number): void => {
@@ -69,13 +69,13 @@ function dropBytes(chunks: readonly Uint8Array[], count: number): readonly Uint8
 function writeZeros(fd: number, offset: number, end: number, pieceBytes: number, finished: FileCallback): void {
   zeros ??= new Uint8Array(ZEROS_BYTES);
   const pieceEnd = Math.min(offset + pieceBytes, end);
-  const begunMs = performance.now();
+  const startedMs = performance.now();
   writeAll(fd, offset, [zeros.subarray(0, pieceEnd - offset)], (error) => {
     if (error || pieceEnd === end) {
       finished(error);
       return;
     }
-    const times = Math.max(1, Math.round((performance.now() - begunMs) / PIECE_MS));
+    const times = Math.max(1, Math.round((performance.now() - startedMs) / PIECE_MS));
     writeZeros(fd, pieceEnd, end, times * PIECE_BYTES, finished);
   });
 }
@@ -83,7 +83,7 @@ function writeZeros(fd: number, offset: number, end: number, pieceBytes: number,
 /** Reserves space by writing zeros. ftruncate() would make a sparse file, which is slower to write to (docs/internals/decisions/0004). */
 export function fillWithZeros(fd: number, offset: number, end: number, finished: FileCallback): void {
   if (offset >= end) {
-    soon(finished, null);
+    realSetImmediate(finished, null);
     return;
   }
   const chunkEnd = Math.min(offset + ZEROS_BYTES, end);
@@ -96,10 +96,10 @@ export function fillWithZeros(fd: number, offset: number, end: number, finished:
       finished(null);
       return;
     }
-    const begunMs = performance.now();
+    const startedMs = performance.now();
     fdatasync(fd, (syncError) => {
       if (syncError) finished(syncError);
-      else later(() => fillWithZeros(fd, chunkEnd, end, finished), performance.now() - begunMs);
+      else realSetTimeout(() => fillWithZeros(fd, chunkEnd, end, finished), performance.now() - startedMs);
     });
   });
 }

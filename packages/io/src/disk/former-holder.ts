@@ -7,48 +7,48 @@
 import { constants, readdirSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { copyFile, open, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { ForeignClaims } from '../ownership/takeover.js';
+import type { ForeignLockFiles } from '../ownership/takeover.js';
 import { operatingSystem } from '../system/operating-system.js';
-import { removeClaim, TAKEN_SUFFIX, takenIn } from './directory-claim.js';
+import { listRevokedLockFiles, REVOKED_SUFFIX, removeLockFile } from './directory-claim.js';
 
 const LOG_FOLDER = 'wal';
 const LOG_FILE = /^\d+\.log$/;
 /** Number of log files that a member may have open: the current file and the next, which is prepared in advance. */
 const FILES_IN_USE = 2;
 
-export class FormerHolders implements ForeignClaims {
-  readonly #folder: string;
-  readonly #ownClaim: string;
+export class FormerHolders implements ForeignLockFiles {
+  readonly #directory: string;
+  readonly #ownLockFile: string;
 
-  constructor(folder: string, ownClaim: string) {
-    this.#folder = folder;
-    this.#ownClaim = ownClaim;
+  constructor(directory: string, ownLockFile: string) {
+    this.#directory = directory;
+    this.#ownLockFile = ownLockFile;
   }
 
   /**
    * Returns the mtimes of the lock file and the log files as one string. The string keeps changing while the lock file's owner is active.
    * The log files are included because Quorate 0.1.0 never renews its lock file.
    */
-  signOf(claim: string): string | undefined {
-    const renewed = modifiedMs(join(this.#folder, claim));
+  fingerprintOf(lockFile: string): string | undefined {
+    const renewed = modifiedMs(join(this.#directory, lockFile));
     if (renewed === undefined) return undefined;
-    return [renewed, ...logFiles(this.#folder).map((path) => modifiedMs(path) ?? 0)].join(' ');
+    return [renewed, ...logFiles(this.#directory).map((path) => modifiedMs(path) ?? 0)].join(' ');
   }
 
-  take(claim: string): string | undefined {
-    const path = join(this.#folder, claim);
+  revoke(lockFile: string): string | undefined {
+    const path = join(this.#directory, lockFile);
     try {
-      renameSync(path, `${path}${TAKEN_SUFFIX}`);
+      renameSync(path, `${path}${REVOKED_SUFFIX}`);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
       throw error;
     }
-    return this.signOf(`${claim}${TAKEN_SUFFIX}`);
+    return this.fingerprintOf(`${lockFile}${REVOKED_SUFFIX}`);
   }
 
-  giveBack(claim: string): void {
-    const path = join(this.#folder, claim);
-    renameSync(`${path}${TAKEN_SUFFIX}`, path);
+  restore(lockFile: string): void {
+    const path = join(this.#directory, lockFile);
+    renameSync(`${path}${REVOKED_SUFFIX}`, path);
   }
 
   /**
@@ -58,19 +58,19 @@ export class FormerHolders implements ForeignClaims {
    * `confirm()` is called before each file is replaced, and must reject if this process no longer owns the directory. Otherwise a stale
    * copy could overwrite the next owner's log.
    */
-  async shutOut(confirm: () => Promise<void>): Promise<void> {
-    const taken = takenIn(this.#folder);
-    if (taken.length === 0) return;
+  async fenceOff(confirm: () => Promise<void>): Promise<void> {
+    const revoked = listRevokedLockFiles(this.#directory);
+    if (revoked.length === 0) return;
     // revoke() revoked the former owners' lock files by renaming them. Now delete those files, because on NFS a former owner could still
     // renew a renamed file through a cached file handle.
     //
     // The renamed files are also the only sign of an unfinished takeover, so create a marker file first. If this process crashes, the
     // marker shows the next owner that the log files must still be replaced with copies.
-    const mark = `${this.#ownClaim}${TAKEN_SUFFIX}`;
-    writeFileSync(join(this.#folder, mark), '');
-    for (const name of taken) removeClaim(this.#folder, name);
-    const log = join(this.#folder, LOG_FOLDER);
-    for (const path of logFiles(this.#folder).slice(-FILES_IN_USE)) {
+    const marker = `${this.#ownLockFile}${REVOKED_SUFFIX}`;
+    writeFileSync(join(this.#directory, marker), '');
+    for (const name of revoked) removeLockFile(this.#directory, name);
+    const log = join(this.#directory, LOG_FOLDER);
+    for (const path of logFiles(this.#directory).slice(-FILES_IN_USE)) {
       const copy = `${path}.copy`;
       // Delete any copy left by an earlier takeover instead of reusing it. The process that made that copy may only be paused, and could
       // still write to it.
@@ -82,7 +82,7 @@ export class FormerHolders implements ForeignClaims {
       // Windows cannot sync directories and does not need to.
       if (operatingSystem().syncsDirectories) await sync(log, 'r');
     }
-    removeClaim(this.#folder, mark);
+    removeLockFile(this.#directory, marker);
   }
 }
 
@@ -91,8 +91,8 @@ function modifiedMs(path: string): number | undefined {
 }
 
 /** Log files, oldest first. */
-function logFiles(folder: string): readonly string[] {
-  const log = join(folder, LOG_FOLDER);
+function logFiles(directory: string): readonly string[] {
+  const log = join(directory, LOG_FOLDER);
   try {
     return readdirSync(log)
       .filter((file) => LOG_FILE.test(file))

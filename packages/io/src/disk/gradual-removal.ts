@@ -9,7 +9,7 @@
  */
 import { close, fstat, ftruncate, open, unlink } from 'node:fs';
 import { operatingSystem } from '../system/operating-system.js';
-import { later } from '../system/timers.js';
+import { realSetTimeout } from '../system/timers.js';
 import type { FileCallback } from './file-writing.js';
 
 /** Bytes freed per step, and the pause in milliseconds between steps. Together they free 200 MiB per second. */
@@ -18,12 +18,12 @@ const PAUSE_MS = 20;
 
 export class GradualRemoval {
   /** Descriptors of unlinked files whose space is still to be freed. The first file is being truncated now. */
-  readonly #nameless: number[] = [];
-  #isHasty = false;
+  readonly #unlinkedFds: number[] = [];
+  #freesAtOnce = false;
 
   remove(path: string, finished: FileCallback): void {
     // On Windows, a deleted file's name remains in use until the file is closed.
-    if (this.#isHasty || !operatingSystem().removesOpenFiles) {
+    if (this.#freesAtOnce || !operatingSystem().removesOpenFiles) {
       unlink(path, finished);
       return;
     }
@@ -41,35 +41,35 @@ export class GradualRemoval {
    * Frees the space of all remaining files at once rather than gradually, by closing them. If a file is being truncated right now, it is
    * closed when that truncation has finished.
    */
-  hasten(): void {
-    this.#isHasty = true;
-    for (const fd of this.#nameless.splice(1)) close(fd, () => {});
+  freeAllNow(): void {
+    this.#freesAtOnce = true;
+    for (const fd of this.#unlinkedFds.splice(1)) close(fd, () => {});
   }
 
   #free(fd: number): void {
-    if (this.#isHasty) {
+    if (this.#freesAtOnce) {
       close(fd, () => {});
       return;
     }
-    this.#nameless.push(fd);
-    if (this.#nameless.length === 1) this.#measure(fd);
+    this.#unlinkedFds.push(fd);
+    if (this.#unlinkedFds.length === 1) this.#startTruncating(fd);
   }
 
-  #measure(fd: number): void {
+  #startTruncating(fd: number): void {
     // Do not truncate a file that still has a hard link, for example in a backup.
-    fstat(fd, (error, stats) => this.#cut(fd, error || stats.nlink > 0 ? 0 : stats.size));
+    fstat(fd, (error, stats) => this.#truncateStep(fd, error || stats.nlink > 0 ? 0 : stats.size));
   }
 
-  #cut(fd: number, sizeBytes: number): void {
+  #truncateStep(fd: number, sizeBytes: number): void {
     const rest = sizeBytes - PIECE_BYTES;
-    if (rest > 0 && !this.#isHasty) {
+    if (rest > 0 && !this.#freesAtOnce) {
       // Ignore errors: the next truncation, or closing the file, frees the space.
-      ftruncate(fd, rest, () => later(() => this.#cut(fd, rest), PAUSE_MS).unref());
+      ftruncate(fd, rest, () => realSetTimeout(() => this.#truncateStep(fd, rest), PAUSE_MS).unref());
       return;
     }
     close(fd, () => {});
-    this.#nameless.shift();
-    const [next] = this.#nameless;
-    if (next !== undefined) this.#measure(next);
+    this.#unlinkedFds.shift();
+    const [next] = this.#unlinkedFds;
+    if (next !== undefined) this.#startTruncating(next);
   }
 }

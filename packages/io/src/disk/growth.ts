@@ -1,25 +1,25 @@
 /** Waits for disk work with a timeout on stalls. A total timeout would not do, because a large store on a slow disk can exceed any. */
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { forget, repeatedly } from '../system/timers.js';
+import { clearTimer, realSetInterval } from '../system/timers.js';
 
-const LOOKS_PER_STALL = 10;
+const POLLS_PER_TIMEOUT = 10;
 
 /** Waits for `work`, but gives up once the directory has reached no new peak size for `stallMs`. Failing retries set no new peak. */
-export async function whileGrowing(dir: string, stallMs: number, work: Promise<void>): Promise<void> {
+export async function waitWhileGrowing(dir: string, stallMs: number, work: Promise<void>): Promise<void> {
   let peakBytes = 0;
-  let idleLooks = 0;
+  let idlePolls = 0;
   let timer: NodeJS.Timeout | undefined;
   const stalled = new Promise<void>((resolve) => {
-    timer = repeatedly(() => {
-      if (++idleLooks > LOOKS_PER_STALL) resolve();
+    timer = realSetInterval(() => {
+      if (++idlePolls > POLLS_PER_TIMEOUT) resolve();
       void sizeOf(dir).then((bytes) => {
-        if (bytes > peakBytes) [peakBytes, idleLooks] = [bytes, 0];
+        if (bytes > peakBytes) [peakBytes, idlePolls] = [bytes, 0];
       });
-    }, stallMs / LOOKS_PER_STALL);
+    }, stallMs / POLLS_PER_TIMEOUT);
   });
   await Promise.race([work, stalled]);
-  forget(timer);
+  clearTimer(timer);
 }
 
 /** Total bytes under `path`. An unreadable entry, such as `lost+found`, counts as empty. */

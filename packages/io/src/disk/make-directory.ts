@@ -10,12 +10,12 @@ import { dirname, relative, sep } from 'node:path';
 import { operatingSystem } from '../system/operating-system.js';
 
 /** Creates the directory, and its missing parents below `base`. On failure, rejects with an error that names the path and the cause. */
-export async function makeFolder(folder: string, below?: string): Promise<void> {
-  if (below === undefined) await refuseTilde(folder);
-  const missing = await missingFolders(folder, async (path) => path === below || (await isFolder(path)));
+export async function makeFolder(directory: string, base?: string): Promise<void> {
+  if (base === undefined) await refuseTilde(directory);
+  const missing = await missingDirectories(directory, async (path) => path === base || (await isDirectory(path)));
   for (const one of missing) await makeOne(one);
   // Sync even if the directory already existed: its creator may not have synced the directory entry.
-  for (const one of new Set([...missing, folder])) await syncNameOf(one);
+  for (const one of new Set([...missing, directory])) await syncParent(one);
 }
 
 /** Refuses a new data directory in `./~`, where a start from another working directory would not find the data. */
@@ -27,26 +27,26 @@ export async function refuseTilde(dir: string): Promise<void> {
 }
 
 /** Returns the path's missing directories, outermost first. Tests replace `parentOf` to simulate other platforms. */
-export async function missingFolders(
-  folder: string,
+export async function missingDirectories(
+  directory: string,
   isPresent: (path: string) => Promise<boolean>,
   parentOf: (path: string) => string = dirname,
 ): Promise<readonly string[]> {
   const missing: string[] = [];
   // Do not normalize the path: collapsing `..` after a symbolic link would change the target.
-  for (let at = folder; !(await isPresent(at)); at = parentOf(at)) {
-    if (parentOf(at) === at) throw new Error(`${folder} cannot be made: there is no ${at}`);
+  for (let at = directory; !(await isPresent(at)); at = parentOf(at)) {
+    if (parentOf(at) === at) throw new Error(`${directory} cannot be made: there is no ${at}`);
     missing.push(at);
   }
   return missing.toReversed();
 }
 
-async function makeOne(folder: string): Promise<void> {
+async function makeOne(directory: string): Promise<void> {
   try {
-    await mkdir(folder);
+    await mkdir(directory);
   } catch (error) {
     // An existing directory is not an error. Another process may have made the directory meanwhile, or the path may end in `..`.
-    if (codeOf(error) === 'EEXIST' && (await isFolder(folder))) return;
+    if (codeOf(error) === 'EEXIST' && (await isDirectory(directory))) return;
     throw error;
   }
 }
@@ -55,10 +55,10 @@ async function makeOne(folder: string): Promise<void> {
  * Syncs the parent directory to make the new directory durable (not needed on Windows). Ignores errors other than EIO, because some systems
  * do not allow syncing a directory.
  */
-async function syncNameOf(folder: string): Promise<void> {
+async function syncParent(directory: string): Promise<void> {
   if (!operatingSystem().syncsDirectories) return;
   try {
-    const above = await open(dirname(folder), 'r');
+    const above = await open(dirname(directory), 'r');
     try {
       await above.sync();
     } finally {
@@ -70,7 +70,7 @@ async function syncNameOf(folder: string): Promise<void> {
 }
 
 /** Returns true for a directory and false for a missing path. Throws if the path exists but is not a directory. */
-async function isFolder(path: string): Promise<boolean> {
+async function isDirectory(path: string): Promise<boolean> {
   try {
     if ((await stat(path)).isDirectory()) return true;
   } catch (error) {

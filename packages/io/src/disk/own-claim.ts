@@ -3,46 +3,46 @@ import { randomInt } from 'node:crypto';
 import { type FSWatcher, utimes, watch, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { DiskDone } from '../interfaces/disk.js';
-import { holdByKernel, type KernelLock } from '../system/kernel-lock.js';
+import { acquireKernelLock, type KernelLock } from '../system/kernel-lock.js';
 import { operatingSystem } from '../system/operating-system.js';
-import { type DirectoryClaim, HELD_SUFFIX, ownClaim, removeClaim } from './directory-claim.js';
+import { describeThisProcess, KERNEL_LOCK_SUFFIX, type LockOwner, removeLockFile } from './directory-claim.js';
 import { toDiskError } from './to-disk-error.js';
 
-export class OwnClaim {
+export class OwnLockFile {
   readonly name: string;
-  readonly claim: DirectoryClaim;
-  readonly #folder: string;
+  readonly owner: LockOwner;
+  readonly #directory: string;
   readonly #lock: KernelLock | undefined;
   #watcher: FSWatcher | undefined;
   /**
    * The lock file's mtime in seconds. Each renewal adds one second instead of reading the clock, so the mtime changes even if the clock is
    * set back.
    */
-  #mark: number = Math.floor(Date.now() / 1000);
+  #mtimeSeconds: number = Math.floor(Date.now() / 1000);
 
-  private constructor(folder: string, name: string, lock: KernelLock | undefined, mayAttach: boolean) {
+  private constructor(directory: string, name: string, lock: KernelLock | undefined, mayAttach: boolean) {
     this.name = name;
-    this.claim = { ...ownClaim(folder, lock !== undefined), ...(mayAttach && { mayAttach }) };
-    this.#folder = folder;
+    this.owner = { ...describeThisProcess(directory, lock !== undefined), ...(mayAttach && { mayAttach }) };
+    this.#directory = directory;
     this.#lock = lock;
-    writeFileSync(join(folder, name), JSON.stringify(this.claim), { mode: 0o644, flag: 'wx' });
+    writeFileSync(join(directory, name), JSON.stringify(this.owner), { mode: 0o644, flag: 'wx' });
   }
 
-  static async write(folder: string, mayAttach: boolean): Promise<OwnClaim> {
+  static async write(directory: string, mayAttach: boolean): Promise<OwnLockFile> {
     const name = `lock-${process.pid}-${randomInt(2 ** 48 - 1)}`;
     // Take the kernel lock before writing the lock file. Otherwise another process could consider the file stale and delete it.
-    const lock = await holdByKernel(folder, `${name}${HELD_SUFFIX}`);
+    const lock = await acquireKernelLock(directory, `${name}${KERNEL_LOCK_SUFFIX}`);
     try {
-      return new OwnClaim(folder, name, lock, mayAttach);
+      return new OwnLockFile(directory, name, lock, mayAttach);
     } catch (error) {
       lock?.release();
-      throw toDiskError('lock', folder, error);
+      throw toDiskError('lock', directory, error);
     }
   }
 
   renew(done: DiskDone): void {
-    this.#mark += 1;
-    utimes(join(this.#folder, this.name), this.#mark, this.#mark, (error) => {
+    this.#mtimeSeconds += 1;
+    utimes(join(this.#directory, this.name), this.#mtimeSeconds, this.#mtimeSeconds, (error) => {
       done(error ? toDiskError('lock', this.name, error) : undefined);
     });
   }
@@ -56,7 +56,7 @@ export class OwnClaim {
   watch(changed: () => void): void {
     if (!operatingSystem().hasContainers) return;
     try {
-      const watcher = watch(this.#folder, { persistent: false }, (event, file) => {
+      const watcher = watch(this.#directory, { persistent: false }, (event, file) => {
         if (event === 'rename' && file === this.name) changed();
       });
       this.#watcher = watcher.on('error', () => watcher.close());
@@ -68,7 +68,7 @@ export class OwnClaim {
   release(): void {
     this.#watcher?.close();
     try {
-      removeClaim(this.#folder, this.name);
+      removeLockFile(this.#directory, this.name);
     } catch {
       // Ignore a failure to delete the lock file, for example on a read-only file system. The leftover file is harmless, because it counts
       // as stale once the kernel lock is released.

@@ -4,13 +4,13 @@ interface Operation {
   readonly start: (finished: () => void) => void;
   /** Number of unfinished earlier operations on the same paths. */
   waitsFor: number;
-  readonly followers: Operation[];
+  readonly dependents: Operation[];
 }
 
 /** Maximum number of file paths that keep their entry in the map while no operation on them is pending. */
-const PATHS_KEPT = 64;
+const IDLE_PATHS_MAX = 64;
 
-export class PathOrder {
+export class PerPathQueue {
   /**
    * The last unfinished operation on each path. An entry stays in the map after its operation ends, so that the frequent writes to the log
    * file can reuse the entry.
@@ -24,13 +24,13 @@ export class PathOrder {
 
   /** Calls `start` once all earlier operations on these paths have finished. If none is pending, calls `start` immediately. */
   run(paths: readonly string[], start: (finished: () => void) => void): void {
-    const operation: Operation = { paths, start, waitsFor: 0, followers: [] };
+    const operation: Operation = { paths, start, waitsFor: 0, dependents: [] };
     this.#unfinished += 1;
     for (const path of paths) {
       const entry = this.#entry(path);
       const before = entry.operation;
       if (before !== undefined && before !== operation) {
-        before.followers.push(operation);
+        before.dependents.push(operation);
         operation.waitsFor += 1;
       }
       entry.operation = operation;
@@ -56,10 +56,10 @@ export class PathOrder {
       const entry = this.#last.get(path);
       if (entry?.operation === operation) entry.operation = undefined;
     }
-    for (const follower of operation.followers) {
-      follower.waitsFor -= 1;
-      if (follower.waitsFor === 0) this.#start(follower);
+    for (const dependent of operation.dependents) {
+      dependent.waitsFor -= 1;
+      if (dependent.waitsFor === 0) this.#start(dependent);
     }
-    if (this.#unfinished === 0 && this.#last.size > PATHS_KEPT) this.#last.clear();
+    if (this.#unfinished === 0 && this.#last.size > IDLE_PATHS_MAX) this.#last.clear();
   }
 }

@@ -6,29 +6,29 @@
  */
 
 import { operatingSystem } from '../system/operating-system.js';
-import { later } from '../system/timers.js';
+import { realSetTimeout } from '../system/timers.js';
 import type { FileCallback } from './file-writing.js';
 
 const OUT_OF_HANDLES: readonly string[] = ['EMFILE', 'ENFILE'];
 const IN_USE: readonly string[] = ['EACCES', 'EBUSY', 'EPERM'];
-const PATIENCE_MS = 10_000;
+const RETRY_TIMEOUT_MS = 10_000;
 /** The retry delay grows by this many milliseconds per attempt, up to PAUSE_MS_MAX. */
 const PAUSE_STEP_MS = 10;
 const PAUSE_MS_MAX = 100;
 
-export function patiently(attempt: (done: FileCallback) => void, finished: FileCallback): void {
-  const passing = operatingSystem().removesOpenFiles ? OUT_OF_HANDLES : [...OUT_OF_HANDLES, ...IN_USE];
-  const begunMs = performance.now();
+export function retryTransient(attempt: (done: FileCallback) => void, finished: FileCallback): void {
+  const transientCodes = operatingSystem().removesOpenFiles ? OUT_OF_HANDLES : [...OUT_OF_HANDLES, ...IN_USE];
+  const startedMs = performance.now();
   let pauseMs = 0;
   const run = (): void =>
     attempt((error) => {
-      const isPassing = error && passing.includes((error as NodeJS.ErrnoException).code ?? '');
-      if (!isPassing || performance.now() - begunMs > PATIENCE_MS) {
+      const isTransient = error && transientCodes.includes((error as NodeJS.ErrnoException).code ?? '');
+      if (!isTransient || performance.now() - startedMs > RETRY_TIMEOUT_MS) {
         finished(error);
         return;
       }
       pauseMs = Math.min(pauseMs + PAUSE_STEP_MS, PAUSE_MS_MAX);
-      later(run, pauseMs);
+      realSetTimeout(run, pauseMs);
     });
   run();
 }

@@ -19,13 +19,13 @@ export function toDiskError(operation: string, path: string, error: unknown, roo
   if (error instanceof DiskError) return error;
   const systemCode = (error as NodeJS.ErrnoException).code ?? '';
   const { message } = error as Error;
-  const detail = explained(message, systemCode, root);
+  const detail = withAdvice(message, systemCode, root);
   const disk = new DiskError(CODES[systemCode] ?? 'io', operation, path, detail);
   disk.cause = error;
   return disk;
 }
 
-function explained(message: string, systemCode: string, root: string): string {
+function withAdvice(message: string, systemCode: string, root: string): string {
   if (systemCode === 'ERR_ACCESS_DENIED' && /\bf(?:data)?sync\b/.test(message)) {
     return `a member must sync its files, which Node.js forbids under --permission: start without that flag, or run a server and use connect() (${message})`;
   }

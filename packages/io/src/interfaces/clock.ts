@@ -8,7 +8,7 @@ export interface Clock {
 }
 
 /** The machine's wall clock and uptime. Only the TTLs of keys depend on them (core/src/time/outage-tracker.ts). */
-export interface Calendar {
+export interface WallClock {
   /** Milliseconds since 1970. The wall clock may be wrong, and may jump. */
   dateMs(): number;
   /** Milliseconds since the machine started, including the time in which it was suspended. 0 if unknown. */

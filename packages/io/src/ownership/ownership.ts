@@ -17,7 +17,7 @@ export interface Ownership {
    * True if another process may have taken over the data directory. This is assumed once the lock file has not been renewed for half of
    * `takeoverTimeoutMs`.
    */
-  readonly isDoubtful: boolean;
+  readonly mayBeLost: boolean;
   /** Renews the lock file. Reports an error if another process has taken over the data directory, or if ownership cannot be checked. */
   confirm(done: (error: DiskError | undefined) => void): void;
 }
@@ -26,7 +26,7 @@ export interface OwnershipOptions {
   readonly clock: Clock;
   readonly loop: Pick<EventLoop, 'timer'>;
   /** Another process may take over the data directory if the lock file is not renewed for this many milliseconds. */
-  readonly stillMs: number;
+  readonly takeoverTimeoutMs: number;
   /** Touches the lock file to show that this process is alive. Fails with `not-found` if another process has revoked the lock. */
   readonly renew: (done: (error: DiskError | undefined) => void) => void;
   /** Called once if another process takes over the data directory. */
@@ -34,13 +34,13 @@ export interface OwnershipOptions {
 }
 
 /** Lock file renewals per `takeoverTimeoutMs`. The member keeps the data directory even if several renewals fail or are late. */
-const RENEWALS = 10;
+const RENEWALS_PER_TIMEOUT = 10;
 
-export class HeldDirectory implements Ownership {
+export class LockRenewer implements Ownership {
   readonly #options: OwnershipOptions;
   readonly #timer: Timer;
   #renewedMs: number;
-  #loss: DiskError | undefined;
+  #lostError: DiskError | undefined;
   #isReleased = false;
 
   /** `renewedMs` is the clock time at which the lock file was created. */
@@ -51,21 +51,21 @@ export class HeldDirectory implements Ownership {
     this.#renewLater();
   }
 
-  get isDoubtful(): boolean {
-    const { clock, stillMs } = this.#options;
-    return this.#loss !== undefined || clock.nowMs() - this.#renewedMs > stillMs / 2;
+  get mayBeLost(): boolean {
+    const { clock, takeoverTimeoutMs } = this.#options;
+    return this.#lostError !== undefined || clock.nowMs() - this.#renewedMs > takeoverTimeoutMs / 2;
   }
 
   confirm(done: (error: DiskError | undefined) => void): void {
-    if (this.#loss !== undefined || this.#isReleased) {
-      done(this.#loss);
+    if (this.#lostError !== undefined || this.#isReleased) {
+      done(this.#lostError);
       return;
     }
-    const begunMs = this.#options.clock.nowMs();
+    const startedMs = this.#options.clock.nowMs();
     this.#options.renew((error) => {
-      if (error === undefined) this.#renewedMs = begunMs;
-      else if (error.code === 'not-found' && !this.#isReleased) this.#lose();
-      done(this.#loss ?? error);
+      if (error === undefined) this.#renewedMs = startedMs;
+      else if (error.code === 'not-found' && !this.#isReleased) this.#onLockLost();
+      done(this.#lostError ?? error);
     });
   }
 
@@ -75,14 +75,15 @@ export class HeldDirectory implements Ownership {
   }
 
   #renewLater(): void {
-    if (!this.#isReleased && this.#loss === undefined) this.#timer.start(this.#options.stillMs / RENEWALS);
+    if (!this.#isReleased && this.#lostError === undefined)
+      this.#timer.start(this.#options.takeoverTimeoutMs / RENEWALS_PER_TIMEOUT);
   }
 
-  #lose(): void {
-    if (this.#loss !== undefined) return;
+  #onLockLost(): void {
+    if (this.#lostError !== undefined) return;
     const detail =
       'this member has lost the directory: its claim is gone, so another process may use the directory now';
-    this.#loss = new DiskError('denied', 'lock', 'the data directory', detail);
-    this.#options.lost(this.#loss);
+    this.#lostError = new DiskError('denied', 'lock', 'the data directory', detail);
+    this.#options.lost(this.#lostError);
   }
 }

@@ -8,26 +8,26 @@
  */
 
 /** The lock files that other processes have created in a data directory. */
-export interface ForeignClaims {
+export interface ForeignLockFiles {
   /** Returns a value that changes whenever the lock file is renewed, or undefined if the file is gone. */
-  signOf(claim: string): string | undefined;
+  fingerprintOf(lockFile: string): string | undefined;
   /**
    * Revokes a lock file, so that its owner can no longer renew it. Returns the fingerprintOf() value that the file had when it was revoked.
    */
-  take(claim: string): string | undefined;
-  giveBack(claim: string): void;
+  revoke(lockFile: string): string | undefined;
+  restore(lockFile: string): void;
 }
 
 export class Takeover {
-  readonly #claims: ForeignClaims;
-  readonly #signs: ReadonlyMap<string, string | undefined>;
-  readonly #untilMs: number;
+  readonly #lockFiles: ForeignLockFiles;
+  readonly #fingerprints: ReadonlyMap<string, string | undefined>;
+  readonly #deadlineMs: number;
 
   /** `nowMs` may come from any clock that never goes back. */
-  constructor(claims: ForeignClaims, names: readonly string[], stillMs: number, nowMs: number) {
-    this.#claims = claims;
-    this.#signs = new Map(names.map((name) => [name, claims.signOf(name)]));
-    this.#untilMs = nowMs + stillMs;
+  constructor(lockFiles: ForeignLockFiles, names: readonly string[], takeoverTimeoutMs: number, nowMs: number) {
+    this.#lockFiles = lockFiles;
+    this.#fingerprints = new Map(names.map((name) => [name, lockFiles.fingerprintOf(name)]));
+    this.#deadlineMs = nowMs + takeoverTimeoutMs;
   }
 
   /**
@@ -36,22 +36,22 @@ export class Takeover {
    * - 'over' once all lock files are revoked;
    * - undefined if the caller should poll again.
    */
-  look(nowMs: number): { readonly alive: string } | 'over' | undefined {
-    for (const [name, sign] of this.#signs) {
-      const present = this.#claims.signOf(name);
-      if (present !== undefined && present !== sign) return { alive: name };
+  poll(nowMs: number): { readonly alive: string } | 'over' | undefined {
+    for (const [name, fingerprint] of this.#fingerprints) {
+      const present = this.#lockFiles.fingerprintOf(name);
+      if (present !== undefined && present !== fingerprint) return { alive: name };
     }
-    return nowMs < this.#untilMs ? undefined : this.#takeAll();
+    return nowMs < this.#deadlineMs ? undefined : this.#revokeAll();
   }
 
-  #takeAll(): { readonly alive: string } | 'over' {
-    const taken: string[] = [];
-    for (const [name, sign] of this.#signs) {
-      const last = this.#claims.take(name);
+  #revokeAll(): { readonly alive: string } | 'over' {
+    const revoked: string[] = [];
+    for (const [name, fingerprint] of this.#fingerprints) {
+      const last = this.#lockFiles.revoke(name);
       if (last === undefined) continue;
-      taken.push(name);
-      if (last === sign) continue;
-      for (const one of taken) this.#claims.giveBack(one);
+      revoked.push(name);
+      if (last === fingerprint) continue;
+      for (const one of revoked) this.#lockFiles.restore(one);
       return { alive: name };
     }
     return 'over';

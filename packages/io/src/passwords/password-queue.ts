@@ -6,7 +6,7 @@
 /** Maximum number of jobs, including the running one. A full queue takes about 13 s to drain. */
 const JOBS_MAX = 128;
 /** The `source` of jobs that no unauthenticated client can trigger, such as hashing a new password. */
-const OWN = '';
+const INTERNAL_SOURCE = '';
 
 /** The password hashing queue is full. */
 export class PasswordsBusyError extends Error {
@@ -21,42 +21,46 @@ interface PasswordTask {
 
 export class PasswordQueue {
   /** The waiting jobs of each source that has any, in round-robin order. */
-  readonly #lines = new Map<string, PasswordTask[]>();
+  readonly #queues = new Map<string, PasswordTask[]>();
   #jobs = 0;
 
   /** Queues a job. The job is skipped if isWanted() returns false when the job is about to start. May reject with a PasswordsBusyError. */
-  run<Value>(work: () => Promise<Value>, source: string = OWN, isWanted: () => boolean = () => true): Promise<Value> {
+  run<Value>(
+    work: () => Promise<Value>,
+    source: string = INTERNAL_SOURCE,
+    isWanted: () => boolean = () => true,
+  ): Promise<Value> {
     const begin = async (): Promise<Value> => {
       if (!isWanted()) throw new PasswordsBusyError('the caller has given up');
       return await work();
     };
     return new Promise((resolve, reject) => {
-      const line = this.#lines.get(source) ?? [];
-      line.push({ run: () => begin().then(resolve, reject), reject });
-      this.#lines.set(source, line);
+      const queue = this.#queues.get(source) ?? [];
+      queue.push({ run: () => begin().then(resolve, reject), reject });
+      this.#queues.set(source, queue);
       this.#jobs += 1;
-      if (this.#jobs > JOBS_MAX) this.#shed(source, line);
+      if (this.#jobs > JOBS_MAX) this.#shed(source, queue);
       else if (this.#jobs === 1) void this.#drain();
     });
   }
 
   /** Refuses the newest job of the source that has the most jobs. In a tie, the job that has just arrived is refused. */
-  #shed(source: string, line: PasswordTask[]): void {
-    let longest = { source, line };
-    for (const [other, jobs] of this.#lines)
+  #shed(source: string, queue: PasswordTask[]): void {
+    let longest = { source, line: queue };
+    for (const [other, jobs] of this.#queues)
       if (jobs.length > longest.line.length) longest = { source: other, line: jobs };
     const job = longest.line.pop();
-    if (longest.line.length === 0) this.#lines.delete(longest.source);
+    if (longest.line.length === 0) this.#queues.delete(longest.source);
     this.#jobs -= 1;
     job?.reject(new PasswordsBusyError('too many passwords wait to be checked, try again in a few seconds'));
   }
 
   async #drain(): Promise<void> {
     // The loop also visits the entries that are added while it runs. Adding a source again moves it to the end.
-    for (const [source, line] of this.#lines) {
-      const job = line.shift();
-      this.#lines.delete(source);
-      if (line.length > 0) this.#lines.set(source, line);
+    for (const [source, queue] of this.#queues) {
+      const job = queue.shift();
+      this.#queues.delete(source);
+      if (queue.length > 0) this.#queues.set(source, queue);
       await job?.run();
       this.#jobs -= 1;
     }

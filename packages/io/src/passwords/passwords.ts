@@ -70,7 +70,7 @@ export const LOCKED_HASH: string = `scrypt$${LOG2_N}$${R}$${P}$${Buffer.alloc(SA
  * `isWanted` should return false once the caller has given up. The call then rejects without computing a hash. `source` is the host of
  * the client: each host gets an equal share of the hashing time.
  */
-export async function isPassword(
+export async function verifyPassword(
   password: string,
   passwordHash: string | undefined,
   isWanted?: () => boolean,

@@ -1,6 +1,6 @@
 /** Implements EventLoop with Node.js timers. */
 import type { EventLoop, Timer } from '../interfaces/event-loop.js';
-import { forget, later, next, soon } from './timers.js';
+import { clearTimer, inMicrotask, realSetImmediate, realSetTimeout } from './timers.js';
 
 class LoopTimer implements Timer {
   readonly #run: () => void;
@@ -18,19 +18,19 @@ class LoopTimer implements Timer {
       this.#timeout.refresh();
       return;
     }
-    forget(this.#timeout);
+    clearTimer(this.#timeout);
     this.#delayMs = wholeMs;
-    this.#timeout = later(this.#run, wholeMs);
+    this.#timeout = realSetTimeout(this.#run, wholeMs);
   }
 
   stop(): void {
-    forget(this.#timeout);
+    clearTimer(this.#timeout);
     this.#timeout = undefined;
   }
 }
 
 export const nodeLoop: EventLoop = {
-  next,
-  soon: (run) => void soon(run),
+  next: inMicrotask,
+  soon: (run) => void realSetImmediate(run),
   timer: (run) => new LoopTimer(run),
 };

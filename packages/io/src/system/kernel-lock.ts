@@ -30,16 +30,16 @@ export const SOCKET_PATH_BYTES_MAX = 103;
 const hasSockets = kernelLock === 'socket';
 
 /** Creates and locks a file. Returns undefined if the operating system or the file system does not support such locks. */
-export async function holdByKernel(folder: string, name: string): Promise<KernelLock | undefined> {
-  return hasSockets ? await holdSocket(folder, name) : holdFile(join(folder, name));
+export async function acquireKernelLock(folder: string, name: string): Promise<KernelLock | undefined> {
+  return hasSockets ? await lockWithSocket(folder, name) : lockWithFile(join(folder, name));
 }
 
 /** True if a process or thread of this machine has locked the file. */
-export async function isHeldByKernel(folder: string, name: string): Promise<boolean> {
+export async function isKernelLockHeld(folder: string, name: string): Promise<boolean> {
   return hasSockets ? await isSocketHeld(folder, name) : isFileHeld(join(folder, name));
 }
 
-async function holdSocket(folder: string, name: string): Promise<KernelLock | undefined> {
+async function lockWithSocket(folder: string, name: string): Promise<KernelLock | undefined> {
   const server = createServer((connection) => connection.destroy());
   const isListening = await withShortPath(
     folder,
@@ -75,14 +75,21 @@ async function isSocketHeld(folder: string, name: string): Promise<boolean> {
           resolve(true);
         });
         // Assume that the lock is held after any error not listed in FREE, such as a full backlog or a denied permission.
-        connection.once('error', ({ code }: NodeJS.ErrnoException) => resolve(!FREE.has(code ?? '')));
+        connection.once('error', ({ code }: NodeJS.ErrnoException) => resolve(!UNLOCKED_CODES.has(code ?? '')));
       }),
   );
   return isHeld === true;
 }
 
 /** Connection errors meaning that the lock is free: nothing is listening, or the file is not a socket. */
-const FREE: ReadonlySet<string> = new Set(['ECONNREFUSED', 'EINVAL', 'ENOENT', 'ENOTSOCK', 'ENOTSUP', 'EOPNOTSUPP']);
+const UNLOCKED_CODES: ReadonlySet<string> = new Set([
+  'ECONNREFUSED',
+  'EINVAL',
+  'ENOENT',
+  'ENOTSOCK',
+  'ENOTSUP',
+  'EOPNOTSUPP',
+]);
 
 /** Calls `use` with a path to the file that is short enough for a Unix socket address. Returns undefined if there is no such path. */
 async function withShortPath<T>(
@@ -101,7 +108,7 @@ async function withShortPath<T>(
   }
 }
 
-function holdFile(path: string): KernelLock | undefined {
+function lockWithFile(path: string): KernelLock | undefined {
   const { O_CREAT, O_EXCL, O_RDWR } = constants;
   let fd: number;
   try {

@@ -1,11 +1,11 @@
 /** Rate-limits each distinct log message to once a minute, so that repeated bad connections cannot flood the log. */
 
-const AGAIN_MS = 60_000;
+const REPEAT_INTERVAL_MS = 60_000;
 /** Maximum number of distinct messages tracked. At this limit, the rate limiter forgets them all. */
-const REMEMBERED_MAX = 1000;
+const TRACKED_MESSAGES_MAX = 1000;
 
-export class RareReports {
-  readonly #passedAtMs = new Map<string, number>();
+export class LogRateLimiter {
+  readonly #loggedAtMs = new Map<string, number>();
   readonly #nowMs: () => number;
 
   constructor(nowMs: () => number) {
@@ -13,12 +13,12 @@ export class RareReports {
   }
 
   /** Whether the rate limit allows this message to be logged now. */
-  passes(report: string): boolean {
+  allows(report: string): boolean {
     const nowMs = this.#nowMs();
-    const passedAtMs = this.#passedAtMs.get(report);
-    if (passedAtMs !== undefined && nowMs - passedAtMs < AGAIN_MS) return false;
-    if (this.#passedAtMs.size >= REMEMBERED_MAX) this.#passedAtMs.clear();
-    this.#passedAtMs.set(report, nowMs);
+    const loggedAtMs = this.#loggedAtMs.get(report);
+    if (loggedAtMs !== undefined && nowMs - loggedAtMs < REPEAT_INTERVAL_MS) return false;
+    if (this.#loggedAtMs.size >= TRACKED_MESSAGES_MAX) this.#loggedAtMs.clear();
+    this.#loggedAtMs.set(report, nowMs);
     return true;
   }
 }

@@ -1,7 +1,7 @@
 /** Implements Clock, WallClock and Random for Node.js. */
 import { randomInt } from 'node:crypto';
 import { uptime } from 'node:os';
-import type { Calendar, Clock } from '../interfaces/clock.js';
+import type { Clock, WallClock } from '../interfaces/clock.js';
 import type { Random, RandomStream } from '../interfaces/random.js';
 
 /** Captured at module load, because test tools may later replace the global clock. */
@@ -9,7 +9,7 @@ const now = performance.now.bind(performance);
 
 export const systemClock: Clock = { nowMs: () => now() };
 
-export const systemCalendar: Calendar = {
+export const systemWallClock: WallClock = {
   dateMs: Date.now.bind(Date),
   uptimeMs: () => {
     try {

@@ -1,22 +1,22 @@
 /** Helpers for waiting with a timeout. */
-import { forget, later } from './timers.js';
+import { clearTimer, realSetTimeout } from './timers.js';
 
 /** Maximum delay of a Node.js timer. A timer with a longer delay fires after one millisecond. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
 
 /** Returns whether `work` resolves within `timeoutMs`, and rejects if `work` does. A timeout does not cancel the work. */
-export async function within(timeoutMs: number, work: Promise<unknown>): Promise<boolean> {
+export async function waitAtMost(timeoutMs: number, work: Promise<unknown>): Promise<boolean> {
   let timer: NodeJS.Timeout | undefined;
   const timeout = new Promise<boolean>((resolve) => {
-    if (timeoutMs <= DELAY_MS_MAX) timer = later(() => resolve(false), timeoutMs);
+    if (timeoutMs <= DELAY_MS_MAX) timer = realSetTimeout(() => resolve(false), timeoutMs);
   });
   try {
     return await Promise.race([work.then(() => true), timeout]);
   } finally {
-    forget(timer);
+    clearTimer(timer);
   }
 }
 
 export function sleep(delayMs: number): Promise<void> {
-  return new Promise((resolve) => void later(resolve, delayMs));
+  return new Promise((resolve) => void realSetTimeout(resolve, delayMs));
 }

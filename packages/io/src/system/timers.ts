@@ -2,11 +2,11 @@
 import { clearTimeout, setImmediate, setInterval, setTimeout } from 'node:timers';
 import { scheduler } from 'node:timers/promises';
 
-export const later: typeof setTimeout = setTimeout;
-export const repeatedly: typeof setInterval = setInterval;
-export const soon: typeof setImmediate = setImmediate;
+export const realSetTimeout: typeof setTimeout = setTimeout;
+export const realSetInterval: typeof setInterval = setInterval;
+export const realSetImmediate: typeof setImmediate = setImmediate;
 /** Cancels a timeout or an interval. */
-export const forget: typeof clearTimeout = clearTimeout;
+export const clearTimer: typeof clearTimeout = clearTimeout;
 
 /**
  * Resolves in the next iteration of the event loop. Unlike realSetImmediate(), it also works if a test installed fake timers before this
@@ -19,6 +19,6 @@ export function nextIteration(): Promise<void> {
 const RESOLVED = Promise.resolve();
 
 /** Calls `run` in a microtask. Using a resolved promise for this is much cheaper than process.nextTick() or queueMicrotask(). */
-export function next(run: () => void): void {
+export function inMicrotask(run: () => void): void {
   void RESOLVED.then(run);
 }

@@ -6,9 +6,9 @@
  */
 import { type FSWatcher, watch } from 'node:fs';
 import path from 'node:path';
-import { forget, later, repeatedly } from './timers.js';
+import { clearTimer, realSetInterval, realSetTimeout } from './timers.js';
 
-const LOOK_MS = 60_000;
+const POLL_INTERVAL_MS = 60_000;
 /** Delay after a change, so that the writer can finish updating all the files. */
 const DEBOUNCE_MS = 200;
 /** Limit on that delay, because another file of the directory, such as a log, may change all the time. */
@@ -17,15 +17,15 @@ const DEBOUNCE_MS_MAX = 2000;
 export class WatchedFiles {
   readonly #onChange: () => void;
   readonly #watchers: FSWatcher[] = [];
-  readonly #look: NodeJS.Timeout;
-  #debouncing: NodeJS.Timeout | undefined;
+  readonly #pollTimer: NodeJS.Timeout;
+  #debounceTimer: NodeJS.Timeout | undefined;
   /** The time of the first change that has not been reported. */
   #changedMs: number | undefined;
 
   /** Calls `onChange` when files may have changed, and every minute. */
   constructor(files: readonly string[], onChange: () => void) {
     this.#onChange = onChange;
-    this.#look = repeatedly(onChange, LOOK_MS).unref();
+    this.#pollTimer = realSetInterval(onChange, POLL_INTERVAL_MS).unref();
     for (const folder of new Set(files.map((file) => path.dirname(path.resolve(file))))) this.#watch(folder);
   }
 
@@ -43,16 +43,16 @@ export class WatchedFiles {
     const nowMs = performance.now();
     this.#changedMs ??= nowMs;
     if (nowMs - this.#changedMs > DEBOUNCE_MS_MAX) return;
-    forget(this.#debouncing);
-    this.#debouncing = later(() => {
+    clearTimer(this.#debounceTimer);
+    this.#debounceTimer = realSetTimeout(() => {
       this.#changedMs = undefined;
       this.#onChange();
     }, DEBOUNCE_MS).unref();
   }
 
   close(): void {
-    forget(this.#look);
-    forget(this.#debouncing);
+    clearTimer(this.#pollTimer);
+    clearTimer(this.#debounceTimer);
     for (const watcher of this.#watchers) watcher.close();
   }
 }

@@ -7,12 +7,12 @@
 import { constants } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { createServer, rootCertificates, type Server, type TLSSocket, type TlsOptions } from 'node:tls';
-import { anchorOf } from '@quorate/api/tls-files';
-import { RareReports } from '../system/rare-reports.js';
-import { forget, later } from '../system/timers.js';
+import { trustAnchorOf } from '@quorate/api/tls-files';
+import { LogRateLimiter } from '../system/rare-reports.js';
+import { clearTimer, realSetTimeout } from '../system/timers.js';
 import { tlsReason } from './errors.js';
 import { RevocableConnections } from './revocable.js';
-import { type Certified, judgeClient, mayComeFrom, REVOKED, type Trust } from './rules.js';
+import { type CertificateIdentity, matchesSourceAddress, REVOKED, type Trust, verifyClient } from './rules.js';
 
 export interface TlsAcceptorOptions extends Trust {
   /** Time limit for a handshake in milliseconds, counted from when the connection is accepted. */
@@ -21,7 +21,7 @@ export interface TlsAcceptorOptions extends Trust {
   readonly handshakesMax: number;
   /** Selects one of the client's ALPN protocols. Returns undefined if none is supported. */
   readonly chooseProtocol?: (offered: readonly string[]) => string | undefined;
-  readonly onSecure: (socket: TLSSocket, who: Certified) => void;
+  readonly onSecure: (socket: TLSSocket, identity: CertificateIdentity) => void;
   /** Reports a rejected connection, at most once a minute per address and reason. */
   readonly onRefused: (reason: string, remote: string) => void;
 }
@@ -29,7 +29,7 @@ export interface TlsAcceptorOptions extends Trust {
 /** Milliseconds after which an unfinished handshake no longer counts toward the limit on concurrent handshakes. */
 const STALLED_HANDSHAKE_MS = 1000;
 
-interface Waiting {
+interface QueuedSocket {
   readonly socket: Socket;
   readonly timer: NodeJS.Timeout;
 }
@@ -37,18 +37,18 @@ interface Waiting {
 export class TlsAcceptor {
   readonly #options: TlsAcceptorOptions;
   readonly #server: Server;
-  readonly #stopListening: (() => void)[];
+  readonly #unsubscribers: (() => void)[];
   /** Handshakes in progress, by client address. Each value is a function that releases the handshake's slot. */
-  readonly #underWay = new Map<string, () => void>();
-  readonly #waiting = new Set<Waiting>();
+  readonly #activeHandshakes = new Map<string, () => void>();
+  readonly #queue = new Set<QueuedSocket>();
   readonly #revocable: RevocableConnections;
-  readonly #reports = new RareReports(() => performance.now());
+  readonly #logLimiter = new LogRateLimiter(() => performance.now());
 
   constructor(options: TlsAcceptorOptions) {
     this.#options = options;
     const { credentials, members, handshakeTimeoutMs: handshakeTimeout, chooseProtocol } = options;
     this.#server = createServer({
-      ...this.#material(),
+      ...this.#contextOptions(),
       handshakeTimeout,
       requestCert: this.#asksForCertificate,
       // Reject bad certificates in this class rather than in Node.js, so that each rejection is reported with its reason.
@@ -57,14 +57,14 @@ export class TlsAcceptor {
         ALPNCallback: ({ protocols }: { readonly protocols: readonly string[] }) => chooseProtocol(protocols),
       }),
     });
-    this.#server.on('secureConnection', (socket) => this.#secured(socket));
+    this.#server.on('secureConnection', (socket) => this.#onSecureConnection(socket));
     this.#server.on('tlsClientError', (error, socket) => {
       // Do not report a client's disconnect as a rejection.
-      if ((error as NodeJS.ErrnoException).code !== 'ECONNRESET') this.#report(tlsReason(error), acceptedFrom(socket));
+      if ((error as NodeJS.ErrnoException).code !== 'ECONNRESET') this.#report(tlsReason(error), tcpSocketOf(socket));
       socket.destroy();
     });
-    const changed = (): void => this.#server.setSecureContext(this.#material());
-    this.#stopListening = [credentials, members].flatMap((one) => one?.listen({ changed }) ?? []);
+    const changed = (): void => this.#server.setSecureContext(this.#contextOptions());
+    this.#unsubscribers = [credentials, members].flatMap((one) => one?.listen({ changed }) ?? []);
     this.#revocable = new RevocableConnections(options, (socket) => this.#refuse(socket, REVOKED));
   }
 
@@ -73,10 +73,10 @@ export class TlsAcceptor {
     return credentials.requiresCertificate || members?.requiresCertificate === true;
   }
 
-  #material(): TlsOptions {
+  #contextOptions(): TlsOptions {
     const { credentials, members } = this.#options;
-    const own = credentials.authorities.length > 0 ? credentials.authorities.map(anchorOf) : rootCertificates;
-    const ofMembers = members?.authorities.map(anchorOf) ?? [];
+    const own = credentials.authorities.length > 0 ? credentials.authorities.map(trustAnchorOf) : rootCertificates;
+    const ofMembers = members?.authorities.map(trustAnchorOf) ?? [];
     return {
       ...credentials.server,
       ...(ofMembers.length > 0 && { ca: [...own, ...ofMembers] }),
@@ -89,70 +89,70 @@ export class TlsAcceptor {
   /** Starts or queues the handshake. Any bytes already read from the socket must have been put back with unshift(). */
   accept(socket: Socket): void {
     const { handshakesMax, handshakeTimeoutMs } = this.#options;
-    if (this.#underWay.size < handshakesMax) {
-      this.#begin(socket);
+    if (this.#activeHandshakes.size < handshakesMax) {
+      this.#startHandshake(socket);
       return;
     }
-    const waiting: Waiting = { socket, timer: later(() => socket.destroy(), handshakeTimeoutMs).unref() };
-    this.#waiting.add(waiting);
+    const waiting: QueuedSocket = { socket, timer: realSetTimeout(() => socket.destroy(), handshakeTimeoutMs).unref() };
+    this.#queue.add(waiting);
     socket.on('error', ignore);
     socket.once('close', () => {
-      forget(waiting.timer);
-      this.#waiting.delete(waiting);
+      clearTimer(waiting.timer);
+      this.#queue.delete(waiting);
     });
   }
 
   close(): void {
-    for (const stop of this.#stopListening) stop();
+    for (const stop of this.#unsubscribers) stop();
     this.#revocable.close();
-    for (const { socket } of this.#waiting) socket.destroy();
+    for (const { socket } of this.#queue) socket.destroy();
   }
 
-  #begin(socket: Socket): void {
+  #startHandshake(socket: Socket): void {
     const remote = remoteOf(socket);
-    const leave = (): void => {
-      if (this.#underWay.get(remote) !== leave) return;
-      forget(timer);
-      this.#underWay.delete(remote);
-      this.#next();
+    const releaseSlot = (): void => {
+      if (this.#activeHandshakes.get(remote) !== releaseSlot) return;
+      clearTimer(timer);
+      this.#activeHandshakes.delete(remote);
+      this.#startQueued();
     };
-    const timer = later(leave, STALLED_HANDSHAKE_MS).unref();
-    this.#underWay.set(remote, leave);
-    socket.once('close', leave);
+    const timer = realSetTimeout(releaseSlot, STALLED_HANDSHAKE_MS).unref();
+    this.#activeHandshakes.set(remote, releaseSlot);
+    socket.once('close', releaseSlot);
     this.#server.emit('connection', socket);
   }
 
-  #next(): void {
-    for (const waiting of this.#waiting) {
-      if (this.#underWay.size >= this.#options.handshakesMax) return;
-      this.#waiting.delete(waiting);
-      forget(waiting.timer);
+  #startQueued(): void {
+    for (const waiting of this.#queue) {
+      if (this.#activeHandshakes.size >= this.#options.handshakesMax) return;
+      this.#queue.delete(waiting);
+      clearTimer(waiting.timer);
       if (waiting.socket.destroyed) continue;
       waiting.socket.off('error', ignore);
-      this.#begin(waiting.socket);
+      this.#startHandshake(waiting.socket);
     }
   }
 
-  #secured(socket: TLSSocket): void {
+  #onSecureConnection(socket: TLSSocket): void {
     const remote = remoteOf(socket);
-    this.#underWay.get(remote)?.();
+    this.#activeHandshakes.get(remote)?.();
     const { credentials, onSecure } = this.#options;
-    const admitted = judgeClient(socket, this.#options);
-    if (typeof admitted === 'string') {
-      this.#refuse(socket, admitted);
+    const verified = verifyClient(socket, this.#options);
+    if (typeof verified === 'string') {
+      this.#refuse(socket, verified);
       return;
     }
-    const { who, leaf, revocationIds } = admitted;
+    const { identity, leaf, revocationIds } = verified;
     this.#revocable.add(socket, revocationIds);
     if (credentials.options.checkSource !== true || leaf === undefined) {
-      onSecure(socket, who);
+      onSecure(socket, identity);
       return;
     }
     socket.on('error', ignore);
-    void mayComeFrom(leaf, socket.remoteAddress ?? '').then((isAllowed) => {
+    void matchesSourceAddress(leaf, socket.remoteAddress ?? '').then((isAllowed) => {
       if (socket.destroyed) return;
       socket.off('error', ignore);
-      if (isAllowed) onSecure(socket, who);
+      if (isAllowed) onSecure(socket, identity);
       else this.#refuse(socket, `its certificate is not for ${String(socket.remoteAddress)}`);
     });
   }
@@ -164,7 +164,7 @@ export class TlsAcceptor {
   }
 
   #report(reason: string, socket: Socket): void {
-    if (this.#reports.passes(`${socket.remoteAddress} ${reason}`)) this.#options.onRefused(reason, remoteOf(socket));
+    if (this.#logLimiter.allows(`${socket.remoteAddress} ${reason}`)) this.#options.onRefused(reason, remoteOf(socket));
   }
 }
 
@@ -173,7 +173,7 @@ function remoteOf(socket: Socket): string {
 }
 
 /** Returns the underlying TCP socket, whose address stays available after the TLS socket closes. `_parent` is undocumented. */
-function acceptedFrom(socket: TLSSocket & { readonly _parent?: Socket }): Socket {
+function tcpSocketOf(socket: TLSSocket & { readonly _parent?: Socket }): Socket {
   return socket._parent ?? socket;
 }
 

@@ -11,14 +11,17 @@ import type { DetailedPeerCertificate, TLSSocket } from 'node:tls';
 const CERTIFICATES_MAX = 16;
 
 /** The certificates that the other side has sent, not verified yet. */
-export interface Presented {
+export interface PeerCertificates {
   readonly leaf: X509Certificate;
   readonly commonName: string | undefined;
   readonly issuers: readonly X509Certificate[];
 }
 
 /** Returns undefined if the other side has sent no certificate. `authorities` are the CAs of the connection's secure context. */
-export function presentedBy(socket: TLSSocket, authorities: readonly X509Certificate[]): Presented | undefined {
+export function peerCertificatesOf(
+  socket: TLSSocket,
+  authorities: readonly X509Certificate[],
+): PeerCertificates | undefined {
   const linked: DetailedPeerCertificate[] = [];
   let next = socket.getPeerCertificate(true) as DetailedPeerCertificate | null | undefined;
   // A root is its own issuer.
@@ -40,11 +43,11 @@ export function presentedBy(socket: TLSSocket, authorities: readonly X509Certifi
 /** Returns the chain from the leaf to one of `anchors`, or undefined if there is none whose signatures and dates are all valid. */
 export function chainTo(
   anchors: readonly X509Certificate[],
-  { leaf, issuers }: Pick<Presented, 'leaf' | 'issuers'>,
+  { leaf, issuers }: Pick<PeerCertificates, 'leaf' | 'issuers'>,
 ): readonly X509Certificate[] | undefined {
   const unused = new Set([...anchors, ...issuers.filter(({ ca }) => ca)]);
   const from = (certificate: X509Certificate): readonly X509Certificate[] | undefined => {
-    if (!isCurrent(certificate)) return undefined;
+    if (!isValidNow(certificate)) return undefined;
     if (anchors.some(({ raw }) => raw.equals(certificate.raw))) return [certificate];
     for (const issuer of unused) {
       if (!certificate.checkIssued(issuer) || !certificate.verify(issuer.publicKey)) continue;
@@ -57,7 +60,7 @@ export function chainTo(
   return from(leaf);
 }
 
-function isCurrent({ validFrom, validTo }: X509Certificate): boolean {
+function isValidNow({ validFrom, validTo }: X509Certificate): boolean {
   const nowMs = Date.now();
   return Date.parse(validFrom) <= nowMs && nowMs <= Date.parse(validTo);
 }

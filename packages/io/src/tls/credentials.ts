@@ -8,7 +8,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { CertificatePurpose } from '@quorate/api/tls-files';
 import type { TlsOptions } from '../interfaces/tls-options.js';
 import { WatchedFiles } from '../system/watched-files.js';
-import { contentsOf, filesOf, type Material, materialOf } from './material.js';
+import { filesOf, parseTlsFiles, readTlsFiles, type TlsMaterial } from './material.js';
 import type { Revocations } from './revocations.js';
 
 export interface TlsListener {
@@ -19,74 +19,74 @@ export interface TlsListener {
 }
 
 /** Cache of loaded credentials, keyed by their JSON-encoded options. */
-const OPEN = new Map<string, TlsCredentials>();
+const CACHE = new Map<string, TlsCredentials>();
 
 export class TlsCredentials {
   readonly options: TlsOptions;
   /** Number of failed reloads. */
   reloadFailures = 0;
   readonly #listeners = new Set<TlsListener>();
-  readonly #watched: WatchedFiles;
-  #loaded: Material;
+  readonly #watchedFiles: WatchedFiles;
+  #material: TlsMaterial;
   #reloading: Promise<void> = Promise.resolve();
   /** Message of the last reload error, kept to avoid reporting it twice. */
-  #problem = '';
+  #lastError = '';
 
-  #users = 0;
+  #refCount = 0;
 
-  private constructor(options: TlsOptions, loaded: Material) {
+  private constructor(options: TlsOptions, loaded: TlsMaterial) {
     this.options = options;
-    this.#loaded = loaded;
-    this.#watched = new WatchedFiles(filesOf(options), () => void this.reload());
+    this.#material = loaded;
+    this.#watchedFiles = new WatchedFiles(filesOf(options), () => void this.reload());
   }
 
   /** Loads the credentials. Ports with identical options share one instance. Rejects with an Error that names the unusable file. */
   static async load(options: TlsOptions): Promise<TlsCredentials> {
     const key = JSON.stringify(options, Object.keys(options).toSorted());
-    const contents = OPEN.has(key) ? undefined : await contentsOf(options);
-    const credentials = OPEN.get(key) ?? new TlsCredentials(options, materialOf(options, contents ?? new Map()));
-    OPEN.set(key, credentials);
-    credentials.#users += 1;
+    const contents = CACHE.has(key) ? undefined : await readTlsFiles(options);
+    const credentials = CACHE.get(key) ?? new TlsCredentials(options, parseTlsFiles(options, contents ?? new Map()));
+    CACHE.set(key, credentials);
+    credentials.#refCount += 1;
     return credentials;
   }
 
   /** Reloads the TLS files for every port in this process. */
   static async reloadAll(): Promise<void> {
-    await Promise.all([...OPEN.values()].map((credentials) => credentials.reload()));
+    await Promise.all([...CACHE.values()].map((credentials) => credentials.reload()));
   }
 
   /** Secure context options for inbound connections. */
   get server(): SecureContextOptions {
-    return this.#loaded.server;
+    return this.#material.server;
   }
 
   /** Secure context options for outbound connections. */
   get client(): SecureContextOptions {
-    return this.#loaded.client;
+    return this.#material.client;
   }
 
   /** The secure context for outbound connections, cached because creating one is slow. */
-  get dialling(): SecureContext {
-    return this.#loaded.dialling;
+  get clientContext(): SecureContext {
+    return this.#material.clientContext;
   }
 
   /** The trusted CAs. If empty, the system's CAs are used. */
   get authorities(): readonly X509Certificate[] {
-    return this.#loaded.authorities;
+    return this.#material.authorities;
   }
 
   get revoked(): Revocations['revoked'] {
-    return this.#loaded.revocations.revoked;
+    return this.#material.revocations.revoked;
   }
 
   /** The earliest expiry of the port's certificates and CAs, and the file that holds that certificate. */
-  get expiry(): Material['expiry'] {
-    return this.#loaded.expiry;
+  get expiry(): TlsMaterial['expiry'] {
+    return this.#material.expiry;
   }
 
   /** Time at which the loaded certificate revocation list is due to be replaced by a newer one, in milliseconds since 1970. */
   get revocationsUntilMs(): number | undefined {
-    return this.#loaded.revocations.nextUpdateMs;
+    return this.#material.revocations.nextUpdateMs;
   }
 
   get requiresCertificate(): boolean {
@@ -94,8 +94,8 @@ export class TlsCredentials {
   }
 
   /** Returns the reasons why peers will reject this port's certificate for any of `purposes`. */
-  unfitFor(...purposes: readonly CertificatePurpose[]): readonly string[] {
-    return purposes.flatMap((purpose) => this.#loaded.unfit[purpose] ?? []);
+  keyUsageProblems(...purposes: readonly CertificatePurpose[]): readonly string[] {
+    return purposes.flatMap((purpose) => this.#material.keyUsageProblems[purpose] ?? []);
   }
 
   /** Subscribes `listener` to file changes. Returns a function that unsubscribes it. */
@@ -112,17 +112,17 @@ export class TlsCredentials {
 
   async #reload(): Promise<void> {
     try {
-      const [before, contents] = [this.#loaded.contents, await contentsOf(this.options)];
+      const [before, contents] = [this.#material.contents, await readTlsFiles(this.options)];
       const isSame = filesOf(this.options).every((file) => isDeepStrictEqual(before.get(file), contents.get(file)));
       if (!isSame) {
-        this.#loaded = materialOf(this.options, contents);
+        this.#material = parseTlsFiles(this.options, contents);
         for (const listener of this.#listeners) listener.changed?.();
       }
-      this.#problem = '';
+      this.#lastError = '';
     } catch (error) {
       const { message } = error as Error;
-      if (message === this.#problem) return;
-      this.#problem = message;
+      if (message === this.#lastError) return;
+      this.#lastError = message;
       this.reloadFailures += 1;
       for (const listener of this.#listeners) listener.refused?.(error as Error);
     }
@@ -130,9 +130,9 @@ export class TlsCredentials {
 
   /** Releases the credentials. Call close() once for each load(). */
   close(): void {
-    this.#users -= 1;
-    if (this.#users > 0) return;
-    this.#watched.close();
-    for (const [key, credentials] of OPEN) if (credentials === this) OPEN.delete(key);
+    this.#refCount -= 1;
+    if (this.#refCount > 0) return;
+    this.#watchedFiles.close();
+    for (const [key, credentials] of CACHE) if (credentials === this) CACHE.delete(key);
   }
 }

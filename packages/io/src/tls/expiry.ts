@@ -1,5 +1,5 @@
 /** Warns about certificates that will expire soon. Checks at startup, after each reload, and once a day. */
-import { forget, repeatedly } from '../system/timers.js';
+import { clearTimer, realSetInterval } from '../system/timers.js';
 import type { TlsCredentials } from './credentials.js';
 
 const DAY_MS = 86_400_000;
@@ -14,16 +14,16 @@ export interface Expiry {
 
 /** Calls `warn` whenever a check finds that a certificate expires soon or has expired. Returns a function that stops the checks. */
 export function watchExpiry(credentials: TlsCredentials, warn: (expiry: Expiry) => void): () => void {
-  const look = (): void => {
+  const check = (): void => {
     const { file, atMs } = credentials.expiry;
     const leftMs = atMs - Date.now();
     if (leftMs < WARN_BEFORE_MS) warn({ file, expireAt: new Date(atMs).toISOString(), isOver: leftMs <= 0 });
   };
-  look();
-  const timer = repeatedly(look, DAY_MS).unref();
-  const stopListening = credentials.listen({ changed: look });
+  check();
+  const timer = realSetInterval(check, DAY_MS).unref();
+  const stopListening = credentials.listen({ changed: check });
   return () => {
-    forget(timer);
+    clearTimer(timer);
     stopListening();
   };
 }

@@ -14,4 +14,4 @@ export {
 } from './make-certificate.js';
 export { RevocableConnections } from './revocable.js';
 export { type Revocation, readRevocations, revocationIdOf, serialOf } from './revocations.js';
-export { authoritiesOf, type Certified, judgeServer, REVOKED } from './rules.js';
+export { authoritiesOf, type CertificateIdentity, REVOKED, verifyServer } from './rules.js';

@@ -47,7 +47,7 @@ export interface CertificateRequest {
 
 const DAY_MS = 86_400_000;
 /** Milliseconds by which certificates are backdated, to allow for clock skew. */
-const EARLIER_MS = 3_600_000;
+const BACKDATE_MS = 3_600_000;
 
 const COMMON_NAME = objectId('2.5.4.3');
 const SUBJECT_KEY_ID = objectId('2.5.29.14');
@@ -89,7 +89,7 @@ export function makeCertificate(request: CertificateRequest, issuer?: KeyPair): 
     serialNumber(),
     algorithmOf(signingKey).id,
     signer.name,
-    element(SEQUENCE, time(nowMs - EARLIER_MS), time(Math.min(nowMs + request.days * DAY_MS, signer.untilMs))),
+    element(SEQUENCE, time(nowMs - BACKDATE_MS), time(Math.min(nowMs + request.days * DAY_MS, signer.untilMs))),
     subject,
     key,
     element(0xa3, element(SEQUENCE, ...extensionsOf(request, keyId, signer.keyId))),
@@ -114,7 +114,7 @@ export function makeRevocationList(revoked: readonly Revocation[], issuer: KeyPa
     element(INTEGER, Buffer.from([1])),
     algorithmOf(signingKey).id,
     name,
-    time(Date.now() - EARLIER_MS),
+    time(Date.now() - BACKDATE_MS),
     time(untilMs),
     ...(entries.length === 0 ? [] : [element(SEQUENCE, Buffer.concat(entries))]),
     element(0xa0, element(SEQUENCE, ...issuerKeyExtension(keyId), extension('2.5.29.20', false, number))),

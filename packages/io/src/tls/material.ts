@@ -3,14 +3,14 @@
 import type { X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
-import { unreadable } from '@quorate/api/common';
+import { unreadableFileMessage } from '@quorate/api/common';
 import {
-  anchorOf,
   type CertificatePurpose,
-  certificatesIn,
-  checkPair,
+  checkKeyPair,
+  describeWrongPurpose,
+  parseCertificates,
   type TlsFile,
-  unfitness,
+  trustAnchorOf,
 } from '@quorate/api/tls-files';
 import type { TlsOptions } from '../interfaces/tls-options.js';
 import { chainTo } from './chain.js';
@@ -20,16 +20,16 @@ import { mergeRevocations, type Revocations, readRevocations } from './revocatio
 /** The content of each file that exists, by path. */
 export type TlsFileContents = ReadonlyMap<string, Buffer>;
 
-export interface Material {
+export interface TlsMaterial {
   readonly contents: TlsFileContents;
   readonly server: SecureContextOptions;
-  readonly dialling: SecureContext;
+  readonly clientContext: SecureContext;
   readonly client: SecureContextOptions;
   readonly authorities: readonly X509Certificate[];
   readonly revocations: Revocations;
   readonly expiry: { readonly file: string; readonly atMs: number };
   /** For each purpose, the reason why others will refuse this port's certificate. */
-  readonly unfit: Readonly<Record<CertificatePurpose, string | undefined>>;
+  readonly keyUsageProblems: Readonly<Record<CertificatePurpose, string | undefined>>;
 }
 
 export function filesOf(options: TlsOptions): readonly string[] {
@@ -38,7 +38,7 @@ export function filesOf(options: TlsOptions): readonly string[] {
   return [...new Set(all.flatMap((file) => file ?? []))];
 }
 
-export async function contentsOf(options: TlsOptions): Promise<TlsFileContents> {
+export async function readTlsFiles(options: TlsOptions): Promise<TlsFileContents> {
   const contents = new Map<string, Buffer>();
   for (const file of filesOf(options)) {
     try {
@@ -46,47 +46,49 @@ export async function contentsOf(options: TlsOptions): Promise<TlsFileContents> 
     } catch (cause) {
       const isOptional = file === options.optionalCrlFile && file !== options.crlFile;
       if (isOptional && (cause as NodeJS.ErrnoException).code === 'ENOENT') continue;
-      throw new Error(unreadable(file, cause), { cause });
+      throw new Error(unreadableFileMessage(file, cause), { cause });
     }
   }
   return contents;
 }
 
 /** Throws an Error that names the unusable file and the cause. */
-export function materialOf(options: TlsOptions, contents: TlsFileContents): Material {
+export function parseTlsFiles(options: TlsOptions, contents: TlsFileContents): TlsMaterial {
   const { certFile, keyFile, caFile, minVersion = 'TLSv1.2', maxVersion, cipherSuites } = options;
   const { clientCertFile = certFile, clientKeyFile = keyFile } = options;
   const file = (name: string): TlsFile => ({ name, content: contents.get(name) ?? '' });
-  const serverChain = checkPair(file(certFile), file(keyFile));
-  const clientChain = checkPair(file(clientCertFile), file(clientKeyFile));
-  const authorities = caFile === undefined ? [] : certificatesIn(file(caFile));
+  const serverChain = checkKeyPair(file(certFile), file(keyFile));
+  const clientChain = checkKeyPair(file(clientCertFile), file(clientKeyFile));
+  const authorities = caFile === undefined ? [] : parseCertificates(file(caFile));
   const common = {
-    ...(authorities.length > 0 && { ca: authorities.map(anchorOf), allowPartialTrustChain: true }),
+    ...(authorities.length > 0 && { ca: authorities.map(trustAnchorOf), allowPartialTrustChain: true }),
     minVersion,
     ...(maxVersion && { maxVersion }),
     ...(cipherSuites && cipherSuites.length > 0 && { ciphers: opensslCiphers(cipherSuites), honorCipherOrder: true }),
   };
-  const cert = completed(serverChain, authorities) ?? contents.get(certFile);
+  const cert = withIntermediates(serverChain, authorities) ?? contents.get(certFile);
   const server = { ...common, cert, key: contents.get(keyFile) };
   const client = { ...common, cert: contents.get(clientCertFile), key: contents.get(clientKeyFile) };
-  named(`${certFile} with ${keyFile}`, () => createSecureContext(server));
+  withFileInError(`${certFile} with ${keyFile}`, () => createSecureContext(server));
   const lists = [...contents].filter(([name]) => name === options.crlFile || name === options.optionalCrlFile);
   const expiries = [
     expiryOf(certFile, serverChain),
     expiryOf(clientCertFile, clientChain),
-    expiryOf(caFile ?? '', inUse(authorities, [...serverChain, ...clientChain])),
+    expiryOf(caFile ?? '', authoritiesInUse(authorities, [...serverChain, ...clientChain])),
   ];
   return {
     contents,
     server,
     client,
-    dialling: named(`${clientCertFile} with ${clientKeyFile}`, () => createSecureContext(client)),
+    clientContext: withFileInError(`${clientCertFile} with ${clientKeyFile}`, () => createSecureContext(client)),
     authorities,
-    revocations: mergeRevocations(lists.map(([name, content]) => named(name, () => readRevocations(content)))),
+    revocations: mergeRevocations(
+      lists.map(([name, content]) => withFileInError(name, () => readRevocations(content))),
+    ),
     expiry: expiries.reduce((first, one) => (one.atMs < first.atMs ? one : first)),
-    unfit: {
-      serverAuth: unfitness(certFile, serverChain[0], 'serverAuth'),
-      clientAuth: unfitness(clientCertFile, clientChain[0], 'clientAuth'),
+    keyUsageProblems: {
+      serverAuth: describeWrongPurpose(certFile, serverChain[0], 'serverAuth'),
+      clientAuth: describeWrongPurpose(clientCertFile, clientChain[0], 'clientAuth'),
     },
   };
 }
@@ -95,8 +97,8 @@ export function materialOf(options: TlsOptions, contents: TlsFileContents): Mate
  * If the certificate file has only a leaf, returns it in PEM with its intermediates from the CA file, for clients that know only the root.
  * OpenSSL would add just the first one, because each is a trust anchor.
  */
-function completed(
-  [leaf, ...sent]: ReturnType<typeof checkPair>,
+function withIntermediates(
+  [leaf, ...sent]: ReturnType<typeof checkKeyPair>,
   issuers: readonly X509Certificate[],
 ): string | undefined {
   if (sent.length > 0) return undefined;
@@ -105,18 +107,21 @@ function completed(
 }
 
 /** Leaves out the CAs that have expired and signed none of the port's own certificates: bundles often keep some. */
-function inUse(authorities: readonly X509Certificate[], own: readonly X509Certificate[]): readonly X509Certificate[] {
+function authoritiesInUse(
+  authorities: readonly X509Certificate[],
+  own: readonly X509Certificate[],
+): readonly X509Certificate[] {
   const needed = authorities.filter(
     (authority) => Date.parse(authority.validTo) > Date.now() || own.some((one) => one.checkIssued(authority)),
   );
   return needed.length > 0 ? needed : authorities;
 }
 
-function expiryOf(file: string, certificates: readonly X509Certificate[]): Material['expiry'] {
+function expiryOf(file: string, certificates: readonly X509Certificate[]): TlsMaterial['expiry'] {
   return { file, atMs: Math.min(...certificates.map(({ validTo }) => Date.parse(validTo))) };
 }
 
-function named<T>(file: string, read: () => T): T {
+function withFileInError<T>(file: string, read: () => T): T {
   try {
     return read();
   } catch (cause) {

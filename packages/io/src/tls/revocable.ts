@@ -4,14 +4,14 @@ import { isRevoked, type Trust } from './rules.js';
 
 export class RevocableConnections {
   readonly #open = new Map<TLSSocket, readonly string[]>();
-  readonly #stopListening: readonly (() => void)[];
+  readonly #unsubscribers: readonly (() => void)[];
 
   /** `end` must destroy the socket. */
   constructor(trust: Trust, end: (socket: TLSSocket) => void) {
     const changed = (): void => {
       for (const [socket, revocationIds] of this.#open) if (isRevoked(revocationIds, trust)) end(socket);
     };
-    this.#stopListening = [trust.credentials, trust.members].flatMap((one) => one?.listen({ changed }) ?? []);
+    this.#unsubscribers = [trust.credentials, trust.members].flatMap((one) => one?.listen({ changed }) ?? []);
   }
 
   add(socket: TLSSocket, revocationIds: readonly string[]): void {
@@ -21,6 +21,6 @@ export class RevocableConnections {
   }
 
   close(): void {
-    for (const stop of this.#stopListening) stop();
+    for (const stop of this.#unsubscribers) stop();
   }
 }

@@ -6,14 +6,14 @@ import { X509Certificate } from 'node:crypto';
 import { lookup, lookupService, reverse } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import { rootCertificates, type TLSSocket } from 'node:tls';
-import { isFitFor } from '@quorate/api/tls-files';
-import { chainTo, type Presented, presentedBy } from './chain.js';
+import { allowsPurpose } from '@quorate/api/tls-files';
+import { chainTo, type PeerCertificates, peerCertificatesOf } from './chain.js';
 import type { TlsCredentials } from './credentials.js';
 import { certificateReason } from './errors.js';
 import { revocationIdOf } from './revocations.js';
 
 /** The identity in the verified certificate of a client or another member. */
-export interface Certified {
+export interface CertificateIdentity {
   /** The certificate's common name; undefined without a certificate or a name. */
   readonly name: string | undefined;
   /** True if the certificate would also be accepted for connections between members. */
@@ -28,47 +28,52 @@ export interface Trust {
 }
 
 /** The result of verifying a connection's certificates successfully. */
-export interface Admitted {
-  readonly who: Certified;
+export interface VerifiedConnection {
+  readonly identity: CertificateIdentity;
   readonly leaf: X509Certificate | undefined;
   /** The ids by which a revocation list would name the connection's certificates. */
   readonly revocationIds: readonly string[];
 }
 
 export const REVOKED = 'its certificate is revoked';
-const ONLY_CLIENTS = 'its certificate is for the port between members';
+const PEER_PORT_ONLY = 'its certificate is for the port between members';
 const NO_CHAIN = 'its chain of certificates has a link that is not valid';
-const ANONYMOUS: Admitted = { who: { name: undefined, isMember: false }, leaf: undefined, revocationIds: [] };
+const ANONYMOUS: VerifiedConnection = {
+  identity: { name: undefined, isMember: false },
+  leaf: undefined,
+  revocationIds: [],
+};
 
 /** Verifies the client certificate of an inbound connection. Returns the reason as a string if the client is refused. */
-export function judgeClient(socket: TLSSocket, trust: Trust): Admitted | string {
-  return guarded(() => {
+export function verifyClient(socket: TLSSocket, trust: Trust): VerifiedConnection | string {
+  return refuseIfUnreadable(() => {
     const { credentials, members } = trust;
-    const unverified = (reason: string): Admitted | string => (credentials.requiresCertificate ? reason : ANONYMOUS);
+    const unverified = (reason: string): VerifiedConnection | string =>
+      credentials.requiresCertificate ? reason : ANONYMOUS;
     const authorities = authoritiesOf(trust);
-    const presented = presentedBy(socket, authorities);
+    const presented = peerCertificatesOf(socket, authorities);
     if (presented === undefined) return unverified('it has no certificate');
     const { leaf, commonName } = presented;
     // OpenSSL's servers cannot trust a leaf that is itself in the CA file. chainTo() checks the dates of that leaf.
-    const isListed = authorities.includes(leaf) && isFitFor(leaf, 'clientAuth');
+    const isListed = authorities.includes(leaf) && allowsPurpose(leaf, 'clientAuth');
     if (!socket.authorized && !isListed) {
       return unverified(`its certificate is not valid: ${certificateReason(String(socket.authorizationError))}`);
     }
     const asMember = members && chainTo(members.authorities, presented);
     const asClient = clientChain(presented, trust);
     if (asMember === undefined && asClient === undefined) return unverified(NO_CHAIN);
-    const revocationIds = idsOf(presented, asMember, asClient);
+    const revocationIds = revocationIdsOf(presented, asMember, asClient);
     if (isRevoked(revocationIds, trust)) return REVOKED;
     // If one CA signs all certificates, the key usage tells a member's certificate from a client's.
     const isMember =
       members !== undefined &&
       asMember !== undefined &&
-      isFitFor(leaf, 'serverAuth') &&
+      allowsPurpose(leaf, 'serverAuth') &&
       nameRefusal(presented, members) === undefined;
     if (asClient === undefined) {
-      return isMember ? { who: { name: undefined, isMember }, leaf, revocationIds } : unverified(ONLY_CLIENTS);
+      return isMember ? { identity: { name: undefined, isMember }, leaf, revocationIds } : unverified(PEER_PORT_ONLY);
     }
-    return nameRefusal(presented, credentials) ?? { who: { name: commonName, isMember }, leaf, revocationIds };
+    return nameRefusal(presented, credentials) ?? { identity: { name: commonName, isMember }, leaf, revocationIds };
   });
 }
 
@@ -76,14 +81,14 @@ export function judgeClient(socket: TLSSocket, trust: Trust): Admitted | string 
  * Verifies the server certificate of an outbound connection, after Node.js has done so. Returns the reason as a string if the server is
  * refused.
  */
-export function judgeServer(socket: TLSSocket, trust: Trust): Pick<Admitted, 'revocationIds'> | string {
-  return guarded(() => {
+export function verifyServer(socket: TLSSocket, trust: Trust): Pick<VerifiedConnection, 'revocationIds'> | string {
+  return refuseIfUnreadable(() => {
     const authorities = authoritiesOf(trust);
-    const presented = presentedBy(socket, authorities);
+    const presented = peerCertificatesOf(socket, authorities);
     if (presented === undefined) return ANONYMOUS;
     const chain = chainTo(authorities, presented);
     if (chain === undefined && socket.authorized && authorities.length > 0) return NO_CHAIN;
-    const revocationIds = idsOf(presented, chain);
+    const revocationIds = revocationIdsOf(presented, chain);
     return isRevoked(revocationIds, trust) ? REVOKED : { revocationIds };
   });
 }
@@ -98,9 +103,9 @@ export function authoritiesOf({ credentials, members }: Trust): readonly X509Cer
 }
 
 /** Refuses a certificate that OpenSSL has read but Node.js cannot, such as one with an unknown kind of key. */
-function guarded<T>(judge: () => T | string): T | string {
+function refuseIfUnreadable<T>(verify: () => T | string): T | string {
   try {
-    return judge();
+    return verify();
   } catch {
     return 'one of its certificates cannot be read';
   }
@@ -108,7 +113,7 @@ function guarded<T>(judge: () => T | string): T | string {
 
 let publicAuthorities: readonly X509Certificate[] | undefined;
 
-function clientChain(presented: Presented, trust: Trust): readonly X509Certificate[] | undefined {
+function clientChain(presented: PeerCertificates, trust: Trust): readonly X509Certificate[] | undefined {
   const { authorities } = trust.credentials;
   if (authorities.length > 0) return chainTo(authorities, presented);
   // Without any CA file, OpenSSL has used the system's CAs alone, and its verdict is enough.
@@ -117,23 +122,26 @@ function clientChain(presented: Presented, trust: Trust): readonly X509Certifica
   return chainTo(publicAuthorities, presented);
 }
 
-function idsOf({ leaf, issuers }: Presented, ...chains: (readonly X509Certificate[] | undefined)[]): readonly string[] {
+function revocationIdsOf(
+  { leaf, issuers }: PeerCertificates,
+  ...chains: (readonly X509Certificate[] | undefined)[]
+): readonly string[] {
   const all = new Set([leaf, ...issuers, ...chains.flatMap((chain) => chain ?? [])]);
   return [...all].map(({ raw }) => revocationIdOf(raw));
 }
 
-function nameRefusal({ leaf, commonName }: Presented, { options }: TlsCredentials): string | undefined {
+function nameRefusal({ leaf, commonName }: PeerCertificates, { options }: TlsCredentials): string | undefined {
   const { allowedNames = [], allowedHosts = [] } = options;
   if (allowedNames.length > 0 && (commonName === undefined || !allowedNames.includes(commonName))) {
     return `its certificate has the common name ${JSON.stringify(commonName ?? '')}, which is not allowed`;
   }
-  if (allowedHosts.length > 0 && !allowedHosts.some((host) => isFor(leaf, host))) {
+  if (allowedHosts.length > 0 && !allowedHosts.some((host) => matchesHost(leaf, host))) {
     return 'its certificate is for no allowed host name';
   }
   return undefined;
 }
 
-function isFor(certificate: X509Certificate, host: string): boolean {
+function matchesHost(certificate: X509Certificate, host: string): boolean {
   try {
     return (isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)) !== undefined;
   } catch {
@@ -146,18 +154,18 @@ function isFor(certificate: X509Certificate, host: string): boolean {
  * Checks a connection's source address against its certificate, as etcd does, so that a stolen certificate is useless elsewhere. The
  * address must match a listed IP address or DNS name. A certificate that lists neither is accepted from anywhere.
  */
-export async function mayComeFrom(certificate: X509Certificate, address: string): Promise<boolean> {
+export async function matchesSourceAddress(certificate: X509Certificate, address: string): Promise<boolean> {
   const entries = (certificate.subjectAltName ?? '').split(', ');
   const names = entries.flatMap((entry) => /^DNS:(.+)$/.exec(entry)?.[1] ?? []);
   const hasAddresses = entries.some((entry) => entry.startsWith('IP Address:'));
   if (names.length === 0 && !hasAddresses) return true;
   const plain = address.replace(/^::ffff:/, '').replace(/%.*$/, '');
-  if (hasAddresses && isFor(certificate, plain)) return true;
+  if (hasAddresses && matchesHost(certificate, plain)) return true;
   if (names.length === 0) return false;
   // Both calls are needed: reverse() omits the first name of a line in the hosts file, and lookupService() returns only that name.
   for (const namesOf of [async () => [(await lookupService(plain, 0)).hostname], async () => await reverse(plain)]) {
     const found = await namesOf().catch((): readonly string[] => []);
-    if (found.some((name) => isIP(name) === 0 && isFor(certificate, name.replace(/\.$/, '')))) return true;
+    if (found.some((name) => isIP(name) === 0 && matchesHost(certificate, name.replace(/\.$/, '')))) return true;
   }
   for (const name of names.filter((one) => !one.startsWith('*'))) {
     const leadsTo = await lookup(name, { all: true }).catch(() => []);

@@ -6,7 +6,7 @@
  */
 const BLOCK_BYTES = 1024 * 1024;
 /** Largest array allocated from a block. Larger arrays would waste too much of the block. */
-const CUT_BYTES_MAX: number = BLOCK_BYTES / 4;
+const POOLED_BYTES_MAX: number = BLOCK_BYTES / 4;
 /** Maximum number of blocks kept for reuse. */
 const FREE_BLOCKS_MAX = 64;
 const freeBlocks: ArrayBuffer[] = [];
@@ -19,7 +19,7 @@ export class Arena {
 
   /** Returns memory with unspecified content. */
   readonly allocate = (bytes: number): Uint8Array => {
-    if (bytes > CUT_BYTES_MAX) return new Uint8Array(bytes);
+    if (bytes > POOLED_BYTES_MAX) return new Uint8Array(bytes);
     if (this.#usedBytes + bytes > BLOCK_BYTES) {
       this.#blocks.push(freeBlocks.pop() ?? new ArrayBuffer(BLOCK_BYTES));
       this.#usedBytes = 0;

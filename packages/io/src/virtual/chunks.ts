@@ -26,17 +26,17 @@ export function join(chunks: readonly Uint8Array[], allocateCopy: Allocate = all
 }
 
 /** True if the chunks still have the content that join() copied to `bytes`. */
-export function isJoined(chunks: readonly Uint8Array[], bytes: Uint8Array): boolean {
+export function chunksEqual(chunks: readonly Uint8Array[], bytes: Uint8Array): boolean {
   let offset = 0;
   for (const chunk of chunks) {
-    if (!isAt(chunk, bytes, offset)) return false;
+    if (!matchesAt(chunk, bytes, offset)) return false;
     offset += chunk.length;
   }
   return true;
 }
 
 /** True if `bytes` contains the chunk at `offset`. */
-export function isAt(chunk: Uint8Array, bytes: Uint8Array, offset: number): boolean {
+export function matchesAt(chunk: Uint8Array, bytes: Uint8Array, offset: number): boolean {
   if (chunk.length > LOOP_BYTES_MAX) {
     return Buffer.compare(chunk, bytes.subarray(offset, offset + chunk.length)) === 0;
   }

@@ -1,5 +1,5 @@
 /** A disk in memory, for tests and the simulator. */
 
 export { Arena } from './arena.js';
-export { isAt, isJoined, join } from './chunks.js';
+export { chunksEqual, join, matchesAt } from './chunks.js';
 export { type DiskOperation, MemoryDisk, type MemoryDiskOptions } from './memory-disk.js';

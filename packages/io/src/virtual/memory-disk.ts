@@ -11,10 +11,10 @@
  * flipBit(), loseSector() and loseFile() go beyond these faults: they damage data that was already durable. The disk throws if the caller
  * modifies a chunk before `done` is called.
  */
-import { PathOrder } from '../disk/path-order.js';
+import { PerPathQueue } from '../disk/path-order.js';
 import { type Disk, type DiskDone, DiskError, type DiskErrorCode } from '../interfaces/disk.js';
 import type { RandomStream } from '../interfaces/random.js';
-import { type Allocate, isJoined, join } from './chunks.js';
+import { type Allocate, chunksEqual, join } from './chunks.js';
 import { MEMORY_SECTOR_BYTES, MemoryFile } from './memory-file.js';
 
 export type DiskOperation =
@@ -41,11 +41,11 @@ export interface MemoryDiskOptions {
 /** A directory change that is not durable yet. A rename counts as a single change. */
 interface FolderChange {
   readonly folder: string;
-  readonly apply: (medium: Medium) => void;
+  readonly apply: (view: FileSystemView) => void;
 }
 
 /** One view of the file system: either the durable state or the state visible to reads. */
-interface Medium {
+interface FileSystemView {
   readonly files: Map<string, MemoryFile>;
   readonly folders: Set<string>;
 }
@@ -58,20 +58,20 @@ interface Fault {
 
 export class MemoryDisk implements Disk {
   readonly #options: MemoryDiskOptions;
-  readonly #order = new PathOrder();
-  readonly #durable: Medium;
-  readonly #shown: Medium;
+  readonly #queue = new PerPathQueue();
+  readonly #durable: FileSystemView;
+  readonly #visible: FileSystemView;
   #changes: FolderChange[] = [];
   #faults: Fault[] = [];
   #capacityBytes = Number.POSITIVE_INFINITY;
   #hanging = false;
   #suspended: (() => void)[] = [];
-  #over = false;
+  #isStopped = false;
 
   constructor(options: MemoryDiskOptions) {
     this.#options = options;
     this.#durable = { files: new Map(), folders: new Set(['']) };
-    this.#shown = { files: new Map(), folders: new Set(['']) };
+    this.#visible = { files: new Map(), folders: new Set(['']) };
   }
 
   /**
@@ -83,7 +83,7 @@ export class MemoryDisk implements Disk {
     for (const change of this.#changes) if (random.integer(2) === 0) change.apply(this.#durable);
     const next = this.#successor();
     for (const folder of this.#durable.folders) {
-      if (isReachable(folder, this.#durable.folders)) next.#bothFolders(folder);
+      if (isReachable(folder, this.#durable.folders)) next.#addDurableFolder(folder);
     }
     const files = new Set<MemoryFile>();
     for (const [path, file] of this.#durable.files) {
@@ -94,7 +94,7 @@ export class MemoryDisk implements Disk {
       }
       files.add(file);
       next.#durable.files.set(path, file);
-      next.#shown.files.set(path, file);
+      next.#visible.files.set(path, file);
     }
     return next;
   }
@@ -103,9 +103,9 @@ export class MemoryDisk implements Disk {
   kill(): MemoryDisk {
     const next = this.#successor();
     for (const folder of this.#durable.folders) next.#durable.folders.add(folder);
-    for (const folder of this.#shown.folders) next.#shown.folders.add(folder);
+    for (const folder of this.#visible.folders) next.#visible.folders.add(folder);
     for (const [path, file] of this.#durable.files) next.#durable.files.set(path, file);
-    for (const [path, file] of this.#shown.files) next.#shown.files.set(path, file);
+    for (const [path, file] of this.#visible.files) next.#visible.files.set(path, file);
     next.#changes = this.#changes;
     return next;
   }
@@ -113,11 +113,11 @@ export class MemoryDisk implements Disk {
   /** Returns an independent, fully durable copy of all files, for use by another process. This disk keeps working. */
   copy(): MemoryDisk {
     const next = new MemoryDisk(this.#options);
-    for (const folder of this.#shown.folders) next.#bothFolders(folder);
-    for (const [path, file] of this.#shown.files) {
+    for (const folder of this.#visible.folders) next.#addDurableFolder(folder);
+    for (const [path, file] of this.#visible.files) {
       const copy = file.copy(this.#options.allocate);
       next.#durable.files.set(path, copy);
-      next.#shown.files.set(path, copy);
+      next.#visible.files.set(path, copy);
     }
     return next;
   }
@@ -161,16 +161,16 @@ export class MemoryDisk implements Disk {
   /** Removes a file immediately and durably. */
   loseFile(path: string): void {
     this.#file('lose', path);
-    for (const { files } of [this.#durable, this.#shown]) files.delete(path);
+    for (const { files } of [this.#durable, this.#visible]) files.delete(path);
   }
 
   get usedBytes(): number {
-    return [...new Set(this.#shown.files.values())].reduce((sum, file) => sum + file.sizeBytes, 0);
+    return [...new Set(this.#visible.files.values())].reduce((sum, file) => sum + file.sizeBytes, 0);
   }
 
   list(directory: string): readonly string[] {
     const prefix = directory === '' ? '' : `${directory}/`;
-    const names = [...this.#shown.files.keys(), ...this.#shown.folders]
+    const names = [...this.#visible.files.keys(), ...this.#visible.folders]
       .filter((path) => path !== '' && path.startsWith(prefix) && !path.slice(prefix.length).includes('/'))
       .map((path) => path.slice(prefix.length));
     return names.toSorted();
@@ -189,7 +189,7 @@ export class MemoryDisk implements Disk {
       const parts = directory.split('/');
       for (let depth = 1; depth <= parts.length; depth += 1) {
         const folder = parts.slice(0, depth).join('/');
-        if (!this.#shown.folders.has(folder)) this.#change(folderOf(folder), (medium) => medium.folders.add(folder));
+        if (!this.#visible.folders.has(folder)) this.#change(folderOf(folder), (view) => view.folders.add(folder));
       }
       return undefined;
     });
@@ -197,9 +197,9 @@ export class MemoryDisk implements Disk {
 
   create(path: string, sizeBytes: number, done: DiskDone): void {
     this.#run('create', [path], sizeBytes, done, () => {
-      if (!this.#shown.folders.has(folderOf(path))) return this.#error('not-found', 'create', path);
+      if (!this.#visible.folders.has(folderOf(path))) return this.#error('not-found', 'create', path);
       const file = new MemoryFile(this.#options.allocate);
-      this.#change(folderOf(path), (medium) => medium.files.set(path, file));
+      this.#change(folderOf(path), (view) => view.files.set(path, file));
       return this.#grow(file, sizeBytes, 'create', path);
     });
   }
@@ -208,7 +208,7 @@ export class MemoryDisk implements Disk {
     const bytes = join(chunks, this.#options.allocate);
     const { length } = bytes;
     const checked: DiskDone = (error) => {
-      if (!isJoined(chunks, bytes))
+      if (!chunksEqual(chunks, bytes))
         throw new Error(`assertion failed: a chunk for ${path} was changed while it was being written`);
       done(error);
     };
@@ -218,14 +218,14 @@ export class MemoryDisk implements Disk {
       length,
       checked,
       () => {
-        const file = this.#shown.files.get(path);
+        const file = this.#visible.files.get(path);
         if (file === undefined) return this.#error('not-found', 'write', path);
         const capacity = this.#capacity(file.sizeBytes - offset);
         if (length > 0) file.write(offset, bytes.subarray(0, Math.min(length, capacity)));
         return capacity < length ? this.#error('full', 'write', path) : undefined;
       },
       () => {
-        const file = this.#shown.files.get(path);
+        const file = this.#visible.files.get(path);
         file?.write(offset, bytes.subarray(0, this.#options.random.integer(length + 1)));
       },
     );
@@ -245,17 +245,17 @@ export class MemoryDisk implements Disk {
       0,
       done,
       () => {
-        const file = this.#shown.files.get(path);
+        const file = this.#visible.files.get(path);
         file?.sync();
         return file === undefined ? this.#error('not-found', 'sync', path) : undefined;
       },
-      () => this.#shown.files.get(path)?.failSync(this.#options.random),
+      () => this.#visible.files.get(path)?.failSync(this.#options.random),
     );
   }
 
   truncate(path: string, sizeBytes: number, done: DiskDone): void {
     this.#run('truncate', [path], 0, done, () => {
-      const file = this.#shown.files.get(path);
+      const file = this.#visible.files.get(path);
       if (file === undefined) return this.#error('not-found', 'truncate', path);
       if (sizeBytes > file.sizeBytes) return this.#grow(file, sizeBytes, 'truncate', path);
       file.resize(sizeBytes);
@@ -265,11 +265,11 @@ export class MemoryDisk implements Disk {
 
   rename(from: string, to: string, done: DiskDone): void {
     this.#run('rename', [from, to], 0, done, () => {
-      const file = this.#shown.files.get(from);
+      const file = this.#visible.files.get(from);
       if (file === undefined) return this.#error('not-found', 'rename', from);
-      this.#change(folderOf(to), (medium) => {
-        if (medium.files.get(from) === file) medium.files.delete(from);
-        medium.files.set(to, file);
+      this.#change(folderOf(to), (view) => {
+        if (view.files.get(from) === file) view.files.delete(from);
+        view.files.set(to, file);
       });
       return undefined;
     });
@@ -277,10 +277,10 @@ export class MemoryDisk implements Disk {
 
   remove(path: string, done: DiskDone): void {
     this.#run('remove', [path], 0, done, () => {
-      const file = this.#shown.files.get(path);
+      const file = this.#visible.files.get(path);
       if (file === undefined) return this.#error('not-found', 'remove', path);
-      this.#change(folderOf(path), (medium) => {
-        if (medium.files.get(path) === file) medium.files.delete(path);
+      this.#change(folderOf(path), (view) => {
+        if (view.files.get(path) === file) view.files.delete(path);
       });
       return undefined;
     });
@@ -288,7 +288,7 @@ export class MemoryDisk implements Disk {
 
   syncDirectory(directory: string, done: DiskDone): void {
     this.#run('sync directory', [directory], 0, done, () => {
-      if (!this.#shown.folders.has(directory)) return this.#error('not-found', 'sync directory', directory);
+      if (!this.#visible.folders.has(directory)) return this.#error('not-found', 'sync directory', directory);
       for (const change of this.#changes) if (change.folder === directory) change.apply(this.#durable);
       this.#changes = this.#changes.filter((change) => change.folder !== directory);
       return undefined;
@@ -309,22 +309,22 @@ export class MemoryDisk implements Disk {
   ): void {
     const [path = ''] = paths;
     const delayMs = this.#options.latencyMs?.(operation, path, bytes) ?? 0;
-    this.#order.run(paths, (finished) => {
+    this.#queue.run(paths, (finished) => {
       let error: DiskError | undefined;
-      const answer = (): void => {
-        if (this.#isStill(answer)) return;
+      const complete = (): void => {
+        if (this.#isStoppedOrHung(complete)) return;
         finished();
         done(error);
       };
       const takeEffect = (): void => {
-        if (this.#isStill(takeEffect)) return;
+        if (this.#isStoppedOrHung(takeEffect)) return;
         const fault = this.#takeFault(operation, path);
         if (fault === undefined) error = act();
         else {
           fail();
           error = this.#error(fault.code, operation, path);
         }
-        this.#options.schedule(delayMs / 2, answer);
+        this.#options.schedule(delayMs / 2, complete);
       };
       this.#options.schedule(delayMs / 2, takeEffect);
     });
@@ -333,9 +333,9 @@ export class MemoryDisk implements Disk {
   /**
    * Returns true if an operation cannot run now, because the disk has crashed or is hanging. A hanging disk queues `run` until resume().
    */
-  #isStill(run: () => void): boolean {
-    if (this.#hanging && !this.#over) this.#suspended.push(run);
-    return this.#over || this.#hanging;
+  #isStoppedOrHung(run: () => void): boolean {
+    if (this.#hanging && !this.#isStopped) this.#suspended.push(run);
+    return this.#isStopped || this.#hanging;
   }
 
   #takeFault(operation: DiskOperation, path: string): Fault | undefined {
@@ -346,19 +346,19 @@ export class MemoryDisk implements Disk {
   }
 
   #successor(): MemoryDisk {
-    this.#over = true;
+    this.#isStopped = true;
     const next = new MemoryDisk(this.#options);
     next.#capacityBytes = this.#capacityBytes;
     return next;
   }
 
-  #bothFolders(folder: string): void {
+  #addDurableFolder(folder: string): void {
     this.#durable.folders.add(folder);
-    this.#shown.folders.add(folder);
+    this.#visible.folders.add(folder);
   }
 
-  #change(folder: string, apply: (medium: Medium) => void): void {
-    apply(this.#shown);
+  #change(folder: string, apply: (view: FileSystemView) => void): void {
+    apply(this.#visible);
     this.#changes.push({ folder, apply });
   }
 
@@ -375,7 +375,7 @@ export class MemoryDisk implements Disk {
   }
 
   #file(operation: string, path: string): MemoryFile {
-    const file = this.#shown.files.get(path);
+    const file = this.#visible.files.get(path);
     if (file === undefined) throw this.#error('not-found', operation, path);
     return file;
   }

@@ -9,7 +9,7 @@
  * truncated data back.
  */
 import type { RandomStream } from '../interfaces/random.js';
-import { type Allocate, allocate, isAt } from './chunks.js';
+import { type Allocate, allocate, matchesAt } from './chunks.js';
 
 export const MEMORY_SECTOR_BYTES = 512;
 
@@ -22,7 +22,7 @@ class Image {
   readonly #allocate: Allocate;
   #bytes: Uint8Array = NO_BYTES;
   /** One flag per sector: 1 if the sector exists, otherwise 0. */
-  #there = new Uint8Array(0);
+  #sectorExists = new Uint8Array(0);
   /** One past the highest existing sector number. */
   end = 0;
 
@@ -31,9 +31,9 @@ class Image {
   }
 
   read(offset: number, length: number): Uint8Array {
-    const there = this.#bytes.subarray(offset, offset + length);
-    const bytes = this.#allocate(length).fill(0, there.length);
-    bytes.set(there);
+    const existing = this.#bytes.subarray(offset, offset + length);
+    const bytes = this.#allocate(length).fill(0, existing.length);
+    bytes.set(existing);
     return bytes;
   }
 
@@ -41,22 +41,22 @@ class Image {
     if (bytes.length === 0) return;
     const first = Math.floor(offset / MEMORY_SECTOR_BYTES);
     const end = Math.ceil((offset + bytes.length) / MEMORY_SECTOR_BYTES);
-    if (end > this.#there.length) this.#reserve(Math.max(end, 2 * this.#there.length, SECTORS_MIN));
+    if (end > this.#sectorExists.length) this.#reserve(Math.max(end, 2 * this.#sectorExists.length, SECTORS_MIN));
     this.#bytes.set(bytes, offset);
-    for (let number = first; number < end; number += 1) this.#there[number] = 1;
+    for (let number = first; number < end; number += 1) this.#sectorExists[number] = 1;
     if (end > this.end) this.end = end;
   }
 
   /** A view of the sector; undefined if it does not exist. */
   sector(number: number): Uint8Array | undefined {
-    if (this.#there[number] !== 1) return undefined;
+    if (this.#sectorExists[number] !== 1) return undefined;
     return this.#bytes.subarray(number * MEMORY_SECTOR_BYTES, (number + 1) * MEMORY_SECTOR_BYTES);
   }
 
   /** Removes the given sector and all later sectors. */
   cut(number: number): void {
     if (number >= this.end) return;
-    this.#there.fill(0, number);
+    this.#sectorExists.fill(0, number);
     this.#bytes.fill(0, number * MEMORY_SECTOR_BYTES);
     this.end = number;
   }
@@ -64,7 +64,7 @@ class Image {
   copy(): Image {
     const image = new Image(this.#allocate);
     image.#bytes = this.read(0, this.end * MEMORY_SECTOR_BYTES);
-    image.#there = this.#there.slice(0, this.end);
+    image.#sectorExists = this.#sectorExists.slice(0, this.end);
     image.end = this.end;
     return image;
   }
@@ -73,16 +73,16 @@ class Image {
     const end = Math.max(this.end, other.end);
     for (let number = 0; number < end; number += 1) {
       const [one, another] = [this.sector(number), other.sector(number)];
-      if (one === undefined || another === undefined ? one !== another : !isAt(one, another, 0)) return false;
+      if (one === undefined || another === undefined ? one !== another : !matchesAt(one, another, 0)) return false;
     }
     return true;
   }
 
   #reserve(sectors: number): void {
     this.#bytes = this.read(0, sectors * MEMORY_SECTOR_BYTES);
-    const there = new Uint8Array(sectors);
-    there.set(this.#there);
-    this.#there = there;
+    const existing = new Uint8Array(sectors);
+    existing.set(this.#sectorExists);
+    this.#sectorExists = existing;
   }
 }
 
@@ -110,13 +110,13 @@ export class MemoryFile {
   #changes: Change[] = [];
   #hasShrunk = false;
   /** The content that reads see. It is built lazily, from the durable content plus the first #visibleChanges unsynced changes. */
-  #shown: Image | undefined;
-  #shownChanges = 0;
+  #visible: Image | undefined;
+  #visibleChanges = 0;
   /**
    * The content that reads saw at the last sync, if a failed sync made it differ from the durable content; otherwise undefined. Whenever
    * this field is set, #visible is set too.
    */
-  #base: Image | undefined;
+  #visibleAtLastSync: Image | undefined;
 
   /** `allocateBytes` provides the memory for the file's content and for the arrays that read() returns. */
   constructor(allocateBytes: Allocate = allocate) {
@@ -134,8 +134,8 @@ export class MemoryFile {
 
   read(offset: number, length: number): Uint8Array {
     const end = Math.max(offset, Math.min(offset + length, this.sizeBytes));
-    const isDurable = this.#shown === undefined && this.#changes.length === 0;
-    const image = isDurable ? this.#durableImage() : this.#shownImage();
+    const isDurable = this.#visible === undefined && this.#changes.length === 0;
+    const image = isDurable ? this.#durableImage() : this.#visibleImage();
     return image.read(offset, end - offset);
   }
 
@@ -159,27 +159,27 @@ export class MemoryFile {
     //
     // The condition below checks that no durable sector lies past the end of the file. The condition need not look at the writes in
     // #unmerged. Only a truncation could leave them past the end, and syncing a truncation merges them first.
-    if (this.#base === undefined && !this.#hasShrunk && this.#durable.end <= end) {
+    if (this.#visibleAtLastSync === undefined && !this.#hasShrunk && this.#durable.end <= end) {
       this.#markDurable();
     } else {
-      const shown = this.#shownImage();
+      const visible = this.#visibleImage();
       for (const [number, versions] of this.#versions()) this.#setDurable(number, versions.at(-1) as Uint8Array);
       this.#durable.cut(end);
-      this.#base = shown.isEqual(this.#durable) ? undefined : shown.copy();
+      this.#visibleAtLastSync = visible.isEqual(this.#durable) ? undefined : visible.copy();
     }
-    if (this.#base === undefined) this.#shown = undefined;
+    if (this.#visibleAtLastSync === undefined) this.#visible = undefined;
     this.#durableSizeBytes = this.sizeBytes;
-    this.#forget();
+    this.#clearChanges();
   }
 
   /** Simulates a failed sync: only some dirty sectors are persisted, but all are marked clean. */
   failSync(random: RandomStream): void {
-    const shown = this.#shownImage();
+    const visible = this.#visibleImage();
     for (const [number, versions] of this.#versions()) {
       if (random.integer(2) === 0) this.#persist(number, versions.at(-1));
     }
-    this.#base = shown.copy();
-    this.#forget();
+    this.#visibleAtLastSync = visible.copy();
+    this.#clearChanges();
   }
 
   /** Simulates a power loss with a torn write: a random prefix of the unsynced bytes reaches the disk. */
@@ -206,15 +206,15 @@ export class MemoryFile {
       const survivor = versions[random.integer(versions.length + 1) - 1];
       if (survivor !== undefined) this.#persist(number, survivor);
     }
-    this.#forget();
-    this.#base = undefined;
-    this.#shown = undefined;
+    this.#clearChanges();
+    this.#visibleAtLastSync = undefined;
+    this.#visible = undefined;
     this.sizeBytes = this.#durableSizeBytes;
   }
 
   /** Corrupts one byte in both the durable and the visible content. */
   alter(offset: number, change: (byte: number) => number): void {
-    for (const image of [this.#shownImage(), this.#durableImage(), this.#base]) {
+    for (const image of [this.#visibleImage(), this.#durableImage(), this.#visibleAtLastSync]) {
       image?.write(offset, Uint8Array.of(change(image.read(offset, 1)[0] as number)));
     }
   }
@@ -236,19 +236,19 @@ export class MemoryFile {
   }
 
   /** Returns the content that reads see. The result is a separate object from the durable content. */
-  #shownImage(): Image {
-    this.#shown ??= this.#durableImage().copy();
-    for (; this.#shownChanges < this.#changes.length; this.#shownChanges += 1) {
-      const { offset, bytes, sizeBytes } = this.#changes[this.#shownChanges] as Change;
-      if (sizeBytes === undefined) this.#shown.write(offset, bytes);
-      else cutAt(this.#shown, sizeBytes);
+  #visibleImage(): Image {
+    this.#visible ??= this.#durableImage().copy();
+    for (; this.#visibleChanges < this.#changes.length; this.#visibleChanges += 1) {
+      const { offset, bytes, sizeBytes } = this.#changes[this.#visibleChanges] as Change;
+      if (sizeBytes === undefined) this.#visible.write(offset, bytes);
+      else cutAt(this.#visible, sizeBytes);
     }
-    return this.#shown;
+    return this.#visible;
   }
 
   /** Versions of each sector that was written since the last sync, oldest first. */
   #versions(): ReadonlyMap<number, readonly Uint8Array[]> {
-    const before = this.#base ?? this.#durableImage();
+    const before = this.#visibleAtLastSync ?? this.#durableImage();
     let beforeEnd = Number.POSITIVE_INFINITY;
     const versions = new Map<number, Uint8Array[]>();
     const latest = (number: number): Uint8Array | undefined =>
@@ -281,9 +281,9 @@ export class MemoryFile {
     return versions;
   }
 
-  #forget(): void {
+  #clearChanges(): void {
     this.#changes = [];
-    this.#shownChanges = 0;
+    this.#visibleChanges = 0;
     this.#hasShrunk = false;
   }
 

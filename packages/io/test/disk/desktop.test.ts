@@ -40,7 +40,7 @@ test('a wait for the lock file of another host name is explained once', async (t
   const claim = { pid: 7, startTime: '', boot: '', host: 'at-the-office', isLocal: false, isHeld: true };
   writeFileSync(path.join(dir, 'lock-7-1'), JSON.stringify(claim));
   const warn = t.mock.method(process, 'emitWarning', () => {});
-  (await lockDirectory(dir, { stillMs: 3000 })).release();
+  (await lockDirectory(dir, { takeoverTimeoutMs: 3000 })).release();
   const warnings = warn.mock.calls.map((call) => String(call.arguments[0])).join('\n');
   assert.match(warnings, /^waiting 3 s for .*renamed: the process with pid 7 on at-the-office did not close it.*$/);
 });

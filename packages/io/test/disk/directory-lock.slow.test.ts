@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { Worker } from 'node:worker_threads';
 import { waitUntil } from '@quorate/testkit/common/waiting';
-import { ownClaim, stateOf } from '../../src/disk/directory-claim.js';
+import { checkLockOwner, describeThisProcess } from '../../src/disk/directory-claim.js';
 import { lockDirectory } from '../../src/disk/directory-lock.js';
 import { FileDisk } from '../../src/disk/file-disk.js';
 import { FormerHolders } from '../../src/disk/former-holder.js';
@@ -38,12 +38,12 @@ const linuxSkip = fs.existsSync('/proc/self/stat') ? false : 'there is no /proc'
  * Milliseconds to wait for the current lock holder to renew its lock. If no renewal comes in that time, the lock is taken over, even though
  * the holder may still be alive.
  */
-const STILL_MS = 1_500;
+const TAKEOVER_TIMEOUT_MS = 1_500;
 /**
  * Options for tests that expect to take over the lock immediately. The wait for a renewal is so long that the test times out if the
  * takeover waits at all.
  */
-const AT_ONCE = { stillMs: 600_000 };
+const AT_ONCE = { takeoverTimeoutMs: 600_000 };
 const SOON = { timeout: 60_000 };
 
 class Holder {
@@ -111,7 +111,7 @@ function refusedFor(pid: number | undefined): (error: unknown) => boolean {
   return (error) => error instanceof DiskError && error.code === 'denied' && error.message.includes(`pid ${pid}`);
 }
 
-async function lockAndRelease(folder: string, options = { stillMs: STILL_MS }): Promise<void> {
+async function lockAndRelease(folder: string, options = { takeoverTimeoutMs: TAKEOVER_TIMEOUT_MS }): Promise<void> {
   (await lockDirectory(folder, options)).release();
 }
 
@@ -134,10 +134,10 @@ function currentBoot(): string {
 describe('data directory lock', () => {
   test('nobody waits for a claim that was withdrawn after the directory was listed, unless it was only revoked', () =>
     withFolder(async (folder) => {
-      const [name, own] = [`lock-${process.pid}-7`, ownClaim(folder, true)];
-      assert.equal((await stateOf(folder, name, own)).state, 'dead');
+      const [name, own] = [`lock-${process.pid}-7`, describeThisProcess(folder, true)];
+      assert.equal((await checkLockOwner(folder, name, own)).state, 'dead');
       fs.writeFileSync(join(folder, `${name}.taken`), '');
-      assert.notEqual((await stateOf(folder, name, own)).state, 'dead');
+      assert.notEqual((await checkLockOwner(folder, name, own)).state, 'dead');
     }));
 
   test('[D2] a directory can be locked once in a process, and again after its release', () =>
@@ -265,7 +265,7 @@ describe('data directory lock: claims of version 0.1.0', { skip: linuxSkip }, ()
       const fd = fs.openSync(log, 'r+');
       const writing = setInterval(() => fs.writeSync(fd, 'b', 0), 100);
       t.after(() => clearInterval(writing));
-      await assert.rejects(lockDirectory(folder, { stillMs: STILL_MS }), refusedFor(claim.pid));
+      await assert.rejects(lockDirectory(folder, { takeoverTimeoutMs: TAKEOVER_TIMEOUT_MS }), refusedFor(claim.pid));
       clearInterval(writing);
       await lockAndRelease(folder);
       // The former lock holder turns out to be alive, and writes through its old file descriptor. That write must not reach the current
@@ -300,11 +300,14 @@ describe('data directory lock: a holder on another machine', () => {
       let seconds = 1;
       const renewing = setInterval(() => fs.utimesSync(claim, seconds, (seconds += 1)), 200);
       t.after(() => clearInterval(renewing));
-      await assert.rejects(lockDirectory(folder, { stillMs: STILL_MS }), /in use by the process with pid 1 on far/);
+      await assert.rejects(
+        lockDirectory(folder, { takeoverTimeoutMs: TAKEOVER_TIMEOUT_MS }),
+        /in use by the process with pid 1 on far/,
+      );
       clearInterval(renewing);
       const begunMs = performance.now();
       await lockAndRelease(folder);
-      assert.ok(performance.now() - begunMs >= STILL_MS);
+      assert.ok(performance.now() - begunMs >= TAKEOVER_TIMEOUT_MS);
       assert.deepEqual(fs.readdirSync(folder), []);
     }));
 
@@ -319,15 +322,15 @@ describe('data directory lock: a holder on another machine', () => {
 
   test('[D2] writes nothing after it stood still, if its claim is gone', () =>
     withFolder(async (folder) => {
-      const stillMs = 40;
+      const takeoverTimeoutMs = 40;
       const lost: DiskError[] = [];
-      const lock = await lockDirectory(folder, { stillMs, lost: (error) => lost.push(error) });
+      const lock = await lockDirectory(folder, { takeoverTimeoutMs, lost: (error) => lost.push(error) });
       const disk = new FileDisk(folder);
-      disk.guardBy(lock);
+      disk.setLock(lock);
       const create = (path: string): Promise<DiskError | undefined> =>
         new Promise((resolve) => disk.create(path, 0, resolve));
       const standStill = (): void => {
-        for (const begunMs = performance.now(); performance.now() - begunMs < stillMs; );
+        for (const begunMs = performance.now(); performance.now() - begunMs < takeoverTimeoutMs; );
       };
       standStill();
       assert.equal(await create('before'), undefined, 'the claim is there');
@@ -352,7 +355,7 @@ describe('data directory lock: a holder on another machine', () => {
       // First case: this process takes over the lock, and copies the log to shut out the former holder. Right after the copy, this process
       // loses the lock too.
       const lost = new DiskError('denied', 'lock', folder, 'lost');
-      const stopped = new FormerHolders(folder, 'lock-2-1').shutOut(() => {
+      const stopped = new FormerHolders(folder, 'lock-2-1').fenceOff(() => {
         // The former holder's lock file must be gone by now. If that holder runs on another machine and has the file cached, it could
         // otherwise still renew the lock.
         assert.equal(fs.existsSync(taken), false);
@@ -364,7 +367,7 @@ describe('data directory lock: a holder on another machine', () => {
       // Second case: a process was paused while copying the log, and has lost the lock meanwhile. When it resumes, its writes must not
       // reach the current log.
       const copy = fs.openSync(`${log}.copy`, 'w');
-      await new FormerHolders(folder, 'lock-3-1').shutOut(() => Promise.resolve());
+      await new FormerHolders(folder, 'lock-3-1').fenceOff(() => Promise.resolve());
       fs.writeSync(copy, 'old', 0);
       fs.closeSync(copy);
       assert.equal(fs.readFileSync(log, 'latin1'), 'new');

@@ -17,7 +17,7 @@ import {
   writeIdentity,
 } from '@quorate/wal';
 import { entries, hardState, makeBatch, ORIGIN, seededRandom, show } from '@quorate/wal/test-support';
-import { DiskPace } from '../../src/disk/disk-pace.js';
+import { AverageWriteLatency } from '../../src/disk/disk-pace.js';
 import { FileDisk } from '../../src/disk/file-disk.js';
 import { toDiskError } from '../../src/disk/to-disk-error.js';
 import type { DiskDone, DiskError } from '../../src/interfaces/disk.js';
@@ -35,7 +35,7 @@ for (const mayWait of [false, true]) {
   diskContract(mayWait ? 'files, short writes awaited' : 'files', async () => {
     const root = temporaryFolder();
     const disk = new FileDisk(root, QUICK);
-    disk.allowWaiting({ mayWait: () => mayWait, waited: () => {} });
+    disk.allowBlockingWrites({ mayWait: () => mayWait, waited: () => {} });
     return {
       disk,
       close: async () => {
@@ -119,7 +119,7 @@ describe('file disk', () => {
       const disk = new FileDisk(root);
       const defect = new Error('a completion throws');
       const escaped = new Promise((resolve) => {
-        disk.escaped = resolve;
+        disk.onCallbackError = resolve;
       });
       disk.create('f', 0, () => {
         throw defect;
@@ -141,13 +141,13 @@ describe('file disk', () => {
       const pace = { isQuick: true, added: 0, add: () => (pace.added += 1) };
       let waits = 0;
       const disk = new FileDisk(root, pace);
-      disk.allowWaiting({ mayWait: () => mayWait, waited: () => (waits += 1) });
+      disk.allowBlockingWrites({ mayWait: () => mayWait, waited: () => (waits += 1) });
       await succeed((done) => disk.create('f', 64 * 1024, done));
       await succeed((done) => disk.sync('f', done));
       const write = (bytes: number): Promise<void> =>
         succeed((done) => disk.writeSynced('f', 0, [new Uint8Array(bytes).fill(bytes % 251)], done));
       await write(100);
-      assert.deepEqual([waits, pace.added, disk.awaitedWrites], [1, 1, 1]);
+      assert.deepEqual([waits, pace.added, disk.blockingWrites], [1, 1, 1]);
       assert.equal(readFileSync(join(root, 'f'))[99], 100);
       await write(32 * 1024);
       mayWait = false;
@@ -156,7 +156,7 @@ describe('file disk', () => {
       pace.isQuick = false;
       await write(200);
       // Large writes are left out of the disk speed estimate.
-      assert.deepEqual([waits, pace.added, disk.awaitedWrites], [1, 3, 1]);
+      assert.deepEqual([waits, pace.added, disk.blockingWrites], [1, 3, 1]);
       assert.equal(readFileSync(join(root, 'f'))[199], 200);
       await new Promise<void>((resolve) => disk.close(resolve));
     } finally {
@@ -168,7 +168,7 @@ describe('file disk', () => {
     const root = temporaryFolder();
     try {
       const disk = new FileDisk(root, QUICK);
-      disk.allowWaiting({ mayWait: () => true, waited: () => {} });
+      disk.allowBlockingWrites({ mayWait: () => true, waited: () => {} });
       await succeed((done) => disk.create('f', 4096, done));
       await succeed((done) => disk.sync('f', done));
       let hasReturned = false;
@@ -189,7 +189,7 @@ describe('file disk', () => {
   });
 
   test('a disk counts as quick after some quick writes, and no longer after a slow one', () => {
-    const pace = new DiskPace();
+    const pace = new AverageWriteLatency();
     const writesUntilQuick = (): number => {
       let writes = 0;
       for (; !pace.isQuick; writes += 1) pace.add(0.1);

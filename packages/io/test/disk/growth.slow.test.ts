@@ -4,7 +4,7 @@ import { appendFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { whileGrowing } from '../../src/disk/growth.js';
+import { waitWhileGrowing } from '../../src/disk/growth.js';
 
 test('a wait outlasts its limit while the directory grows, and ends once the growth has', async (t) => {
   const dir = mkdtempSync(join(tmpdir(), 'quorate-growth-'));
@@ -14,6 +14,6 @@ test('a wait outlasts its limit while the directory grows, and ends once the gro
     clearInterval(timer);
     rmSync(dir, { recursive: true });
   });
-  await whileGrowing(dir, 2_000, new Promise(() => {}));
+  await waitWhileGrowing(dir, 2_000, new Promise(() => {}));
   assert.ok(writesLeft <= 0);
 });

@@ -9,7 +9,7 @@ import { describe, test } from 'node:test';
 import { open } from '@quorate/replica';
 import { diskContract } from '@quorate/testkit/contracts/disk';
 import { FileDisk } from '../../src/disk/file-disk.js';
-import { makeFolder, missingFolders } from '../../src/disk/make-directory.js';
+import { makeFolder, missingDirectories } from '../../src/disk/make-directory.js';
 import type { DiskDone, DiskError } from '../../src/interfaces/disk.js';
 
 type Callback = (error: Error | null | undefined, ...results: unknown[]) => void;
@@ -172,7 +172,7 @@ describe('a disk on other systems', () => {
 
   test('a directory on a missing drive is refused at once', async () => {
     await assert.rejects(
-      missingFolders(
+      missingDirectories(
         'Q:\\data\\one',
         async () => false,
         (one) => path.win32.dirname(one),

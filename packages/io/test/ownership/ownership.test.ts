@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { DiskError } from '../../src/interfaces/disk.js';
-import { HeldDirectory } from '../../src/ownership/ownership.js';
-import { type ForeignClaims, Takeover } from '../../src/ownership/takeover.js';
+import { LockRenewer } from '../../src/ownership/ownership.js';
+import { type ForeignLockFiles, Takeover } from '../../src/ownership/takeover.js';
 
-const STILL_MS = 1_000;
+const TAKEOVER_TIMEOUT_MS = 1_000;
 
 /** Simulates a process that holds the directory lock. The test controls its clock and its lock renewals. */
 class Held {
@@ -13,7 +13,7 @@ class Held {
   isThere = true;
   readonly lost: DiskError[] = [];
   #wake = (): void => {};
-  readonly folder = new HeldDirectory({
+  readonly folder = new LockRenewer({
     clock: { nowMs: () => this.nowMs },
     loop: {
       timer: (run) => {
@@ -21,7 +21,7 @@ class Held {
         return { start: () => {}, stop: () => {} };
       },
     },
-    stillMs: STILL_MS,
+    takeoverTimeoutMs: TAKEOVER_TIMEOUT_MS,
     renew: (done) => done(this.isThere ? undefined : new DiskError('not-found', 'lock', 'a claim', 'gone')),
     lost: (error) => this.lost.push(error),
   });
@@ -31,7 +31,7 @@ class Held {
   }
 }
 
-class Claims implements ForeignClaims {
+class Claims implements ForeignLockFiles {
   readonly signs = new Map([
     ['a', '1'],
     ['b', '1'],
@@ -39,11 +39,11 @@ class Claims implements ForeignClaims {
   readonly taken = new Map<string, string>();
   onTake: (claim: string) => void = () => {};
 
-  signOf(claim: string): string | undefined {
+  fingerprintOf(claim: string): string | undefined {
     return this.signs.get(claim);
   }
 
-  take(claim: string): string | undefined {
+  revoke(claim: string): string | undefined {
     this.onTake(claim);
     const sign = this.signs.get(claim);
     if (sign === undefined) return undefined;
@@ -52,7 +52,7 @@ class Claims implements ForeignClaims {
     return sign;
   }
 
-  giveBack(claim: string): void {
+  restore(claim: string): void {
     this.signs.set(claim, this.taken.get(claim) ?? '');
     this.taken.delete(claim);
   }
@@ -61,12 +61,12 @@ class Claims implements ForeignClaims {
 describe('the holder of a shared directory', () => {
   test('is in doubt when its claim was not renewed for half the time after which another process takes the directory', () => {
     const held = new Held();
-    held.nowMs = STILL_MS / 2;
-    assert.equal(held.folder.isDoubtful, false);
+    held.nowMs = TAKEOVER_TIMEOUT_MS / 2;
+    assert.equal(held.folder.mayBeLost, false);
     held.nowMs += 1;
-    assert.equal(held.folder.isDoubtful, true);
+    assert.equal(held.folder.mayBeLost, true);
     held.renew();
-    assert.equal(held.folder.isDoubtful, false);
+    assert.equal(held.folder.mayBeLost, false);
   });
 
   test('[D2] learns once that its claim is gone, and stays in doubt', () => {
@@ -78,42 +78,42 @@ describe('the holder of a shared directory', () => {
     held.folder.confirm((error) => answers.push(error?.code));
     assert.deepEqual(answers, ['denied', 'denied']);
     assert.equal(held.lost.length, 1);
-    assert.equal(held.folder.isDoubtful, true);
+    assert.equal(held.folder.mayBeLost, true);
   });
 });
 
 describe('a process that wants a shared directory', () => {
   test('takes the claims when none has changed for long enough', () => {
     const claims = new Claims();
-    const takeover = new Takeover(claims, ['a', 'b'], STILL_MS, 0);
-    assert.equal(takeover.look(STILL_MS - 1), undefined);
-    assert.equal(takeover.look(STILL_MS), 'over');
+    const takeover = new Takeover(claims, ['a', 'b'], TAKEOVER_TIMEOUT_MS, 0);
+    assert.equal(takeover.poll(TAKEOVER_TIMEOUT_MS - 1), undefined);
+    assert.equal(takeover.poll(TAKEOVER_TIMEOUT_MS), 'over');
     assert.deepEqual([...claims.taken.keys()], ['a', 'b']);
   });
 
   test('[D2] gives up when a claim changes', () => {
     const claims = new Claims();
-    const takeover = new Takeover(claims, ['a', 'b'], STILL_MS, 0);
+    const takeover = new Takeover(claims, ['a', 'b'], TAKEOVER_TIMEOUT_MS, 0);
     claims.signs.set('b', '2');
-    assert.deepEqual(takeover.look(1), { alive: 'b' });
+    assert.deepEqual(takeover.poll(1), { alive: 'b' });
     assert.equal(claims.taken.size, 0);
   });
 
   test('[D2] gives every claim back if one was renewed at the last moment', () => {
     const claims = new Claims();
-    const takeover = new Takeover(claims, ['a', 'b'], STILL_MS, 0);
+    const takeover = new Takeover(claims, ['a', 'b'], TAKEOVER_TIMEOUT_MS, 0);
     claims.onTake = (claim) => {
       if (claim === 'b') claims.signs.set('b', '2');
     };
-    assert.deepEqual(takeover.look(STILL_MS), { alive: 'b' });
+    assert.deepEqual(takeover.poll(TAKEOVER_TIMEOUT_MS), { alive: 'b' });
     assert.deepEqual([...claims.signs.keys()], ['a', 'b']);
   });
 
   test('ignores a claim that its holder has released meanwhile', () => {
     const claims = new Claims();
-    const takeover = new Takeover(claims, ['a', 'b'], STILL_MS, 0);
+    const takeover = new Takeover(claims, ['a', 'b'], TAKEOVER_TIMEOUT_MS, 0);
     claims.signs.delete('a');
-    assert.equal(takeover.look(STILL_MS), 'over');
+    assert.equal(takeover.poll(TAKEOVER_TIMEOUT_MS), 'over');
     assert.deepEqual([...claims.taken.keys()], ['b']);
   });
 });

@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import { test } from 'node:test';
-import { hashPassword, isPassword } from '../../src/passwords/passwords.js';
+import { hashPassword, verifyPassword } from '../../src/passwords/passwords.js';
 
 test('a bcrypt hash admits its password only, and is computed in another thread', async () => {
   for (const password of ['', 'pässword', 'a\0b', 'x'.repeat(72)]) {
     const hash = await hashPassword(password, 4);
     assert.match(hash, /^\$2a\$04\$.{53}$/);
-    assert.deepEqual([await isPassword(password, hash), await isPassword(`y${password}`, hash)], [true, false]);
+    assert.deepEqual([await verifyPassword(password, hash), await verifyPassword(`y${password}`, hash)], [true, false]);
   }
   const require = createRequire(import.meta.url);
   assert.equal(require.cache[require.resolve('bcryptjs')], undefined);
@@ -17,12 +17,12 @@ test('a bcrypt hash admits its password only, and is computed in another thread'
 test('a password that bcrypt would cut short is hashed with scrypt', async () => {
   const hash = await hashPassword('x'.repeat(73), 4);
   assert.match(hash, /^scrypt\$/);
-  assert.equal(await isPassword('x'.repeat(72), hash), false);
+  assert.equal(await verifyPassword('x'.repeat(72), hash), false);
 });
 
 test('a malformed hash, or one that would take days, admits nobody', async () => {
   const hash = await hashPassword('a', 4);
   for (const other of [hash.replace('$04$', '$31$'), hash.replace('$04$', '$00$'), hash.slice(0, -1), `${hash}x`]) {
-    assert.equal(await isPassword('a', other), false);
+    assert.equal(await verifyPassword('a', other), false);
   }
 });

@@ -7,7 +7,7 @@ import { connect, createServer, type Socket } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { connect as connectSecurely } from 'node:tls';
 import { TestCa } from '@quorate/testkit';
-import { RareReports } from '../../src/system/rare-reports.js';
+import { LogRateLimiter } from '../../src/system/rare-reports.js';
 import { TlsAcceptor } from '../../src/tls/acceptor.js';
 import { TlsCredentials } from '../../src/tls/credentials.js';
 
@@ -65,8 +65,8 @@ test('GHSA-5x4g-q5rc-36jp: a cipher suite without forward secrecy is refused by 
 
 test('a report passes once a minute', () => {
   let nowMs = 0;
-  const reports = new RareReports(() => nowMs);
-  assert.deepEqual([reports.passes('a'), reports.passes('a'), reports.passes('b')], [true, false, true]);
+  const reports = new LogRateLimiter(() => nowMs);
+  assert.deepEqual([reports.allows('a'), reports.allows('a'), reports.allows('b')], [true, false, true]);
   nowMs = 60_000;
-  assert.equal(reports.passes('a'), true);
+  assert.equal(reports.allows('a'), true);
 });

@@ -21,7 +21,7 @@ import type { TlsOptions } from '../../src/interfaces/tls-options.js';
 import { TlsAcceptor } from '../../src/tls/acceptor.js';
 import { TlsCredentials } from '../../src/tls/credentials.js';
 import { type KeyPair, makeCertificate } from '../../src/tls/make-certificate.js';
-import { mayComeFrom } from '../../src/tls/rules.js';
+import { matchesSourceAddress } from '../../src/tls/rules.js';
 
 async function load(t: TestContext, options: Partial<TlsOptions>): Promise<TlsCredentials> {
   const { certFile, keyFile } = new TestCa(t, 'CA of the server').issue('server', 'server');
@@ -189,7 +189,7 @@ test('a client whose certificate is only for servers is refused in plain words',
   const unfit = openssl(ca, 'web', ['-newkey', 'ed25519', '-subj', '/CN=web'], ['extendedKeyUsage=serverAuth']);
   assert.match(await (await port(t, { caFile: ca.caFile }))(unfit), /it is not for clients: .* lacks clientAuth/);
   const { certFile, keyFile } = unfit;
-  assert.deepEqual((await load(t, { certFile, keyFile })).unfitFor('serverAuth', 'clientAuth'), [
+  assert.deepEqual((await load(t, { certFile, keyFile })).keyUsageProblems('serverAuth', 'clientAuth'), [
     `${certFile} is not for clients: its extended key usage lacks clientAuth`,
   ]);
 });
@@ -229,7 +229,7 @@ test('a wildcard certificate may come from the first name of a line in the hosts
   });
   const ca = new TestCa(t);
   const from = (host: string): Promise<boolean> =>
-    mayComeFrom(new X509Certificate(ca.issue('peer', 'server', [host]).cert), '127.0.0.1');
+    matchesSourceAddress(new X509Certificate(ca.issue('peer', 'server', [host]).cert), '127.0.0.1');
   assert.deepEqual([await from('*.kv.test'), await from('*.other.test')], [true, false]);
 });
 

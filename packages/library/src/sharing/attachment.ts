@@ -10,12 +10,12 @@
 
 import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { linked, onAbort } from '@quorate/api';
+import { linkSignals, onAbort } from '@quorate/api';
 import { backoffMs, jittered } from '@quorate/api/common';
 import { DirectoryInUse } from '@quorate/io/node';
 import { type BackupStatus, type OpenOptions, QuorateError } from '@quorate/replica';
 import { openError } from '@quorate/replica/serving';
-import { memberSettings, unusable } from '@quorate/replica/starting';
+import { memberSettings, unusableDirectoryError } from '@quorate/replica/starting';
 import { WAL_DIRECTORY } from '@quorate/wal';
 import { Guest } from './guest.js';
 import { Host } from './host.js';
@@ -23,30 +23,30 @@ import { compareWithHost } from './options.js';
 import { SocketFile } from './socket-file.js';
 
 /** First and longest delay between attempts. The delay doubles, so that many processes do not keep colliding. */
-const PAUSE_MS = 20;
-const PAUSE_MS_MAX = 1_000;
+const BACKOFF_MS = 20;
+const BACKOFF_MS_MAX = 1_000;
 
 const UNSHARED_ADVICE =
   ', which does not share it; pass `shared: true` to every open(), or use connect() if that process is a server';
 
-const AFTER_OUTAGE = 'If the directory was removed and not restored, calls now reach a new, empty store';
+const AFTER_OUTAGE_WARNING = 'If the directory was removed and not restored, calls now reach a new, empty store';
 
 /** The result of trying to attach or to become the host. DirectoryInUse means that another host has the lock but does not respond yet. */
-type Attempt = Host | Guest | DirectoryInUse;
+type AttachResult = Host | Guest | DirectoryInUse;
 
 export class Attachment {
   readonly file: SocketFile;
   /** The error message of the last host, until there is a new host. */
-  outage: string | undefined;
+  outageReason: string | undefined;
   readonly #options: OpenOptions;
   readonly #closing = new AbortController();
-  readonly #kept: Promise<void>;
+  readonly #supervision: Promise<void>;
   #role: Host | Guest | undefined;
 
   private constructor(options: OpenOptions, file: SocketFile, first: Host | Guest) {
     this.file = file;
     this.#options = options;
-    this.#kept = this.#keep(first);
+    this.#supervision = this.#supervise(first);
   }
 
   /** Resolves once the directory has a host. */
@@ -56,7 +56,7 @@ export class Attachment {
     const file = await SocketFile.of(options.dir);
     let role: Host | Guest | undefined;
     try {
-      role = await firstRole({ ...options, ...(signal && { signal }) }, file, requestTimeoutMs);
+      role = await attachInitially({ ...options, ...(signal && { signal }) }, file, requestTimeoutMs);
       if (role instanceof Guest) compareWithHost(options, role.greeting);
       return new Attachment(options, file, role);
     } catch (error) {
@@ -77,22 +77,22 @@ export class Attachment {
   /** Detaches from the host, or stops the member. Waits for a takeover that has begun. Safe to call twice. */
   async close(): Promise<void> {
     this.#closing.abort();
-    await this.#kept;
+    await this.#supervision;
   }
 
-  async #keep(first: Host | Guest): Promise<void> {
+  async #supervise(first: Host | Guest): Promise<void> {
     const { signal } = this.#closing;
-    for (let role: Host | Guest | undefined = first; role !== undefined; role = await this.#next()) {
+    for (let role: Host | Guest | undefined = first; role !== undefined; role = await this.#reattach()) {
       const present = role;
       this.#role = present;
-      if (this.outage !== undefined) warn(`${this.#options.dir} has a host again. ${AFTER_OUTAGE}`);
-      this.outage = undefined;
+      if (this.outageReason !== undefined) warn(`${this.#options.dir} has a host again. ${AFTER_OUTAGE_WARNING}`);
+      this.outageReason = undefined;
       const stop = onAbort(signal, () => void present.close());
       const error = await present.ended;
       stop();
       this.#role = undefined;
       if (error === undefined) continue;
-      this.outage = error.message;
+      this.outageReason = error.message;
       this.#warn(error);
       // Let another process try first, and avoid a busy loop if the member stops after every start.
       await backOff(Infinity, signal);
@@ -101,14 +101,14 @@ export class Attachment {
   }
 
   /** Finds the next host, however long that takes: the store's calls have their own deadlines. Resolves with undefined after close(). */
-  async #next(): Promise<Host | Guest | undefined> {
+  async #reattach(): Promise<Host | Guest | undefined> {
     const { signal } = this.#closing;
     let reported = '';
     for (let failures = 0; !signal.aborted; failures += 1) {
       try {
         // Do not take over a deleted directory: starting a new, empty store would hide the data loss.
         if (!existsSync(`${this.#options.dir}/${WAL_DIRECTORY}`)) throw new Error('its data has been deleted');
-        const found = await attempt(this.#options, this.file, signal);
+        const found = await attachOrHost(this.#options, this.file, signal);
         if (!(found instanceof DirectoryInUse)) return found;
       } catch (error) {
         if (String(error) !== reported && !signal.aborted) this.#warn(error as Error);
@@ -132,21 +132,24 @@ function warn(text: string): void {
  * Attaches to the host, or becomes it. Waits without limit for this process's own member, and for another host that renews its lock file: a
  * large store on a slow disk may need minutes to start. A `requestTimeoutMs` that the caller has given stays a deadline.
  */
-async function firstRole(options: OpenOptions, file: SocketFile, timeoutMs: number): Promise<Host | Guest> {
+async function attachInitially(options: OpenOptions, file: SocketFile, timeoutMs: number): Promise<Host | Guest> {
   const { signal } = options;
   let endMs = performance.now() + timeoutMs;
   let warningMs = endMs;
   let renewedMs: number | undefined;
   for (let failures = 0; ; failures += 1) {
-    const waiting = linked(signal, AbortSignal.timeout(Math.max(PAUSE_MS, Math.ceil(endMs - performance.now()))));
+    const waiting = linkSignals(
+      signal,
+      AbortSignal.timeout(Math.max(BACKOFF_MS, Math.ceil(endMs - performance.now()))),
+    );
     try {
-      const found = await attempt(options, file, waiting.signal);
+      const found = await attachOrHost(options, file, waiting.signal);
       if (!(found instanceof DirectoryInUse)) return found;
       signal?.throwIfAborted();
       if (options.requestTimeoutMs === undefined && failures > 0 && found.renewedMs !== renewedMs)
         endMs = performance.now() + timeoutMs;
       ({ renewedMs } = found);
-      if (performance.now() >= endMs) throw late(found, timeoutMs);
+      if (performance.now() >= endMs) throw hostTimeoutError(found, timeoutMs);
       if (performance.now() >= warningMs) {
         warningMs = Infinity;
         warn(`open() still waits for a host that runs, but accepts no connections yet: ${found.message}`);
@@ -158,24 +161,24 @@ async function firstRole(options: OpenOptions, file: SocketFile, timeoutMs: numb
   }
 }
 
-async function attempt(options: OpenOptions, file: SocketFile, signal: AbortSignal): Promise<Attempt> {
+async function attachOrHost(options: OpenOptions, file: SocketFile, signal: AbortSignal): Promise<AttachResult> {
   try {
     return (await Guest.attach(file, signal)) ?? (await Host.start(options, file));
   } catch (error) {
     const { cause } = error as Error;
     if (!(cause instanceof DirectoryInUse)) throw error;
     if (cause.mayAttach) return cause;
-    throw unusable(cause, UNSHARED_ADVICE);
+    throw unusableDirectoryError(cause, UNSHARED_ADVICE);
   }
 }
 
-function late(cause: DirectoryInUse, timeoutMs: number): QuorateError {
+function hostTimeoutError(cause: DirectoryInUse, timeoutMs: number): QuorateError {
   const message = `the host has not responded within ${timeoutMs} ms (requestTimeoutMs); it is paused, busy or still starting: ${cause.message}`;
   return new QuorateError('timeout', 'rejected', message, { cause });
 }
 
 /** Waits after a number of failed attempts, or until the signal is aborted. */
 async function backOff(failures: number, signal: AbortSignal): Promise<void> {
-  const pauseMs = jittered(backoffMs(failures, PAUSE_MS, PAUSE_MS_MAX), Math.random());
+  const pauseMs = jittered(backoffMs(failures, BACKOFF_MS, BACKOFF_MS_MAX), Math.random());
   await sleep(pauseMs, undefined, { signal }).catch(() => {});
 }

@@ -10,12 +10,12 @@ const PROJECT_FOLDERS: ReadonlySet<string> = new Set(['dist', 'build', 'out']);
  * Returns the build output directory that contains `folder`, if any. It recurses, because Next.js 16 miscompiles a `for` loop whose step
  * calls an import.
  */
-function outputAround(folder: string): string | undefined {
+function enclosingBuildOutput(folder: string): string | undefined {
   const { dir, base } = path.parse(folder);
   const isOutput =
     TOOL_FOLDERS.has(base) || (PROJECT_FOLDERS.has(base) && existsSync(path.format({ dir, base: 'package.json' })));
   if (isOutput) return folder;
-  return base === '' ? undefined : outputAround(dir);
+  return base === '' ? undefined : enclosingBuildOutput(dir);
 }
 
 export function warnOfBuildOutput(dir: string): void {
@@ -27,7 +27,7 @@ export function warnOfBuildOutput(dir: string): void {
     // The store is open already, and advice must not make open() fail.
     return;
   }
-  const folder = outputAround(real);
+  const folder = enclosingBuildOutput(real);
   if (folder === undefined) return;
   process.emitWarning(
     `the data directory ${real} is in ${folder}, which the next build or install may erase; stop the store, move the directory out of the project, and give open() its absolute path`,

@@ -35,19 +35,19 @@ export class Guest {
       socket.setEncoding('utf8').on('data', (more: string) => {
         text += more;
         if (!text.endsWith('\n')) return;
-        forget();
-        const greeting = parsed(text);
+        removeAbortListener();
+        const greeting = parseGreeting(text);
         if (greeting === undefined) socket.destroy();
         else resolve(new Guest(socket, greeting, ended));
       });
       // After any other error, the directory's lock shows whether there is a host.
       socket.on('error', (error: NodeJS.ErrnoException) => {
-        if (error.code === 'EACCES') reject(denied(file, error));
+        if (error.code === 'EACCES') reject(permissionError(file, error));
       });
       socket.write(Uint8Array.of(HELLO));
-      const forget = onAbort(signal, () => socket.destroy());
+      const removeAbortListener = onAbort(signal, () => socket.destroy());
       void ended.then(() => {
-        forget();
+        removeAbortListener();
         resolve(undefined);
       });
     });
@@ -59,7 +59,7 @@ export class Guest {
   }
 }
 
-function parsed(text: string): Greeting | undefined {
+function parseGreeting(text: string): Greeting | undefined {
   try {
     return (JSON.parse(text) as Greeting | null) ?? undefined;
   } catch {
@@ -67,7 +67,7 @@ function parsed(text: string): Greeting | undefined {
   }
 }
 
-function denied({ folder }: SocketFile, cause: Error): QuorateError {
+function permissionError({ folder }: SocketFile, cause: Error): QuorateError {
   const message = `${folder} belongs to another user: run all processes that share a directory as one user`;
   return new QuorateError('permission-denied', 'rejected', message, { cause });
 }

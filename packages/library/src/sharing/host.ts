@@ -4,10 +4,10 @@ import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type BackupStatus, type OpenOptions, QuorateError } from '@quorate/replica';
-import { faultsTo } from '@quorate/replica/serving';
-import { memberSettings, open as openMember, unusable } from '@quorate/replica/starting';
-import { OwnerEndpoint } from '@quorate/server/etcd/transport/owner-endpoint';
-import type { OwnerHttp } from '@quorate/server/ui/owner-http';
+import { deferredErrorHandler } from '@quorate/replica/serving';
+import { memberSettings, open as openMember, unusableDirectoryError } from '@quorate/replica/starting';
+import { TrustedEndpoint } from '@quorate/server/etcd/transport/owner-endpoint';
+import type { TrustedHttpServer } from '@quorate/server/ui/owner-http';
 import { HELLO } from './guest.js';
 import { greetingOf } from './options.js';
 import type { SocketFile } from './socket-file.js';
@@ -18,7 +18,7 @@ type Member = Awaited<ReturnType<typeof openMember>>;
 const GRACE_MS = 1_000;
 
 /** Milliseconds between two checks that the socket is still there. */
-const CHECK_MS = 1_000;
+const SOCKET_CHECK_INTERVAL_MS = 1_000;
 
 /** Matches the start of an HTTP/1 request. A gRPC (HTTP/2) connection starts with `PRI`. */
 const HTTP_1 = /^(?:GET|POST|PUT|DELETE) /;
@@ -31,25 +31,25 @@ export class Host {
   readonly ended: Promise<Error | undefined>;
   readonly #member: Member;
   readonly #file: SocketFile;
-  readonly #endpoint: OwnerEndpoint;
+  readonly #endpoint: TrustedEndpoint;
   readonly #greeting: string;
   readonly #server: Server = createServer((socket) => this.#accept(socket));
   /** The connections that do not belong to the gRPC server. */
   readonly #sockets = new Set<Socket>();
   /** The idle connections of guests, among #sockets. */
   readonly #guests = new WeakSet<Socket>();
-  #checks: NodeJS.Timeout | undefined;
+  #socketCheckTimer: NodeJS.Timeout | undefined;
   readonly #onFault: (error: unknown) => void;
   /** The HTTP handler, loaded at the first HTTP request, because most hosts never get one. */
-  #http: Promise<OwnerHttp> | undefined;
+  #http: Promise<TrustedHttpServer> | undefined;
   #stoppedServing: Promise<void> | undefined;
 
   private constructor(member: Member, options: OpenOptions, file: SocketFile) {
     const { electionMs, onFault } = memberSettings(options);
     this.#member = member;
     this.#file = file;
-    this.#onFault = faultsTo(onFault);
-    this.#endpoint = new OwnerEndpoint(member, { electionMs, onFault: this.#onFault });
+    this.#onFault = deferredErrorHandler(onFault);
+    this.#endpoint = new TrustedEndpoint(member, { electionMs, onFault: this.#onFault });
     this.#greeting = `${JSON.stringify(greetingOf(options))}\n`;
     // Ignore a failure to accept a connection, for example for lack of file descriptors. The guest connects again.
     this.#server.on('error', () => {});
@@ -73,11 +73,12 @@ export class Host {
     try {
       await host.#awaitVersion(memberSettings(options).clusterVersionMax);
       await host.#listen();
-      if (host.#stoppedServing === undefined) host.#checks = setInterval(() => host.#restoreSocket(), CHECK_MS).unref();
+      if (host.#stoppedServing === undefined)
+        host.#socketCheckTimer = setInterval(() => host.#restoreSocket(), SOCKET_CHECK_INTERVAL_MS).unref();
       return host;
     } catch (error) {
       await host.close();
-      throw unusable(error);
+      throw unusableDirectoryError(error);
     }
   }
 
@@ -142,7 +143,7 @@ export class Host {
   async #serveHttp(socket: Socket): Promise<void> {
     try {
       this.#http ??= import('@quorate/server/ui/owner-http').then(
-        ({ OwnerHttp }) => new OwnerHttp(this.#member, this.#onFault),
+        ({ TrustedHttpServer: OwnerHttp }) => new OwnerHttp(this.#member, this.#onFault),
       );
       const http = await this.#http;
       if (this.#stoppedServing !== undefined) http.close();
@@ -156,7 +157,7 @@ export class Host {
   /** Removes the socket and finishes the calls in progress. This must begin before the member unlocks the directory for the next host. */
   #stopServing(): Promise<void> {
     if (this.#stoppedServing !== undefined) return this.#stoppedServing;
-    clearInterval(this.#checks);
+    clearInterval(this.#socketCheckTimer);
     this.#server.close();
     this.#http?.then((http) => http.close()).catch(() => {});
     try {

@@ -2,7 +2,7 @@
 import type { Store } from '@quorate/api';
 import { DirectoryInUse, operatingSystem } from '@quorate/io/node';
 import { type ClusterOptions, type MemberStore, open as openAlone } from '@quorate/replica';
-import { checks, unusable } from '@quorate/replica/starting';
+import { checks, unusableDirectoryError } from '@quorate/replica/starting';
 import { warnOfBuildOutput } from './build-output.js';
 import type { SharedOptions, SharedStore } from './types.js';
 
@@ -20,7 +20,7 @@ export function open(options: ClusterOptions & { readonly shared?: false }): Pro
 export function open(options: Omit<SharedOptions, 'shared'> & { readonly shared: boolean }): Promise<Store>;
 export function open(options: ClusterOptions): Promise<MemberStore>;
 export async function open(options: ClusterOptions & { readonly shared?: boolean }): Promise<Store> {
-  const { shared, own } = split(options);
+  const { shared, own } = splitSharedOption(options);
   const store = shared === true ? await (await import('./shared-store.js')).openShared(own) : await openUnshared(own);
   warnOfBuildOutput(own.dir);
   return store;
@@ -32,11 +32,11 @@ async function openUnshared(own: ClusterOptions): Promise<MemberStore> {
   } catch (error) {
     const { cause } = error as Error;
     if (!(cause instanceof DirectoryInUse)) throw error;
-    throw unusable(cause, operatingSystem().hasSocketFiles ? SHARING_ADVICE : SERVER_ADVICE);
+    throw unusableDirectoryError(cause, operatingSystem().hasSocketFiles ? SHARING_ADVICE : SERVER_ADVICE);
   }
 }
 
-function split(options: ClusterOptions & { readonly shared?: boolean }): {
+function splitSharedOption(options: ClusterOptions & { readonly shared?: boolean }): {
   readonly shared: boolean | undefined;
   readonly own: ClusterOptions;
 } {

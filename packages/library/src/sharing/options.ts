@@ -1,18 +1,18 @@
 /** Checks the options of a shared store, and compares them with the options of its host. */
 import type { ClusterOptions, OpenOptions } from '@quorate/replica';
 import {
-  absolute,
+  absolutePath,
   invalidArgument,
   type MemberSettings,
   memberSettings,
   openOptions,
-  unusable,
+  unusableDirectoryError,
 } from '@quorate/replica/starting';
 import type { SharedOptions } from './types.js';
 
 const NO_CLUSTER = 'a shared store belongs to no cluster; run servers, and use connect()';
 
-const REFUSED: Readonly<Record<Exclude<keyof OpenOptions, keyof SharedOptions>, string>> = {
+const REFUSED_OPTIONS: Readonly<Record<Exclude<keyof OpenOptions, keyof SharedOptions>, string>> = {
   auth: 'every process that can open the directory has every permission; for users, run a server',
   clientAddress: NO_CLUSTER,
   clientUrls: NO_CLUSTER,
@@ -26,7 +26,7 @@ const REFUSED: Readonly<Record<Exclude<keyof OpenOptions, keyof SharedOptions>, 
 };
 
 /** The options that decide which data the store keeps. A different value would take effect at a takeover, which may come as a surprise. */
-const COMPARED = [
+const COMPARED_OPTIONS = [
   'quotaBytes',
   'historyMode',
   'historyRetentionMs',
@@ -39,21 +39,21 @@ const COMPARED = [
 export type Greeting = {
   readonly pid: number;
   readonly backupUrl?: string | undefined;
-} & Pick<MemberSettings, 'name' | (typeof COMPARED)[number]>;
+} & Pick<MemberSettings, 'name' | (typeof COMPARED_OPTIONS)[number]>;
 
 /** Returns a checked copy of the options. The copy's `dir` is absolute, because the working directory may change before a takeover. */
 export function sharedOptions(given: ClusterOptions): OpenOptions {
-  for (const [option, reason] of Object.entries(REFUSED)) {
-    if (given[option as keyof typeof REFUSED] === undefined) continue;
+  for (const [option, reason] of Object.entries(REFUSED_OPTIONS)) {
+    if (given[option as keyof typeof REFUSED_OPTIONS] === undefined) continue;
     throw invalidArgument(`${option} cannot be combined with shared: ${reason}`);
   }
   const options = openOptions(given as OpenOptions);
-  return { ...options, dir: absolute(options.dir) };
+  return { ...options, dir: absolutePath(options.dir) };
 }
 
 export function greetingOf(options: OpenOptions): Greeting {
   const settings = memberSettings(options);
-  const compared = Object.fromEntries(COMPARED.map((option) => [option, settings[option]]));
+  const compared = Object.fromEntries(COMPARED_OPTIONS.map((option) => [option, settings[option]]));
   return { ...compared, pid: process.pid, name: settings.name, backupUrl: settings.backup?.url } as Greeting;
 }
 
@@ -65,13 +65,13 @@ export function compareWithHost(options: OpenOptions, host: Greeting): void {
   const own = greetingOf(options);
   if (own.name !== host.name) {
     const [owner, given] = [host.name, own.name].map((name) => JSON.stringify(name));
-    throw unusable(
+    throw unusableDirectoryError(
       new Error(
         `it belongs to member ${owner}, and cannot be opened as ${given}: give every process the same option name`,
       ),
     );
   }
-  const differences = [...COMPARED, 'backupUrl' as const]
+  const differences = [...COMPARED_OPTIONS, 'backupUrl' as const]
     .filter((option) => own[option] !== host[option])
     .map((option) => `${option} is ${host[option] ?? 'not set'} there and ${own[option] ?? 'not set'} here`);
   if (differences.length === 0) return;

@@ -22,7 +22,7 @@ class AttachedStore extends ClientStore implements SharedStore {
   constructor(client: Client, attachment: Attachment) {
     super(client);
     this.#attachment = attachment;
-    this.explainOutages(() => attachment.outage);
+    this.explainOutages(() => attachment.outageReason);
   }
 
   get isHost(): boolean {

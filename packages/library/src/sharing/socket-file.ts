@@ -9,7 +9,7 @@
 
 import { closeSync, existsSync, mkdirSync, openSync, rmdirSync, unlinkSync } from 'node:fs';
 import { makeFolder, operatingSystem, SOCKET_PATH_BYTES_MAX } from '@quorate/io/node';
-import { invalidArgument, unusable } from '@quorate/replica/starting';
+import { invalidArgument, unusableDirectoryError } from '@quorate/replica/starting';
 import { HOST_FOLDER, HOST_SOCKET } from '@quorate/server/common';
 
 const DIR_BYTES_MAX = SOCKET_PATH_BYTES_MAX - HOST_SOCKET.length;
@@ -44,7 +44,7 @@ export class SocketFile {
       await makeFolder(dir);
       return new SocketFile(dir, bytes > DIR_BYTES_MAX ? openSync(dir, 'r') : undefined);
     } catch (error) {
-      throw unusable(error);
+      throw unusableDirectoryError(error);
     }
   }
 

@@ -6,15 +6,15 @@ import path from 'node:path';
 import { test } from 'node:test';
 import { Worker } from 'node:worker_threads';
 import type { StoreError } from '@quorate/api';
-import { Numbering } from '@quorate/api/internal';
-import { claimsIn, lockDirectory } from '@quorate/io/node';
+import { RequestIdIssuer } from '@quorate/api/internal';
+import { listLockFiles, lockDirectory } from '@quorate/io/node';
 import { restore } from '@quorate/replica';
-import { OwnerEndpoint } from '@quorate/server/etcd/transport/owner-endpoint';
+import { TrustedEndpoint } from '@quorate/server/etcd/transport/owner-endpoint';
 import { CONDITION_TIMEOUT_MS, waitUntil } from '@quorate/testkit';
 import { programOf, Scene, textAt } from './support.js';
 
 test('the first write to a new directory has a ticket, so that it can be repeated', async (t) => {
-  const refusals = t.mock.method(Numbering.prototype, 'unsupported');
+  const refusals = t.mock.method(RequestIdIssuer.prototype, 'markUnsupported');
   const store = await new Scene(t).open();
   await store.kv.put('a', 'b');
   assert.equal(refusals.mock.callCount(), 0);
@@ -23,8 +23,8 @@ test('the first write to a new directory has a ticket, so that it can be repeate
 test('no call fails while one host after another closes', async (t) => {
   // A closing host gives the calls in progress one second, and a sync on a busy machine can take longer.
   // oxlint-disable-next-line unbound-method -- the replacement passes `this` on
-  const { close } = OwnerEndpoint.prototype;
-  t.mock.method(OwnerEndpoint.prototype, 'close', function (this: OwnerEndpoint) {
+  const { close } = TrustedEndpoint.prototype;
+  t.mock.method(TrustedEndpoint.prototype, 'close', function (this: TrustedEndpoint) {
     return close.call(this, CONDITION_TIMEOUT_MS);
   });
   const scene = new Scene(t);
@@ -136,7 +136,7 @@ test('a write waits for the next host if the last one closed while this process 
   child.kill('SIGTERM');
   // This process must not read its sockets until the host has gone.
   const blocker = new Int32Array(new SharedArrayBuffer(4));
-  for (let left = 600; left > 0 && claimsIn(scene.dir).length > 0; left -= 1) Atomics.wait(blocker, 0, 0, 100);
+  for (let left = 600; left > 0 && listLockFiles(scene.dir).length > 0; left -= 1) Atomics.wait(blocker, 0, 0, 100);
   assert.equal(await guest.kv.increment('count'), 2);
 });
 
@@ -212,7 +212,7 @@ test('a member that stops by itself is reported and replaced', async (t) => {
   const [first, second] = [await scene.open(), await scene.open()];
   await first.kv.put('a', 'b');
   // A member stops when it loses its lock file.
-  for (const name of claimsIn(scene.dir)) rmSync(path.join(scene.dir, name));
+  for (const name of listLockFiles(scene.dir)) rmSync(path.join(scene.dir, name));
   await waitUntil(() => scene.warnings.some((text) => text.includes('this member stops')));
   assert.deepEqual([await textAt(first, 'a'), await textAt(second, 'a')], ['b', 'b']);
   await waitUntil(() => first.isHost !== second.isHost);

@@ -1,6 +1,6 @@
 /** Codecs, which convert messages to and from both the protobuf wire format and JSON. */
 import type { DecodeLimits } from '../common/limits.js';
-import { MessageJson } from '../json/codec.js';
+import { MessageJsonCodec } from '../json/codec.js';
 import type { JsonObject } from '../json/kinds.js';
 import { type JsonPart, JsonText } from '../json/text.js';
 import type { MessageInit, WireCodec } from '../wire/codec.js';
@@ -47,7 +47,7 @@ const IN_SLAB_BYTES_MAX = SLAB_BYTES / 8;
 let slab = new Uint8Array(SLAB_BYTES);
 let slabUsed = 0;
 
-function copied(bytes: Uint8Array): Uint8Array {
+function pooledCopy(bytes: Uint8Array): Uint8Array {
   const { length } = bytes;
   if (length > IN_SLAB_BYTES_MAX) return bytes.slice();
   if (slabUsed + length > SLAB_BYTES) {
@@ -64,7 +64,7 @@ function copied(bytes: Uint8Array): Uint8Array {
  * If the shared writer's buffer grows beyond this size, the writer is replaced. Otherwise one large message would keep that memory
  * allocated forever.
  */
-const KEPT_WRITER_BYTES_MAX = 1024 * 1024;
+const SHARED_WRITER_BYTES_MAX = 1024 * 1024;
 
 /** Encoding and decoding are synchronous, so one reader and one writer serve all codecs. */
 const reader = new ProtoReader();
@@ -73,12 +73,12 @@ let writer = new Writer();
 class MessageCodec<T> implements Codec<T> {
   readonly name: string;
   readonly #wire: WireCodec<T>;
-  readonly #json: MessageJson;
+  readonly #json: MessageJsonCodec;
 
   constructor(name: string, wire: WireCodec<T>) {
     this.name = name;
     this.#wire = wire;
-    this.#json = new MessageJson(name, () => wire.create());
+    this.#json = new MessageJsonCodec(name, () => wire.create());
   }
 
   create(): T {
@@ -89,9 +89,9 @@ class MessageCodec<T> implements Codec<T> {
     writer.clear();
     try {
       this.#wire.write(writer, message);
-      return copied(writer.view());
+      return pooledCopy(writer.view());
     } finally {
-      if (writer.capacity > KEPT_WRITER_BYTES_MAX) writer = new Writer();
+      if (writer.capacity > SHARED_WRITER_BYTES_MAX) writer = new Writer();
     }
   }
 

@@ -28,14 +28,14 @@ interface JsonField {
   readonly isShownAtZero: boolean;
   readonly oneof: string | undefined;
   readonly kind: JsonKind | undefined;
-  readonly message: MessageJson | undefined;
+  readonly message: MessageJsonCodec | undefined;
 }
 
 const MESSAGE_TABLE: Readonly<Record<string, MessageDescriptor>> = MESSAGES;
 const ENUM_TABLE: Readonly<Record<string, EnumDescriptor>> = ENUMS;
 
 /** Number of punctuation characters per JSON field: two quotation marks, a colon, and a comma or a brace. */
-const NAME_CHARACTERS = 4;
+const FIELD_PUNCTUATION_CHARS = 4;
 
 /** Computes the length of the JSON output without building the output. Throws if the length exceeds the limit. */
 class TextLength {
@@ -55,9 +55,9 @@ class TextLength {
 type AnyMessage = Record<string, unknown>;
 
 /** JSON converters indexed by full message name, used to look up the converter for a nested message. */
-const MESSAGE_JSONS = new Map<string, MessageJson>();
+const JSON_CODECS = new Map<string, MessageJsonCodec>();
 
-export class MessageJson {
+export class MessageJsonCodec {
   readonly #create: () => unknown;
   readonly #fields: readonly JsonField[];
   /** The message's fields, keyed by both proto name and camelCase name. */
@@ -67,7 +67,7 @@ export class MessageJson {
     this.#create = create;
     this.#fields = Object.entries(MESSAGE_TABLE[name] as MessageDescriptor).map(fieldOf);
     for (const field of this.#fields) this.#byName.set(field.name, field).set(field.property, field);
-    MESSAGE_JSONS.set(name, this);
+    JSON_CODECS.set(name, this);
   }
 
   toJson(message: unknown, depth: number = 1): JsonObject {
@@ -75,10 +75,10 @@ export class MessageJson {
     const json: JsonObject = {};
     for (const field of this.#fields) {
       const value = (message as AnyMessage)[field.property];
-      if (isLeftOut(field, value)) continue;
+      if (isOmitted(field, value)) continue;
       const single = (element: unknown): JsonValue =>
         field.kind === undefined
-          ? (field.message as MessageJson).toJson(element, depth + 1)
+          ? (field.message as MessageJsonCodec).toJson(element, depth + 1)
           : field.kind.toJson(element);
       json[field.name] = field.isRepeated ? (value as unknown[]).map(single) : single(value);
     }
@@ -91,7 +91,7 @@ export class MessageJson {
     let before = '{';
     for (const field of this.#fields) {
       const value = (message as AnyMessage)[field.property];
-      if (isLeftOut(field, value)) continue;
+      if (isOmitted(field, value)) continue;
       text.add(`${before}"${field.name}":`);
       before = ',';
       if (field.isRepeated) writeList(field, value as readonly unknown[], text, depth);
@@ -108,8 +108,8 @@ export class MessageJson {
   #measure(message: unknown, length: TextLength): void {
     for (const field of this.#fields) {
       const value = (message as AnyMessage)[field.property];
-      if (isLeftOut(field, value)) continue;
-      length.add(field.name.length + NAME_CHARACTERS);
+      if (isOmitted(field, value)) continue;
+      length.add(field.name.length + FIELD_PUNCTUATION_CHARS);
       const elements = field.isRepeated ? (value as unknown[]) : [value];
       for (const element of elements) {
         // Count the enclosing quotes or braces.
@@ -124,7 +124,7 @@ export class MessageJson {
     if (depth > MAX_DEPTH) throw new ProtoError(`messages are nested deeper than ${MAX_DEPTH}`);
     if (typeof json !== 'object' || json === null || Array.isArray(json)) {
       throw new ProtoError(
-        `invalid value for ${path === '' ? 'the message' : `message field ${path}`}: ${show(json)} (allowed: an object)`,
+        `invalid value for ${path === '' ? 'the message' : `message field ${path}`}: ${formatForError(json)} (allowed: an object)`,
       );
     }
     const message = this.#create() as AnyMessage;
@@ -162,15 +162,15 @@ function writeSingle(field: JsonField, value: unknown, text: JsonText, depth: nu
   else text.add(JSON.stringify((field.kind as JsonKind).toJson(value)));
 }
 
-function isLeftOut(field: JsonField, value: unknown): boolean {
+function isOmitted(field: JsonField, value: unknown): boolean {
   if (value === undefined) return true;
   if (field.isRepeated) return (value as unknown[]).length === 0;
-  return !field.isShownAtZero && field.oneof === undefined && field.kind?.isMissing(value) === true;
+  return !field.isShownAtZero && field.oneof === undefined && field.kind?.isDefault(value) === true;
 }
 
 function listFromJson(field: JsonField, json: unknown, path: string, depth: number): unknown[] {
   if (!Array.isArray(json))
-    throw new ProtoError(`invalid value for repeated field ${path}: ${show(json)} (allowed: an array)`);
+    throw new ProtoError(`invalid value for repeated field ${path}: ${formatForError(json)} (allowed: an array)`);
   return json.map((element: unknown, index) => singleFromJson(field, element, `${path}[${index}]`, depth));
 }
 
@@ -179,14 +179,16 @@ function singleFromJson(field: JsonField, json: unknown, path: string, depth: nu
   const kind = field.kind as JsonKind;
   const value = kind.fromJson(json);
   if (value === undefined)
-    throw new ProtoError(`invalid value for ${kind.name} field ${path}: ${show(json)} (allowed: ${kind.allowed})`);
+    throw new ProtoError(
+      `invalid value for ${kind.name} field ${path}: ${formatForError(json)} (allowed: ${kind.allowed})`,
+    );
   return value;
 }
 
 const SHOWN_CHARACTERS_MAX = 64;
 
 /** Formats an invalid value for an error message, truncating it if necessary. */
-function show(json: unknown): string {
+function formatForError(json: unknown): string {
   if (Array.isArray(json)) return 'an array';
   if (typeof json === 'object' && json !== null) return 'an object';
   if (json === undefined) return 'nothing';
@@ -207,7 +209,7 @@ function fieldOf([name, descriptor]: [name: string, descriptor: FieldDescriptor]
     kind: values === undefined ? scalar : enumKind(new EnumNames(values)),
     // Resolved lazily, because message types can be mutually recursive.
     get message() {
-      return MESSAGE_JSONS.get(descriptor.type);
+      return JSON_CODECS.get(descriptor.type);
     },
   };
 }

@@ -18,13 +18,13 @@ export interface JsonKind {
   /** Returns the value, or undefined if `json` is not valid. */
   fromJson(json: unknown): unknown;
   /** Returns whether the value is the default, which JSON leaves out. */
-  isMissing(value: unknown): boolean;
+  isDefault(value: unknown): boolean;
 }
 
 /** Matches a decimal integer. The length is capped so that BigInt() wastes no time on values that are out of range anyway. */
 const INTEGER = /^-?\d{1,32}$/;
 
-function integer(json: unknown, least: bigint, most: bigint): bigint | undefined {
+function parseInteger(json: unknown, least: bigint, most: bigint): bigint | undefined {
   let value: bigint | undefined;
   if (typeof json === 'number') value = Number.isSafeInteger(json) ? BigInt(json) : undefined;
   else if (typeof json === 'string') {
@@ -40,10 +40,10 @@ function integerKind(name: string, least: bigint, most: bigint, isText: boolean,
     allowed: `an integer from ${least} to ${most}, as a number or a string`,
     toJson: (value) => (isText ? text(value as bigint | number, most) : (value as number)),
     fromJson(json) {
-      const value = integer(json, least, most);
+      const value = parseInteger(json, least, most);
       return value === undefined || isBigint ? value : Number(value);
     },
-    isMissing: (value) => value === 0 || value === 0n,
+    isDefault: (value) => value === 0 || value === 0n,
   };
 }
 
@@ -77,21 +77,21 @@ export const SCALAR_KINDS: Readonly<Record<string, JsonKind>> = {
     allowed: 'true or false',
     toJson: (value) => value as boolean,
     fromJson: (json) => (typeof json === 'boolean' ? json : undefined),
-    isMissing: (value) => value === false,
+    isDefault: (value) => value === false,
   },
   bytes: {
     name: 'bytes',
     allowed: 'a base64 string',
     toJson: (value) => toBase64(value as Uint8Array),
     fromJson: (json) => (typeof json === 'string' ? fromBase64(json) : undefined),
-    isMissing: (value) => (value as Uint8Array).length === 0,
+    isDefault: (value) => (value as Uint8Array).length === 0,
   },
   string: {
     name: 'string',
     allowed: 'a string',
     toJson: (value) => value as string,
     fromJson: (json) => (typeof json === 'string' && !json.startsWith(QUOTED_INTEGER) ? json : undefined),
-    isMissing: (value) => value === '',
+    isDefault: (value) => value === '',
   },
   int32: integerKind('int32', -(2n ** 31n), 2n ** 31n - 1n, false, false),
   uint32: integerKind('uint32', 0n, 2n ** 32n - 1n, false, false),
@@ -115,6 +115,6 @@ export function enumKind(names: EnumNames<string>): JsonKind {
       const number = int32.fromJson(json) as number | undefined;
       return number === undefined ? undefined : names.name(number);
     },
-    isMissing: (value) => value === missing || value === 0,
+    isDefault: (value) => value === missing || value === 0,
   };
 }

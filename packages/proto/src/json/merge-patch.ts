@@ -4,7 +4,7 @@
  * Unpatched parts keep their original text, and numbers keep all their digits.
  */
 import { UTF8_DECODER, UTF8_ENCODER } from '../common/platform.js';
-import { afterScalar, afterSpace, endsOf } from './json-shape.js';
+import { matchBrackets, skipScalar, skipWhitespace } from './json-shape.js';
 
 /** Largest depth of nested arrays and objects in a value or a patch. */
 export const PATCH_DEPTH_MAX = 1_000;
@@ -27,7 +27,7 @@ class JsonSpan {
     this.#start = start;
     const first = text.charCodeAt(start);
     const isNested = first === OPEN_ARRAY || first === OPEN_OBJECT;
-    this.end = isNested ? (ends[start] as number) + 1 : afterScalar(text, start);
+    this.end = isNested ? (ends[start] as number) + 1 : skipScalar(text, start);
   }
 
   get text(): string {
@@ -46,24 +46,24 @@ class JsonSpan {
   members(): Map<string, number> {
     const text = this.#text;
     const members = new Map<string, number>();
-    let at = afterSpace(text, this.#start + 1);
+    let at = skipWhitespace(text, this.#start + 1);
     while (at < this.end - 1) {
-      const name = text.slice(at + 1, afterScalar(text, at) - 1);
+      const name = text.slice(at + 1, skipScalar(text, at) - 1);
       members.set(name.includes('\\') ? (JSON.parse(`"${name}"`) as string) : name, at);
       // Skip the comma or the closing brace.
-      at = afterSpace(text, afterSpace(text, this.valueAt(at).end) + 1);
+      at = skipWhitespace(text, skipWhitespace(text, this.valueAt(at).end) + 1);
     }
     return members;
   }
 
   /** Returns a member's name as it is written, with its quotes. */
   nameAt(member: number): string {
-    return this.#text.slice(member, afterScalar(this.#text, member));
+    return this.#text.slice(member, skipScalar(this.#text, member));
   }
 
   valueAt(member: number): JsonSpan {
-    const colon = afterSpace(this.#text, afterScalar(this.#text, member));
-    return new JsonSpan(this.#text, this.#ends, afterSpace(this.#text, colon + 1));
+    const colon = skipWhitespace(this.#text, skipScalar(this.#text, member));
+    return new JsonSpan(this.#text, this.#ends, skipWhitespace(this.#text, colon + 1));
   }
 }
 
@@ -84,11 +84,11 @@ class Output {
 }
 
 /** Returns the root value, or undefined if the bytes are invalid JSON or nested too deeply. */
-function jsonIn(bytes: Uint8Array): JsonSpan | undefined {
+function parseRoot(bytes: Uint8Array): JsonSpan | undefined {
   try {
     const text = UTF8_DECODER.decode(bytes);
-    const ends = endsOf(text, PATCH_DEPTH_MAX);
-    return ends && new JsonSpan(text, ends, afterSpace(text, 0));
+    const ends = matchBrackets(text, PATCH_DEPTH_MAX);
+    return ends && new JsonSpan(text, ends, skipWhitespace(text, 0));
   } catch {
     return undefined;
   }
@@ -127,8 +127,8 @@ function write(output: Output, target: JsonSpan | undefined, patch: JsonSpan): v
 
 /** Returns the patched value, or undefined if `target` or `patch` is not valid JSON. A missing target is treated as {}. */
 export function mergePatch(target: Uint8Array | undefined, patch: Uint8Array): Uint8Array | undefined {
-  const before = target && jsonIn(target);
-  const change = jsonIn(patch);
+  const before = target && parseRoot(target);
+  const change = parseRoot(patch);
   if (change === undefined || (target !== undefined && before === undefined)) return undefined;
   const output = new Output();
   write(output, before, change);

@@ -22,7 +22,7 @@ export class JsonText {
 
   add(text: string): void {
     this.#text += text;
-    if (this.#text.length >= PIECE_CHARACTERS) this.#cut();
+    if (this.#text.length >= PIECE_CHARACTERS) this.#flushText();
   }
 
   /** Appends bytes as a base64 JSON string. */
@@ -32,17 +32,17 @@ export class JsonText {
       return;
     }
     this.#text += '"';
-    this.#cut();
+    this.#flushText();
     this.#parts.push({ bytes: value, isBase64: true });
     this.#text = '"';
   }
 
   take(): readonly JsonPart[] {
-    if (this.#text !== '') this.#cut();
+    if (this.#text !== '') this.#flushText();
     return this.#parts;
   }
 
-  #cut(): void {
+  #flushText(): void {
     this.#parts.push({ bytes: UTF8_ENCODER.encode(this.#text), isBase64: false });
     this.#text = '';
   }

@@ -51,7 +51,7 @@ export class ProtoReader {
   #messagesLeft = 0;
   #fieldsLeft = 0;
   /** Number of nested messages so far in each unfinished message, by depth. */
-  readonly #widths = new Int32Array(MAX_DEPTH + 1);
+  readonly #childCounts = new Int32Array(MAX_DEPTH + 1);
   /** The low and high 32 bits of the varint that was read last, each as an int32. */
   #low = 0;
   #high = 0;
@@ -65,7 +65,7 @@ export class ProtoReader {
     this.#limits = limits;
     this.#messagesLeft = limits.messagesMax;
     this.#fieldsLeft = limits.fieldsMax;
-    this.#widths[0] = 0;
+    this.#childCounts[0] = 0;
   }
 
   /** Reads the next field's tag. Requires `position < end`. */
@@ -157,10 +157,10 @@ export class ProtoReader {
     const length = this.#length();
     const outer = this.end;
     if (--this.#messagesLeft < 0) throw this.#tooManyParts();
-    (this.#widths[this.#depth] as number) += 1;
+    (this.#childCounts[this.#depth] as number) += 1;
     this.#depth += 1;
     if (this.#depth > MAX_DEPTH) throw new ProtoError(`messages are nested deeper than ${MAX_DEPTH}`);
-    this.#widths[this.#depth] = 0;
+    this.#childCounts[this.#depth] = 0;
     this.end = this.position + length;
     return outer;
   }
@@ -253,7 +253,7 @@ export class ProtoReader {
   }
 
   #tooManyParts(): ProtoError {
-    return new TooManyPartsError(this.#limits, Math.max(...this.#widths.subarray(0, this.#depth + 1)));
+    return new TooManyPartsError(this.#limits, Math.max(...this.#childCounts.subarray(0, this.#depth + 1)));
   }
 
   #truncated(): ProtoError {

@@ -152,7 +152,7 @@ export class Writer {
 
   bool(tag: number): void {
     this.#reserve(2 * VARINT_BYTES_MAX);
-    this.#smallVarint(tag);
+    this.#writeVarint32(tag);
     this.#memory[this.#position] = 1;
     this.#position += 1;
   }
@@ -165,8 +165,8 @@ export class Writer {
   uint32(tag: number, value: number): void {
     if (value >>> 0 !== value) throw new RangeError(`${value} is not a uint32`);
     this.#reserve(2 * VARINT_BYTES_MAX);
-    this.#smallVarint(tag);
-    this.#smallVarint(value);
+    this.#writeVarint32(tag);
+    this.#writeVarint32(value);
   }
 
   int32(tag: number, value: number): void {
@@ -178,22 +178,22 @@ export class Writer {
   int32Element(value: number): void {
     if ((value | 0) !== value) throw new RangeError(`${value} is not an int32`);
     this.#reserve(VARINT_BYTES_MAX);
-    if (value >= 0) this.#smallVarint(value);
-    else this.#halves(value >>> 0, 0xffff_ffff);
+    if (value >= 0) this.#writeVarint32(value);
+    else this.#writeVarint64(value >>> 0, 0xffff_ffff);
   }
 
   /** Writes a number as int64. The value 2^63 is written as 2^63 - 1, because JavaScript rounds the largest int64 up to 2^63. */
   int64(tag: number, value: number): void {
     this.#reserve(2 * VARINT_BYTES_MAX);
-    this.#smallVarint(tag);
+    this.#writeVarint32(tag);
     if (value >>> 0 === value) {
-      this.#smallVarint(value);
+      this.#writeVarint32(value);
       return;
     }
     if (!Number.isInteger(value) || value > TWO_TO_63 || value < -TWO_TO_63)
       throw new RangeError(`${value} is not an int64`);
-    if (value === TWO_TO_63) this.#halves(0xffff_ffff, 0x7fff_ffff);
-    else this.#halves(value >>> 0, Math.floor(value / TWO_TO_32) >>> 0);
+    if (value === TWO_TO_63) this.#writeVarint64(0xffff_ffff, 0x7fff_ffff);
+    else this.#writeVarint64(value >>> 0, Math.floor(value / TWO_TO_32) >>> 0);
   }
 
   /** Writes an int64 that was read by Reader.exactInt64(), and so may be either a number or a bigint. */
@@ -205,34 +205,34 @@ export class Writer {
   /** Writes a number as uint64. The value 2^64 is written as 2^64 - 1, because JavaScript rounds the largest uint64 up to 2^64. */
   uint64(tag: number, value: number): void {
     this.#reserve(2 * VARINT_BYTES_MAX);
-    this.#smallVarint(tag);
+    this.#writeVarint32(tag);
     if (value >>> 0 === value) {
-      this.#smallVarint(value);
+      this.#writeVarint32(value);
       return;
     }
     if (!Number.isInteger(value) || value > TWO_TO_64 || value < 0) throw new RangeError(`${value} is not a uint64`);
-    if (value === TWO_TO_64) this.#halves(0xffff_ffff, 0xffff_ffff);
-    else this.#halves(value >>> 0, Math.floor(value / TWO_TO_32));
+    if (value === TWO_TO_64) this.#writeVarint64(0xffff_ffff, 0xffff_ffff);
+    else this.#writeVarint64(value >>> 0, Math.floor(value / TWO_TO_32));
   }
 
   int64Bigint(tag: number, value: bigint): void {
     if (value > INT64_MAX || value < INT64_MIN) throw new RangeError(`${value} is not an int64`);
     SCRATCH.setBigInt64(0, value, true);
-    this.#scratch(tag);
+    this.#writeScratchField(tag);
   }
 
   uint64Bigint(tag: number, value: bigint): void {
     if (value > UINT64_MAX || value < 0n) throw new RangeError(`${value} is not a uint64`);
     SCRATCH.setBigUint64(0, value, true);
-    this.#scratch(tag);
+    this.#writeScratchField(tag);
   }
 
   byteString(tag: number, value: Uint8Array): void {
     const isReferenced = value.length >= this.#referencedBytesMin;
     this.#reserve(2 * VARINT_BYTES_MAX + (isReferenced ? 0 : value.length));
-    this.#smallVarint(tag);
-    this.#smallVarint(value.length);
-    if (isReferenced) this.#refer(value);
+    this.#writeVarint32(tag);
+    this.#writeVarint32(value.length);
+    if (isReferenced) this.#addReference(value);
     else this.#copyIn(value);
   }
 
@@ -265,7 +265,7 @@ export class Writer {
 
   #reserveLength(tag: number, hintBytes: number): number {
     this.#reserve(2 * VARINT_BYTES_MAX);
-    this.#smallVarint(tag);
+    this.#writeVarint32(tag);
     this.#position += varintBytes(hintBytes);
     return this.#position;
   }
@@ -281,11 +281,11 @@ export class Writer {
       this.#moveReferences(start, needed - reserved);
     }
     this.#position = start - reserved;
-    this.#smallVarint(length);
+    this.#writeVarint32(length);
     this.#position += inMemory;
   }
 
-  #refer(bytes: Uint8Array): void {
+  #addReference(bytes: Uint8Array): void {
     this.#references.push({ at: this.#position, bytes });
     this.#referencedBytes += bytes.length;
     const length = this.#position + this.#referencedBytes;
@@ -322,7 +322,7 @@ export class Writer {
   }
 
   /** Writes a uint32 as a varint into reserved memory. */
-  #smallVarint(value: number): void {
+  #writeVarint32(value: number): void {
     const memory = this.#memory;
     let position = this.#position;
     let rest = value;
@@ -336,9 +336,9 @@ export class Writer {
   }
 
   /** Writes a 64-bit integer as a varint into reserved memory. The integer is given as two uint32 halves. */
-  #halves(low: number, high: number): void {
+  #writeVarint64(low: number, high: number): void {
     if (high === 0) {
-      this.#smallVarint(low);
+      this.#writeVarint32(low);
       return;
     }
     const memory = this.#memory;
@@ -352,13 +352,13 @@ export class Writer {
     const rest = high >>> 3;
     memory[position] = rest === 0 ? middle : middle | 0x80;
     this.#position = position + 1;
-    if (rest !== 0) this.#smallVarint(rest);
+    if (rest !== 0) this.#writeVarint32(rest);
   }
 
-  #scratch(tag: number): void {
+  #writeScratchField(tag: number): void {
     this.#reserve(2 * VARINT_BYTES_MAX);
-    this.#smallVarint(tag);
-    this.#halves(SCRATCH.getUint32(0, true), SCRATCH.getUint32(4, true));
+    this.#writeVarint32(tag);
+    this.#writeVarint64(SCRATCH.getUint32(0, true), SCRATCH.getUint32(4, true));
   }
 
   #copyIn(bytes: Uint8Array): void {

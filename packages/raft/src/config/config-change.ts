@@ -52,7 +52,7 @@ export function applyConfigChange(config: ConfigState, change: ConfigChange): Co
     case 'auto':
       return votersChanged(config, change.changes) > 1
         ? enterJoint(config, true, change.changes)
-        : simple(config, change.changes);
+        : applySimpleChange(config, change.changes);
     default:
       throw new ConfigChangeError(`unexpected transition ${String(change.transition satisfies never)}`);
   }
@@ -76,7 +76,7 @@ export function enterJoint(config: ConfigState, autoLeave: boolean, changes: rea
   if (config.voters.length === 0) throw new ConfigChangeError("can't make a zero-voter config joint");
   const draft = draftOf({ ...config, votersOutgoing: config.voters });
   applyChanges(draft, changes);
-  return finished(draft, autoLeave);
+  return finishDraft(draft, autoLeave);
 }
 
 /** Leaves a joint configuration (C_old,new to C_new). Drops the old set of voters and turns the members of `learnersNext` into learners. */
@@ -87,11 +87,11 @@ export function leaveJoint(config: ConfigState): ConfigState {
   for (const member of draft.learnersNext) draft.learners.add(member);
   draft.learnersNext.clear();
   draft.votersOutgoing.clear();
-  return finished(draft, false);
+  return finishDraft(draft, false);
 }
 
 /** Applies a simple change, which adds or removes at most one voter and needs no joint configuration (Raft thesis 4.1, figure 4.3). */
-export function simple(config: ConfigState, changes: readonly SingleChange[]): ConfigState {
+export function applySimpleChange(config: ConfigState, changes: readonly SingleChange[]): ConfigState {
   checkInvariants(config);
   if (isJoint(config)) throw new ConfigChangeError("can't apply simple config change in joint config");
   const draft = draftOf(config);
@@ -99,7 +99,7 @@ export function simple(config: ConfigState, changes: readonly SingleChange[]): C
   if (symmetricDifference(config.voters, draft.voters) > 1) {
     throw new ConfigChangeError('more than one voter changed without entering joint config');
   }
-  return finished(draft, false);
+  return finishDraft(draft, false);
 }
 
 /** All members of the configuration, in ascending order. */
@@ -180,7 +180,7 @@ function draftOf(config: ConfigState): Draft {
   };
 }
 
-function finished(draft: Draft, autoLeave: boolean): ConfigState {
+function finishDraft(draft: Draft, autoLeave: boolean): ConfigState {
   const config: ConfigState = {
     voters: sorted(draft.voters),
     learners: sorted(draft.learners),

@@ -29,9 +29,9 @@ import { type PendingLogWrite, WriteQueue } from './writes.js';
 const NO_ENTRIES: readonly Entry[] = Object.freeze([]);
 const NO_DATA = new Uint8Array(0);
 /** Placeholder for array slots whose entries have moved to PackedEntries. */
-const DEAD: Entry = Object.freeze({ index: 0, term: 0, type: 'normal', data: NO_DATA });
+const CLEARED_SLOT: Entry = Object.freeze({ index: 0, term: 0, type: 'normal', data: NO_DATA });
 /** Minimum number of unused slots at the front of the entries array before the array is shrunk. */
-const DEAD_SLOTS_MIN = 1_024;
+const CLEARED_SLOTS_MIN = 1_024;
 
 export interface LogPosition {
   readonly index: number;
@@ -104,15 +104,17 @@ export class RaftLog {
 
   /** The entry at `index`, which must be in memory. Applied entries are unpacked into a new object. */
   entry(index: number): Entry {
-    return index <= this.#packed.lastIndex ? (this.#packed.entries(index, index)[0] as Entry) : this.#unapplied(index);
+    return index <= this.#packed.lastIndex
+      ? (this.#packed.entries(index, index)[0] as Entry)
+      : this.#unappliedEntry(index);
   }
 
   type(index: number): EntryType {
-    return index <= this.#packed.lastIndex ? this.#packed.type(index) : this.#unapplied(index).type;
+    return index <= this.#packed.lastIndex ? this.#packed.type(index) : this.#unappliedEntry(index).type;
   }
 
   #dataBytes(index: number): number {
-    return index <= this.#packed.lastIndex ? this.#packed.dataBytes(index) : this.#unapplied(index).data.length;
+    return index <= this.#packed.lastIndex ? this.#packed.dataBytes(index) : this.#unappliedEntry(index).data.length;
   }
 
   /** The size that batch limits use for an entry: its data size, but at least entryBytesMin. */
@@ -120,7 +122,7 @@ export class RaftLog {
     return Math.max(this.#dataBytes(index), this.#entryBytesMin);
   }
 
-  #unapplied(index: number): Entry {
+  #unappliedEntry(index: number): Entry {
     const entry = this.#entries[this.#slot(index)];
     return entry ?? assertionFailed(`entry ${index} is outside of (${this.compactedIndex}, ${this.lastIndex}]`);
   }
@@ -136,7 +138,7 @@ export class RaftLog {
   termAt(index: number): number | undefined {
     if (index === this.compactedIndex) return this.compactedTerm;
     if (index < this.compactedIndex || index > this.lastIndex) return undefined;
-    return index <= this.#packed.lastIndex ? this.#packed.term(index) : this.#unapplied(index).term;
+    return index <= this.#packed.lastIndex ? this.#packed.term(index) : this.#unappliedEntry(index).term;
   }
 
   matches(index: number, term: number): boolean {
@@ -270,9 +272,9 @@ export class RaftLog {
   #packTo(index: number): void {
     const count = index - this.#packed.lastIndex;
     for (let slot = this.#head; slot < this.#head + count; slot++) this.#packed.push(this.#entries[slot] as Entry);
-    this.#entries.fill(DEAD, this.#head, this.#head + count);
+    this.#entries.fill(CLEARED_SLOT, this.#head, this.#head + count);
     this.#head += count;
-    if (this.#head >= DEAD_SLOTS_MIN && this.#head * 2 >= this.#entries.length) {
+    if (this.#head >= CLEARED_SLOTS_MIN && this.#head * 2 >= this.#entries.length) {
       this.#entries = this.#entries.slice(this.#head);
       this.#head = 0;
     }
@@ -289,7 +291,7 @@ export class RaftLog {
     return entries;
   }
 
-  handedOut(id: number, tick: number, hardState: HardState): void {
+  trackWrite(id: number, tick: number, hardState: HardState): void {
     this.writes.push({ id, tick, hardState, durableIndex: this.handedToWrite, othersTicks: undefined });
   }
 

@@ -41,11 +41,11 @@ export class PackedEntries {
   readonly #chunks: Chunk[] = [];
   readonly #freeChunks: Chunk[] = [];
   /** Log index of the first entry in `#chunks[0]`. */
-  #chunksFrom: number;
+  #firstChunkIndex: number;
   readonly #slabs: Uint8Array[] = [];
   readonly #freeSlabs: Uint8Array[] = [];
   /** Number of data buffers (slabs) dropped from the front of the queue so far. */
-  #slabsFrom = 0;
+  #droppedSlabs = 0;
   /** Byte position at which the next entry's data will be written, counted across all data buffers (slabs). */
   #end = 0;
   #droppedIndex: number;
@@ -53,7 +53,7 @@ export class PackedEntries {
 
   /** Creates an empty queue. Its first entry will have the index `index + 1`. */
   constructor(index: number) {
-    this.#chunksFrom = index + 1;
+    this.#firstChunkIndex = index + 1;
     this.#droppedIndex = index;
     this.#lastIndex = index;
   }
@@ -65,7 +65,7 @@ export class PackedEntries {
 
   push({ index, term, type, data }: Entry): void {
     if (index !== this.#lastIndex + 1) assertionFailed(`entry ${index} is packed after ${this.#lastIndex}`);
-    const at = this.#at(index);
+    const at = this.#offsetInChunk(index);
     if (at === 0) this.#chunks.push(this.#freeChunks.pop() ?? new Chunk());
     const chunk = this.#chunks[this.#chunks.length - 1] as Chunk;
     if (data.length > COPIED_BYTES_MAX) chunk.large[at] = data;
@@ -90,12 +90,12 @@ export class PackedEntries {
     const entries: Entry[] = [];
     for (let index = from; index <= to; index++) {
       const chunk = this.#chunk(index);
-      const at = this.#at(index);
+      const at = this.#offsetInChunk(index);
       const length = chunk.lengths[at] as number;
       let data = chunk.large[at];
       if (length <= COPIED_BYTES_MAX) {
         data = copy.subarray(used, used + length);
-        data.set(this.#copied(chunk.positions[at] as number, length));
+        data.set(this.#slabView(chunk.positions[at] as number, length));
         used += length;
       }
       entries.push({ index, term: this.term(index), type: this.type(index), data: data as Uint8Array });
@@ -104,15 +104,15 @@ export class PackedEntries {
   }
 
   term(index: number): number {
-    return this.#chunk(index).terms[this.#at(index)] as number;
+    return this.#chunk(index).terms[this.#offsetInChunk(index)] as number;
   }
 
   type(index: number): EntryType {
-    return this.#chunk(index).areConfig[this.#at(index)] === 1 ? 'config' : 'normal';
+    return this.#chunk(index).areConfig[this.#offsetInChunk(index)] === 1 ? 'config' : 'normal';
   }
 
   dataBytes(index: number): number {
-    return this.#chunk(index).lengths[this.#at(index)] as number;
+    return this.#chunk(index).lengths[this.#offsetInChunk(index)] as number;
   }
 
   /** Drops all entries up to `index`, which must be present. */
@@ -122,15 +122,15 @@ export class PackedEntries {
       () => `dropping up to ${index} from (${this.#droppedIndex}, ${this.#lastIndex}]`,
     );
     this.#droppedIndex = index;
-    for (; index >= this.#chunksFrom + CHUNK_ENTRIES - 1; this.#chunksFrom += CHUNK_ENTRIES) {
+    for (; index >= this.#firstChunkIndex + CHUNK_ENTRIES - 1; this.#firstChunkIndex += CHUNK_ENTRIES) {
       const chunk = this.#chunks.shift() as Chunk;
       chunk.large.length = 0;
       if (this.#freeChunks.length < FREE_CHUNKS_MAX) this.#freeChunks.push(chunk);
     }
-    this.#chunks[0]?.large.fill(undefined, 0, index + 1 - this.#chunksFrom);
+    this.#chunks[0]?.large.fill(undefined, 0, index + 1 - this.#firstChunkIndex);
     const isEmpty = index === this.#lastIndex;
-    const position = isEmpty ? this.#end : (this.#chunk(index + 1).positions[this.#at(index + 1)] as number);
-    for (; position >= (this.#slabsFrom + 1) * SLAB_BYTES; this.#slabsFrom += 1) {
+    const position = isEmpty ? this.#end : (this.#chunk(index + 1).positions[this.#offsetInChunk(index + 1)] as number);
+    for (; position >= (this.#droppedSlabs + 1) * SLAB_BYTES; this.#droppedSlabs += 1) {
       const slab = this.#slabs.shift() as Uint8Array;
       if (this.#freeSlabs.length < FREE_SLABS_MAX) this.#freeSlabs.push(slab);
     }
@@ -143,13 +143,13 @@ export class PackedEntries {
   #reserve(bytes: number): Uint8Array {
     const free = SLAB_BYTES - (this.#end % SLAB_BYTES);
     if (bytes > free) this.#end += free;
-    const slab = Math.floor(this.#end / SLAB_BYTES) - this.#slabsFrom;
+    const slab = Math.floor(this.#end / SLAB_BYTES) - this.#droppedSlabs;
     if (slab === this.#slabs.length) this.#slabs.push(this.#freeSlabs.pop() ?? new Uint8Array(SLAB_BYTES));
     return this.#slabs[slab] as Uint8Array;
   }
 
-  #copied(position: number, bytes: number): Uint8Array {
-    const slab = this.#slabs[Math.floor(position / SLAB_BYTES) - this.#slabsFrom] as Uint8Array;
+  #slabView(position: number, bytes: number): Uint8Array {
+    const slab = this.#slabs[Math.floor(position / SLAB_BYTES) - this.#droppedSlabs] as Uint8Array;
     const start = position % SLAB_BYTES;
     return slab.subarray(start, start + bytes);
   }
@@ -159,10 +159,10 @@ export class PackedEntries {
       index > this.#droppedIndex && index <= this.#lastIndex,
       () => `entry ${index} is outside of (${this.#droppedIndex}, ${this.#lastIndex}]`,
     );
-    return this.#chunks[Math.floor((index - this.#chunksFrom) / CHUNK_ENTRIES)] as Chunk;
+    return this.#chunks[Math.floor((index - this.#firstChunkIndex) / CHUNK_ENTRIES)] as Chunk;
   }
 
-  #at(index: number): number {
-    return (index - this.#chunksFrom) % CHUNK_ENTRIES;
+  #offsetInChunk(index: number): number {
+    return (index - this.#firstChunkIndex) % CHUNK_ENTRIES;
   }
 }

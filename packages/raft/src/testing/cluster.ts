@@ -36,7 +36,7 @@ export interface RaftClusterOptions {
 }
 
 /** Log position of the initial configuration. Members that start empty receive that configuration in a snapshot. */
-const FOUNDING = { index: 1, term: 1 } as const;
+const BOOTSTRAP_POSITION = { index: 1, term: 1 } as const;
 
 const SETTINGS_DEFAULT: Omit<RaftConfig, 'id'> = {
   electionTicks: 10,
@@ -55,31 +55,31 @@ const SETTINGS_DEFAULT: Omit<RaftConfig, 'id'> = {
 export class RaftCluster {
   readonly members: Map<MemberId, TestMember> = new Map();
   network: Envelope[] = [];
-  readonly #cut: Set<string> = new Set();
+  readonly #blockedLinks: Set<string> = new Set();
   readonly #options: RaftClusterOptions;
   readonly #leaders: Map<number, MemberId> = new Map();
   /** Maps each (index, term) to the entry's content and the previous entry's term. Used to check Raft's log matching property (rule C2). */
-  readonly #written: Map<string, string> = new Map();
+  readonly #writtenEntries: Map<string, string> = new Map();
   /**
    * The committed entry at each index, and the term in which a member first saw it committed. Used to check leader completeness (C3) and
    * state machine safety (C4).
    */
   readonly #committed: Map<number, { readonly text: string; readonly term: number; readonly seenIn: number }> =
     new Map();
-  #commitMax: number = FOUNDING.index;
+  #commitMax: number = BOOTSTRAP_POSITION.index;
   /** The cluster's commit index at the time of each read request, keyed by member and context. Used to check linearizable reads (C5). */
   readonly #readFloors: Map<string, number> = new Map();
   readsAnswered = 0;
 
   constructor(options: RaftClusterOptions) {
     this.#options = options;
-    for (const id of options.members) this.#add(id, this.#foundingDisk());
+    for (const id of options.members) this.#add(id, this.#bootstrapDisk());
   }
 
-  #foundingDisk(): DurableState {
-    const metadata = { ...FOUNDING, config: this.#options.config };
+  #bootstrapDisk(): DurableState {
+    const metadata = { ...BOOTSTRAP_POSITION, config: this.#options.config };
     return {
-      hardState: { term: FOUNDING.term, vote: NO_MEMBER, commit: FOUNDING.index },
+      hardState: { term: BOOTSTRAP_POSITION.term, vote: NO_MEMBER, commit: BOOTSTRAP_POSITION.index },
       snapshot: { metadata, history: [] },
       entries: [],
     };
@@ -113,7 +113,7 @@ export class RaftCluster {
 
   /** Blocks messages from `from` to `to`, but not in the opposite direction. Messages already in flight still arrive. */
   cut(from: MemberId, to: MemberId): void {
-    this.#cut.add(`${from}>${to}`);
+    this.#blockedLinks.add(`${from}>${to}`);
   }
 
   isolate(id: MemberId): void {
@@ -125,12 +125,12 @@ export class RaftCluster {
   }
 
   heal(): void {
-    this.#cut.clear();
+    this.#blockedLinks.clear();
   }
 
   send(messages: readonly Message[]): void {
     for (const message of messages) {
-      if (this.#cut.has(`${message.from}>${message.to}`)) {
+      if (this.#blockedLinks.has(`${message.from}>${message.to}`)) {
         this.lose(message);
         continue;
       }
@@ -262,7 +262,7 @@ export class RaftCluster {
       () => `C4 n${raft.id} applies ${newest}, committed is ${committed?.text}`,
     );
     assert(
-      history.length === appliedIndex - FOUNDING.index || appliedIndex === 0,
+      history.length === appliedIndex - BOOTSTRAP_POSITION.index || appliedIndex === 0,
       () => `C4 n${raft.id}: a gap in what it applied`,
     );
   }
@@ -279,11 +279,11 @@ export class RaftCluster {
   #checkEntry(member: TestMember, index: number, text: string): void {
     const content = `${text} after term ${member.raft.entryTerm(index - 1)}`;
     const position = text.split(' ')[0] as string;
-    const known = this.#written.get(position);
+    const known = this.#writtenEntries.get(position);
     assert(
       known === undefined || known === content,
       () => `C2 n${member.id} writes ${content}, elsewhere it is ${known}`,
     );
-    this.#written.set(position, content);
+    this.#writtenEntries.set(position, content);
   }
 }

@@ -24,11 +24,11 @@ export class ReadQueue {
    */
   waiting: WaitingRead[] = [];
   /** Heartbeat rounds in flight, with their reads, oldest first. */
-  asked: ReadRound[] = [];
-  askedCount = 0;
+  inflightRounds: ReadRound[] = [];
+  inflightReadCount = 0;
   /** Number of the latest heartbeat round. Round numbers are never reused within a term. */
   round = 0;
-  confirmed = 0;
+  confirmedRound = 0;
   /** The latest heartbeat round that each member has acknowledged. */
   readonly acknowledged: Map<MemberId, number> = new Map();
   /** Send times of heartbeat rounds, used to compute the lease. At most one round is recorded per tick. */
@@ -37,15 +37,15 @@ export class ReadQueue {
   leaseFrom: number = Number.NEGATIVE_INFINITY;
 
   get full(): boolean {
-    return this.waiting.length + this.askedCount >= READS_WAITING_MAX;
+    return this.waiting.length + this.inflightReadCount >= READS_WAITING_MAX;
   }
 
   /** Clears the queue but keeps the round counter, so that a delayed response cannot confirm a newer round. */
   reset(): void {
     this.waiting = [];
-    this.asked = [];
-    this.askedCount = 0;
-    this.confirmed = this.round;
+    this.inflightRounds = [];
+    this.inflightReadCount = 0;
+    this.confirmedRound = this.round;
     this.acknowledged.clear();
     this.sentAt = [];
     this.leaseFrom = Number.NEGATIVE_INFINITY;

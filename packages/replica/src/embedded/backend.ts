@@ -23,15 +23,15 @@ import {
   type WatchBatch,
   type WatchSettings,
 } from '@quorate/api';
-import { numbered } from '@quorate/api/common';
-import { watchWith } from '@quorate/api/internal';
+import { tagAsDeduplicated } from '@quorate/api/common';
+import { setAsyncLocalStorage } from '@quorate/api/internal';
 import { type Result, resultsMaxOf } from '@quorate/core';
 import type { MessageInit, RangeRequest, TxnRequest } from '@quorate/proto';
 import { hasOperations, isSerializable } from '@quorate/proto/txn-parts';
 import {
   type Command,
   isReadOnly,
-  type LongAnswer,
+  type LongResponse,
   NO_LEASE,
   type PutOperation,
   putOf,
@@ -40,22 +40,22 @@ import {
   rangeOf,
   StoreCodecError,
   type TxnOperation,
-  unlessUnder,
+  withExclusionPrefixes,
 } from '@quorate/store';
 import { SINCE } from '@quorate/store/model/features';
 import { invalidArgument } from '../member/arguments/kinds.js';
-import { memoryThere, quotaOptions } from '../member/arguments/memory-quota.js';
+import { machineMemory, quotaOptions } from '../member/arguments/memory-quota.js';
 import { type Consistency, type Limits, QuorateError } from '../member/interface/api.js';
 import { toError } from '../member/interface/member-errors.js';
-import { expected, storeError, toKey } from '../member/key-value.js';
-import { ownStoreOf } from '../member/owner-door.js';
+import { expectResponse, storeError, toKey } from '../member/key-value.js';
+import { uncheckedStoreOf } from '../member/owner-door.js';
 import type { ServedDoor } from '../member/user-door.js';
 import { hasCreated, withoutPrevious } from './created.js';
-import { FairShare } from './fair-share.js';
+import { EventLoopYielder } from './fair-share.js';
 import { leaseCallsOf } from './leases.js';
-import { type CheckSlice, inSlices, longResultOf } from './long-results.js';
+import { type CheckSlice, longResultOf, readRangeInSlices } from './long-results.js';
 import { randomLeaseId, sharedLeaseIds, updateOf } from './put-updates.js';
-import type { RepeatedCalls } from './repeated-calls.js';
+import type { CallRetrier } from './repeated-calls.js';
 import { keyOf, keyValueOf, rangeEndOf, rangeOperation, resultOf, txnOperation } from './requests.js';
 import { watchOf } from './watch.js';
 
@@ -74,7 +74,7 @@ export interface MemberBackendOptions {
   /** Runs synchronously with each range read and read-only transaction, before anything is copied. It may throw to refuse the read. */
   readonly checkRead?: (operation: RangeOperation | TxnOperation) => void;
   /** Retries calls while the cluster has no leader. @internal */
-  readonly repeated?: RepeatedCalls | undefined;
+  readonly repeated?: CallRetrier | undefined;
   /** Returns the error of a member that has stopped because its files are lost. @internal */
   readonly fileLoss?: () => Error | undefined;
 }
@@ -93,15 +93,15 @@ export class MemberBackend implements Backend {
   readonly reads: { total: number };
   readonly #door: ServedDoor;
   readonly #newLeaseId: () => bigint;
-  readonly #fairShare: FairShare | undefined;
+  readonly #yielder: EventLoopYielder | undefined;
   readonly #checkRead: MemberBackendOptions['checkRead'];
-  readonly #repeated: RepeatedCalls | undefined;
+  readonly #retrier: CallRetrier | undefined;
   readonly #fileLoss: MemberBackendOptions['fileLoss'];
   readonly #closed = new AbortController();
 
   constructor(door: ServedDoor, options: MemberBackendOptions, reads: { total: number } = { total: 0 }) {
     const { clock, name = `${hostname()}/${process.pid}`, random = Math.random, newLeaseId = randomLeaseId } = options;
-    watchWith(AsyncLocalStorage);
+    setAsyncLocalStorage(AsyncLocalStorage);
     this.clock = clock;
     this.name = name;
     this.random = random;
@@ -111,14 +111,14 @@ export class MemberBackend implements Backend {
     this.#checkRead = options.checkRead;
     this.#newLeaseId = newLeaseId;
     this.#fileLoss = options.fileLoss;
-    this.#repeated = options.repeated;
-    this.#fairShare = options.isSimulated === true ? undefined : new FairShare();
-    const owner = {
-      write: (operation: Command['operation'], call: CallOptions) => this.#write(operation, call, accepted),
+    this.#retrier = options.repeated;
+    this.#yielder = options.isSimulated === true ? undefined : new EventLoopYielder();
+    const deps = {
+      write: (operation: Command['operation'], call: CallOptions) => this.#write(operation, call, throwIfError),
       catchUp: (call: CallOptions) => this.#catchUp('linearizable', call),
     };
     const isElsewhere = clock === systemClock ? () => door.hasPeers === true : undefined;
-    this.leases = new LeaseKeeper(clock, { ...leaseCallsOf(owner, door, newLeaseId), isElsewhere });
+    this.leases = new LeaseKeeper(clock, { ...leaseCallsOf(deps, door, newLeaseId), isElsewhere });
   }
 
   get closed(): AbortSignal {
@@ -142,7 +142,7 @@ export class MemberBackend implements Backend {
 
   /** @internal */
   readSource(): unknown {
-    return ownStoreOf(this.#door);
+    return uncheckedStoreOf(this.#door);
   }
 
   async get(key: Bytes, options: GetOptions): Promise<KeyValue | undefined> {
@@ -154,17 +154,17 @@ export class MemberBackend implements Backend {
     const found =
       revision === undefined
         ? store.get(at)
-        : expected(store.range(rangeOf(at, undefined, { revision })), 'range').keyValues[0];
+        : expectResponse(store.range(rangeOf(at, undefined, { revision })), 'range').keyValues[0];
     return found && keyValueOf(found);
   }
 
   range(request: MessageInit<RangeRequest>, call: CallOptions, checkSlice?: CheckSlice): Promise<RangeResult> {
-    return this.#bounded(call, 'rejected', async () => {
-      const operation = unlessUnder(rangeOperation(request), request.unlessUnder ?? [], keyOf);
+    return this.#withDeadline(call, 'rejected', async () => {
+      const operation = withExclusionPrefixes(rangeOperation(request), request.unlessUnder ?? [], keyOf);
       await this.#read(request.serializable === true ? 'serializable' : 'linearizable', call);
       this.reads.total += 1;
       this.#checkRead?.(operation);
-      return await inSlices(this.#door.store(), operation, call.signal, checkSlice);
+      return await readRangeInSlices(this.#door.store(), operation, call.signal, checkSlice);
     });
   }
 
@@ -175,9 +175,9 @@ export class MemberBackend implements Backend {
   }
 
   #putResultOf(key: string, response: Response): PutResult {
-    const { revision } = expected(accepted(response), 'put');
-    const created = hasCreated(ownStoreOf(this.#door), key, revision);
-    if (!created.ok) throw numbered(toError(created));
+    const { revision } = expectResponse(throwIfError(response), 'put');
+    const created = hasCreated(uncheckedStoreOf(this.#door), key, revision);
+    if (!created.ok) throw tagAsDeduplicated(toError(created));
     return { revision, created: created.value };
   }
 
@@ -197,9 +197,9 @@ export class MemberBackend implements Backend {
   delete(range: KeyRange, options: CallOptions & { readonly previous?: boolean }): Promise<DeleteResult> {
     const [key, rangeEnd] = [keyOf(range.key), rangeEndOf(range.rangeEnd)];
     const operation = { kind: 'delete', key, rangeEnd, returnPrevious: options.previous === true } as const;
-    return this.#write(operation, options, deleteResultOf, async (answer, resultsMax) => {
-      const { revision, deleted } = expected(answer.response, 'delete');
-      const result = await longResultOf(answer, resultsMax);
+    return this.#write(operation, options, deleteResultOf, async (response, resultsMax) => {
+      const { revision, deleted } = expectResponse(response.response, 'delete');
+      const result = await longResultOf(response, resultsMax);
       return { revision, deleted, previous: result.kind === 'delete' ? result.previous : [] };
     });
   }
@@ -207,7 +207,7 @@ export class MemberBackend implements Backend {
   async txn(request: MessageInit<TxnRequest>, call: WriteOptions): Promise<TxnResult> {
     const operation = txnOperation(request, sharedLeaseIds(this.#newLeaseId));
     if (isReadOnly(operation))
-      return await this.#bounded(call, 'rejected', () =>
+      return await this.#withDeadline(call, 'rejected', () =>
         this.#query(
           operation,
           hasOperations(request) && isSerializable(request) ? 'serializable' : 'linearizable',
@@ -218,7 +218,7 @@ export class MemberBackend implements Backend {
   }
 
   async compact(revision: number, call: CallOptions): Promise<void> {
-    await this.#write({ kind: 'compact', revision }, call, accepted);
+    await this.#write({ kind: 'compact', revision }, call, throwIfError);
   }
 
   watch(range: KeyRange, settings: WatchSettings): AsyncGenerator<WatchBatch, void, undefined> {
@@ -233,14 +233,15 @@ export class MemberBackend implements Backend {
     command: Command,
     call: CallOptions,
     convert: (response: Response) => Value,
-    convertLong?: (answer: LongAnswer, resultsMax: number) => Promise<Value>,
+    convertLong?: (response: LongResponse, resultsMax: number) => Promise<Value>,
   ): Promise<Value> {
-    return this.#bounded(call, 'unknown', () =>
-      this.#ask(convert, (done, resolve) => {
-        const long = convertLong && ((answer: LongAnswer, most: number): void => resolve(convertLong(answer, most)));
+    return this.#withDeadline(call, 'unknown', () =>
+      this.#request(convert, (done, resolve) => {
+        const long =
+          convertLong && ((response: LongResponse, most: number): void => resolve(convertLong(response, most)));
         try {
-          if (this.#repeated === undefined) this.#door.execute(command, done, long);
-          else this.#repeated.execute(this.#door, command, call, done, long);
+          if (this.#retrier === undefined) this.#door.execute(command, done, long);
+          else this.#retrier.execute(this.#door, command, call, done, long);
         } catch (error) {
           // A command cannot be encoded if, for example, its transactions are nested too deeply.
           throw error instanceof StoreCodecError
@@ -254,7 +255,7 @@ export class MemberBackend implements Backend {
   /** Returns undefined if the cluster cannot give a key a time to live yet. */
   #putOf(key: Bytes, value: Bytes, options: PutOptions, returnPrevious: boolean): PutOperation | undefined {
     const { lease = NO_LEASE, ttlMs } = options;
-    if (ttlMs !== undefined && ownStoreOf(this.#door).clusterVersion < SINCE.putUpdates) return undefined;
+    if (ttlMs !== undefined && uncheckedStoreOf(this.#door).clusterVersion < SINCE.putUpdates) return undefined;
     const update = ttlMs === undefined ? undefined : updateOf({ ttlMs: Math.ceil(ttlMs) }, this.#newLeaseId);
     const bytes = typeof value === 'string' ? Buffer.from(value) : value;
     return putOf(toKey('key', key), bytes, { lease, returnPrevious, ...update });
@@ -264,7 +265,7 @@ export class MemberBackend implements Backend {
     operation: Command['operation'],
     options: WriteOptions,
     convert: (response: Response) => Value,
-    convertLong?: (answer: LongAnswer, resultsMax: number) => Promise<Value>,
+    convertLong?: (response: LongResponse, resultsMax: number) => Promise<Value>,
   ): Promise<Value> {
     return this.execute({ operation, limits: options.limits }, options, convert, convertLong);
   }
@@ -273,53 +274,53 @@ export class MemberBackend implements Backend {
   async #query(operation: TxnOperation, consistency: Consistency, call: CallOptions): Promise<TxnResult> {
     await this.#read(consistency, call);
     this.#checkRead?.(operation);
-    const answer = this.#door.store().longQuery(operation);
-    return 'walks' in answer ? await longTxnResultOf(answer, queryResultsMax()) : txnResultOf(answer);
+    const response = this.#door.store().longQuery(operation);
+    return 'walks' in response ? await longTxnResultOf(response, queryResultsMax()) : txnResultOf(response);
   }
 
   /** Resolves once the local store is up to date enough for a read with this consistency. */
   #catchUp(consistency: Consistency, call: CallOptions): Promise<undefined> {
-    return this.#bounded(call, 'rejected', () => this.#read(consistency, call));
+    return this.#withDeadline(call, 'rejected', () => this.#read(consistency, call));
   }
 
   #read(consistency: Consistency, call: CallOptions): Promise<undefined> {
-    return this.#ask(nothing, (done) => {
-      if (this.#repeated === undefined || consistency !== 'linearizable') this.#door.read(consistency, done);
-      else this.#repeated.read(this.#door, call, done);
+    return this.#request(nothing, (done) => {
+      if (this.#retrier === undefined || consistency !== 'linearizable') this.#door.read(consistency, done);
+      else this.#retrier.read(this.#door, call, done);
     });
   }
 
-  #bounded<Value>(call: CallOptions, outcome: Outcome, work: () => Promise<Value>): Promise<Value> {
+  #withDeadline<Value>(call: CallOptions, outcome: Outcome, work: () => Promise<Value>): Promise<Value> {
     return bounded(this.clock, call, outcome, work, QuorateError);
   }
 
   /** Turns one request to the door into a promise. */
-  #ask<Answer, Value>(
-    convert: (answer: Answer) => Value,
-    begin: (done: (result: Result<Answer>) => void, resolve: (value: Promise<Value>) => void) => void,
+  #request<Reply, Value>(
+    convert: (response: Reply) => Value,
+    begin: (done: (result: Result<Reply>) => void, resolve: (value: Promise<Value>) => void) => void,
   ): Promise<Value> {
-    let isAnswered = false;
-    const answered = new Promise<Value>((resolve, reject) => {
+    let hasResponded = false;
+    const responded = new Promise<Value>((resolve, reject) => {
       begin((result) => {
-        isAnswered = true;
+        hasResponded = true;
         try {
           if (result.ok) return resolve(convert(result.value));
           const error = toError({ ...result, message: this.#fileLoss?.()?.message ?? result.message });
-          reject('isNumbered' in result ? numbered(error) : error);
+          reject('isNumbered' in result ? tagAsDeduplicated(error) : error);
         } catch (error) {
           reject(error);
         }
       }, resolve);
     });
     // A loop of calls that complete synchronously would never let the event loop run.
-    const fairShare = isAnswered ? this.#fairShare : undefined;
-    return fairShare === undefined ? answered : answered.then((value) => fairShare.turn().then(() => value));
+    const yielder = hasResponded ? this.#yielder : undefined;
+    return yielder === undefined ? responded : responded.then((value) => yielder.yieldIfDue().then(() => value));
   }
 }
 
 /** The most key-values that a read-only transaction may return. Its ranges may overlap, so they can fill the heap of any store. */
 function queryResultsMax(): number {
-  return resultsMaxOf(quotaOptions(0, memoryThere()));
+  return resultsMaxOf(quotaOptions(0, machineMemory()));
 }
 
 function nothing(): undefined {
@@ -327,24 +328,24 @@ function nothing(): undefined {
 }
 
 /** Returns the response, and throws if it is a refusal. */
-function accepted(response: Response): Response {
+function throwIfError(response: Response): Response {
   if (response.kind !== 'error') return response;
   const error = storeError(response);
   throw response.code === 'lease-not-found' ? new StoreError('lease-not-found', 'rejected', error.message) : error;
 }
 
 function deleteResultOf(response: Response): DeleteResult {
-  const { revision, deleted, previous } = expected(response, 'delete');
+  const { revision, deleted, previous } = expectResponse(response, 'delete');
   return { revision, deleted, previous: previous.map(keyValueOf) };
 }
 
 function txnResultOf(response: Response): TxnResult {
-  const { revision, succeeded, responses } = expected(accepted(response), 'txn');
+  const { revision, succeeded, responses } = expectResponse(throwIfError(response), 'txn');
   return { revision, succeeded, results: responses.map(resultOf) };
 }
 
-async function longTxnResultOf(answer: LongAnswer, resultsMax: number): Promise<TxnResult> {
-  const { revision, succeeded } = expected(answer.response, 'txn');
-  const result = await longResultOf(answer, resultsMax);
+async function longTxnResultOf(response: LongResponse, resultsMax: number): Promise<TxnResult> {
+  const { revision, succeeded } = expectResponse(response.response, 'txn');
+  const result = await longResultOf(response, resultsMax);
   return { revision, succeeded, results: result.kind === 'txn' ? result.results : [] };
 }

@@ -7,7 +7,7 @@ import { failure, type Result, success } from '@quorate/core';
 import { type PutOperation, rangeOf, type Store } from '@quorate/store';
 import { type ServedDoor, UserDoor } from '../member/user-door.js';
 
-const UNTOLD = failure('outcome-unknown', 'unknown', "applied, but this member lacks the put's revision");
+const REVISION_UNAVAILABLE = failure('outcome-unknown', 'unknown', "applied, but this member lacks the put's revision");
 
 /** Turns `returnPrevious` off. A put that would be denied stays unchanged, so that a missing read permission still denies it. */
 export function withoutPrevious(door: ServedDoor, put: PutOperation): PutOperation {
@@ -15,12 +15,12 @@ export function withoutPrevious(door: ServedDoor, put: PutOperation): PutOperati
 }
 
 export function hasCreated(store: Store, key: string, revision: number): Result<boolean> {
-  if (store.revision < revision) return UNTOLD;
+  if (store.revision < revision) return REVISION_UNAVAILABLE;
   let found = store.get(key);
   // The key may have been deleted between a put and its retry.
   if (found === undefined || found.createRevision > revision) {
     const past = store.range(rangeOf(key, undefined, { revision }));
     found = past.kind === 'range' ? past.keyValues[0] : undefined;
   }
-  return found === undefined ? UNTOLD : success(found.createRevision === revision);
+  return found === undefined ? REVISION_UNAVAILABLE : success(found.createRevision === revision);
 }

@@ -3,7 +3,7 @@
  * the next open() completes an interrupted run. If nothing has changed, existing authentication tokens stay valid.
  */
 import { setTimeout as delay } from 'node:timers/promises';
-import { isPassword } from '@quorate/io/passwords';
+import { verifyPassword } from '@quorate/io/passwords';
 import { SINCE } from '@quorate/store/model/features';
 import type { AuthOptions, AuthRole, AuthUser } from '../member/arguments/auth-options.js';
 import { directDoor } from '../member/arguments/door.js';
@@ -13,7 +13,7 @@ import { toKey } from '../member/key-value.js';
 import { MemberAuth, rangeOf } from './member-auth.js';
 
 const RETRY_MS = 100;
-const TRANSIENT: ReadonlySet<string> = new Set(['no-leader', 'not-leader', 'outcome-unknown', 'timeout', 'busy']);
+const TRANSIENT_CODES: ReadonlySet<string> = new Set(['no-leader', 'not-leader', 'outcome-unknown', 'timeout', 'busy']);
 
 /**
  * Rejects a role that has two permissions for the same key range, because the second would replace the first. Ranges are compared by the
@@ -36,7 +36,7 @@ export function checkRanges({ roles = [] }: AuthOptions): void {
 export function declareAuth(member: BareMember, options: AuthOptions, versionWaitMs: number): Promise<void> {
   const { rootPassword, roles = [], users = [] } = options;
   const root = { name: 'root', password: rootPassword, roles: ['root'] };
-  return persist(member, versionWaitMs, () => apply(member, roles, [root, ...users]));
+  return withRetries(member, versionWaitMs, () => apply(member, roles, [root, ...users]));
 }
 
 /**
@@ -45,13 +45,13 @@ export function declareAuth(member: BareMember, options: AuthOptions, versionWai
  */
 export function declareRoot(member: BareMember, password: string | undefined, versionWaitMs: number): Promise<void> {
   const root = { name: 'root', ...(password !== undefined && { password }), roles: ['root'] };
-  return persist(member, versionWaitMs, async () => {
+  return withRetries(member, versionWaitMs, async () => {
     if (!(await new MemberAuth(member).status()).enabled) await apply(member, [], [root]);
   });
 }
 
 /** Repeats `attempt` until it succeeds, or fails with an error that is not transient. */
-async function persist(member: BareMember, versionWaitMs: number, attempt: () => Promise<void>): Promise<void> {
+async function withRetries(member: BareMember, versionWaitMs: number, attempt: () => Promise<void>): Promise<void> {
   await member.ready();
   const deadlineMs = performance.now() + versionWaitMs;
   let refusal: QuorateError | undefined;
@@ -62,7 +62,7 @@ async function persist(member: BareMember, versionWaitMs: number, attempt: () =>
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
       if (error.code === 'configuration-refused') refusal = error;
-      else if (!TRANSIENT.has(error.code)) throw error;
+      else if (!TRANSIENT_CODES.has(error.code)) throw error;
       // Give up once the deadline has passed and the cluster version is still too old for authentication. Do so even after a transient
       // error such as `no-leader`: the other members may have given up and stopped, and then a quorum would never return.
       const lacksVersion = error === refusal || (member.cluster.status().clusterVersion ?? 0) < SINCE.users;
@@ -118,7 +118,7 @@ async function addMissing(
 
 async function updatePassword(member: BareMember, auth: MemberAuth, { name, password }: AuthUser): Promise<void> {
   if (password === undefined) return;
-  if (!(await isPassword(password, changeableHashOf(member, name)))) await auth.changePassword(name, password);
+  if (!(await verifyPassword(password, changeableHashOf(member, name)))) await auth.changePassword(name, password);
 }
 
 /**

@@ -3,32 +3,32 @@
  *
  * Calls that complete immediately resolve as microtasks, so such a loop would otherwise never yield to the event loop.
  */
-import { soon, systemClock } from '@quorate/io/node';
+import { realSetImmediate, systemClock } from '@quorate/io/node';
 
 /** Maximum milliseconds of back-to-back calls before yielding to the event loop. */
 const BLOCKED_MS_MAX = 10;
-const atOnce = Promise.resolve();
+const RESOLVED = Promise.resolve();
 
-export class FairShare {
+export class EventLoopYielder {
   #begunMs = 0;
   /** Resolves on the next iteration of the event loop. */
-  #others: Promise<void> | undefined;
+  #nextIteration: Promise<void> | undefined;
 
   /**
    * Yields to the event loop if back-to-back store calls have blocked the loop for longer than BLOCKED_MS_MAX. Await this method before
    * returning each result to the application.
    */
-  turn(): Promise<void> {
+  yieldIfDue(): Promise<void> {
     const nowMs = systemClock.nowMs();
-    if (this.#others === undefined) {
+    if (this.#nextIteration === undefined) {
       this.#begunMs = nowMs;
-      this.#others = new Promise((resolve) => {
-        soon(() => {
-          this.#others = undefined;
+      this.#nextIteration = new Promise((resolve) => {
+        realSetImmediate(() => {
+          this.#nextIteration = undefined;
           resolve();
         });
       });
     }
-    return nowMs - this.#begunMs < BLOCKED_MS_MAX ? atOnce : this.#others;
+    return nowMs - this.#begunMs < BLOCKED_MS_MAX ? RESOLVED : this.#nextIteration;
   }
 }

@@ -7,7 +7,7 @@ import type { Kv, MemberDoor } from '../member/interface/api.js';
 import type { ServedDoor } from '../member/user-door.js';
 import { MemberBackend } from './backend.js';
 import { MemberKv } from './kv.js';
-import type { RepeatedCalls } from './repeated-calls.js';
+import type { CallRetrier } from './repeated-calls.js';
 
 /**
  * Returns the same API as `member.kv`, but sends every command and every read through the given callback interface (`door`). If
@@ -17,7 +17,7 @@ export function kvThrough(door: MemberDoor, memberKv?: Kv): Kv {
   return kvOver(door as ServedDoor, undefined, memberKv && MemberKv.backendOf(memberKv)?.reads);
 }
 
-export function kvOver(door: ServedDoor, repeated: RepeatedCalls | undefined, reads?: MemberBackend['reads']): Kv {
+export function kvOver(door: ServedDoor, repeated: CallRetrier | undefined, reads?: MemberBackend['reads']): Kv {
   const backend = new MemberBackend(door, { clock: systemClock, name: '', repeated }, reads);
   return new MemberKv(backend, new Writes(backend, new Leases(backend.leases)));
 }

@@ -13,11 +13,11 @@ import {
   type SetResult,
   type TxnSender,
 } from '@quorate/api';
-import { CALL, Dialect, isBytes, isDetached } from '@quorate/api/arguments';
-import { withCaller } from '@quorate/api/common';
-import { wrapped } from '@quorate/api/internal';
+import { CALL_OPTION_CHECKS, Dialect, isBytes, isDetached } from '@quorate/api/arguments';
+import { withCallerStack } from '@quorate/api/common';
+import { instrumentBackend } from '@quorate/api/internal';
 import type { Command, Response } from '@quorate/store';
-import { LIMITS } from '../member/arguments/calls.js';
+import { LIMITS_CHECKS } from '../member/arguments/calls.js';
 import { commandOf } from '../member/arguments/commands.js';
 import { copyOfResponse } from '../member/arguments/copies.js';
 import { checks, invalidArgument } from '../member/arguments/kinds.js';
@@ -39,8 +39,8 @@ export type MemberPutOptions = PutOptions & {
   readonly limits?: Limits;
 };
 
-const PUTS: ReadonlySet<string> = new Set(['put', 'create', 'compareAndSet']);
-const WITHOUT_LIMITS = ['fence', 'once', 'ttlMs', 'lease', 'keepLease', 'previous'] as const;
+const PUT_METHODS: ReadonlySet<string> = new Set(['put', 'create', 'compareAndSet']);
+const INCOMPATIBLE_WITH_LIMITS = ['fence', 'once', 'ttlMs', 'lease', 'keepLease', 'previous'] as const;
 
 /** A negative timeout is valid and ends in `timeout`, because callers pass what is left of their time. */
 const deadlineMs = checks.kind<number>(
@@ -50,7 +50,11 @@ const deadlineMs = checks.kind<number>(
 
 const DIALECT = new Dialect(
   ({ code, outcome, message }) => new QuorateError(code as ErrorCode, outcome, message),
-  (owner, table) => ({ ...table, deadlineMs, ...(PUTS.has(owner) && { limits: checks.foreignRecord(LIMITS) }) }),
+  (method, table) => ({
+    ...table,
+    deadlineMs,
+    ...(PUT_METHODS.has(method) && { limits: checks.lenientRecord(LIMITS_CHECKS) }),
+  }),
 );
 
 /** The `kv` of an embedded member. It has every method of a store's `kv`, and its writes also take `limits`. */
@@ -58,7 +62,7 @@ export class MemberKv extends Kv {
   readonly #backend: MemberBackend;
 
   constructor(backend: MemberBackend, writes: TxnSender) {
-    super(wrapped(backend), writes, DIALECT);
+    super(instrumentBackend(backend), writes, DIALECT);
     this.#backend = backend;
   }
 
@@ -99,9 +103,13 @@ export class MemberKv extends Kv {
   /** Executes a command of the store, such as a transaction or the grant of a lease. */
   async execute(command: Command, options?: CallOptions): Promise<Response> {
     try {
-      return await this.#backend.execute(commandOf(command), DIALECT.options('execute', options, CALL), copyOfResponse);
+      return await this.#backend.execute(
+        commandOf(command),
+        DIALECT.options('execute', options, CALL_OPTION_CHECKS),
+        copyOfResponse,
+      );
     } catch (error) {
-      throw withCaller(error);
+      throw withCallerStack(error);
     }
   }
 }
@@ -112,6 +120,7 @@ function refusalOf(key: Bytes, options: MemberPutOptions | undefined): Promise<n
   const isEmpty = isBytes(key) && key.length === 0 && (typeof key === 'string' || !isDetached(key));
   if (isEmpty) return Promise.reject(storeError({ kind: 'error', code: 'key-empty' }));
   // These options may need further keys or requests, to which the limits would not apply.
-  const other = options?.limits === undefined ? undefined : WITHOUT_LIMITS.find((name) => options[name] !== undefined);
+  const other =
+    options?.limits === undefined ? undefined : INCOMPATIBLE_WITH_LIMITS.find((name) => options[name] !== undefined);
   return other === undefined ? undefined : Promise.reject(invalidArgument(`a put has either limits, or ${other}`));
 }

@@ -4,19 +4,19 @@ import type { Command, Response } from '@quorate/store';
 import type { MemberDoor } from '../member/interface/api.js';
 import type { WriteCall } from './repeated-calls.js';
 
-export interface LeaseOwner {
+export interface LeaseDependencies {
   /** Executes an operation. Rejects if the store refuses it. */
   write(operation: Command['operation'], call: WriteCall): Promise<Response>;
   /** Resolves once a read of the local store is linearizable. */
   catchUp(call: CallOptions): Promise<unknown>;
 }
 
-export function leaseCallsOf(owner: LeaseOwner, door: MemberDoor, newLeaseId: () => bigint): LeaseCalls {
+export function leaseCallsOf(deps: LeaseDependencies, door: MemberDoor, newLeaseId: () => bigint): LeaseCalls {
   return {
     async grant(ttlSeconds, id, call, onSend) {
       const lease = id === 0n ? newLeaseId() : id;
       // The leader fills in `timeMs` when it proposes the command.
-      await owner.write(
+      await deps.write(
         { kind: 'lease-grant', lease, ttlSeconds, timeMs: 0, ...(call.useReserve === true && { useReserve: true }) },
         { ...call, onSend },
       );
@@ -24,11 +24,11 @@ export function leaseCallsOf(owner: LeaseOwner, door: MemberDoor, newLeaseId: ()
     },
 
     async revoke(id, call) {
-      await owner.write({ kind: 'lease-revoke', lease: id }, call);
+      await deps.write({ kind: 'lease-revoke', lease: id }, call);
     },
 
     async timeToLive(id, call): Promise<TimeToLive> {
-      await owner.catchUp(call);
+      await deps.catchUp(call);
       const store = door.store();
       const lease = store.lease(id);
       const leftMs = lease === undefined ? 0 : lease.deadlineMs - door.timeMs();
@@ -39,7 +39,7 @@ export function leaseCallsOf(owner: LeaseOwner, door: MemberDoor, newLeaseId: ()
     },
 
     async list(call) {
-      await owner.catchUp(call);
+      await deps.catchUp(call);
       return door
         .store()
         .leases()
@@ -48,7 +48,7 @@ export function leaseCallsOf(owner: LeaseOwner, door: MemberDoor, newLeaseId: ()
 
     async keepAliveOnce(id, call) {
       try {
-        const response = await owner.write({ kind: 'lease-renew', lease: id, timeMs: 0 }, call);
+        const response = await deps.write({ kind: 'lease-renew', lease: id, timeMs: 0 }, call);
         return response.kind === 'lease' ? response.ttlSeconds : 0;
       } catch (error) {
         if (error instanceof StoreError && error.code === 'lease-not-found') return 0;

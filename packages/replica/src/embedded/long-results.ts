@@ -2,8 +2,8 @@
 import type { KeyValue, OperationResult, RangeResult } from '@quorate/api';
 import { tooManyResults } from '@quorate/core';
 import {
-  FEW_STEPS,
-  type LongAnswer,
+  CHEAP_READ_STEPS_MAX,
+  type LongResponse,
   nextSlice,
   type RangeOperation,
   type RangeWalk,
@@ -21,7 +21,7 @@ import { keyValueOf, resultOf } from './requests.js';
 export type CheckSlice = (slice: ReturnType<typeof nextSlice>) => void;
 
 /** Reads a range in slices, yielding to other work in between. Stops early if the signal is aborted. */
-export async function inSlices(
+export async function readRangeInSlices(
   store: ServedStore,
   operation: RangeOperation,
   signal?: AbortSignal,
@@ -36,13 +36,13 @@ export async function inSlices(
     checkSlice?.(slice);
     for (const found of slice) keyValues.push(keyValueOf(found));
   };
-  copy(slicedWork.mayBegin() ? SLICE_STEPS : FEW_STEPS);
+  copy(slicedWork.mayBegin() ? SLICE_STEPS : CHEAP_READ_STEPS_MAX);
   if (!walk.isDone) {
-    walk.keep();
+    walk.retain();
     try {
       await slicedWork.run(() => {
         signal?.throwIfAborted();
-        if (walk.isGivenUp) throw new QuorateError('busy', 'rejected', 'too many slow reads are under way');
+        if (walk.isAborted) throw new QuorateError('busy', 'rejected', 'too many slow reads are under way');
         copy(SLICE_STEPS);
         return !walk.isDone;
       });
@@ -57,11 +57,11 @@ export async function inSlices(
  * Reads a large response. Call this synchronously when it arrives. Rejects if its ranges return more than `resultsMax` key-values, which
  * would fill the heap.
  */
-export async function longResultOf({ response, walks }: LongAnswer, resultsMax: number): Promise<OperationResult> {
+export async function longResultOf({ response, walks }: LongResponse, resultsMax: number): Promise<OperationResult> {
   const found = new Map<RangeWalk, KeyValue[]>();
   let resultsLeft = resultsMax;
   // The store must not abort these reads, because the command cannot be repeated. They never wait for a slow client.
-  for (const walk of walks.values()) walk.keep(true);
+  for (const walk of walks.values()) walk.retain(true);
   try {
     for (const walk of walks.values()) {
       const keyValues: KeyValue[] = [];

@@ -1,7 +1,7 @@
 /** `member.auth`: manages the cluster's users and roles from within a member's process. */
 
 import { randomBytes } from 'node:crypto';
-import { showCallers } from '@quorate/api/common';
+import { addCallerStacks } from '@quorate/api/common';
 import { hashPassword, PasswordsBusyError } from '@quorate/io/passwords';
 import type { AuthChange, AuthState, KeyRange, PermissionType, Response } from '@quorate/store';
 import { grantOf } from '@quorate/store/auth/cluster-permissions';
@@ -9,12 +9,12 @@ import type { AuthKeys } from '../member/arguments/auth-options.js';
 import { directDoor } from '../member/arguments/door.js';
 import { checks, invalidArgument } from '../member/arguments/kinds.js';
 import { type BareMember, type Kv, QuorateError } from '../member/interface/api.js';
-import { settler } from '../member/interface/member-errors.js';
-import { boundsOf, expected, toKey } from '../member/key-value.js';
-import { ownerDoor, servedDoor } from '../member/owner-door.js';
+import { promiseCallback } from '../member/interface/member-errors.js';
+import { boundsOf, expectResponse, toKey } from '../member/key-value.js';
+import { privilegedDoor, servedDoor } from '../member/owner-door.js';
 import { UserDoor } from '../member/user-door.js';
 import { kvOver } from './kv-through.js';
-import type { RepeatedCalls } from './repeated-calls.js';
+import type { CallRetrier } from './repeated-calls.js';
 
 const TOKEN_KEY_BYTES = 32;
 
@@ -30,26 +30,26 @@ const access = checks.oneOf<PermissionType>('read', 'write', 'readwrite');
 /** The in-process equivalent of `client.auth`. The member's own process has full access, so no credentials are needed. */
 export class MemberAuth {
   static {
-    showCallers(MemberAuth.prototype);
+    addCallerStacks(MemberAuth.prototype);
   }
 
   readonly #member: BareMember;
-  readonly #repeated: RepeatedCalls | undefined;
+  readonly #retrier: CallRetrier | undefined;
 
-  constructor(member: BareMember, repeated?: RepeatedCalls) {
+  constructor(member: BareMember, repeated?: CallRetrier) {
     this.#member = member;
-    this.#repeated = repeated;
+    this.#retrier = repeated;
   }
 
   /** Returns a Kv restricted to this user's permissions while authentication is enabled. */
   kvOf(user: string): Kv {
     const door = servedDoor(this.#member.door);
-    return kvOver(new UserDoor(door, { user: nameOf('user', user), revision: undefined }), this.#repeated);
+    return kvOver(new UserDoor(door, { user: nameOf('user', user), revision: undefined }), this.#retrier);
   }
 
   /** Returns whether authentication is enabled, and the revision of the users and roles. */
   async status(): Promise<{ readonly enabled: boolean; readonly revision: number }> {
-    const { isEnabled, revision } = await this.#present();
+    const { isEnabled, revision } = await this.#readAuthState();
     return { enabled: isEnabled, revision };
   }
 
@@ -83,13 +83,13 @@ export class MemberAuth {
 
   /** Returns the names of all users. */
   async users(): Promise<readonly string[]> {
-    return namesOf((await this.#present()).users.keys());
+    return namesOf((await this.#readAuthState()).users.keys());
   }
 
   /** Returns the names of a user's roles. */
   async rolesOf(user: string): Promise<readonly string[]> {
     const name = nameOf('user', user);
-    const found = (await this.#present()).users.get(name);
+    const found = (await this.#readAuthState()).users.get(name);
     if (found === undefined) throw invalidArgument('user name not found');
     return namesOf(found.roles);
   }
@@ -116,13 +116,13 @@ export class MemberAuth {
 
   /** Returns the names of all roles. */
   async roles(): Promise<readonly string[]> {
-    return namesOf((await this.#present()).roles.keys());
+    return namesOf((await this.#readAuthState()).roles.keys());
   }
 
   /** Returns a role's permissions. */
   async permissionsOf(role: string): Promise<readonly AuthPermission[]> {
     const name = nameOf('role', role);
-    const found = (await this.#present()).roles.get(name);
+    const found = (await this.#readAuthState()).roles.get(name);
     if (found === undefined) throw invalidArgument('role name not found');
     return found.permissions.map(({ type, key, rangeEnd = '' }) => ({
       access: type,
@@ -146,17 +146,19 @@ export class MemberAuth {
     await this.#change({ change: 'revoke-permission', role: nameOf('role', role), ...rangeOf(keys) });
   }
 
-  async #present(): Promise<AuthState> {
+  async #readAuthState(): Promise<AuthState> {
     const door = directDoor(this.#member.door);
-    await new Promise<undefined>((resolve, reject) => door.read('linearizable', settler(resolve, reject)));
+    await new Promise<undefined>((resolve, reject) => door.read('linearizable', promiseCallback(resolve, reject)));
     return door.rights().auth;
   }
 
   async #change(change: AuthChange): Promise<void> {
-    const door = ownerDoor(this.#member.door);
+    const door = privilegedDoor(this.#member.door);
     const command = { operation: { kind: 'auth', ...change }, limits: undefined } as const;
-    const response = await new Promise<Response>((resolve, reject) => door.execute(command, settler(resolve, reject)));
-    expected(response, 'auth');
+    const response = await new Promise<Response>((resolve, reject) =>
+      door.execute(command, promiseCallback(resolve, reject)),
+    );
+    expectResponse(response, 'auth');
   }
 }
 

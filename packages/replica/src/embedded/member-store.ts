@@ -1,28 +1,28 @@
 /** Exposes an in-process member through the generic Store interface. */
 
 import { STORE_CLOSED, Store, systemClock } from '@quorate/api';
-import { showCallers } from '@quorate/api/common';
+import { addCallerStacks } from '@quorate/api/common';
 import { checks, invalidArgument } from '../member/arguments/kinds.js';
 import { LIVE_OPTIONS, type LiveOptions } from '../member/arguments/live-options.js';
 import { closeOptions } from '../member/arguments/member.js';
 import { memberSettings } from '../member/arguments/options.js';
 import type { BareMember, Cluster, Member, MemberDoor, MemberMetrics } from '../member/interface/api.js';
-import { until } from '../member/interface/cancellation.js';
+import { abortable } from '../member/interface/cancellation.js';
 import { openError } from '../member/interface/member-errors.js';
-import { openLasting } from '../member/lasting/lasting-member.js';
-import { ownerDoor, servedDoor } from '../member/owner-door.js';
+import { openReopeningMember } from '../member/lasting/lasting-member.js';
+import { privilegedDoor, servedDoor } from '../member/owner-door.js';
 import { openStandalone as openStandaloneMember, type StandaloneOptions } from '../member/standalone.js';
 import { type ClusterOptions, memberOptions } from './addresses.js';
 import { MemberBackend, type MemberBackendOptions } from './backend.js';
 import { checkRanges, declareAuth } from './declared-auth.js';
 import { MemberKv } from './kv.js';
 import { MemberAuth } from './member-auth.js';
-import { RepeatedCalls } from './repeated-calls.js';
+import { CallRetrier } from './repeated-calls.js';
 
 /** A store backed by a member running in this process, alone or as part of a cluster. */
 export class MemberStore extends Store implements Member {
   static {
-    showCallers(MemberStore.prototype);
+    addCallerStacks(MemberStore.prototype);
   }
 
   declare readonly kv: MemberKv;
@@ -39,7 +39,7 @@ export class MemberStore extends Store implements Member {
 
   /** Use open() to create a MemberStore. */
   constructor(member: BareMember, options: MemberBackendOptions) {
-    const backend = new MemberBackend(ownerDoor(member.door), options);
+    const backend = new MemberBackend(privilegedDoor(member.door), options);
     super(backend, (_, writes) => new MemberKv(backend, writes));
     member.door.onStop(() => backend.end());
     this.#member = member;
@@ -100,15 +100,15 @@ export async function open(options: ClusterOptions): Promise<MemberStore> {
   const given = memberOptions(options);
   const { auth, signal, requestTimeoutMs } = memberSettings(given);
   if (auth !== undefined) checkRanges(auth);
-  const member = await openLasting(given);
+  const member = await openReopeningMember(given);
   try {
-    if (auth !== undefined) await until(signal, 'unknown', () => declareAuth(member, auth, requestTimeoutMs));
+    if (auth !== undefined) await abortable(signal, 'unknown', () => declareAuth(member, auth, requestTimeoutMs));
   } catch (error) {
     await member.close();
     throw openError(error, signal);
   }
   const door = servedDoor(member.door);
-  const repeated = new RepeatedCalls({
+  const repeated = new CallRetrier({
     clock: systemClock,
     timeoutMs: requestTimeoutMs,
     hasPeers: () => door.hasPeers === true,

@@ -1,26 +1,26 @@
 /** Translates Quorate's extensions to etcd's PutRequest: computed values, TTLs and rate limits. */
 import type { MessageInit, PutRequest } from '@quorate/proto';
-import { boundsIn } from '@quorate/proto/counter-bounds';
-import { COMPUTATIONS, numberIn } from '@quorate/proto/updates';
+import { parseBounds } from '@quorate/proto/counter-bounds';
+import { COMPUTATIONS, parseDecimal } from '@quorate/proto/updates';
 import { type LeaseId, NO_LEASE, type PutOperation } from '@quorate/store';
-import { slotLease } from '@quorate/store/write/take-slot';
+import { leaseIdWithCount } from '@quorate/store/write/take-slot';
 
 /** Random numbers for lease ids. One call to the generator costs as much for 256 of them as for one. */
-const drawn = new BigUint64Array(256);
-let drawnLeft = 0;
+const randomPool = new BigUint64Array(256);
+let randomPoolLeft = 0;
 
 /** A random positive int64. */
 export function randomLeaseId(): LeaseId {
-  if (drawnLeft === 0) drawnLeft = crypto.getRandomValues(drawn).length;
-  drawnLeft -= 1;
-  return ((drawn[drawnLeft] as bigint) >> 1n) | 1n;
+  if (randomPoolLeft === 0) randomPoolLeft = crypto.getRandomValues(randomPool).length;
+  randomPoolLeft -= 1;
+  return ((randomPool[randomPoolLeft] as bigint) >> 1n) | 1n;
 }
 
 /** Returns the id of a new lease. The lease may be shared if `ttlMs` is given. */
-export type LeaseIds = (ttlMs?: number) => LeaseId;
+export type LeaseIdGenerator = (ttlMs?: number) => LeaseId;
 
 /** Gives the puts of one transaction one lease for each TTL, so that a record and its index keys end in one revision. */
-export function sharedLeaseIds(newLeaseId: () => LeaseId = randomLeaseId): LeaseIds {
+export function sharedLeaseIds(newLeaseId: () => LeaseId = randomLeaseId): LeaseIdGenerator {
   let ids: Map<number, LeaseId> | undefined;
   return (ttlMs) => {
     if (ttlMs === undefined) return newLeaseId();
@@ -36,21 +36,21 @@ export function sharedLeaseIds(newLeaseId: () => LeaseId = randomLeaseId): Lease
  */
 export function updateOf(
   request: MessageInit<PutRequest>,
-  newLeaseId: LeaseIds = randomLeaseId,
+  newLeaseId: LeaseIdGenerator = randomLeaseId,
 ): Pick<PutOperation, 'lease' | 'ignoreLease' | 'update'> | undefined {
   const { change = 'SET', ttlMs = 0, value = new Uint8Array(0) } = request;
   if (change === 'TAKE_SLOT' || change === 'TAKE_TOKEN') {
-    const count = numberIn(value);
+    const count = parseDecimal(value);
     if (!(Number.isSafeInteger(count) && count > 0 && ttlMs > 0)) return undefined;
     const computation = undefined;
     const update =
       change === 'TAKE_SLOT' ? { computation, ttlMs, slots: count } : { computation, ttlMs, tokens: count };
-    return { lease: slotLease(newLeaseId(), count), ignoreLease: false, update };
+    return { lease: leaseIdWithCount(newLeaseId(), count), ignoreLease: false, update };
   }
   if ((change === 'SET' && ttlMs === 0) || !Object.hasOwn(COMPUTATIONS, change)) return undefined;
   const lease = ttlMs === 0 ? NO_LEASE : newLeaseId(ttlMs);
   const computation = COMPUTATIONS[change];
   if (change !== 'BOUNDED_INCREMENT') return { lease, ignoreLease: false, update: { computation, ttlMs } };
-  const bounds = boundsIn(request);
+  const bounds = parseBounds(request);
   return bounds && { lease, ignoreLease: false, update: { computation, ttlMs, bounds } };
 }

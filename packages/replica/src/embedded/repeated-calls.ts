@@ -3,7 +3,13 @@
  * applied once.
  */
 
-import { type CallOptions, type Clock, type NumberedWrite, Numbering, type Setback } from '@quorate/api';
+import {
+  type AttemptFailure,
+  type CallOptions,
+  type Clock,
+  type DeduplicatedWrite,
+  RequestIdIssuer,
+} from '@quorate/api';
 import { backoffMs } from '@quorate/api/common';
 import {
   type Failure,
@@ -14,20 +20,20 @@ import {
   type Result,
 } from '@quorate/core';
 import { nodePlatform } from '@quorate/io/node';
-import { type Command, encodeCommand, type Response, withTicket } from '@quorate/store';
+import { type Command, encodeCommand, type Response, withRequestId } from '@quorate/store';
 import { SINCE } from '@quorate/store/model/features';
 import { storeError } from '../member/key-value.js';
-import { ownStoreOf } from '../member/owner-door.js';
+import { uncheckedStoreOf } from '../member/owner-door.js';
 import type { ServedDoor } from '../member/user-door.js';
 
 /** Milliseconds before the second retry. The pause doubles. */
 const PAUSE_MS = 10;
 const PAUSE_MS_MAX = 200;
 /** Milliseconds by which the attempts end before the caller's own timer, which cannot know that a write has had no effect. */
-const LEAD_MS = 5;
-const PASSING: ReadonlySet<FailureCode> = new Set(['outcome-unknown', 'no-leader', 'not-leader', 'timeout']);
+const DEADLINE_MARGIN_MS = 5;
+const TRANSIENT_CODES: ReadonlySet<FailureCode> = new Set(['outcome-unknown', 'no-leader', 'not-leader', 'timeout']);
 
-export interface RepeatOptions {
+export interface CallRetrierOptions {
   readonly clock: Clock;
   /** The deadline of a call that has none of its own. */
   readonly timeoutMs: number;
@@ -45,7 +51,7 @@ export interface WriteCall extends CallOptions {
 type Done = (result: Result<Response>) => void;
 
 /** The pauses between the attempts of one call, and its deadline. A call that succeeds at once sets no timer. */
-class Attempts {
+class RetryTimer {
   isOver = false;
   readonly #clock: Clock;
   readonly #signal: AbortSignal | undefined;
@@ -56,13 +62,13 @@ class Attempts {
   #cancelPause: (() => void) | undefined;
 
   constructor(
-    { clock, timeoutMs }: RepeatOptions,
+    { clock, timeoutMs }: CallRetrierOptions,
     { deadlineMs = timeoutMs, signal }: CallOptions,
     giveUp: () => void,
   ) {
     this.#clock = clock;
     this.#signal = signal;
-    this.#endMs = clock.nowMs() + deadlineMs - LEAD_MS;
+    this.#endMs = clock.nowMs() + deadlineMs - DEADLINE_MARGIN_MS;
     this.#giveUp = giveUp;
   }
 
@@ -81,15 +87,15 @@ class Attempts {
   }
 }
 
-export class RepeatedCalls {
-  readonly #options: RepeatOptions;
-  readonly #numbering: Numbering;
+export class CallRetrier {
+  readonly #options: CallRetrierOptions;
+  readonly #requestIds: RequestIdIssuer;
   /** The writes that wait for the member to catch up, in their order. */
-  readonly #early: ReadDone[] = [];
+  readonly #awaitingCatchUp: ReadDone[] = [];
 
-  constructor(options: RepeatOptions) {
+  constructor(options: CallRetrierOptions) {
     this.#options = options;
-    this.#numbering = new Numbering(options.clock);
+    this.#requestIds = new RequestIdIssuer(options.clock);
   }
 
   /** Calls `done` once a read of the local store is linearizable. */
@@ -99,28 +105,28 @@ export class RepeatedCalls {
       attempts.end();
       done(last);
     };
-    const attempts = new Attempts(this.#options, call, end);
-    const answered: ReadDone = (result) => {
+    const attempts = new RetryTimer(this.#options, call, end);
+    const onResult: ReadDone = (result) => {
       if (attempts.isOver) return;
       last = result;
-      if (result.ok || !PASSING.has(result.code)) end();
-      else attempts.retry(() => door.read('linearizable', answered));
+      if (result.ok || !TRANSIENT_CODES.has(result.code)) end();
+      else attempts.retry(() => door.read('linearizable', onResult));
     };
-    door.read('linearizable', answered);
+    door.read('linearizable', onResult);
   }
 
   execute(door: ServedDoor, command: Command, call: WriteCall, done: Done, long: LongListener | undefined): void {
-    if (this.#options.hasPeers() || this.#isEarly(door)) this.#write(door, command, call, done, long);
+    if (this.#options.hasPeers() || this.#mustCatchUp(door)) this.#write(door, command, call, done, long);
     else door.execute(command, done, long);
   }
 
   #write(door: ServedDoor, command: Command, call: WriteCall, done: Done, long: LongListener | undefined): void {
     const bytes = encodeCommand(nodePlatform, command);
-    let write: NumberedWrite | undefined;
+    let write: DeduplicatedWrite | undefined;
     let failureAtDeadline: Failure = outcomeUnknown;
-    const attempts = new Attempts(this.#options, call, () => finish(failureAtDeadline));
+    const attempts = new RetryTimer(this.#options, call, () => finish(failureAtDeadline));
     const finish: Done = (result) => {
-      const marked = result.ok || write?.ticket === undefined ? result : { ...result, isNumbered: true };
+      const marked = result.ok || write?.requestId === undefined ? result : { ...result, isNumbered: true };
       end(() => done(marked));
     };
     const end = (report: () => void): void => {
@@ -129,80 +135,84 @@ export class RepeatedCalls {
       write?.end();
       report();
     };
-    const answered: Done = (result) => {
+    const onResult: Done = (result) => {
       if (attempts.isOver) return;
-      const verdict = verdictOf(setbackOf(door, result, write?.isInDoubt === true), write);
-      if (!result.ok && write?.isInDoubt !== true) failureAtDeadline = result;
-      if (verdict === 'resend') send();
-      else if (verdict === 'retry') attempts.retry(begin);
-      else finish(verdict === 'unknown' ? unknownAfter(result) : result);
+      const decision = retryDecisionOf(attemptFailureOf(door, result, write?.isOutcomeUnknown === true), write);
+      if (!result.ok && write?.isOutcomeUnknown !== true) failureAtDeadline = result;
+      if (decision === 'resend') send();
+      else if (decision === 'retry') attempts.retry(begin);
+      else finish(decision === 'unknown' ? unknownOutcomeAfter(result) : result);
     };
     const begin = (): void => {
-      if (this.#isEarly(door)) this.#catchUp(door, (read) => (read.ok ? send() : answered(read)));
+      if (this.#mustCatchUp(door)) this.#catchUp(door, (read) => (read.ok ? send() : onResult(read)));
       else send();
     };
     const send = (): void => {
       if (attempts.isOver) return;
-      if (this.#takesTickets(door)) write ??= this.#numbering.begin();
-      const ticket = write?.ticket;
-      if (write?.isInDoubt !== true) call.onSend?.();
+      if (this.#usesRequestIds(door)) write ??= this.#requestIds.begin();
+      const requestId = write?.requestId;
+      if (write?.isOutcomeUnknown !== true) call.onSend?.();
       failureAtDeadline = outcomeUnknown;
       // Each attempt needs bytes of its own, because the log keeps them.
-      door.put(ticket === undefined ? Buffer.from(bytes) : withTicket(nodePlatform, bytes, ticket), {
-        put: (revision) => answered({ ok: true, value: { kind: 'put', revision, previous: undefined } }),
-        done: answered,
+      door.put(requestId === undefined ? Buffer.from(bytes) : withRequestId(nodePlatform, bytes, requestId), {
+        put: (revision) => onResult({ ok: true, value: { kind: 'put', revision, previous: undefined } }),
+        done: onResult,
         long: long && ((answer, resultsMax) => end(() => long(answer, resultsMax))),
       });
     };
     begin();
   }
 
-  #takesTickets(door: ServedDoor): boolean {
-    return ownStoreOf(door).clusterVersion >= SINCE.sessions && this.#options.hasPeers();
+  #usesRequestIds(door: ServedDoor): boolean {
+    return uncheckedStoreOf(door).clusterVersion >= SINCE.sessions && this.#options.hasPeers();
   }
 
   /** A member that has just started may not have applied the entries that add its peers and raise the cluster version. */
-  #isEarly(door: ServedDoor): boolean {
-    return this.#early.length > 0 || (this.#options.isBehind() && !this.#takesTickets(door));
+  #mustCatchUp(door: ServedDoor): boolean {
+    return this.#awaitingCatchUp.length > 0 || (this.#options.isBehind() && !this.#usesRequestIds(door));
   }
 
   #catchUp(door: ServedDoor, done: ReadDone): void {
-    if (this.#early.push(done) > 1) return;
+    if (this.#awaitingCatchUp.push(done) > 1) return;
     door.read('linearizable', (result) => {
-      for (const waiter of this.#early.splice(0)) waiter(result);
+      for (const waiter of this.#awaitingCatchUp.splice(0)) waiter(result);
     });
   }
 }
 
 /** Decides whether to retry. A write without a request id is retried only if it has had no effect. */
-function verdictOf(
-  setback: Setback | undefined,
-  write: NumberedWrite | undefined,
-): ReturnType<NumberedWrite['failed']> | 'done' {
-  if (write === undefined) return setback?.kind === 'refused' && setback.isPassing ? 'retry' : 'done';
-  if (setback !== undefined) return write.failed(setback);
+function retryDecisionOf(
+  attemptFailure: AttemptFailure | undefined,
+  write: DeduplicatedWrite | undefined,
+): ReturnType<DeduplicatedWrite['failed']> | 'done' {
+  if (write === undefined) return attemptFailure?.kind === 'refused' && attemptFailure.isTransient ? 'retry' : 'done';
+  if (attemptFailure !== undefined) return write.failed(attemptFailure);
   write.succeeded();
   return 'done';
 }
 
 /** Returns undefined for a success. */
-function setbackOf(door: ServedDoor, result: Result<Response>, isInDoubt: boolean): Setback | undefined {
+function attemptFailureOf(
+  door: ServedDoor,
+  result: Result<Response>,
+  isOutcomeUnknown: boolean,
+): AttemptFailure | undefined {
   if (!result.ok) {
     // `busy` is retried only after an unknown outcome, because a program that writes too fast would otherwise fill its heap with waiting
     // writes.
-    const isPassing = PASSING.has(result.code) || (result.code === 'busy' && isInDoubt);
-    return { kind: result.outcome === 'unknown' ? 'unknown' : 'refused', isPassing };
+    const isTransient = TRANSIENT_CODES.has(result.code) || (result.code === 'busy' && isOutcomeUnknown);
+    return { kind: result.outcome === 'unknown' ? 'unknown' : 'refused', isTransient };
   }
   const response = result.value;
   if (response.kind !== 'error') return undefined;
   if (response.isFinal === true) return { kind: 'final' };
   if (response.code === 'session-lost')
-    return { kind: 'session-lost', openingMs: ownStoreOf(door).numbered.openingMs(door.user) };
-  return { kind: response.code === 'result-not-kept' ? 'unknown' : 'refused', isPassing: false };
+    return { kind: 'session-lost', openingMs: uncheckedStoreOf(door).deduplicator.newSessionStartMs(door.user) };
+  return { kind: response.code === 'result-not-kept' ? 'unknown' : 'refused', isTransient: false };
 }
 
 /** Returns the failure of a write that may have been applied, with the reason why its retry failed. */
-function unknownAfter(result: Result<Response>): Result<Response> {
+function unknownOutcomeAfter(result: Result<Response>): Result<Response> {
   if (!result.ok && result.outcome === 'unknown') return result;
   const response = result.ok ? result.value : undefined;
   const reason = result.ok ? (response?.kind === 'error' ? storeError(response).message : '') : result.message;

@@ -30,9 +30,9 @@ import {
   type TxnOperation,
 } from '@quorate/store';
 import { checks } from '../member/arguments/kinds.js';
-import { type LeaseIds, updateOf } from './put-updates.js';
+import { type LeaseIdGenerator, updateOf } from './put-updates.js';
 
-const NOTHING = new Uint8Array(0);
+const EMPTY_BYTES = new Uint8Array(0);
 
 export const SORT_ORDERS: Readonly<Record<string, SortOrder>> = {
   NONE: 'none',
@@ -53,13 +53,13 @@ export const COMPARE_RESULTS: Readonly<Record<string, CompareResult>> = {
   NOT_EQUAL: 'not-equal',
 };
 
-export function keyOf(bytes: Uint8Array = NOTHING): Key {
+export function keyOf(bytes: Uint8Array = EMPTY_BYTES): Key {
   // Only an operation that was built by hand can fail the check, which is too slow for every key of a server.
   if (!(bytes instanceof Uint8Array) || bytes.length === 0) checks.uint8Array('a key', bytes);
   return nodePlatform.latin1(bytes, 0, bytes.length);
 }
 
-export function rangeEndOf(bytes: Uint8Array = NOTHING): Key | undefined {
+export function rangeEndOf(bytes: Uint8Array = EMPTY_BYTES): Key | undefined {
   return bytes.length === 0 ? undefined : keyOf(bytes);
 }
 
@@ -91,8 +91,15 @@ export function rangeOperation(request: MessageInit<RangeRequest>): RangeOperati
 }
 
 /** The value is not copied: the returned operation shares the request's buffer. */
-export function putOperation(request: MessageInit<PutRequest>, newLeaseId?: LeaseIds): PutOperation {
-  const { key, value = NOTHING, lease = NO_LEASE, prevKv = false, ignoreValue = false, ignoreLease = false } = request;
+export function putOperation(request: MessageInit<PutRequest>, newLeaseId?: LeaseIdGenerator): PutOperation {
+  const {
+    key,
+    value = EMPTY_BYTES,
+    lease = NO_LEASE,
+    prevKv = false,
+    ignoreValue = false,
+    ignoreLease = false,
+  } = request;
   const update = updateOf(request, newLeaseId);
   const put = { kind: 'put', key: keyOf(key), value, lease, returnPrevious: prevKv, ignoreValue, ignoreLease } as const;
   // V8 takes over a microsecond to add a new property after a spread.
@@ -105,7 +112,7 @@ export function deleteOperation({ key, rangeEnd, prevKv = false }: MessageInit<D
 
 export function txnOperation(
   { compare = [], success = [], failure = [], useReserve }: MessageInit<TxnRequest>,
-  newLeaseId: LeaseIds,
+  newLeaseId: LeaseIdGenerator,
 ): TxnOperation {
   const own = (operation: MessageInit<RequestOp>): Operation => operationOf(operation, newLeaseId);
   const txn = {
@@ -119,7 +126,7 @@ export function txnOperation(
 
 function operationOf(
   { requestRange, requestPut, requestDeleteRange, requestTxn }: MessageInit<RequestOp>,
-  newLeaseId: LeaseIds,
+  newLeaseId: LeaseIdGenerator,
 ): Operation {
   if (requestRange !== undefined) return rangeOperation(requestRange);
   if (requestTxn !== undefined) return txnOperation(requestTxn, newLeaseId);
@@ -133,7 +140,7 @@ export function compareOf(message: MessageInit<CompareMessage>): Compare {
   const result = COMPARE_RESULTS[message.result ?? 'EQUAL'] ?? 'equal';
   switch (message.target) {
     case 'VALUE':
-      return { key, rangeEnd, result, target: 'value', operand: message.value ?? NOTHING };
+      return { key, rangeEnd, result, target: 'value', operand: message.value ?? EMPTY_BYTES };
     case 'LEASE':
       return { key, rangeEnd, result, target: 'lease', operand: message.lease ?? NO_LEASE };
     case 'CREATE':

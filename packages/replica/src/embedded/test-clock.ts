@@ -8,9 +8,9 @@ interface Timer {
 }
 
 /** Longest delay, in milliseconds, of a timer that fires automatically. The clock advances by itself to fire such a timer. */
-const SHORT_MS = 100;
+const AUTO_FIRE_MS_MAX = 100;
 /** The clock assumes that all pending work is done once the event loop has been idle for this many iterations in a row. */
-const QUIET_TURNS = 4;
+const IDLE_ITERATIONS = 4;
 
 /** Lets at least a millisecond of real time pass. A timer would not do, because the test may have installed fake timers. */
 function blockForMillisecond(): void {
@@ -55,7 +55,7 @@ export class TestClock implements Clock {
     const timer = { atMs: this.#nowMs + Math.max(0, delayMs), callback };
     this.#timers.add(timer);
     this.noteActivity();
-    if (delayMs <= SHORT_MS) {
+    if (delayMs <= AUTO_FIRE_MS_MAX) {
       this.#advancing = this.#advancing.then(() => (this.#timers.has(timer) ? this.#advance(timer.atMs) : undefined));
     }
     return () => this.#timers.delete(timer);
@@ -109,7 +109,7 @@ export class TestClock implements Clock {
   }
 
   async #drain(): Promise<void> {
-    for (let quiet = 0, seen = this.#activity; quiet < QUIET_TURNS; quiet += 1) {
+    for (let quiet = 0, seen = this.#activity; quiet < IDLE_ITERATIONS; quiet += 1) {
       await nextIteration();
       if (seen !== this.#activity) {
         seen = this.#activity;

@@ -20,7 +20,7 @@ import {
 } from '@quorate/api';
 import type { MessageInit, RangeRequest, TxnRequest } from '@quorate/proto';
 import type { Member } from '../member/interface/api.js';
-import { ownerDoor } from '../member/owner-door.js';
+import { privilegedDoor } from '../member/owner-door.js';
 import { MemberBackend } from './backend.js';
 
 export interface TestNetwork {
@@ -86,7 +86,7 @@ export class TestProcess implements Backend {
       },
     };
     const newLeaseId = (): bigint => BigInt(Math.floor(random() * Number.MAX_SAFE_INTEGER)) | 1n;
-    this.#backend = new MemberBackend(ownerDoor(member.door), {
+    this.#backend = new MemberBackend(privilegedDoor(member.door), {
       clock: this.clock,
       name,
       random,
@@ -156,7 +156,7 @@ export class TestProcess implements Backend {
 
   async *watch(range: KeyRange, settings: WatchSettings): AsyncGenerator<WatchBatch, void, undefined> {
     for await (const batch of this.#backend.watch(range, settings)) {
-      await this.#travel();
+      await this.#networkDelay();
       await this.#awake;
       yield batch;
     }
@@ -169,22 +169,22 @@ export class TestProcess implements Backend {
     const isLost = this.random() < losses;
     const isCarriedOut = !isLost || this.random() < 0.5;
     this.#time.noteActivity();
-    const travelling = async (): Promise<Result> => {
-      await this.#travel();
+    const roundTrip = async (): Promise<Result> => {
+      await this.#networkDelay();
       const result = isCarriedOut ? work() : undefined;
       // Let the work finish, but hold back its result. The simulated response still has to travel back, and the process may be paused or
       // killed meanwhile.
       await Promise.allSettled([result]);
-      await this.#travel();
+      await this.#networkDelay();
       this.#time.noteActivity();
       await this.#awake;
       if (!isLost && result !== undefined) return await result;
       throw new StoreError('unavailable', isWrite ? 'unknown' : 'rejected', 'the connection was lost');
     };
-    return bounded(this.clock, call, isWrite ? 'unknown' : 'rejected', travelling);
+    return bounded(this.clock, call, isWrite ? 'unknown' : 'rejected', roundTrip);
   }
 
-  async #travel(): Promise<void> {
+  async #networkDelay(): Promise<void> {
     const { delayMs } = this.#network;
     if (delayMs === 0) return;
     await new Promise<void>((resolve) => {
@@ -193,13 +193,13 @@ export class TestProcess implements Backend {
   }
 }
 
-type CarryOut = <Result>(isWrite: boolean, call: CallOptions, work: () => Promise<Result>) => Promise<Result>;
+type SimulatedCall = <Result>(isWrite: boolean, call: CallOptions, work: () => Promise<Result>) => Promise<Result>;
 
 class TestLeases implements LeaseBackend {
   readonly #leases: LeaseBackend;
-  readonly #call: CarryOut;
+  readonly #call: SimulatedCall;
 
-  constructor(leases: LeaseBackend, call: CarryOut) {
+  constructor(leases: LeaseBackend, call: SimulatedCall) {
     this.#leases = leases;
     this.#call = call;
   }

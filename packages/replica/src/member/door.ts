@@ -2,14 +2,14 @@
 import { createHash } from 'node:crypto';
 import {
   type Behind,
-  behindOf,
   type CommandWaiter,
+  catchUpStateOf,
+  directoryIdOf,
   type Failure,
   FrozenState,
   framedState,
   type HistoryRoom,
   type LongListener,
-  markOf,
   type ReadDone,
   type Replica,
   type Result,
@@ -30,7 +30,7 @@ import {
   type Store,
   type StoreHash,
 } from '@quorate/store';
-import type { DirectoryIds } from '@quorate/wal';
+import type { ClusterAndMemberIds } from '@quorate/wal';
 import { type LiveOptions, storeLimitsOf } from './arguments/live-options.js';
 import {
   type Consistency,
@@ -42,7 +42,7 @@ import {
 import type { Reports } from './reports/reports.js';
 import type { LongWaiter, ServedDoor } from './user-door.js';
 
-export interface DoorOptions extends DirectoryIds {
+export interface DoorOptions extends ClusterAndMemberIds {
   readonly live?: LiveOptions;
   /** Receives errors thrown by listeners. The member keeps running after such an error. */
   readonly faulted: (error: unknown) => void;
@@ -52,7 +52,7 @@ export interface DoorOptions extends DirectoryIds {
  * Passes a command's result to a PutWaiter. This is a class rather than a closure to save memory, because thousands of puts can be in
  * flight.
  */
-class PutAnswer implements CommandWaiter {
+class PutWaiterAdapter implements CommandWaiter {
   readonly #waiter: LongWaiter;
 
   constructor(waiter: LongWaiter) {
@@ -74,7 +74,7 @@ class PutAnswer implements CommandWaiter {
 }
 
 /** Calls `ended` unless the command fails. A member without a leader refuses at once, which would look like a low latency. */
-function timed(waiter: CommandWaiter, ended: () => void): CommandWaiter {
+function timedWaiter(waiter: CommandWaiter, ended: () => void): CommandWaiter {
   const { long } = waiter;
   return {
     done: (result) => {
@@ -83,9 +83,9 @@ function timed(waiter: CommandWaiter, ended: () => void): CommandWaiter {
     },
     long:
       long &&
-      ((answer, resultsMax) => {
+      ((response, resultsMax) => {
         ended();
-        long(answer, resultsMax);
+        long(response, resultsMax);
       }),
   };
 }
@@ -132,12 +132,12 @@ export class ReplicaDoor implements ServedDoor {
   }
 
   put(command: Uint8Array, waiter: LongWaiter): void {
-    this.#submit(command, new PutAnswer(waiter));
+    this.#submit(command, new PutWaiterAdapter(waiter));
   }
 
   #submit(command: Uint8Array, waiter: CommandWaiter): void {
     const ended = this.reports?.writeTimes.begin();
-    this.#replica.submit(command, ended === undefined ? waiter : timed(waiter, ended));
+    this.#replica.submit(command, ended === undefined ? waiter : timedWaiter(waiter, ended));
   }
 
   read(consistency: Consistency, done: (result: Result<undefined>) => void): void {
@@ -152,11 +152,11 @@ export class ReplicaDoor implements ServedDoor {
   }
 
   get behind(): Behind | undefined {
-    return behindOf(this.#replica, this.header.memberId);
+    return catchUpStateOf(this.#replica, this.header.memberId);
   }
 
   instances(): string[] {
-    return this.#replica.state.directory.list().flatMap(({ instance }) => markOf(instance)?.toString(16) ?? []);
+    return this.#replica.state.directory.list().flatMap(({ instance }) => directoryIdOf(instance)?.toString(16) ?? []);
   }
 
   get hasPeers(): boolean {
@@ -180,7 +180,7 @@ export class ReplicaDoor implements ServedDoor {
     }
     const step = (): void => {
       if (this.#hasStopped) {
-        hashing.giveUp();
+        hashing.release();
         done(stopping);
       } else if (hashing.step()) {
         setImmediate(step);
@@ -276,7 +276,7 @@ export class ReplicaDoor implements ServedDoor {
   /** Throws if a majority has found the state to differ, except during CORRUPT: the operator then saves every member's state. */
   #checkBackup(): void {
     const { state, quarantine } = this.#replica;
-    if (quarantine.isOn && !state.isAlarmed) refuseWith(quarantine.refusal);
+    if (quarantine.isActive && !state.isAlarmed) refuseWith(quarantine.refusal);
   }
 
   leaderChanged(leaderId: number): void {
@@ -305,7 +305,7 @@ export class ReplicaDoor implements ServedDoor {
  * Returns an error handler that passes each error to `onFault`. The default `onFault` rethrows the error. `onFault` runs in a later event
  * loop turn, so its exceptions cannot reach the code that reported the error.
  */
-export function faultsTo(onFault: (error: unknown) => void = rethrow): (error: unknown) => void {
+export function deferredErrorHandler(onFault: (error: unknown) => void = rethrow): (error: unknown) => void {
   return (error) => {
     setImmediate(() => onFault(error));
   };
@@ -329,7 +329,7 @@ function rethrow(error: unknown): never {
  * same key.
  */
 export function backupOf(
-  ids: DirectoryIds,
+  ids: ClusterAndMemberIds,
   { position, directory, store }: Pick<StateMachine, 'position' | 'directory' | 'store'>,
   encode: StateEncoder = encodeBackup,
 ): StateSnapshot {
@@ -342,7 +342,7 @@ export function backupOf(
   return streamState(state, encode(ids, state));
 }
 
-function encodeBackup(ids: DirectoryIds, state: FrozenState): Iterator<Uint8Array, void> {
+function encodeBackup(ids: ClusterAndMemberIds, state: FrozenState): Iterator<Uint8Array, void> {
   return framedState(nodePlatform, ids, state.metadata, state.chunks());
 }
 

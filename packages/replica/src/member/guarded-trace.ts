@@ -1,7 +1,7 @@
 /** Isolates the member from exceptions thrown by the application's trace callback. */
 
 import type { Trace, TraceEvents, Tracer } from '@quorate/io';
-import { faultsTo } from './door.js';
+import { deferredErrorHandler } from './door.js';
 
 /** An application without a trace must still learn that its data may be wrong, or at risk. */
 const WARNING_TRACE: Tracer = {
@@ -27,7 +27,7 @@ const WARNING_TRACE: Tracer = {
  */
 export function guardedTrace(trace: Trace | undefined, onFault: ((error: unknown) => void) | undefined): Tracer {
   if (trace === undefined) return WARNING_TRACE;
-  const faulted = onFault === undefined ? warnOnce() : faultsTo(onFault);
+  const faulted = onFault === undefined ? warnOnce() : deferredErrorHandler(onFault);
   return {
     event: (name, data) => {
       try {

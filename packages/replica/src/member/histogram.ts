@@ -2,12 +2,12 @@
 import type { HistogramSnapshot } from './interface/api.js';
 
 /** Returns `length` exponential bucket bounds, starting at `first` and doubling each time. */
-export function doubling(first: number, length: number): readonly number[] {
+export function exponentialBuckets(first: number, length: number): readonly number[] {
   return Array.from({ length }, (_, i) => first * 2 ** i);
 }
 
 /** 1 ms to 8.192 s, as in etcd's disk metrics. */
-const SYNC_BOUNDS_SECONDS = doubling(0.001, 14);
+const SYNC_BOUNDS_SECONDS = exponentialBuckets(0.001, 14);
 
 export class Histogram {
   readonly #bounds: readonly number[];

@@ -6,7 +6,10 @@ import { checks } from './arguments/kinds.js';
 import { type Bytes, QuorateError, type RangeOptions } from './interface/api.js';
 
 /** Returns the response if it has the expected kind. Throws a QuorateError if the store refused the command. */
-export function expected<K extends Response['kind']>(response: Response, kind: K): Extract<Response, { kind: K }> {
+export function expectResponse<K extends Response['kind']>(
+  response: Response,
+  kind: K,
+): Extract<Response, { kind: K }> {
   if (response.kind === 'error') throw storeError(response);
   if (response.kind !== kind) throw new Error(`assertion failed: a ${kind} was answered as a ${response.kind}`);
   return response as Extract<Response, { kind: K }>;

@@ -1,7 +1,7 @@
 /** Implements `member.cluster` over the replica. */
 
 import type { ContinuousBackup } from '@quorate/backup';
-import type { AdminAnswer, AdminOperation, CheckStatus, DirectoryMember, Replica, ReplicaOptions } from '@quorate/core';
+import type { AdminOperation, AdminResponse, CheckStatus, ListedMember, Replica, ReplicaOptions } from '@quorate/core';
 import { isVoter } from '@quorate/raft';
 import { SINCE } from '@quorate/store/model/features';
 import { CheckedCluster } from './arguments/cluster.js';
@@ -15,21 +15,21 @@ import type {
   ReadOptions,
   RemoveOptions,
 } from './interface/api.js';
-import { settler } from './interface/member-errors.js';
+import { promiseCallback } from './interface/member-errors.js';
 import { storeError } from './key-value.js';
 import type { FileCheck } from './repair/file-check.js';
 import type { UserDoor } from './user-door.js';
 
 /** The parts beside the replica that add to a member's status. */
-interface Parts {
+interface StatusSources {
   readonly backup?: Pick<ContinuousBackup, 'status'> | undefined;
   readonly files?: Pick<FileCheck, 'damage'>;
   readonly times?: { readonly slowSyncMs: number | undefined };
 }
-type Self = Pick<ReplicaOptions, 'clusterId' | 'memberId' | 'name'>;
+type MemberIdentity = Pick<ReplicaOptions, 'clusterId' | 'memberId' | 'name'>;
 
 /** Returns `member.cluster` for a client, whose permissions `door` checks. A member without Raft has no membership to protect. */
-export function clusterThrough(cluster: Cluster, door: UserDoor): Cluster {
+export function clusterForCaller(cluster: Cluster, door: UserDoor): Cluster {
   const direct = CheckedCluster.direct(cluster);
   // After a repair, the cluster of an embedded member forwards to another MemberCluster, so `instanceof` would not do.
   return 'through' in direct ? new CheckedCluster((direct as MemberCluster).through(door)) : cluster;
@@ -37,20 +37,20 @@ export function clusterThrough(cluster: Cluster, door: UserDoor): Cluster {
 
 export class MemberCluster implements Cluster {
   readonly #replica: Replica;
-  readonly #self: Self;
-  readonly #parts: Parts;
+  readonly #self: MemberIdentity;
+  readonly #sources: StatusSources;
   /** The door of the client that calls, or undefined for the member's owner. */
   readonly #client: UserDoor | undefined;
 
-  constructor(replica: Replica, self: Self, parts: Parts = {}, client?: UserDoor) {
-    this.#parts = parts;
+  constructor(replica: Replica, self: MemberIdentity, sources: StatusSources = {}, client?: UserDoor) {
+    this.#sources = sources;
     this.#replica = replica;
     this.#self = self;
     this.#client = client;
   }
 
   through(client: UserDoor): MemberCluster {
-    return new MemberCluster(this.#replica, this.#self, this.#parts, client);
+    return new MemberCluster(this.#replica, this.#self, this.#sources, client);
   }
 
   status(): MemberStatus {
@@ -59,8 +59,8 @@ export class MemberCluster implements Cluster {
     const status = raft.status();
     const check = this.#replica.checks.status;
     const { forces } = state.directory;
-    const fileDamage = this.#parts.files?.damage;
-    const slowSyncMs = this.#parts.times?.slowSyncMs;
+    const fileDamage = this.#sources.files?.damage;
+    const slowSyncMs = this.#sources.times?.slowSyncMs;
     const { voters, votersOutgoing } = status.config;
     const isMember = voters.includes(id) || votersOutgoing.includes(id);
     const role = state.directory.isRemoved(id) ? 'removed' : isMember ? status.role : 'learner';
@@ -95,14 +95,14 @@ export class MemberCluster implements Cluster {
       ...(forces.length > 0 && { forces: forces.map(({ timeMs, revision }) => ({ timeMs, revision })) }),
       reachedAt: this.#replica.reachedAt,
       matchIndex: Object.fromEntries(status.progress.map((progress) => [progress.member, progress.match])),
-      ...(this.#parts.backup && { backup: this.#parts.backup.status() }),
+      ...(this.#sources.backup && { backup: this.#sources.backup.status() }),
     };
   }
 
   async members(options: ReadOptions = {}): Promise<readonly MemberInfo[]> {
     if (options.consistency !== 'serializable') {
       await new Promise<void>((resolve, reject) => {
-        this.#replica.read(settler(resolve, reject));
+        this.#replica.read(promiseCallback(resolve, reject));
       });
       // The read may have brought changes to users that the server's own check did not see.
       const code = this.#client?.refusalOf({ kind: 'user' });
@@ -116,7 +116,7 @@ export class MemberCluster implements Cluster {
   }
 
   async add(request: AddByUrls | (JoinRequest & { readonly promoteWhenCaughtUp?: boolean })): Promise<JoinResult> {
-    const { clusterId, memberId, members } = await this.#administer(addition(request));
+    const { clusterId, memberId, members } = await this.#administer(addOperationOf(request));
     return { clusterId, memberId, members: this.#members(members) };
   }
 
@@ -139,14 +139,14 @@ export class MemberCluster implements Cluster {
 
   async check(): Promise<CheckStatus> {
     const client = this.#client;
-    if (client !== undefined) await new Promise((resolve, reject) => client.vouch(settler(resolve, reject)));
-    return await new Promise((resolve, reject) => this.#replica.checks.request(settler(resolve, reject)));
+    if (client !== undefined) await new Promise((resolve, reject) => client.vouch(promiseCallback(resolve, reject)));
+    return await new Promise((resolve, reject) => this.#replica.checks.request(promiseCallback(resolve, reject)));
   }
 
-  #administer(operation: AdminOperation): Promise<AdminAnswer> {
+  #administer(operation: AdminOperation): Promise<AdminResponse> {
     return new Promise((resolve, reject) => {
       const replica = this.#replica;
-      const done = settler(resolve, reject);
+      const done = promiseCallback(resolve, reject);
       if (this.#client === undefined) {
         replica.administer(operation, done);
         return;
@@ -161,13 +161,15 @@ export class MemberCluster implements Cluster {
     });
   }
 
-  #members(members: readonly DirectoryMember[]): readonly MemberInfo[] {
+  #members(members: readonly ListedMember[]): readonly MemberInfo[] {
     const { config } = this.#replica.state.position;
     return members.map(({ instance: _instance, ...member }) => ({ ...member, voter: isVoter(config, member.id) }));
   }
 }
 
-function addition(request: AddByUrls | (JoinRequest & { readonly promoteWhenCaughtUp?: boolean })): AdminOperation {
+function addOperationOf(
+  request: AddByUrls | (JoinRequest & { readonly promoteWhenCaughtUp?: boolean }),
+): AdminOperation {
   if ('peerUrls' in request) {
     const { peerUrls, isLearner = false, isStrict = false } = request;
     return { kind: 'admit', request: { peerUrls, isLearner, isStrict } };

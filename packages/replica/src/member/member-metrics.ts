@@ -1,6 +1,6 @@
 /** Collects the counters and gauges of a running member. */
 
-import { type ExchangedSnapshots, LEASE_DOUBLINGS, type Replica } from '@quorate/core';
+import { type ExchangedSnapshots, LEASE_TTL_BUCKETS, type Replica } from '@quorate/core';
 import type { FileDisk } from '@quorate/io/node';
 import type { PeerStats, TcpNetworkStats } from '@quorate/transport/tcp';
 import type { HistogramSnapshot, MemberMetrics, PeerMetrics, WorkMetrics } from './interface/api.js';
@@ -45,7 +45,7 @@ export function memberMetrics({ replica, disk, times, roundTrips, files, network
     watchersPending: pendingWatchers,
     watchEventsDelivered: eventsDelivered,
     walBytesWritten: wal.bytesWritten,
-    walWritesAwaited: disk.awaitedWrites,
+    walWritesAwaited: disk.blockingWrites,
     snapshotsTaken: snapshots.takenTotal,
     ...times.snapshot(),
     slowTurns: turns.slowTotal,
@@ -75,7 +75,7 @@ function workMetrics({ counters, reads, state, snapshots, watches }: Replica, ti
 function leaseSeconds(doublings: readonly number[], sum: number): HistogramSnapshot {
   let total = 0;
   const cumulative = doublings.map((count) => (total += count));
-  return { bounds: Array.from({ length: LEASE_DOUBLINGS }, (_, i) => 2 ** i), cumulative, sum };
+  return { bounds: Array.from({ length: LEASE_TTL_BUCKETS }, (_, i) => 2 ** i), cumulative, sum };
 }
 
 function peerMetrics(peer: PeerStats, roundTrips: RoundTrips, snapshots: ExchangedSnapshots): PeerMetrics {

@@ -1,15 +1,15 @@
 /** Latency histograms of a running member. If etcd has the same metric, the histogram uses etcd's buckets. */
 
 import type { CommandKind, Work, WorkListener } from '@quorate/core';
-import { doubling, Histogram } from './histogram.js';
+import { exponentialBuckets, Histogram } from './histogram.js';
 import type { AppliedMetrics, MemberMetrics, WorkMetrics } from './interface/api.js';
 
 /**
  * Histogram buckets for one iteration of the replica's main loop, from 50 µs to 1.6 s. Under load, an iteration takes a few hundred
  * microseconds.
  */
-const TURN_BOUNDS_SECONDS = doubling(0.00005, 16);
-const APPLY_BOUNDS_SECONDS = doubling(0.0001, 20);
+const TURN_BOUNDS_SECONDS = exponentialBuckets(0.00005, 16);
+const APPLY_BOUNDS_SECONDS = exponentialBuckets(0.0001, 20);
 /** A command counts as slow if applying it takes longer than this. */
 const SLOW_APPLY_MS = 100;
 
@@ -49,13 +49,13 @@ export class MemberTimes implements WorkListener {
     'batch-applied': new Histogram(),
     'events-published': new Histogram(),
     'event-published': new Histogram(),
-    'slice-swept': new Histogram(doubling(0.0005, 14)),
-    swept: new Histogram(doubling(0.1, 14)),
+    'slice-swept': new Histogram(exponentialBuckets(0.0005, 14)),
+    swept: new Histogram(exponentialBuckets(0.1, 14)),
     'snapshot-encoded': new Histogram(),
     'snapshot-synced': new Histogram(),
     'snapshot-taken': new Histogram(),
     'received-synced': new Histogram(),
-    'snapshot-received': new Histogram(doubling(0.1, 10)),
+    'snapshot-received': new Histogram(exponentialBuckets(0.1, 10)),
   };
   #slowApplies = 0;
   #lastCompactionMs: number | undefined;

@@ -4,19 +4,19 @@
  *   lock the directory -> repair it if necessary -> boot (find the identity, read the log) -> listen for other members -> run
  */
 
-import { type Beginning, type Booted, type Booting, boot } from '@quorate/core';
-import { nodePlatform, systemCalendar, systemClock, systemRandom, within } from '@quorate/io/node';
-import { type Transport, withPort } from '@quorate/transport/tcp';
+import { type BootResult, type BootSequence, type BootstrapMode, boot } from '@quorate/core';
+import { nodePlatform, systemClock, systemRandom, systemWallClock, waitAtMost } from '@quorate/io/node';
+import { type Transport, withFreePort } from '@quorate/transport/tcp';
 import { ValidatingMember } from './arguments/member.js';
 import { type MemberSettings, memberSettings, type OpenOptions } from './arguments/options.js';
 import { backupReader } from './backup/backup-reader.js';
 import type { StartBackup } from './backup/start-uploads.js';
-import { faultsTo } from './door.js';
+import { deferredErrorHandler } from './door.js';
 import { guardedTrace } from './guarded-trace.js';
 import { type BareMember, QuorateError } from './interface/api.js';
 import { openError } from './interface/member-errors.js';
 import { MemberTimes } from './member-times.js';
-import { ownerDoor } from './owner-door.js';
+import { privilegedDoor } from './owner-door.js';
 import { peerTransport } from './peer-transport.js';
 import { withRepair } from './repair/repair.js';
 import { Journal } from './reports/journal.js';
@@ -46,23 +46,23 @@ export async function open(
 }
 
 async function openOnce(settings: MemberSettings, mayAttach: boolean): Promise<BareMember> {
-  const folder = await OpenDirectory.claim(settings.dir, mayAttach);
+  const directory = await OpenDirectory.lock(settings.dir, mayAttach);
   try {
-    const member = await openSecured(folder, settings);
-    return new ValidatingMember(member, ownerDoor(member.door));
+    const member = await openSecured(directory, settings);
+    return new ValidatingMember(member, privilegedDoor(member.door));
   } catch (error) {
-    await within(DISK_GRACE_MS, folder.leave());
+    await waitAtMost(DISK_GRACE_MS, directory.unlock());
     throw openError(error, settings.signal);
   }
 }
 
 /** Loads the TLS credentials, if any, and opens the member. Releases the credentials when the member stops. */
-async function openSecured(folder: OpenDirectory, settings: MemberSettings): Promise<BareMember> {
+async function openSecured(directory: OpenDirectory, settings: MemberSettings): Promise<BareMember> {
   const trace = new Journal(systemClock, guardedTrace(settings.trace, settings.onFault));
-  folder.watchDisk(settings.dir, settings.diskTimeoutMs, trace);
+  directory.watchDisk(settings.dir, settings.diskTimeoutMs, trace);
   const { transport, close } = await peerTransport(settings, trace);
   try {
-    const member = await openIn(folder, settings, transport, trace);
+    const member = await openIn(directory, settings, transport, trace);
     void member.stopped.then(close);
     return member;
   } catch (error) {
@@ -72,13 +72,13 @@ async function openSecured(folder: OpenDirectory, settings: MemberSettings): Pro
 }
 
 async function openIn(
-  folder: OpenDirectory,
+  directory: OpenDirectory,
   settings: MemberSettings,
   transport: Transport,
   trace: Journal,
 ): Promise<BareMember> {
   const { name, peer, clientAddress = '', cluster, forceNewCluster = false, onFault, segmentBytes } = settings;
-  const listen = peer && (await withPort(peer.listen));
+  const listen = peer && (await withFreePort(peer.listen));
   const alsoListen = peer?.alsoListen ?? [];
   const peerAddress = peer?.advertise ?? listen ?? '';
   const isSecure = settings.tls !== undefined && settings.tls.plain !== 'allowed';
@@ -87,11 +87,11 @@ async function openIn(
   // - otherwise, in a static cluster, the scheme given in the member list (undefined);
   // - otherwise http (false).
   const isPeerSecure = isSecure || (cluster === undefined ? false : undefined);
-  const startBackup = await backupStarter(settings, folder.path);
+  const startBackup = await backupStarter(settings, directory.path);
   const times = new MemberTimes();
   let isUnrestored = false;
   const readBackup = backupReader(settings, trace, () => (isUnrestored = true));
-  const booting = (): Booting<Booted> =>
+  const booting = (): BootSequence<BootResult> =>
     boot(
       {
         name,
@@ -99,22 +99,22 @@ async function openIn(
         clientAddress,
         segmentBytes,
         forceNewCluster,
-        dateMs: systemCalendar.dateMs(),
-        beginning: beginningOf(settings),
+        dateMs: systemWallClock.dateMs(),
+        bootstrapMode: startModeOf(settings),
         restores: readBackup !== undefined,
         onSync: times.synced,
         onWrite: times.written,
       },
-      { disk: folder.disk, platform: nodePlatform, clock: systemClock, random: systemRandom, trace },
+      { disk: directory.disk, platform: nodePlatform, clock: systemClock, random: systemRandom, trace },
     );
   const addresses = listen === undefined ? [] : [listen, ...alsoListen];
   const hasFixedPort = peer !== undefined && listen === peer.listen;
   const { identity, peers, recovered, isListed } = await withRepair(
-    { ...settings, disk: folder.disk, transport, trace },
-    () => start(booting(), { ...settings, folder, transport, listen: addresses, hasFixedPort, readBackup }),
+    { ...settings, disk: directory.disk, transport, trace },
+    () => start(booting(), { ...settings, folder: directory, transport, listen: addresses, hasFixedPort, readBackup }),
   );
   // Write the file that keeps etcd out only now: earlier, it could land among etcd's files, in a directory that boot() refuses.
-  guardFromEtcd(folder.path);
+  guardFromEtcd(directory.path);
   const { clusterId, memberId, instance } = identity;
   return await RunningMember.start(
     {
@@ -127,7 +127,7 @@ async function openIn(
       peers,
       instance,
       directoryOfGivenId: cluster !== undefined || isListed ? instance : undefined,
-      faulted: faultsTo(onFault),
+      faulted: deferredErrorHandler(onFault),
       listen,
       alsoListen,
       transport,
@@ -135,7 +135,7 @@ async function openIn(
       startBackup,
       isUnrestored,
     },
-    folder,
+    directory,
     recovered,
     times,
   );
@@ -145,7 +145,7 @@ async function backupStarter({ backup, trace }: MemberSettings, dir: string): Pr
   return backup && (await (await import('./backup/start-uploads.js')).prepareBackup(backup, dir, trace !== undefined));
 }
 
-function beginningOf({ join, cluster }: MemberSettings): Beginning {
+function startModeOf({ join, cluster }: MemberSettings): BootstrapMode {
   if (cluster !== undefined) return { kind: 'listed', list: () => bootstrapList(cluster) };
   return { kind: join === undefined ? 'found' : 'ask' };
 }

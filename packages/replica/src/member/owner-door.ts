@@ -17,11 +17,11 @@ export function servedDoor(door: MemberDoor): ServedDoor {
  * Returns the door for the member's own process, with every permission. Like directDoor(), this door neither validates arguments nor copies
  * bytes.
  */
-export function ownerDoor(door: MemberDoor): ServedDoor {
+export function privilegedDoor(door: MemberDoor): ServedDoor {
   return new UserDoor(servedDoor(door), SYSTEM);
 }
 
 /** Returns the member's own store, whichever door this is. That store checks no permission. */
-export function ownStoreOf(door: Pick<MemberDoor, 'rights'>): Store {
+export function uncheckedStoreOf(door: Pick<MemberDoor, 'rights'>): Store {
   return door.rights() as Store;
 }

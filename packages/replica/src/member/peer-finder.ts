@@ -7,12 +7,12 @@
 import { messageOf } from '@quorate/api/common';
 import { type Driver, decodePeerView } from '@quorate/core';
 import type { PeerAddress, Tracer } from '@quorate/io';
-import { forget, later, nodePlatform } from '@quorate/io/node';
-import { askPeer, type Transport } from '@quorate/transport/tcp';
+import { clearTimer, nodePlatform, realSetTimeout } from '@quorate/io/node';
+import { queryPeer, type Transport } from '@quorate/transport/tcp';
 import { memberAddresses } from './arguments/cluster.js';
 import type { OpenOptions } from './arguments/options.js';
 
-const ROUND_MS = 500;
+const CHECK_INTERVAL_MS = 500;
 const ASK_TIMEOUT_MS = 1_000;
 
 export interface PeerFinderOptions extends Pick<OpenOptions, 'locate'> {
@@ -25,12 +25,12 @@ export class PeerFinder {
   readonly #driver: Driver;
   readonly #options: PeerFinderOptions;
   #timer: NodeJS.Timeout | undefined;
-  #isOver = false;
+  #isClosed = false;
   /**
    * True if there was no leader at the previous check. Addresses are looked up only if two checks in a row find no leader, so a normal
    * election does not trigger a lookup.
    */
-  #isLasting = false;
+  #wasLeaderless = false;
 
   constructor(driver: Driver, options: PeerFinderOptions) {
     this.#driver = driver;
@@ -39,30 +39,30 @@ export class PeerFinder {
 
   /** Starts a periodic check that looks up peer addresses whenever no leader is known. Runs until close(). */
   watch(): void {
-    if (this.#isOver) return;
-    this.#timer = later(() => {
-      void this.#look().then(() => this.watch());
-    }, ROUND_MS).unref();
+    if (this.#isClosed) return;
+    this.#timer = realSetTimeout(() => {
+      void this.#check().then(() => this.watch());
+    }, CHECK_INTERVAL_MS).unref();
   }
 
   close(): void {
-    this.#isOver = true;
-    forget(this.#timer);
+    this.#isClosed = true;
+    clearTimer(this.#timer);
   }
 
-  async #look(): Promise<void> {
+  async #check(): Promise<void> {
     const { replica } = this.#driver;
-    const isLasting = this.#isLasting;
-    this.#isLasting = replica.isLost;
-    if (!this.#isLasting || !isLasting) return;
+    const wasLeaderless = this.#wasLeaderless;
+    this.#wasLeaderless = replica.hasLostLeader;
+    if (!this.#wasLeaderless || !wasLeaderless) return;
     const found = await Promise.all([this.#locate(), ...replica.peers.map((peer) => this.#ask(peer))]);
-    if (!this.#isOver) this.#driver.located(found.flat());
+    if (!this.#isClosed) this.#driver.learnAddresses(found.flat());
   }
 
   async #ask({ address }: PeerAddress): Promise<readonly PeerAddress[]> {
     try {
       const view = decodePeerView(
-        await askPeer(nodePlatform, address, 0, ASK_TIMEOUT_MS, undefined, this.#options.transport),
+        await queryPeer(nodePlatform, address, 0, ASK_TIMEOUT_MS, undefined, this.#options.transport),
       );
       if (!view.isMember || view.clusterId !== this.#options.clusterId) return [];
       return view.members.flatMap((member) =>

@@ -33,7 +33,8 @@ export async function peerTransport(settings: MemberSettings, trace: Tracer): Pr
     refused: ({ message: reason }) => trace.event('certificates-refused', { reason }),
   });
   const stopWarning = watchExpiry(credentials, (expiry) => trace.event('certificate-expires', { ...expiry }));
-  for (const reason of credentials.unfitFor('serverAuth', 'clientAuth')) trace.event('certificate-unfit', { reason });
+  for (const reason of credentials.keyUsageProblems('serverAuth', 'clientAuth'))
+    trace.event('certificate-unfit', { reason });
   const transport = new TlsTransport(
     credentials,
     {

@@ -12,10 +12,10 @@ import { messageOf } from '@quorate/api/common';
 import type { StateMachine } from '@quorate/core';
 import { paddingAfter } from '@quorate/etcd-files/seal';
 import { operatingSystem } from '@quorate/io/node';
-import type { DirectoryIds } from '@quorate/wal';
+import type { ClusterAndMemberIds } from '@quorate/wal';
 import { backupOf } from './door.js';
 
-export interface RescuedMember extends DirectoryIds {
+export interface RescuedMember extends ClusterAndMemberIds {
   readonly dir: string;
   readonly name: string;
   readonly peerAddress: string;
@@ -23,8 +23,9 @@ export interface RescuedMember extends DirectoryIds {
   readonly startIndex: number;
 }
 
-const REPLACE = 'If other members still have the data, follow "Replace a lost disk" in docs/operating/membership.md';
-const RESTORE_ONE =
+const REPLACE_ADVICE =
+  'If other members still have the data, follow "Replace a lost disk" in docs/operating/membership.md';
+const RESTORE_ADVICE =
   'Restore only if all have lost it, and only the newest backup: the one with the highest revision in `quorate snapshot status`. ' +
   'Under quorate-etcd, follow "Restore several members at once" in docs/operating/backup.md with that backup';
 
@@ -41,26 +42,28 @@ export function rescue(state: StateMachine, member: RescuedMember): string {
     ...(peerAddress ? ['--initial-advertise-peer-urls', peerUrls] : []),
   ];
   const held = isAlone ? 'Every write acknowledged so far' : "This member's data";
-  const when = isAlone ? 'If you need it' : `${REPLACE}. ${RESTORE_ONE}. Otherwise, if this backup is the newest`;
+  const when = isAlone
+    ? 'If you need it'
+    : `${REPLACE_ADVICE}. ${RESTORE_ADVICE}. Otherwise, if this backup is the newest`;
   const saved = state.appliedIndex < startIndex ? 'The member was still starting, so only a part of its data' : held;
   const failures: string[] = [];
   for (const folder of new Set([dirname(dir), tmpdir()])) {
     const file = join(folder, `${basename(dir)}.rescued-${Date.now()}-${memberId.toString(16)}.db`);
     try {
       writeBackup(file, state, member);
-      const place =
+      const location =
         failures.length === 0 ? 'next to the directory' : `among the temporary files, so copy it soon (${failures[0]})`;
       const command = ['quorate', 'snapshot', 'restore', file, ...flags].map(shellWord).join(' ');
-      return `${saved} is in a backup ${place}. ${when}, keep the member stopped, set aside anything in the directory, and run: ${command}`;
+      return `${saved} is in a backup ${location}. ${when}, keep the member stopped, set aside anything in the directory, and run: ${command}`;
     } catch (error) {
       failures.push(messageOf(error));
     }
   }
-  const advice = isAlone ? 'Unless the directory was moved, restore an earlier backup' : REPLACE;
+  const advice = isAlone ? 'Unless the directory was moved, restore an earlier backup' : REPLACE_ADVICE;
   return `No backup could be saved (${failures.join('; ')}). ${advice}`;
 }
 
-function writeBackup(file: string, state: StateMachine, { clusterId, memberId }: DirectoryIds): void {
+function writeBackup(file: string, state: StateMachine, { clusterId, memberId }: ClusterAndMemberIds): void {
   const fd = openSync(file, 'wx', 0o600);
   try {
     const backup = backupOf({ clusterId, memberId }, state);

@@ -4,9 +4,9 @@
  */
 
 import type { PeerAddress } from '@quorate/io';
-import { forget, later, nodePlatform, systemClock } from '@quorate/io/node';
-import { askPeer, type Transport } from '@quorate/transport/tcp';
-import { doubling, Histogram } from './histogram.js';
+import { clearTimer, nodePlatform, realSetTimeout, systemClock } from '@quorate/io/node';
+import { queryPeer, type Transport } from '@quorate/transport/tcp';
+import { exponentialBuckets, Histogram } from './histogram.js';
 import type { HistogramSnapshot } from './interface/api.js';
 
 /** Milliseconds between round-trip probes. etcd uses the same interval. */
@@ -17,7 +17,7 @@ const INTERVAL_MS = 4_000;
  */
 const SECURE_INTERVAL_MS = 30_000;
 const TIMEOUT_MS = 3_000;
-const BOUNDS_SECONDS = doubling(0.0001, 16);
+const BOUNDS_SECONDS = exponentialBuckets(0.0001, 16);
 
 export class RoundTrips {
   readonly #peers: () => readonly PeerAddress[];
@@ -37,12 +37,15 @@ export class RoundTrips {
   measure(): void {
     if (this.#stop.signal.aborted) return;
     for (const peer of this.#peers()) void this.#ask(peer);
-    this.#timer = later(() => this.measure(), this.#transport.isSecure ? SECURE_INTERVAL_MS : INTERVAL_MS).unref();
+    this.#timer = realSetTimeout(
+      () => this.measure(),
+      this.#transport.isSecure ? SECURE_INTERVAL_MS : INTERVAL_MS,
+    ).unref();
   }
 
   close(): void {
     this.#stop.abort();
-    forget(this.#timer);
+    clearTimer(this.#timer);
   }
 
   of(id: number): HistogramSnapshot {
@@ -57,7 +60,7 @@ export class RoundTrips {
   async #ask({ id, address }: PeerAddress): Promise<void> {
     const begunMs = systemClock.nowMs();
     try {
-      await askPeer(nodePlatform, address, 0, TIMEOUT_MS, this.#stop.signal, this.#transport);
+      await queryPeer(nodePlatform, address, 0, TIMEOUT_MS, this.#stop.signal, this.#transport);
     } catch {
       // Record nothing for a failed probe. Other metrics already show unreachable members.
       this.#latestMs.delete(id);

@@ -14,11 +14,11 @@ import {
   nodeLoop,
   nodePlatform,
   sleep,
-  systemCalendar,
   systemClock,
   systemRandom,
-  whileGrowing,
-  within,
+  systemWallClock,
+  waitAtMost,
+  waitWhileGrowing,
 } from '@quorate/io/node';
 import { parseAddress, TcpNetwork, type Transport } from '@quorate/transport/tcp';
 import { VERSIONS } from '@quorate/transport/wire';
@@ -26,13 +26,13 @@ import type { MemberSettings } from './arguments/options.js';
 import type { StartBackup } from './backup/start-uploads.js';
 import { ReplicaDoor } from './door.js';
 import { type BareMember, type MemberMetrics, QuorateError } from './interface/api.js';
-import { haltError, openError, settler } from './interface/member-errors.js';
+import { haltError, openError, promiseCallback } from './interface/member-errors.js';
 import { MemberCluster } from './member-cluster.js';
 import { memberMetrics } from './member-metrics.js';
 import type { MemberTimes } from './member-times.js';
 import { PeerFinder } from './peer-finder.js';
 import { FileCheck } from './repair/file-check.js';
-import { answerReplacement } from './repair/new-id.js';
+import { handleReplacementRequest } from './repair/new-id.js';
 import { recordingPeers } from './repair/records.js';
 import { requestRepair } from './repair/repair.js';
 import type { Journal } from './reports/journal.js';
@@ -92,7 +92,7 @@ export class RunningMember implements BareMember {
   readonly door: ReplicaDoor;
   readonly stopped: Promise<Error | undefined>;
   readonly #options: RunningOptions;
-  readonly #folder: OpenDirectory;
+  readonly #directory: OpenDirectory;
   readonly #network: TcpNetwork | undefined;
   readonly #driver: Driver;
   readonly #input: NetworkInput;
@@ -110,26 +110,31 @@ export class RunningMember implements BareMember {
   /** Ends the present wait of close(): for in-flight requests, or for files. */
   #endWait: () => void = () => {};
 
-  private constructor(options: RunningOptions, folder: OpenDirectory, recovered: RecoveredState, times: MemberTimes) {
+  private constructor(
+    options: RunningOptions,
+    directory: OpenDirectory,
+    recovered: RecoveredState,
+    times: MemberTimes,
+  ) {
     this.#options = options;
-    this.#folder = folder;
+    this.#directory = directory;
     this.#times = times;
     this.#network = options.listen === undefined ? undefined : makeNetwork(options, options.listen, () => this.#driver);
     this.stopped = new Promise((resolve) => {
       this.#settleStopped = resolve;
     });
-    const seams = {
+    const io = {
       clock: systemClock,
-      calendar: systemCalendar,
-      disk: folder.disk,
-      ownership: folder.ownership,
+      calendar: systemWallClock,
+      disk: directory.disk,
+      ownership: directory.ownership,
       loop: nodeLoop,
-      network: this.#network ? recordingPeers(this.#network, folder.disk, options, options.trace) : noNetwork,
+      network: this.#network ? recordingPeers(this.#network, directory.disk, options, options.trace) : noNetwork,
       random: systemRandom,
       trace: options.trace,
       platform: nodePlatform,
     };
-    const { driver, input } = wireDriver({ ...options, initialPeers: options.peers }, seams, recovered, {
+    const { driver, input } = wireDriver({ ...options, initialPeers: options.peers }, io, recovered, {
       halted: (reason) => this.#halted(reason),
       faulted: options.faulted,
       turnEnded: (milliseconds) => {
@@ -143,14 +148,14 @@ export class RunningMember implements BareMember {
     });
     this.#driver = driver;
     this.#input = input;
-    this.#backup = options.startBackup?.(options, seams, this.#driver);
-    folder.escaped = (error) => this.#driver.escaped(error);
+    this.#backup = options.startBackup?.(options, io, this.#driver);
+    directory.onError = (error) => this.#driver.haltOnError(error);
     const { replica } = this.#driver;
     this.#startIndex = replica.raft.lastIndex;
     const progress = new LogProgress(systemClock, replica);
     this.#reports = new Reports({
       progress,
-      diskHang: () => folder.disk.watch.hang,
+      diskHang: () => directory.disk.hangDetector.hang,
       clock: systemClock,
       journal: options.trace,
       watches: replica.watches,
@@ -160,7 +165,7 @@ export class RunningMember implements BareMember {
       roundTripMs: () => this.#roundTrips.latestMs(),
     });
     this.door = new ReplicaDoor(replica, options, this.#reports);
-    this.#fileCheck = new FileCheck(replica, folder, options);
+    this.#fileCheck = new FileCheck(replica, directory, options);
     this.cluster = new MemberCluster(replica, options, {
       backup: this.#backup,
       files: this.#fileCheck,
@@ -168,27 +173,27 @@ export class RunningMember implements BareMember {
     });
     this.#peerFinder = new PeerFinder(this.#driver, options);
     this.#roundTrips = new RoundTrips(() => replica.peers, options.transport);
-    if (options.awaitDisk === 'brief') this.#awaitDisk();
+    if (options.awaitDisk === 'brief') this.#allowBlockingWrites();
   }
 
   /** Resolves once other members can reach this member. Rejects if the member stops first. */
   static async start(
     options: RunningOptions,
-    folder: OpenDirectory,
+    directory: OpenDirectory,
     recovered: RecoveredState,
     times: MemberTimes,
   ): Promise<RunningMember> {
-    const member = new RunningMember(options, folder, recovered, times);
+    const member = new RunningMember(options, directory, recovered, times);
     try {
       await member.#network?.start(member.#input);
     } catch (error) {
       member.#backup?.stop();
-      await within(DISK_GRACE_MS, member.#stopDriver());
+      await waitAtMost(DISK_GRACE_MS, member.#stopDriver());
       throw member.#haltError ?? error;
     }
     if (member.#haltError === undefined) {
       member.#fileCheck.start();
-      member.#hurryIfAlone();
+      member.#runTasksEarlyIfAlone();
       if (options.listen !== undefined) {
         member.#peerFinder.watch();
         member.#roundTrips.measure();
@@ -200,16 +205,16 @@ export class RunningMember implements BareMember {
   }
 
   /** A script may close its store before the first tick, each time. Its history would then never be compacted, and fill the quota. */
-  #hurryIfAlone(): void {
+  #runTasksEarlyIfAlone(): void {
     if (this.door.hasPeers) return;
     this.#driver.replica.read((result) => {
-      if (result.ok) queueMicrotask(() => this.#driver.hurry());
+      if (result.ok) queueMicrotask(() => this.#driver.tickNow());
     });
   }
 
   async ready(): Promise<void> {
     for (;;) {
-      const read = new Promise((resolve, reject) => this.#driver.replica.read(settler(resolve, reject)));
+      const read = new Promise((resolve, reject) => this.#driver.replica.read(promiseCallback(resolve, reject)));
       const ended = await Promise.race([read.then(() => 'ready' as const, asOutcome), this.stopped]);
       if (ended === 'ready' && !this.door.awaitsPromotion()) return;
       if (typeof ended !== 'string') throw ended ?? new QuorateError('stopped', 'rejected', 'this member has stopped');
@@ -222,7 +227,7 @@ export class RunningMember implements BareMember {
   metrics(): MemberMetrics {
     return memberMetrics({
       replica: this.#driver.replica,
-      disk: this.#folder.disk,
+      disk: this.#directory.disk,
       times: this.#times,
       roundTrips: this.#roundTrips,
       files: this.#fileCheck.metrics,
@@ -244,30 +249,34 @@ export class RunningMember implements BareMember {
     const backup = this.#backup;
     backup?.beginStop();
     this.#driver.replica.drain(this.#endWait);
-    await within(timeoutMs, drained);
-    if (backup !== undefined) await within(leftMs(), new Promise<void>((resolve) => backup.finish(resolve)));
+    await waitAtMost(timeoutMs, drained);
+    if (backup !== undefined) await waitAtMost(leftMs(), new Promise<void>((resolve) => backup.finish(resolve)));
     await this.#saveFiles();
     await this.#shutDown(this.door.fileLoss, leftMs());
   }
 
   /** Replaces lost files while the data is still in memory, even after the timeout of close(). Halts the member if that fails. */
   async #saveFiles(): Promise<void> {
-    if (this.#haltError !== undefined || this.#folder.disk.watch.hang !== undefined) return;
-    const { disk, ownership } = this.#folder;
+    if (this.#haltError !== undefined || this.#directory.disk.hangDetector.hang !== undefined) return;
+    const { disk, ownership } = this.#directory;
     const files = this.#fileCheck;
     const halted = new Promise<void>((resolve) => {
       this.#endWait = resolve;
     });
     const confirm = (): Promise<void> => new Promise((resolve) => ownership.confirm(() => resolve()));
-    await within(PROBE_GRACE_MS, Promise.race([files.probe().then(confirm, this.#options.faulted), halted]));
-    await whileGrowing(disk.root, STALL_MS, Promise.race([files.whole().catch(this.#options.faulted), halted]));
+    await waitAtMost(PROBE_GRACE_MS, Promise.race([files.probe().then(confirm, this.#options.faulted), halted]));
+    await waitWhileGrowing(
+      disk.root,
+      STALL_MS,
+      Promise.race([files.waitUntilIntact().catch(this.#options.faulted), halted]),
+    );
     if (files.damage?.isReplaced === false || ownership.isLost)
-      this.#driver.escaped(new DiskError('io', 'write', disk.root, `no progress for ${STALL_MS / 1000} s`));
+      this.#driver.haltOnError(new DiskError('io', 'write', disk.root, `no progress for ${STALL_MS / 1000} s`));
   }
 
   /** Rescues the data if the member halts without its files. Returns the error that says so. */
   #rescue(cause: DiskError): QuorateError | undefined {
-    const { disk, ownership } = this.#folder;
+    const { disk, ownership } = this.#directory;
     const { damage } = this.#fileCheck;
     // `rm -r` may reach the lock file last, after another missing file has halted the member.
     if (!ownership.isLost && damage?.isReplaced !== false && cause.code !== 'not-found') return undefined;
@@ -300,7 +309,7 @@ export class RunningMember implements BareMember {
     this.#peerFinder.close();
     this.#fileCheck.close();
     this.#roundTrips.close();
-    await within(Math.max(timeoutMs, DISK_GRACE_MS), this.#end());
+    await waitAtMost(Math.max(timeoutMs, DISK_GRACE_MS), this.#end());
     // Close the network's ports here as well as in #end(), because #end() may be blocked on a hung disk.
     await this.#network?.close();
     this.#settleStopped(reason && this.#haltError);
@@ -311,12 +320,12 @@ export class RunningMember implements BareMember {
     await this.#stopDriver();
     await this.#network?.close();
     if (this.door.awaitsRepair) await this.#requestRepair();
-    await this.#folder.leave();
+    await this.#directory.unlock();
   }
 
   async #requestRepair(): Promise<void> {
     try {
-      await requestRepair(this.#folder.disk, this.#options, this.#haltError?.message ?? '');
+      await requestRepair(this.#directory.disk, this.#options, this.#haltError?.message ?? '');
     } catch (error) {
       // The process must not open the member again, because it would only halt again.
       this.door.awaitsRepair = false;
@@ -328,15 +337,15 @@ export class RunningMember implements BareMember {
     await new Promise<void>((resolve) => this.#driver.stop(resolve));
   }
 
-  #awaitDisk(): void {
+  #allowBlockingWrites(): void {
     const { replica } = this.#driver;
     let readsBefore = 0;
-    this.#folder.disk.allowWaiting({
+    this.#directory.disk.allowBlockingWrites({
       mayWait: () => {
         const { serializableTotal } = replica.reads;
         const reads = serializableTotal - readsBefore;
         readsBefore = serializableTotal;
-        return reads <= READS_BESIDE_WRITE_MAX && this.#driver.isCalm;
+        return reads <= READS_BESIDE_WRITE_MAX && this.#driver.isLightlyLoaded;
       },
       waited: (milliseconds) => {
         replica.turns.diskMs += milliseconds;
@@ -350,7 +359,7 @@ function makeNetwork(options: RunningOptions, listen: string, driver: () => Driv
   const { host: listenHost, port: listenPort } = parseAddress(listen);
   const directory = (): Driver['replica']['state']['directory'] => driver().replica.state.directory;
   const { schemes } = options.transport;
-  if (schemes !== undefined) schemes.present = () => directory().list();
+  if (schemes !== undefined) schemes.currentMembers = () => directory().list();
   return new TcpNetwork({
     listenHost,
     listenPort,
@@ -359,10 +368,10 @@ function makeNetwork(options: RunningOptions, listen: string, driver: () => Driv
     transport: options.transport,
     clusterId,
     memberId,
-    presentAddress: () => (directoryOfGivenId === undefined ? undefined : directory().get(memberId)?.peerAddress),
+    currentAddress: () => (directoryOfGivenId === undefined ? undefined : directory().get(memberId)?.peerAddress),
     alsoListen: options.alsoListen.map(parseAddress),
     view: (about) => encodePeerView(driver().replica.peerView(about)),
-    replace: (request, respond) => answerReplacement(driver().replica, clusterId, request, respond),
+    replace: (request, respond) => handleReplacementRequest(driver().replica, clusterId, request, respond),
     clusterVersion: () => driver().replica.state.store.clusterVersion,
     ...peerChecks(driver),
     random: systemRandom,

@@ -4,14 +4,14 @@
  * Each event loop iteration runs slices until its time budget is used up. Clients take turns, one slice at a time. If a client
  * has several tasks, those tasks take turns too.
  */
-import { soon, systemClock } from '@quorate/io/node';
+import { realSetImmediate, systemClock } from '@quorate/io/node';
 
 /**
  * Bounds for the milliseconds that long-running tasks may use per event loop iteration. Within the bounds, the tasks get as much time as
  * the rest of the iteration took. A lone write takes several short iterations, and so waits little. Under load, the tasks still advance.
  */
-const PASS_MS_MIN = 0.1;
-const PASS_MS_MAX = 0.5;
+const BUDGET_MS_MIN = 0.1;
+const BUDGET_MS_MAX = 0.5;
 /**
  * Maximum number of requests that may start their work immediately in one event loop iteration. Each of them runs one time slice without
  * queueing.
@@ -19,7 +19,7 @@ const PASS_MS_MAX = 0.5;
 const FIRST_SLICES_MAX = 4;
 
 /** The client id under which all in-process calls are scheduled. */
-const OWN_PROGRAM = 'own program';
+const IN_PROCESS_CLIENT = 'own program';
 
 /** Runs one slice of work, for at most a millisecond. Returns true if more work is ready. */
 export type SlicedTask = () => boolean;
@@ -60,7 +60,7 @@ export class SlicedWork {
   }
 
   /** Like add(), but returns a promise that resolves when the task finishes and rejects if it throws. */
-  run(task: SlicedTask, client: unknown = OWN_PROGRAM): Promise<void> {
+  run(task: SlicedTask, client: unknown = IN_PROCESS_CLIENT): Promise<void> {
     return new Promise((resolve, reject) => {
       this.add(() => {
         try {
@@ -77,14 +77,14 @@ export class SlicedWork {
   #schedule(): void {
     if (this.#isScheduled || (this.#firstSlices === 0 && this.#tasks.size === 0)) return;
     this.#isScheduled = true;
-    soon(this.#pass);
+    realSetImmediate(this.#runSlices);
   }
 
-  readonly #pass = (): void => {
+  readonly #runSlices = (): void => {
     this.#isScheduled = false;
     this.#firstSlices = 0;
     const begunMs = systemClock.nowMs();
-    const endMs = begunMs + Math.min(PASS_MS_MAX, Math.max(PASS_MS_MIN, begunMs - this.#pausedMs));
+    const endMs = begunMs + Math.min(BUDGET_MS_MAX, Math.max(BUDGET_MS_MIN, begunMs - this.#pausedMs));
     try {
       // Round-robin: deleting and re-inserting a client moves it to the end of the map.
       for (const [client, tasks] of this.#tasks) {

@@ -3,13 +3,13 @@
 import {
   COMMAND_BYTES_MAX,
   commandTooLarge,
-  count,
-  Directory,
+  countCommand,
   EXPIRED_AT_ONCE_MAX,
   type LongListener,
-  loneCheck,
+  MemberList,
   type ReplicaCounters,
   type Result,
+  singleMemberCheck,
   stopping,
   success,
   WATCH_SLICE,
@@ -18,12 +18,12 @@ import {
 import { noTrace } from '@quorate/io';
 import { nextIteration, nodePlatform, systemClock } from '@quorate/io/node';
 import { EMPTY_CONFIG } from '@quorate/raft';
-import { type Applied, type Command, decodeCommand, type Response, Store, WatchHub } from '@quorate/store';
+import { type ApplyResult, type Command, decodeCommand, type Response, Store, WatchHub } from '@quorate/store';
 import { withPeriodKeys } from '@quorate/store/write/limit-periods';
 import { VERSIONS } from '@quorate/transport/wire';
 import { checks } from './arguments/kinds.js';
 import { ValidatingMember } from './arguments/member.js';
-import { backupOf, faultsTo } from './door.js';
+import { backupOf, deferredErrorHandler } from './door.js';
 import {
   type BareMember,
   type Cluster,
@@ -33,7 +33,7 @@ import {
   type MemberStatus,
   QuorateError,
 } from './interface/api.js';
-import { ownerDoor } from './owner-door.js';
+import { privilegedDoor } from './owner-door.js';
 import { Journal } from './reports/journal.js';
 import { Reports } from './reports/reports.js';
 import type { ServedDoor } from './user-door.js';
@@ -54,8 +54,8 @@ const standaloneOptions = checks.optionalRecord<StandaloneOptions>({
 /** Opens a store in memory: a member without Raft, log and network. */
 export function openStandalone(options?: StandaloneOptions): BareMember {
   const { name = 'default', clientAddress = '', onFault } = standaloneOptions(options);
-  const member = new Standalone(name, clientAddress, faultsTo(onFault));
-  return new ValidatingMember(member, ownerDoor(member.door));
+  const member = new Standalone(name, clientAddress, deferredErrorHandler(onFault));
+  return new ValidatingMember(member, privilegedDoor(member.door));
 }
 
 const MEMBER_ID = 1;
@@ -98,7 +98,7 @@ export class Standalone implements BareMember {
     this.stopped = new Promise((resolve) => {
       this.#settleStopped = resolve;
     });
-    this.cluster = new AloneCluster(() => this.#status(name, clientAddress));
+    this.cluster = new StandaloneCluster(() => this.#status(name, clientAddress));
     // A test expects all events to have arrived once its clock has advanced, so even a large revision is delivered at once.
     const limits = testNowMs === undefined ? {} : { eventsAtOnceMax: Number.MAX_SAFE_INTEGER };
     this.#watches = new WatchHub(() => this.#store, { requestTurn: () => this.#requestPoll(), faulted }, limits);
@@ -165,7 +165,7 @@ export class Standalone implements BareMember {
     else long?.({ response, walks }, Number.POSITIVE_INFINITY);
   }
 
-  #applyAndPublish(given: Command, mayPostpone: boolean): Applied {
+  #applyAndPublish(given: Command, mayPostpone: boolean): ApplyResult {
     const { operation } = given;
     this.#applied += 1;
     // Permissions depend on the cluster version, which no leader raises here.
@@ -173,18 +173,18 @@ export class Standalone implements BareMember {
     const timeMs = this.#timeMs();
     const timed = 'timeMs' in operation ? { ...operation, timeMs } : operation;
     const command = withPeriodKeys({ store: this.#store, nowMs: () => timeMs }, { ...given, operation: timed, timeMs });
-    this.#store.dates.note(Math.floor(this.#dateMs() / 1000), this.#store);
-    this.#store.numbered.expire();
+    this.#store.dates.record(Math.floor(this.#dateMs() / 1000), this.#store);
+    this.#store.deduplicator.expire();
     const applied = this.#store.apply(command, Number.POSITIVE_INFINITY, mayPostpone);
     const { response, events, isPartial, deferred, walks } = applied;
     // Pin the data of the unread ranges, because watchers and the removal of compacted versions change the store before the caller reads
     // them.
-    for (const walk of walks?.values() ?? []) walk.keep(true);
-    count(this.#counters, { kind: operation.kind, response, events });
-    if (operation.kind === 'raise-revision') this.#watches.replaced();
+    for (const walk of walks?.values() ?? []) walk.retain(true);
+    countCommand(this.#counters, { kind: operation.kind, response, events });
+    if (operation.kind === 'raise-revision') this.#watches.onStoreReplaced();
     if (events.length > 0 || isPartial === true)
       this.#watches.publish(events, this.#store.revision, isPartial, deferred);
-    this.#store.sweep(Math.max(1, this.#store.debt.dueKeys));
+    this.#store.sweep(Math.max(1, this.#store.sweepDebt.keysToSweep));
     return applied;
   }
 
@@ -218,7 +218,7 @@ export class Standalone implements BareMember {
   #makeDoor(): ServedDoor {
     const store = this.#store;
     const watches = this.#watches;
-    const answer = <T>(done: (result: Result<T>) => void, value: () => T): void =>
+    const respond = <T>(done: (result: Result<T>) => void, value: () => T): void =>
       done(this.#hasStopped ? stopping : success(value()));
     const reports = new Reports({
       clock: systemClock,
@@ -244,11 +244,11 @@ export class Standalone implements BareMember {
       },
       read: (_: Consistency, done: (result: Result<undefined>) => void) => {
         reports.reads += 1;
-        answer(done, () => undefined);
+        respond(done, () => undefined);
       },
       store: () => store,
       rights: () => store,
-      hash: (revision, done) => answer(done, () => store.hash(revision)),
+      hash: (revision, done) => respond(done, () => store.hash(revision)),
       watch: (options, sink) => watches.watch(options, sink),
       get canWatch(): boolean {
         return !watches.isFull;
@@ -273,7 +273,7 @@ export class Standalone implements BareMember {
 
   #savedState(store: Store): Parameters<typeof backupOf>[1] {
     const position = { index: this.#applied, term: 0, config: { ...EMPTY_CONFIG, voters: [MEMBER_ID] } };
-    return { position, directory: new Directory(), store };
+    return { position, directory: new MemberList(), store };
   }
 
   #status(name: string, clientAddress: string): MemberStatus {
@@ -316,7 +316,7 @@ export class Standalone implements BareMember {
 }
 
 /** The cluster API of a standalone store. Refuses all membership changes. */
-class AloneCluster implements Cluster {
+class StandaloneCluster implements Cluster {
   readonly status: () => MemberStatus;
 
   constructor(status: () => MemberStatus) {
@@ -329,7 +329,7 @@ class AloneCluster implements Cluster {
 
   check(): ReturnType<Required<Cluster>['check']> {
     const { id, name, appliedIndex, revision } = this.status();
-    return Promise.resolve(loneCheck({ id, name }, appliedIndex, revision, Date.now()));
+    return Promise.resolve(singleMemberCheck({ id, name }, appliedIndex, revision, Date.now()));
   }
 
   join(): Promise<never> {

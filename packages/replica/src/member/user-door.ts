@@ -17,11 +17,10 @@ import {
 } from '@quorate/core';
 import { nodePlatform } from '@quorate/io/node';
 import {
+  type AccessRequest,
   type AuthErrorCode,
   type Author,
   type Command,
-  commandIn,
-  type Demand,
   type ErrorResponse,
   encodeCommand,
   type Key,
@@ -30,6 +29,7 @@ import {
   type Response,
   type Store,
   SYSTEM,
+  tryDecodeCommand,
   withAuthor,
 } from '@quorate/store';
 import type { LiveOptions } from './arguments/live-options.js';
@@ -104,7 +104,7 @@ export interface ServedDoor extends MemberDoor {
 const PROPOSALS_MAX = 5;
 
 /** Commands for which the store ignores the author's auth revision. An outdated login is therefore not noticed when they are applied. */
-const ADMINISTRATIVE: ReadonlySet<Demand['kind']> = new Set(['auth', 'alarm', 'compact', 'raise-revision']);
+const ADMIN_COMMAND_KINDS: ReadonlySet<AccessRequest['kind']> = new Set(['auth', 'alarm', 'compact', 'raise-revision']);
 
 function refused(code: AuthErrorCode): ErrorResponse {
   return { kind: 'error', code };
@@ -128,13 +128,14 @@ export class UserDoor extends ForwardingDoor implements ServedDoor {
     this.#store = authorizedStore(
       door,
       (demand) => this.refusalOf(demand),
-      () => (this.#isLoginOver ? undefined : this.#author),
+      () => (this.#areCredentialsStale ? undefined : this.#author),
     );
   }
 
-  refusalOf(demand: Demand, ifCostly?: 'allowed' | 'denied'): AuthErrorCode | undefined {
+  refusalOf(demand: AccessRequest, ifCostly?: 'allowed' | 'denied'): AuthErrorCode | undefined {
     return (
-      this.#door.rights().refusalOf(this.#author, demand, ifCostly) ?? (this.#isLoginOver ? 'auth-old' : undefined)
+      this.#door.rights().refusalOf(this.#author, demand, ifCostly) ??
+      (this.#areCredentialsStale ? 'auth-old' : undefined)
     );
   }
 
@@ -142,7 +143,7 @@ export class UserDoor extends ForwardingDoor implements ServedDoor {
    * Whether the caller's password or the key of its token has been replaced. The credentials were verified on an earlier state, which may
    * have been far behind.
    */
-  get #isLoginOver(): boolean {
+  get #areCredentialsStale(): boolean {
     const caller = this.#caller;
     const revision = caller?.revision ?? caller?.passwordRevision;
     if (caller === undefined || revision === undefined) return false;
@@ -155,7 +156,7 @@ export class UserDoor extends ForwardingDoor implements ServedDoor {
    * @internal
    */
   get isOutdated(): boolean {
-    return this.#isLoginOver || (this.#author === undefined && this.#door.rights().auth.isEnabled);
+    return this.#areCredentialsStale || (this.#author === undefined && this.#door.rights().auth.isEnabled);
   }
 
   /** Whether the key that signed the caller's token has been replaced. The caller may simply log in again. */
@@ -176,10 +177,10 @@ export class UserDoor extends ForwardingDoor implements ServedDoor {
   }
 
   /** Checks a stream's permission again, because users and roles may have changed since the caller authenticated. */
-  stillMay(demand: Demand): boolean {
+  stillMay(demand: AccessRequest): boolean {
     const { auth } = this.#door.rights();
     const author = this.#caller === undefined ? this.#author : { user: this.#caller.user, revision: auth.revision };
-    return this.#door.rights().refusalOf(author, demand) === undefined && !this.#isLoginOver;
+    return this.#door.rights().refusalOf(author, demand) === undefined && !this.#areCredentialsStale;
   }
 
   get #author(): Author | undefined {
@@ -208,7 +209,7 @@ export class UserDoor extends ForwardingDoor implements ServedDoor {
       this.#propose(command, waiter, 1);
       return;
     }
-    const demand = this.#door.rights().auth.isEnabled ? this.#demandIn(command) : undefined;
+    const demand = this.#door.rights().auth.isEnabled ? this.#accessRequestIn(command) : undefined;
     if (demand === undefined) {
       // Pass the command on without a user name. If authentication is enabled by the time the command is applied, the store rejects
       // the command as anonymous.
@@ -218,8 +219,8 @@ export class UserDoor extends ForwardingDoor implements ServedDoor {
     this.#proposeIfPermitted(demand, command, waiter);
   }
 
-  #demandIn(command: Uint8Array): Demand | undefined {
-    return (this.#plainPut.read(command, 0, command.length) ?? commandIn(nodePlatform, command))?.operation;
+  #accessRequestIn(command: Uint8Array): AccessRequest | undefined {
+    return (this.#plainPut.read(command, 0, command.length) ?? tryDecodeCommand(nodePlatform, command))?.operation;
   }
 
   /**
@@ -227,8 +228,8 @@ export class UserDoor extends ForwardingDoor implements ServedDoor {
    * have applied a recent grant yet. So after a denial, this method catches up with a linearizable read and checks again. A lease with many
    * keys and no cached result is left to the check on apply, because nothing limits the rate of the checks here.
    */
-  #proposeIfPermitted(demand: Demand, command: Uint8Array, waiter: LongWaiter): void {
-    const mustCatchUp = this.#caller !== undefined && ADMINISTRATIVE.has(demand.kind);
+  #proposeIfPermitted(demand: AccessRequest, command: Uint8Array, waiter: LongWaiter): void {
+    const mustCatchUp = this.#caller !== undefined && ADMIN_COMMAND_KINDS.has(demand.kind);
     if (!mustCatchUp && this.refusalOf(demand, 'allowed') === undefined) {
       this.#propose(command, waiter, 1);
       return;
@@ -255,7 +256,7 @@ export class UserDoor extends ForwardingDoor implements ServedDoor {
         // A retry is pointless for a caller with a JSON Web Token. The token was issued before the change, so the store would reject it
         // again.
         const mayRepeat = this.#caller?.revision === undefined && proposals < PROPOSALS_MAX;
-        if (isOld && mayRepeat && !this.#isLoginOver) this.#propose(command, waiter, proposals + 1);
+        if (isOld && mayRepeat && !this.#areCredentialsStale) this.#propose(command, waiter, proposals + 1);
         else waiter.done(result);
       },
     });
@@ -273,7 +274,7 @@ export class UserDoor extends ForwardingDoor implements ServedDoor {
     this.#door.read(...given);
   }
 
-  /** Does not check permissions: the calling service must do so. See EtcdOwner.refusalOf(). */
+  /** Does not check permissions: the calling service must do so. See EtcdDependencies.refusalOf(). */
   watch(...given: Parameters<MemberDoor['watch']>): ReturnType<MemberDoor['watch']> {
     return this.#door.watch(...given);
   }
@@ -317,14 +318,14 @@ function forbidden(): never {
 /** Wraps the store with permission checks on methods that return keys or values. Metadata is readable by every user. */
 function authorizedStore(
   door: ServedDoor,
-  refusalOf: (demand: Demand) => AuthErrorCode | undefined,
+  refusalOf: (demand: AccessRequest) => AuthErrorCode | undefined,
   author: () => Author | undefined,
 ): ServedStore {
-  const authorized = <Answer>(demand: Demand, read: () => Answer): Answer | ErrorResponse => {
+  const authorized = <Value>(demand: AccessRequest, read: () => Value): Value | ErrorResponse => {
     const code = refusalOf(demand);
     return code === undefined ? read() : refused(code);
   };
-  const readable = <Answer>(key: Key, read: () => Answer): Answer => {
+  const readable = <Value>(key: Key, read: () => Value): Value => {
     if (refusalOf({ kind: 'watch', key, rangeEnd: undefined }) === undefined) return read();
     throw new QuorateError('permission-denied', 'invalid', 'permission denied');
   };

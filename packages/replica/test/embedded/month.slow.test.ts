@@ -7,7 +7,7 @@ import { type Settings, VirtualCluster, type VirtualMember } from '@quorate/core
 import { openShop, type Shop, type ShopOptions } from '@quorate/testkit/common/shop';
 import { MemberBackend } from '../../src/embedded/backend.js';
 import { ReplicaDoor } from '../../src/member/door.js';
-import { ownerDoor } from '../../src/member/owner-door.js';
+import { privilegedDoor } from '../../src/member/owner-door.js';
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
@@ -60,7 +60,7 @@ class Program {
     const door = new ReplicaDoor(replica, { clusterId: 1, memberId: 1, faulted: cluster.faulted });
     const draws = cluster.random.stream('program');
     const random = (): number => draws.integer(2 ** 32) / 2 ** 32;
-    const store = new ClosableStore(new MemberBackend(ownerDoor(door), { clock, random, isSimulated: true }));
+    const store = new ClosableStore(new MemberBackend(privilegedDoor(door), { clock, random, isSimulated: true }));
     const shop = openShop(store, {
       lifetimeMs: HOUR_MS,
       ...this.#options,

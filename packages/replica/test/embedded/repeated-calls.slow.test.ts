@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { Numbering, op } from '@quorate/api';
+import { op, RequestIdIssuer } from '@quorate/api';
 import { withFallback } from '@quorate/api/common';
 import { outcomeUnknown } from '@quorate/core';
 import { freePorts, waitUntil } from '@quorate/testkit';
@@ -67,7 +67,7 @@ test('the writes of a member that has not caught up yet are numbered, and keep t
   const peer = { listen: `127.0.0.1:${(await freePorts(1))[0]}` };
   const late = await open({ dir, name: 'late', peer, join: (request) => store.cluster.join(request) });
   t.after(() => late.close({ timeoutMs: 100 }).then(() => rmSync(dir, { recursive: true })));
-  const { mock } = t.mock.method(Numbering.prototype, 'begin');
+  const { mock } = t.mock.method(RequestIdIssuer.prototype, 'begin');
   const [first, second] = await Promise.all([late.kv.put('a', '1'), late.kv.put('a', '2')]);
   assert.deepEqual([mock.callCount(), first.created, second.created], [2, true, false]);
 });

@@ -10,7 +10,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, afterEach, describe, it, mock } from 'node:test';
-import { DiskWatch } from '@quorate/io/node';
+import { DiskHangDetector } from '@quorate/io/node';
 import { waitUntil } from '@quorate/testkit';
 import { open } from '../../src/index.js';
 
@@ -94,7 +94,7 @@ describe('a disk that hangs', () => {
   it('is not suspected after a pause of the process, and is reported once a minute', () => {
     let nowMs = 0;
     const events: string[] = [];
-    const watch = new DiskWatch({ nowMs: () => nowMs });
+    const watch = new DiskHangDetector({ nowMs: () => nowMs });
     watch.start({
       directory: '/data',
       timeoutMs: 1000,
@@ -103,10 +103,10 @@ describe('a disk that hangs', () => {
     });
     const paused = watch.begin('write', 'wal/1');
     nowMs = 5000;
-    watch.look();
+    watch.check();
     watch.end(paused);
     const hung = watch.begin('write', 'wal/1');
-    for (; nowMs < 70_000; nowMs += 100) watch.look();
+    for (; nowMs < 70_000; nowMs += 100) watch.check();
     assert.deepEqual(watch.hang, { operation: 'write', milliseconds: 65_000 });
     watch.end(hung);
     assert.equal(watch.hang, undefined);

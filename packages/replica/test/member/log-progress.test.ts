@@ -6,7 +6,7 @@ import { LogProgress, type RequestKind } from '../../src/member/reports/log-prog
 class Scripted {
   readonly raft = { lastIndex: 5, persistedIndex: 5, commit: 5, leader: 1 };
   readonly state = { appliedIndex: 5 };
-  readonly turns = { isRunning: false, begunMs: 0, readsServed: 0 };
+  readonly turns = { isRunning: false, startedMs: 0, readsServed: 0 };
   #nowMs = 0;
   readonly #progress = new LogProgress({ nowMs: () => this.#nowMs }, this);
 
@@ -15,7 +15,7 @@ class Scripted {
   }
 
   begin(atMs: number, changes: Partial<Scripted['raft']> = {}): void {
-    Object.assign(this.turns, { isRunning: true, begunMs: atMs });
+    Object.assign(this.turns, { isRunning: true, startedMs: atMs });
     Object.assign(this.raft, changes);
     this.state.appliedIndex = this.raft.commit;
   }

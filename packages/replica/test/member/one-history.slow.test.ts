@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { it, type TestContext } from 'node:test';
-import { Directory, encodeMembers, removalContext } from '@quorate/core';
+import { encodeMembers, MemberList, removalContext } from '@quorate/core';
 import { freePorts, waitUntil } from '@quorate/testkit';
 import { type Member, type OpenOptions, open, restore } from '../../src/index.js';
 
@@ -169,7 +169,7 @@ for (const [clusterVersionMax, mayRejoin, isTaken] of [
 }
 
 it('a snapshot keeps the members that may not rejoin', () => {
-  const directory = new Directory();
+  const directory = new MemberList();
   const config = { voters: [1, 2], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
   const record = { name: '', peerAddress: 'h:1', clientAddress: '', instance: '', promoteWhenCaughtUp: false };
   const context = encodeMembers([1, 2].map((id) => ({ id, ...record })));
@@ -177,6 +177,6 @@ it('a snapshot keeps the members that may not rejoin', () => {
   const barring = removalContext({ barred: true, severed: false }, 4);
   const removal = { changes: [{ type: 'remove', member: 2 }], transition: 'auto', context: barring } as const;
   directory.applyConfigChange(removal, { ...config, voters: [1] });
-  const decoded = Directory.decode(directory.encode());
-  assert.deepEqual([decoded.isBarred(1), decoded.isBarred(2), decoded.isSevered], [false, true, false]);
+  const decoded = MemberList.decode(directory.encode());
+  assert.deepEqual([decoded.isBarred(1), decoded.isBarred(2), decoded.wasForced], [false, true, false]);
 });

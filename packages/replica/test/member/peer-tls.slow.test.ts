@@ -243,7 +243,7 @@ test('an https URL is never dialled in plain TCP, and an http URL only while pla
     const settings = { peer: { listen: address, followsSchemes: true }, tls } as unknown as MemberSettings;
     const { transport, close } = await peerTransport(settings, { event: () => {} });
     t.after(close);
-    if (transport.schemes) transport.schemes.present = () => [{ peerUrls: [`${scheme}://${address}`] }];
+    if (transport.schemes) transport.schemes.currentMembers = () => [{ peerUrls: [`${scheme}://${address}`] }];
     for (const count of [1, 2]) {
       const socket = transport.dial(address).on('error', () => {});
       socket.write('x');

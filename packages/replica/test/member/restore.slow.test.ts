@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
 import { RestoredDirectory } from '@quorate/core';
-import { type DiskDone, DiskError, HeldDirectory } from '@quorate/io';
+import { type DiskDone, DiskError, LockRenewer } from '@quorate/io';
 import type { Store } from '@quorate/store';
 import { freePorts } from '@quorate/testkit';
 import { directDoor, inspectSnapshot, type Member, open, openStandalone, restore } from '../../src/index.js';
@@ -124,8 +124,8 @@ describe('a saved state', () => {
 
   it('is not restored into a directory that another machine has taken meanwhile', async (t) => {
     const source = await withFilled((member) => Promise.resolve(save(member)));
-    t.mock.getter(HeldDirectory.prototype, 'isDoubtful', () => true);
-    t.mock.method(HeldDirectory.prototype, 'confirm', (done: (error: Error) => void) =>
+    t.mock.getter(LockRenewer.prototype, 'mayBeLost', () => true);
+    t.mock.method(LockRenewer.prototype, 'confirm', (done: (error: Error) => void) =>
       setImmediate(done, new Error('taken')),
     );
     const dir = folder();

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { put } from '@quorate/testkit/common/store';
 import { openStandalone } from '../../src/embedded/member-store.js';
-import { ownerDoor } from '../../src/member/owner-door.js';
+import { privilegedDoor } from '../../src/member/owner-door.js';
 
 test('a standalone store applies a repeated write once', async (t) => {
   const store = openStandalone();
@@ -13,7 +13,7 @@ test('a standalone store applies a repeated write once', async (t) => {
   const command = { operation: put('key', 'value'), limits: undefined, ticket };
   for (const _ of [1, 2])
     await new Promise((resolve) => {
-      ownerDoor(store.door).execute(command, resolve);
+      privilegedDoor(store.door).execute(command, resolve);
     });
   assert.equal((await store.kv.get('key'))?.version, 1);
 });

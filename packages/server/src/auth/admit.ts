@@ -7,11 +7,11 @@
  * The handlers reach the member through the caller's UserDoor, which authorizes each operation on the store.
  */
 
-import type { ClientGate, Purpose } from '@quorate/core';
+import type { CallPurpose, ClientGate } from '@quorate/core';
 import type { Caller, Result, ServedDoor, UserDoor } from '@quorate/replica';
 import type { AuthErrorCode } from '@quorate/store';
 import type { Audit } from './audit.js';
-import type { Callers, Checked, Requester } from './callers.js';
+import type { Callers, PasswordCheckResult, Requester } from './callers.js';
 import type { RequestLimits } from './request-limits.js';
 
 export interface ServerGuards {
@@ -20,7 +20,7 @@ export interface ServerGuards {
 }
 
 /** One protocol's access to an open member. */
-export interface WayIn<Handlers> {
+export interface MemberAccess<Handlers> {
   readonly callers: Callers;
   /** The member's callback API, without permission checks. */
   readonly door: ServedDoor;
@@ -38,7 +38,7 @@ export interface AdmissionRule {
   refusalOf(door: UserDoor, request: unknown): AuthErrorCode | undefined;
 }
 
-type Later<Answer> = Answer | Promise<Answer>;
+type MaybePromise<Response> = Response | Promise<Response>;
 /** Callers.identify() explains `invalid` and `unchecked`. */
 type Denial = AuthErrorCode | 'invalid' | 'unchecked';
 
@@ -47,53 +47,55 @@ export type AdmissionRefusal =
   | { readonly outcome: 'denied'; readonly code: Denial }
   | { readonly outcome: 'unavailable'; readonly failure: Extract<Result<never>, { ok: false }> }
   | { readonly outcome: 'failed'; readonly error: unknown }
-  | Exclude<Checked, { outcome: 'ok' | 'disabled' }>;
+  | Exclude<PasswordCheckResult, { outcome: 'ok' | 'disabled' }>;
 
 /** One request, as its protocol presents it. */
-export interface ArrivedRequest<Handlers, Answer> {
+export interface IncomingRequest<Handlers, Response> {
   readonly sender: Requester;
   readonly rule: AdmissionRule;
   /** The argument for `rule.refusalOf()`. */
   readonly request?: unknown;
   /** Access to the member, or a function that builds a response that is the same for every user, as for a health probe. */
-  readonly way: WayIn<Handlers> | (() => Later<Answer>);
+  readonly access: MemberAccess<Handlers> | (() => MaybePromise<Response>);
   /** The category of the request, by which ClientGate decides whether it may run. Undefined skips that check. */
-  readonly purpose: Purpose | undefined;
+  readonly purpose: CallPurpose | undefined;
   /** Starts recording the request in the audit log. */
   audit(log: Audit): void;
   /** Whether the member catches up before it denies the request, because the member may lack a recent user, grant or password. */
   catchesUp?(): boolean;
-  serve(handlers: Handlers): Later<Answer>;
-  refuse(refusal: AdmissionRefusal): Later<Answer>;
+  serve(handlers: Handlers): MaybePromise<Response>;
+  refuse(refusal: AdmissionRefusal): MaybePromise<Response>;
 }
 
 /** Serves or refuses a request. A request that is served without a wait costs no promise. */
-export function admit<Handlers, Answer>(
+export function admit<Handlers, Response>(
   guards: ServerGuards,
-  arrival: ArrivedRequest<Handlers, Answer>,
-): Later<Answer> {
+  incoming: IncomingRequest<Handlers, Response>,
+): MaybePromise<Response> {
   const { requestLimits, audit } = guards;
-  const { sender, rule } = arrival;
+  const { sender, rule } = incoming;
   // The limits come first, so that a flood does not fill the audit log.
   const waitMs = rule.isLimited ? requestLimits?.refuseFor(sender, sender.address ?? '') : undefined;
-  if (waitMs !== undefined) return arrival.refuse({ outcome: 'limited', waitMs });
-  if (audit !== undefined && (audit.isOff !== true || rule.isLasting)) arrival.audit(audit);
-  return proceed(arrival);
+  if (waitMs !== undefined) return incoming.refuse({ outcome: 'limited', waitMs });
+  if (audit !== undefined && (audit.isOff !== true || rule.isLasting)) incoming.audit(audit);
+  return authorizeAndServe(incoming);
 }
 
 /** Runs admit() from the ClientGate step on. A request that is already rate-limited and audited starts here to be authorized again. */
-export function proceed<Handlers, Answer>(arrival: ArrivedRequest<Handlers, Answer>): Later<Answer> {
-  const { way, sender, rule, purpose } = arrival;
-  if (typeof way === 'function') return way();
+export function authorizeAndServe<Handlers, Response>(
+  incoming: IncomingRequest<Handlers, Response>,
+): MaybePromise<Response> {
+  const { access, sender, rule, purpose } = incoming;
+  if (typeof access === 'function') return access();
   // A backup contains all secrets, so even an open gate first catches up with the leader, in case the user was deleted.
-  if (purpose === undefined || (way.gate.isOpen && purpose !== 'backup')) {
-    const verdict = judge(way, sender, rule, arrival.request);
-    return typeof verdict === 'string' ? reconsider(way, arrival, verdict) : arrival.serve(verdict);
+  if (purpose === undefined || (access.gate.isOpen && purpose !== 'backup')) {
+    const verdict = authorize(access, sender, rule, incoming.request);
+    return typeof verdict === 'string' ? recheckAndServe(access, incoming, verdict) : incoming.serve(verdict);
   }
-  return new Promise<Result<undefined>>((resolve) => way.gate.pass(purpose, resolve)).then((passed) =>
+  return new Promise<Result<undefined>>((resolve) => access.gate.pass(purpose, resolve)).then((passed) =>
     passed.ok
-      ? reconsider(way, arrival, judge(way, sender, rule, arrival.request))
-      : arrival.refuse({ outcome: 'unavailable', failure: passed }),
+      ? recheckAndServe(access, incoming, authorize(access, sender, rule, incoming.request))
+      : incoming.refuse({ outcome: 'unavailable', failure: passed }),
   );
 }
 
@@ -102,55 +104,57 @@ export function proceed<Handlers, Answer>(arrival: ArrivedRequest<Handlers, Answ
  * last line, where the fast paths run it too. A request may be authorized several times. `isChecked` says that its password has just been
  * verified.
  */
-function judge<Handlers>(
-  way: WayIn<Handlers>,
+function authorize<Handlers>(
+  access: MemberAccess<Handlers>,
   sender: Requester,
   rule: AdmissionRule,
   request: unknown,
   isChecked = false,
 ): (Handlers & object) | Denial {
   // Credentials cannot be verified while authentication is disabled, so every caller is anonymous then.
-  const isAnonymous = rule.ignoresCredentials || !way.callers.isNeeded;
-  const caller = isAnonymous ? undefined : way.callers.identify(sender, isChecked ? undefined : (sender.address ?? ''));
+  const isAnonymous = rule.ignoresCredentials || !access.callers.isAuthEnabled;
+  const caller = isAnonymous
+    ? undefined
+    : access.callers.identify(sender, isChecked ? undefined : (sender.address ?? ''));
   if (typeof caller === 'string') return caller;
-  const handlers = way.handlersOf(caller);
+  const handlers = access.handlersOf(caller);
   return rule.refusalOf(handlers.door, request) ?? handlers;
 }
 
 /** Serves or refuses the request. A denial may first be overturned by catching up with the leader, or by verifying a password. */
-async function reconsider<Handlers, Answer>(
-  way: WayIn<Handlers>,
-  arrival: ArrivedRequest<Handlers, Answer>,
+async function recheckAndServe<Handlers, Response>(
+  access: MemberAccess<Handlers>,
+  incoming: IncomingRequest<Handlers, Response>,
   first: (Handlers & object) | Denial,
-): Promise<Answer> {
-  const { sender, rule } = arrival;
+): Promise<Response> {
+  const { sender, rule } = incoming;
   let verdict = first;
-  if (typeof verdict === 'string' && verdict !== 'unchecked' && arrival.catchesUp?.()) {
-    const read = await new Promise<Result<undefined>>((resolve) => way.door.read('linearizable', resolve));
-    if (!read.ok) return arrival.refuse({ outcome: 'unavailable', failure: read });
-    verdict = judge(way, sender, rule, arrival.request);
+  if (typeof verdict === 'string' && verdict !== 'unchecked' && incoming.catchesUp?.()) {
+    const read = await new Promise<Result<undefined>>((resolve) => access.door.read('linearizable', resolve));
+    if (!read.ok) return incoming.refuse({ outcome: 'unavailable', failure: read });
+    verdict = authorize(access, sender, rule, incoming.request);
   }
   if (verdict === 'unchecked') {
-    const checked = await way.callers
+    const checked = await access.callers
       .check(sender.authorization ?? '', sender.address ?? '', rule.isLimited, () => !sender.isCancelled)
       .catch((error: unknown) => ({ outcome: 'failed', error }) as const);
-    if (checked.outcome !== 'ok' && checked.outcome !== 'disabled') return arrival.refuse(checked);
-    verdict = judge(way, sender, rule, arrival.request, true);
+    if (checked.outcome !== 'ok' && checked.outcome !== 'disabled') return incoming.refuse(checked);
+    verdict = authorize(access, sender, rule, incoming.request, true);
   }
-  return typeof verdict === 'string' ? arrival.refuse({ outcome: 'denied', code: verdict }) : arrival.serve(verdict);
+  return typeof verdict === 'string' ? incoming.refuse({ outcome: 'denied', code: verdict }) : incoming.serve(verdict);
 }
 
 /**
  * The fast path, which needs no IncomingRequest. Returns the caller's handlers if admit() would only authorize the request and serve it.
  */
-export function admittedAtOnce<Handlers>(
+export function tryAdmitFast<Handlers>(
   { requestLimits, audit }: ServerGuards,
-  way: WayIn<Handlers>,
+  access: MemberAccess<Handlers>,
   sender: Requester,
   rule: AdmissionRule,
   request?: unknown,
 ): Handlers | undefined {
-  if (requestLimits?.isOff === false || (audit && audit.isOff !== true) || !way.gate.isOpen) return undefined;
-  const verdict = judge(way, sender, rule, request);
+  if (requestLimits?.isOff === false || (audit && audit.isOff !== true) || !access.gate.isOpen) return undefined;
+  const verdict = authorize(access, sender, rule, request);
   return typeof verdict === 'string' ? undefined : verdict;
 }

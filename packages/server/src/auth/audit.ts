@@ -8,7 +8,7 @@
 import { appendFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
-import { within } from '@quorate/io/node';
+import { waitAtMost } from '@quorate/io/node';
 import { RefusalBudget } from './refusal-budget.js';
 
 export interface AuditEntry {
@@ -50,11 +50,11 @@ export interface Audit {
 const FILE_MODE = 0o600;
 
 /** Maximum bytes buffered for a slow disk. Further lines are dropped and counted. */
-const WAITING_MAX = 16 * 1024 * 1024;
-/** Writes with a long line wait while about this many bytes are buffered or reserved. One more such line fits below WAITING_MAX. */
+const BUFFERED_BYTES_MAX = 16 * 1024 * 1024;
+/** Writes with a long line wait while about this many bytes are buffered or reserved. One more such line fits below BUFFERED_BYTES_MAX. */
 const RESERVED_MAX = 4 * 1024 * 1024;
 /** A write with a description of up to this length never waits. */
-const SHORT_MAX = 1024;
+const SHORT_LINE_MAX = 1024;
 /** A disk that takes longer for one batch has stalled. The log then loses lines instead of holding up writes. */
 const STALLED_MS = 10_000;
 /** Further writes with a long line are refused while requests of this many bytes wait for capacity. */
@@ -62,7 +62,7 @@ const QUEUED_BYTES_MAX = 64 * 1024 * 1024;
 /** A write is refused if it has found no capacity in this time. */
 const QUEUED_MS_MAX = 30_000;
 const CAPACITY_RETRY_MS = 5;
-const LAST_LINES_MS = 2_000;
+const CLOSE_TIMEOUT_MS = 2_000;
 
 function lineOf(fields: object): string {
   return `${JSON.stringify({ time: new Date().toISOString(), ...fields })}\n`;
@@ -89,10 +89,10 @@ export class AuditLog implements Audit {
   /** Number of lines lost since startup because they could not be written. */
   linesLost = 0;
   readonly #target: string | Append;
-  readonly #failed: (error: Error) => void;
+  readonly #onError: (error: Error) => void;
   /** Lines not yet written. Buffers keep them off the heap, which the store may have filled. */
-  #waiting: Buffer[] = [];
-  #waitingLength = 0;
+  #bufferedLines: Buffer[] = [];
+  #bufferedBytes = 0;
   #reservedLength = 0;
   /** Settles when the last write that waits for capacity has been served. */
   #queue: Promise<unknown> = Promise.resolve();
@@ -102,7 +102,7 @@ export class AuditLog implements Audit {
   /** The running write loop, or undefined when idle. */
   #writing: Promise<void> | undefined;
   /** Number of dropped lines not yet reported in the audit file. */
-  #gap = 0;
+  #unreportedLostLines = 0;
   #isFailing = false;
 
   /**
@@ -110,9 +110,9 @@ export class AuditLog implements Audit {
    *
    * `onError` is called when a write fails. A run of consecutive failures causes only one call.
    */
-  constructor(target: string | Append, failed: (error: Error) => void) {
+  constructor(target: string | Append, onError: (error: Error) => void) {
     this.#target = target;
-    this.#failed = failed;
+    this.#onError = onError;
     if (typeof target === 'string') appendFileSync(target, '', { mode: FILE_MODE });
   }
 
@@ -121,33 +121,33 @@ export class AuditLog implements Audit {
       const line = lineOf(entry);
       if (!isRefusal || this.#refusals.spend(entry.user, entry.address, line.length)) this.#add(line);
     } catch {
-      this.#lose(1);
+      this.#countLostLines(1);
     }
   }
 
   reserve(about: object, requestBytes: number): Release | Promise<Release | undefined> | undefined {
     const { length } = JSON.stringify(about);
-    if (length <= SHORT_MAX) return () => {};
-    if (this.#queuedBytes === 0 && this.#hasCapacity) return this.#hold(length);
+    if (length <= SHORT_LINE_MAX) return () => {};
+    if (this.#queuedBytes === 0 && this.#hasCapacity) return this.#reserveNow(length);
     if (this.#queuedBytes > QUEUED_BYTES_MAX) return undefined;
     this.#queuedBytes += requestBytes;
     const endMs = performance.now() + QUEUED_MS_MAX;
-    const turn = this.#queue.then(async () => {
+    const reservation = this.#queue.then(async () => {
       while (!this.#hasCapacity && performance.now() < endMs) await delay(CAPACITY_RETRY_MS);
       this.#queuedBytes -= requestBytes;
-      return this.#hasCapacity ? this.#hold(length) : undefined;
+      return this.#hasCapacity ? this.#reserveNow(length) : undefined;
     });
-    this.#queue = turn;
-    return turn;
+    this.#queue = reservation;
+    return reservation;
   }
 
   get #hasCapacity(): boolean {
     const isStalled = this.#writing !== undefined && performance.now() - this.#batchBeganMs > STALLED_MS;
     // Writes in progress keep their descriptions on the heap, so they are bounded even while the disk is stalled.
-    return (isStalled ? 0 : this.#waitingLength) + this.#reservedLength <= RESERVED_MAX;
+    return (isStalled ? 0 : this.#bufferedBytes) + this.#reservedLength <= RESERVED_MAX;
   }
 
-  #hold(length: number): Release {
+  #reserveNow(length: number): Release {
     let held = length;
     this.#reservedLength += length;
     return () => {
@@ -157,13 +157,13 @@ export class AuditLog implements Audit {
   }
 
   #add(line: string): void {
-    if (this.#waitingLength > WAITING_MAX) {
-      this.#lose(1);
+    if (this.#bufferedBytes > BUFFERED_BYTES_MAX) {
+      this.#countLostLines(1);
       return;
     }
     const bytes = Buffer.from(line);
-    this.#waiting.push(bytes);
-    this.#waitingLength += bytes.length;
+    this.#bufferedLines.push(bytes);
+    this.#bufferedBytes += bytes.length;
     this.#writing ??= this.#write();
   }
 
@@ -172,22 +172,22 @@ export class AuditLog implements Audit {
     this.#refusals.endPeriod();
     if (typeof this.#target === 'string') return await this.#writing;
     // The reader of standard error may never read again.
-    if (this.#writing !== undefined) await within(LAST_LINES_MS, this.#writing);
+    if (this.#writing !== undefined) await waitAtMost(CLOSE_TIMEOUT_MS, this.#writing);
   }
 
   async #write(): Promise<void> {
-    while (this.#waiting.length > 0) {
-      const lines = this.#waiting.length;
-      const reported = this.#gap;
+    while (this.#bufferedLines.length > 0) {
+      const lines = this.#bufferedLines.length;
+      const reported = this.#unreportedLostLines;
       this.#batchBeganMs = performance.now();
       try {
         const target = this.#target;
-        await (typeof target === 'string' ? append(target, this.#take()) : target(this.#take()));
-        this.#gap -= reported;
+        await (typeof target === 'string' ? append(target, this.#takeBatch()) : target(this.#takeBatch()));
+        this.#unreportedLostLines -= reported;
         this.#isFailing = false;
       } catch (error) {
-        this.#lose(lines);
-        if (!this.#isFailing) this.#failed(error as Error);
+        this.#countLostLines(lines);
+        if (!this.#isFailing) this.#onError(error as Error);
         this.#isFailing = true;
       }
     }
@@ -199,17 +199,18 @@ export class AuditLog implements Audit {
    *
    * A newline precedes that record, to end any partial line that a failed write left in the file.
    */
-  #take(): Buffer {
+  #takeBatch(): Buffer {
     const time = new Date().toISOString();
-    const gap = this.#gap === 0 ? '' : `\n${JSON.stringify({ time, lostLines: this.#gap })}\n`;
-    const bytes = Buffer.concat([Buffer.from(gap), ...this.#waiting]);
-    this.#waiting = [];
-    this.#waitingLength = 0;
+    const gap =
+      this.#unreportedLostLines === 0 ? '' : `\n${JSON.stringify({ time, lostLines: this.#unreportedLostLines })}\n`;
+    const bytes = Buffer.concat([Buffer.from(gap), ...this.#bufferedLines]);
+    this.#bufferedLines = [];
+    this.#bufferedBytes = 0;
     return bytes;
   }
 
-  #lose(lines: number): void {
+  #countLostLines(lines: number): void {
     this.linesLost += lines;
-    this.#gap += lines;
+    this.#unreportedLostLines += lines;
   }
 }

@@ -6,17 +6,17 @@ interface CallerHandlers<Handlers> {
   readonly handlers: Handlers;
 }
 
-export class ByCaller<Handlers> {
+export class HandlersByCaller<Handlers> {
   readonly anonymous: Handlers;
   readonly #door: ServedDoor;
-  readonly #make: (door: UserDoor) => Handlers;
+  readonly #createHandlers: (door: UserDoor) => Handlers;
   /**
    * Each caller's UserDoor, for as long as calls still use it. The budget charges a caller once, so no caller may get a second set of
    * handlers while its first is in use.
    */
   readonly #doors = new Map<string, WeakRef<UserDoor>>();
   readonly #entries = new WeakMap<UserDoor, CallerHandlers<Handlers>>();
-  readonly #collected = new FinalizationRegistry<string>((name) => {
+  readonly #finalizer = new FinalizationRegistry<string>((name) => {
     if (this.#doors.get(name)?.deref() === undefined) this.#doors.delete(name);
   });
   /** The result of the last lookup: consecutive calls usually come from the same caller. */
@@ -25,7 +25,7 @@ export class ByCaller<Handlers> {
   constructor(door: ServedDoor, make: (door: UserDoor) => Handlers) {
     this.anonymous = make(new UserDoor(door, undefined));
     this.#door = door;
-    this.#make = make;
+    this.#createHandlers = make;
   }
 
   of(caller: Caller | undefined): Handlers {
@@ -40,10 +40,10 @@ export class ByCaller<Handlers> {
     const known = used && this.#entries.get(used);
     if (known !== undefined && isSame(known.caller, caller)) return known;
     const door = new UserDoor(this.#door, caller);
-    const entry = { caller, handlers: this.#make(door) };
+    const entry = { caller, handlers: this.#createHandlers(door) };
     this.#doors.set(name, new WeakRef(door));
     this.#entries.set(door, entry);
-    this.#collected.register(door, name);
+    this.#finalizer.register(door, name);
     return entry;
   }
 }

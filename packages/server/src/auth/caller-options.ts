@@ -10,7 +10,7 @@ import { Jwt, type JwtOptions } from './jwt.js';
 
 /** etcd's default for `ttl`. */
 const JWT_TTL_MS = 5 * 60_000;
-const KNOWN = ['sign-method', 'pub-key', 'priv-key', 'ttl', 'aud'];
+const JWT_OPTION_NAMES = ['sign-method', 'pub-key', 'priv-key', 'ttl', 'aud'];
 
 export async function callerOptions(config: Omit<AuthConfig, 'auditLog'>): Promise<CallerOptions> {
   const { authToken, authTokenTtlMs: tokenTtlMs, passwordBytesMin } = config;
@@ -33,8 +33,8 @@ async function jwtOptions(text: string): Promise<JwtOptions> {
         return [part.slice(0, at), part.slice(at + 1)];
       }),
   );
-  const unknown = [...given.keys()].find((name) => !KNOWN.includes(name));
-  if (unknown !== undefined) throw new Error(`${unknown} is unknown; allowed are ${KNOWN.join(', ')}`);
+  const unknown = [...given.keys()].find((name) => !JWT_OPTION_NAMES.includes(name));
+  if (unknown !== undefined) throw new Error(`${unknown} is unknown; allowed are ${JWT_OPTION_NAMES.join(', ')}`);
   const method = given.get('sign-method') ?? '';
   const keyOf = async (name: string): Promise<Uint8Array | undefined> => {
     const file = given.get(name);

@@ -27,7 +27,7 @@ export interface CallerOptions extends ClientGateOptions {
 export const CALLER_DEFAULTS: CallerOptions = { tokenTtlMs: 60 * 60_000, passwordBytesMin: 8 };
 
 /** Placeholder auth state, used until the member is open. */
-export const NO_RIGHTS: StoreRights = { auth: NO_AUTH, refusalOf: () => undefined };
+export const EMPTY_PERMISSIONS: StoreRights = { auth: NO_AUTH, refusalOf: () => undefined };
 
 /** The credentials that a client presented. */
 export interface PresentedCredentials {
@@ -44,23 +44,25 @@ export interface Requester extends PresentedCredentials {
 }
 
 /** The verdict on a request's password. `limited` means that the password is right, and its user has sent too many requests. */
-export type Checked = PasswordVerdict | { readonly outcome: 'limited'; readonly waitMs: number };
+export type PasswordCheckResult = PasswordVerdict | { readonly outcome: 'limited'; readonly waitMs: number };
 
 export type Login = { readonly outcome: 'ok'; readonly token: string | undefined } | RefusedLogin;
 
 const BEARER = /^bearer /i;
 const BASIC = /^basic +/i;
 
-export function nameOf(text: string): string {
+export function toStoredName(text: string): string {
   return Buffer.from(text, 'utf8').toString('latin1');
 }
 
-export function textOf(name: string): string {
+export function fromStoredName(name: string): string {
   return Buffer.from(name, 'latin1').toString('utf8');
 }
 
 /** Decodes a Basic header. Undefined if it is malformed. */
-export function basicOf(authorization: string): { readonly name: string; readonly password: string } | undefined {
+export function parseBasicAuth(
+  authorization: string,
+): { readonly name: string; readonly password: string } | undefined {
   const pair = Buffer.from(authorization.replace(BASIC, ''), 'base64').toString();
   const colon = pair.indexOf(':');
   return colon < 1 ? undefined : { name: pair.slice(0, colon), password: pair.slice(colon + 1) };
@@ -76,24 +78,28 @@ export class Callers {
   isYielding: () => boolean = () => false;
   /** Counts a request against its user's rate limit, or returns the milliseconds to wait. RequestLimits sets it. */
   countRequest: (user: string) => number | undefined = () => undefined;
-  readonly #rights: () => StoreRights;
+  readonly #permissions: () => StoreRights;
   readonly #options: CallerOptions;
   readonly #tokens: SignedTokens;
   readonly #jwt: Jwt | undefined;
-  readonly #passwords = new PasswordChecks(() => this.#rights().auth);
+  readonly #passwords = new PasswordChecks(() => this.#permissions().auth);
   /** The signed parts of tokens whose users have logged out at this member. */
   readonly #loggedOut = new TokenMap<true>();
 
   /** Tokens name the cluster that `clusterId` returns. Throws if the keys for JSON Web Tokens cannot be used. */
-  constructor(rights: () => StoreRights, options: CallerOptions = CALLER_DEFAULTS, clusterId: () => number = () => 0) {
-    this.#rights = rights;
+  constructor(
+    permissions: () => StoreRights,
+    options: CallerOptions = CALLER_DEFAULTS,
+    clusterId: () => number = () => 0,
+  ) {
+    this.#permissions = permissions;
     this.#options = options;
     this.#tokens = new SignedTokens(options.tokenTtlMs, clusterId);
     this.#jwt = options.jwt && new Jwt(options.jwt, clusterId);
   }
 
-  get isNeeded(): boolean {
-    return this.#rights().auth.isEnabled;
+  get isAuthEnabled(): boolean {
+    return this.#permissions().auth.isEnabled;
   }
 
   /**
@@ -104,7 +110,7 @@ export class Callers {
   }
 
   hasUser(name: string): boolean {
-    return this.#rights().auth.users.has(nameOf(name));
+    return this.#permissions().auth.users.has(toStoredName(name));
   }
 
   /**
@@ -121,22 +127,22 @@ export class Callers {
   ): Caller | 'invalid' | 'unchecked' | undefined {
     if (authorization === undefined || authorization === '') {
       // A certificate without a name leaves the caller anonymous.
-      return certificateName ? { user: nameOf(certificateName), revision: undefined } : undefined;
+      return certificateName ? { user: toStoredName(certificateName), revision: undefined } : undefined;
     }
-    const { auth } = this.#rights();
+    const { auth } = this.#permissions();
     // Fast path: gRPC clients send a bare token, and searching for a space is cheaper than the two regular expressions.
     const hasScheme = authorization.includes(' ');
     if (hasScheme && BASIC.test(authorization)) {
-      const basic = basicOf(authorization);
-      const user = nameOf(basic?.name ?? '');
-      if (basic === undefined || !this.#passwords.isKnown(user, basic.password, address)) return 'unchecked';
+      const basic = parseBasicAuth(authorization);
+      const user = toStoredName(basic?.name ?? '');
+      if (basic === undefined || !this.#passwords.isCached(user, basic.password, address)) return 'unchecked';
       return { user, revision: undefined, passwordRevision: auth.users.get(user)?.passwordRevision };
     }
     const token = hasScheme ? authorization.replace(BEARER, '') : authorization;
     if (this.#loggedOut.size > 0 && this.#loggedOut.get(signedPartOf(token))) return 'invalid';
     if (this.#jwt !== undefined) {
       const claims = this.#jwt.read(token);
-      return claims === undefined ? 'invalid' : { user: nameOf(claims.username), revision: claims.revision };
+      return claims === undefined ? 'invalid' : { user: toStoredName(claims.username), revision: claims.revision };
     }
     const user = this.#tokens.userOf(auth, token);
     if (user === undefined) return 'invalid';
@@ -153,16 +159,18 @@ export class Callers {
       const caller = this.identify({ authorization, certificateName: undefined });
       return typeof caller === 'object' ? caller.user : undefined;
     }
-    const basic = basicOf(authorization);
-    const user = nameOf(basic?.name ?? '');
+    const basic = parseBasicAuth(authorization);
+    const user = toStoredName(basic?.name ?? '');
     return basic !== undefined && this.#passwords.peek(user, basic.password, host) ? user : undefined;
   }
 
   /** Whether a token is still valid. Unlike identify(), this check does not count as a use of the token. */
-  isLive(authorization: string): boolean {
+  isTokenValid(authorization: string): boolean {
     const token = authorization.replace(BEARER, '');
     if (this.#loggedOut.get(signedPartOf(token))) return false;
-    return (this.#jwt ? this.#jwt.read(token) : this.#tokens.userOf(this.#rights().auth, token, false)) !== undefined;
+    return (
+      (this.#jwt ? this.#jwt.read(token) : this.#tokens.userOf(this.#permissions().auth, token, false)) !== undefined
+    );
   }
 
   /** Makes this member refuse a valid token until its next start. Other members accept the token until it expires. */
@@ -174,10 +182,15 @@ export class Callers {
    * Verifies a Basic header for which identify() returned `unchecked`. May reject with a PasswordsBusyError. The rate limit did not know
    * the request's user before, so the request counts now, if `isLimited`.
    */
-  async check(authorization: string, address: string, isLimited: boolean, isWanted?: () => boolean): Promise<Checked> {
-    const basic = basicOf(authorization);
+  async check(
+    authorization: string,
+    address: string,
+    isLimited: boolean,
+    isWanted?: () => boolean,
+  ): Promise<PasswordCheckResult> {
+    const basic = parseBasicAuth(authorization);
     if (basic === undefined) return { outcome: 'refused' };
-    const user = nameOf(basic.name);
+    const user = toStoredName(basic.name);
     const verdict = await this.#passwords.verify({ user, password: basic.password, address, isWanted });
     const waitMs = isLimited && verdict.outcome === 'ok' ? this.countRequest(user) : undefined;
     return waitMs === undefined ? verdict : { outcome: 'limited', waitMs };
@@ -188,11 +201,11 @@ export class Callers {
    * The `address` argument is the client's host:port. The `isWanted` callback reports whether the client is still waiting.
    */
   async login(name: string, password: string, address: string, isWanted?: () => boolean): Promise<Login> {
-    const user = nameOf(name);
+    const user = toStoredName(name);
     const verdict = await this.#passwords.verify({ user, password, address, isWanted });
     if (verdict.outcome !== 'ok') return verdict;
-    this.#passwords.forgive(user, address);
-    const { auth } = this.#rights();
+    this.#passwords.resetFailures(user, address);
+    const { auth } = this.#permissions();
     const token = this.#jwt === undefined ? this.#tokens.issue(auth, user) : this.#jwt.issue(name, auth.revision);
     // Two JSON Web Tokens that a user gets within one second are equal.
     if (token !== undefined) this.#loggedOut.delete(signedPartOf(token));

@@ -12,15 +12,15 @@ import { createHash } from 'node:crypto';
 import { backoffMs } from '@quorate/api/common';
 
 /** Backoff starts after this many failed logins by one user from one address. */
-const FREE = 5;
+const USER_FAILURES_ALLOWED = 5;
 const WAIT_MS_MIN = 1_000;
 const WAIT_MS_MAX = 5 * 60_000;
 /** Failed logins allowed per address before all logins from that address are delayed. */
-const FREE_OF_ADDRESS = 20;
+const ADDRESS_FAILURES_ALLOWED = 20;
 const PAUSE_MS = 1_000;
 /** The failure count resets after this long without a failed login. */
 const FORGOTTEN_AFTER_MS = 15 * 60_000;
-const COUNTED_MAX = 10_000;
+const ENTRIES_MAX = 10_000;
 
 interface Failures {
   readonly count: number;
@@ -44,8 +44,8 @@ export class FailedLogins {
   waitMs(user: string, host: string): number {
     // Fast path: every request with a cached password gets here, and most members have seen no failed login.
     const failures = this.#failures.size === 0 ? undefined : this.#failures.get(keyOf(user, host));
-    if (failures === undefined || failures.count < FREE) return 0;
-    const waitMs = backoffMs(failures.count - FREE, WAIT_MS_MIN, WAIT_MS_MAX);
+    if (failures === undefined || failures.count < USER_FAILURES_ALLOWED) return 0;
+    const waitMs = backoffMs(failures.count - USER_FAILURES_ALLOWED, WAIT_MS_MIN, WAIT_MS_MAX);
     return Math.max(0, failures.lastMs + waitMs - this.#nowMs());
   }
 
@@ -53,15 +53,15 @@ export class FailedLogins {
   pauseMs(host: string): number {
     const failures = this.#failures.get(host);
     const isRecent = failures !== undefined && this.#nowMs() - failures.lastMs <= FORGOTTEN_AFTER_MS;
-    return isRecent && failures.count >= FREE_OF_ADDRESS ? PAUSE_MS : 0;
+    return isRecent && failures.count >= ADDRESS_FAILURES_ALLOWED ? PAUSE_MS : 0;
   }
 
-  failed(user: string, host: string): void {
+  recordFailure(user: string, host: string): void {
     this.#count(keyOf(user, host));
     this.#count(host);
   }
 
-  succeeded(user: string, host: string): void {
+  recordSuccess(user: string, host: string): void {
     this.#failures.delete(keyOf(user, host));
   }
 
@@ -70,7 +70,7 @@ export class FailedLogins {
     const before = this.#failures.get(key);
     const count = before === undefined || lastMs - before.lastMs > FORGOTTEN_AFTER_MS ? 1 : before.count + 1;
     this.#failures.delete(key);
-    if (this.#failures.size >= COUNTED_MAX) {
+    if (this.#failures.size >= ENTRIES_MAX) {
       const [oldest = key] = this.#failures.keys();
       this.#failures.delete(oldest);
     }

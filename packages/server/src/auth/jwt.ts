@@ -18,7 +18,7 @@ import {
   timingSafeEqual,
   verify,
 } from 'node:crypto';
-import { isPadded } from './signed-tokens.js';
+import { hasExtraCharacters } from './signed-tokens.js';
 import { TokenMap } from './token-map.js';
 
 export interface JwtOptions {
@@ -63,7 +63,7 @@ export class Jwt {
   readonly #audience: string | undefined;
   readonly #clusterId: (() => number) | undefined;
   readonly #signer: Signer;
-  readonly #known = new TokenMap<JwtClaims>();
+  readonly #verifiedTokens = new TokenMap<JwtClaims>();
   /**
    * Cached signature checks, because one can take milliseconds and a client repeats a refused token with every call. The cache is separate
    * so that refused tokens cannot evict valid ones.
@@ -103,9 +103,9 @@ export class Jwt {
 
   /** Returns the token's claims, or undefined if the token is invalid or expired. */
   read(token: string): JwtClaims | undefined {
-    const claims = this.#known.get(token) ?? this.#check(token);
+    const claims = this.#verifiedTokens.get(token) ?? this.#check(token);
     if (claims === undefined || claims.exp * 1000 > Date.now()) return claims;
-    this.#known.delete(token);
+    this.#verifiedTokens.delete(token);
     return undefined;
   }
 
@@ -122,7 +122,7 @@ export class Jwt {
     let isSigned = this.#signatures.get(token);
     if (isSigned !== undefined) return isSigned;
     const signed = Buffer.from(signature, 'base64url');
-    isSigned = !isPadded(signature, signed) && this.#signer.isValid(text, signed);
+    isSigned = !hasExtraCharacters(signature, signed) && this.#signer.isValid(text, signed);
     this.#signatures.set(token, isSigned);
     return isSigned;
   }
@@ -131,9 +131,9 @@ export class Jwt {
     const [header = '', body = '', signature = '', rest] = token.split('.');
     // Nothing unsigned is parsed, because an unauthenticated caller's JSON may be long and deep.
     if (rest !== undefined || !this.#isSigned(token, `${header}.${body}`, signature)) return undefined;
-    const { alg, crit } = objectIn(header) ?? {};
+    const { alg, crit } = decodeJsonObject(header) ?? {};
     if (alg !== this.#method || crit !== undefined) return undefined;
-    const given = objectIn(body) ?? {};
+    const given = decodeJsonObject(body) ?? {};
     if (!this.#isMeantForUs(given)) return undefined;
     const { username, revision, exp, nbf = 0 } = given;
     const isWhole = Number.isSafeInteger(revision) && (revision as number) >= 0;
@@ -141,12 +141,12 @@ export class Jwt {
       return undefined;
     if (nbf * 1000 > Date.now() || exp * 1000 <= Date.now()) return undefined;
     const claims = { username, revision: revision as number, exp };
-    this.#known.set(token, claims, username);
+    this.#verifiedTokens.set(token, claims, username);
     return claims;
   }
 }
 
-function objectIn(base64url: string): Record<string, unknown> | undefined {
+function decodeJsonObject(base64url: string): Record<string, unknown> | undefined {
   try {
     const value: unknown = JSON.parse(Buffer.from(base64url, 'base64url').toString());
     return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : undefined;

@@ -9,7 +9,7 @@
  */
 import { createHmac, randomBytes } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
-import { isPassword, PasswordsBusyError } from '@quorate/io/passwords';
+import { PasswordsBusyError, verifyPassword } from '@quorate/io/passwords';
 import type { AuthState } from '@quorate/store';
 import { FailedLogins } from './failed-logins.js';
 import { TokenMap } from './token-map.js';
@@ -31,26 +31,26 @@ export interface LoginAttempt {
 }
 
 /** One entry in the wait queue of a user and host: the concurrent attempts that have the same password. */
-class Turn {
+class AttemptGroup {
   readonly digest: string;
   attempts = 0;
   /** Resolves when the previous group in the queue ends. Each group thus wakes only its successor, however long the queue is. */
-  before: Promise<void> | undefined;
+  previousEnded: Promise<void> | undefined;
   end: () => void = () => {};
   readonly #ended = new Promise<void>((resolve) => {
     this.end = resolve;
   });
 
-  constructor(digest: string, last: Turn | undefined) {
+  constructor(digest: string, last: AttemptGroup | undefined) {
     this.digest = digest;
-    this.before = last === undefined ? undefined : last.#ended;
+    this.previousEnded = last === undefined ? undefined : last.#ended;
   }
 }
 
-interface Hashing {
+interface PendingHash {
   readonly isRight: Promise<boolean>;
   /** One function for each attempt that shares the hash. The hash is skipped if all return false. */
-  readonly wishes: (() => boolean)[];
+  readonly isWantedChecks: (() => boolean)[];
 }
 
 const SALT_BYTES = 32;
@@ -70,15 +70,15 @@ export class PasswordChecks {
   readonly #auth: () => AuthState;
   readonly #failures = new FailedLogins();
   /** The wrong passwords that peek() has seen. They are counted apart, because verify() may count them too. */
-  readonly #peeks = new FailedLogins();
-  #lastPeeked = '';
+  readonly #peekFailures = new FailedLogins();
+  #lastPeekedDigest = '';
   /** The wrong passwords that have been refused and counted, keyed by #guessKey(). */
-  readonly #refused = new TokenMap<true>();
+  readonly #wrongGuesses = new TokenMap<true>();
   /** The digest of each user's right password, and the stored hash that it has matched. */
-  readonly #known = new Map<string, { readonly digest: string; readonly hash: string | undefined }>();
+  readonly #verifiedPasswords = new Map<string, { readonly digest: string; readonly hash: string | undefined }>();
   /** The last group in the wait queue of each host and user. */
-  readonly #turns = new Map<string, Turn>();
-  readonly #hashings = new Map<string, Hashing>();
+  readonly #queueTails = new Map<string, AttemptGroup>();
+  readonly #pendingHashes = new Map<string, PendingHash>();
   readonly #heldByHost = new Map<string, number>();
   #heldBytes = 0;
   readonly #salt = randomBytes(SALT_BYTES);
@@ -88,11 +88,12 @@ export class PasswordChecks {
   }
 
   /** Whether the password is cached. With an `address`, the result is false whenever a wrong password from there would have to wait. */
-  isKnown(user: string, password: string, address: string | undefined): boolean {
-    if (address === undefined) return this.#rightDigest(user) === this.#digest(user, password);
+  isCached(user: string, password: string, address: string | undefined): boolean {
+    if (address === undefined) return this.#cachedDigest(user) === this.#digest(user, password);
     const host = hostOf(address);
-    const turn = this.#turns.get(`${host} ${user}`);
-    const isFirst = turn === undefined || (turn.before === undefined && turn.digest === this.#rightDigest(user));
+    const group = this.#queueTails.get(`${host} ${user}`);
+    const isFirst =
+      group === undefined || (group.previousEnded === undefined && group.digest === this.#cachedDigest(user));
     return this.peek(user, password, host) && isFirst;
   }
 
@@ -101,13 +102,14 @@ export class PasswordChecks {
    * make it false for every password of that user from that host.
    */
   peek(user: string, password: string, host: string): boolean {
-    const right = this.#rightDigest(user);
-    if (right === undefined || this.#peeks.waitMs(user, host) + this.#failures.waitMs(user, host) > 0) return false;
+    const right = this.#cachedDigest(user);
+    if (right === undefined || this.#peekFailures.waitMs(user, host) + this.#failures.waitMs(user, host) > 0)
+      return false;
     const digest = this.#digest(user, password);
     if (digest === right) return true;
-    if (digest !== this.#lastPeeked && !this.#refused.get(this.#guessOf(user, host, digest)))
-      this.#peeks.failed(user, host);
-    this.#lastPeeked = digest;
+    if (digest !== this.#lastPeekedDigest && !this.#wrongGuesses.get(this.#guessKey(user, host, digest)))
+      this.#peekFailures.recordFailure(user, host);
+    this.#lastPeekedDigest = digest;
     return false;
   }
 
@@ -115,9 +117,9 @@ export class PasswordChecks {
    * Forgets the failures of a user at an address. Use of a cached password does not, or a busy client would keep resetting the throttle for
    * an attacker at the same address.
    */
-  forgive(user: string, address: string): void {
-    this.#failures.succeeded(user, hostOf(address));
-    this.#peeks.succeeded(user, hostOf(address));
+  resetFailures(user: string, address: string): void {
+    this.#failures.recordSuccess(user, hostOf(address));
+    this.#peekFailures.recordSuccess(user, hostOf(address));
   }
 
   /** May reject with a PasswordsBusyError. */
@@ -126,39 +128,39 @@ export class PasswordChecks {
     const bytes = ATTEMPT_BYTES + 2 * (attempt.user.length + attempt.password.length);
     if (this.#heldBytes + bytes > HELD_BYTES_MAX && (this.#heldByHost.get(host) ?? 0) + bytes > SMALL_HOST_BYTES_MAX)
       throw new PasswordsBusyError('too many passwords wait to be checked, try again in a few seconds');
-    this.#hold(host, bytes);
+    this.#chargeMemory(host, bytes);
     try {
-      return await this.#inTurn(attempt, `${host} ${attempt.user}`);
+      return await this.#verifyInOrder(attempt, `${host} ${attempt.user}`);
     } finally {
-      this.#hold(host, -bytes);
+      this.#chargeMemory(host, -bytes);
     }
   }
 
-  #hold(host: string, bytes: number): void {
+  #chargeMemory(host: string, bytes: number): void {
     const held = (this.#heldByHost.get(host) ?? 0) + bytes;
     this.#heldBytes += bytes;
     if (held === 0) this.#heldByHost.delete(host);
     else this.#heldByHost.set(host, held);
   }
 
-  async #inTurn(attempt: LoginAttempt, key: string): Promise<PasswordVerdict> {
+  async #verifyInOrder(attempt: LoginAttempt, key: string): Promise<PasswordVerdict> {
     const digest = this.#digest(attempt.user, attempt.password);
-    const last = this.#turns.get(key);
-    const turn = last?.digest === digest ? last : new Turn(digest, last);
-    this.#turns.set(key, turn);
-    turn.attempts += 1;
+    const last = this.#queueTails.get(key);
+    const group = last?.digest === digest ? last : new AttemptGroup(digest, last);
+    this.#queueTails.set(key, group);
+    group.attempts += 1;
     try {
-      if (turn.before !== undefined) await turn.before;
-      turn.before = undefined;
-      return await this.#judge(attempt, digest);
+      if (group.previousEnded !== undefined) await group.previousEnded;
+      group.previousEnded = undefined;
+      return await this.#checkPassword(attempt, digest);
     } finally {
-      turn.attempts -= 1;
-      if (turn.attempts === 0 && this.#turns.get(key) === turn) this.#turns.delete(key);
-      if (turn.attempts === 0) turn.end();
+      group.attempts -= 1;
+      if (group.attempts === 0 && this.#queueTails.get(key) === group) this.#queueTails.delete(key);
+      if (group.attempts === 0) group.end();
     }
   }
 
-  async #judge({ user, password, address, isWanted }: LoginAttempt, digest: string): Promise<PasswordVerdict> {
+  async #checkPassword({ user, password, address, isWanted }: LoginAttempt, digest: string): Promise<PasswordVerdict> {
     const host = hostOf(address);
     let waitMs = 0;
     const isThrottled = (): boolean => {
@@ -166,8 +168,9 @@ export class PasswordChecks {
       return waitMs > 0;
     };
     if (isThrottled()) return { outcome: 'wait', waitMs };
-    if (this.#auth().isEnabled && this.#refused.get(this.#guessOf(user, host, digest))) return { outcome: 'refused' };
-    const pauseMs = this.#rightDigest(user) === digest ? 0 : this.#failures.pauseMs(host);
+    if (this.#auth().isEnabled && this.#wrongGuesses.get(this.#guessKey(user, host, digest)))
+      return { outcome: 'refused' };
+    const pauseMs = this.#cachedDigest(user) === digest ? 0 : this.#failures.pauseMs(host);
     // Attempts of disconnected clients must not delay the queue.
     if (pauseMs > 0 && isWanted?.() === false) throw new PasswordsBusyError('the caller has given up');
     if (pauseMs > 0) await delay(pauseMs);
@@ -175,21 +178,21 @@ export class PasswordChecks {
       const { isEnabled, users } = this.#auth();
       if (!isEnabled) return { outcome: 'disabled' };
       if (isThrottled()) return { outcome: 'wait', waitMs };
-      if (this.#rightDigest(user) === digest) return { outcome: 'ok' };
+      if (this.#cachedDigest(user) === digest) return { outcome: 'ok' };
       const hash = users.get(user)?.passwordHash;
-      const isDue = (): boolean => !isThrottled() && isWanted?.() !== false;
-      const isRight = await this.#hash(password, digest, hash, host, isDue).catch((error: unknown) => {
+      const shouldHash = (): boolean => !isThrottled() && isWanted?.() !== false;
+      const isRight = await this.#hash(password, digest, hash, host, shouldHash).catch((error: unknown) => {
         if (isThrottled()) return false;
         // Count a failure although the hash did not run. The correct password is cached and needs no hash, so the error reveals a wrong
         // guess.
-        if ((this.#rightDigest(user) ?? digest) !== digest) this.#failures.failed(user, host);
+        if ((this.#cachedDigest(user) ?? digest) !== digest) this.#failures.recordFailure(user, host);
         throw error;
       });
       if (isThrottled()) return { outcome: 'wait', waitMs };
       // The user's password may have been changed during the hash.
       if (this.#auth().users.get(user)?.passwordHash !== hash) continue;
       if (isRight) {
-        this.#failures.succeeded(user, host);
+        this.#failures.recordSuccess(user, host);
         this.#remember(user, digest, hash);
       } else this.#countOnce(user, host, digest);
       return { outcome: isRight ? 'ok' : 'refused' };
@@ -197,13 +200,13 @@ export class PasswordChecks {
   }
 
   #countOnce(user: string, host: string, digest: string): void {
-    const guess = this.#guessOf(user, host, digest);
-    if (!this.#refused.get(guess)) this.#failures.failed(user, host);
-    this.#refused.set(guess, true);
+    const guess = this.#guessKey(user, host, digest);
+    if (!this.#wrongGuesses.get(guess)) this.#failures.recordFailure(user, host);
+    this.#wrongGuesses.set(guess, true);
   }
 
   /** Returns the cache key of a wrong password. It includes the stored hash, because a password change can make the guess correct. */
-  #guessOf(user: string, host: string, digest: string): string {
+  #guessKey(user: string, host: string, digest: string): string {
     return `${host} ${digest} ${this.#auth().users.get(user)?.passwordHash}`;
   }
 
@@ -212,28 +215,28 @@ export class PasswordChecks {
     digest: string,
     hash: string | undefined,
     host: string,
-    wish: () => boolean,
+    isWanted: () => boolean,
   ): Promise<boolean> {
     const key = `${digest} ${hash}`;
-    const running = this.#hashings.get(key);
-    running?.wishes.push(wish);
+    const running = this.#pendingHashes.get(key);
+    running?.isWantedChecks.push(isWanted);
     if (running !== undefined) return running.isRight;
-    const wishes = [wish];
-    const isDue = (): boolean => wishes.some((one) => one());
-    const isRight = isPassword(password, hash, isDue, host).finally(() => this.#hashings.delete(key));
-    this.#hashings.set(key, { isRight, wishes });
+    const isWantedChecks = [isWanted];
+    const shouldHash = (): boolean => isWantedChecks.some((one) => one());
+    const isRight = verifyPassword(password, hash, shouldHash, host).finally(() => this.#pendingHashes.delete(key));
+    this.#pendingHashes.set(key, { isRight, isWantedChecks });
     return isRight;
   }
 
   #remember(user: string, digest: string, hash: string | undefined): void {
     const { users } = this.#auth();
-    this.#known.set(user, { digest, hash });
-    if (this.#known.size <= 2 * users.size) return;
-    for (const name of this.#known.keys()) if (!users.has(name)) this.#known.delete(name);
+    this.#verifiedPasswords.set(user, { digest, hash });
+    if (this.#verifiedPasswords.size <= 2 * users.size) return;
+    for (const name of this.#verifiedPasswords.keys()) if (!users.has(name)) this.#verifiedPasswords.delete(name);
   }
 
-  #rightDigest(user: string): string | undefined {
-    const [known, stored] = [this.#known.get(user), this.#auth().users.get(user)];
+  #cachedDigest(user: string): string | undefined {
+    const [known, stored] = [this.#verifiedPasswords.get(user), this.#auth().users.get(user)];
     return stored !== undefined && known?.hash === stored.passwordHash ? known?.digest : undefined;
   }
 

@@ -15,16 +15,16 @@ interface Source {
   readonly address?: string;
 }
 
-export interface Omitted extends Source {
+export interface OmittedLinesReport extends Source {
   readonly omittedRefusals: number;
 }
 
 export class RefusalBudget {
-  readonly #report: (omitted: Omitted) => void;
-  readonly #spent = new Map<string, { readonly source: Source; length: number; omitted: number }>();
+  readonly #report: (omitted: OmittedLinesReport) => void;
+  readonly #usageBySource = new Map<string, { readonly source: Source; length: number; omitted: number }>();
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(report: (omitted: Omitted) => void) {
+  constructor(report: (omitted: OmittedLinesReport) => void) {
     this.#report = report;
   }
 
@@ -32,10 +32,10 @@ export class RefusalBudget {
   spend(user: string | undefined, address: string, length: number): boolean {
     this.#timer ??= setTimeout(() => this.endPeriod(), PERIOD_MS).unref();
     const own = user === undefined ? { address: address.slice(0, address.lastIndexOf(':')) } : { user };
-    const source = this.#spent.size < SOURCES_MAX || this.#spent.has(JSON.stringify(own)) ? own : {};
+    const source = this.#usageBySource.size < SOURCES_MAX || this.#usageBySource.has(JSON.stringify(own)) ? own : {};
     const key = JSON.stringify(source);
-    const spent = this.#spent.get(key) ?? { source, length: 0, omitted: 0 };
-    this.#spent.set(key, spent);
+    const spent = this.#usageBySource.get(key) ?? { source, length: 0, omitted: 0 };
+    this.#usageBySource.set(key, spent);
     const hasCapacity = spent.length < LENGTH_MAX;
     if (hasCapacity) spent.length += length;
     else spent.omitted += 1;
@@ -45,9 +45,9 @@ export class RefusalBudget {
   endPeriod(): void {
     clearTimeout(this.#timer);
     this.#timer = undefined;
-    for (const { source, omitted } of this.#spent.values()) {
+    for (const { source, omitted } of this.#usageBySource.values()) {
       if (omitted > 0) this.#report({ ...source, omittedRefusals: omitted });
     }
-    this.#spent.clear();
+    this.#usageBySource.clear();
   }
 }

@@ -24,7 +24,7 @@ const ROUNDING_MS = 0.001;
 /** Maximum number of callers tracked. */
 const CALLERS_MAX = 10_000;
 
-class Pace {
+class RateLimiter {
   readonly #intervalMs: number;
   readonly #busyUntilMs = new Map<string, number>();
 
@@ -56,8 +56,8 @@ export class RequestLimits {
   /** True while there is no limit, so that requests can take their fast paths. */
   isOff = true;
   readonly #callers: Callers;
-  #users: Pace | undefined;
-  #addresses: Pace | undefined;
+  #users: RateLimiter | undefined;
+  #addresses: RateLimiter | undefined;
   readonly #nowMs: () => number;
 
   constructor(callers: Callers, options: RequestLimitsOptions, nowMs = (): number => performance.now()) {
@@ -70,8 +70,8 @@ export class RequestLimits {
   /** Replaces the limits. Every caller begins with a full burst again. */
   configure({ perUser, perAddress }: RequestLimitsOptions): void {
     this.isOff = perUser === undefined && perAddress === undefined;
-    this.#users = perUser === undefined ? undefined : new Pace(perUser);
-    this.#addresses = perAddress === undefined ? undefined : new Pace(perAddress);
+    this.#users = perUser === undefined ? undefined : new RateLimiter(perUser);
+    this.#addresses = perAddress === undefined ? undefined : new RateLimiter(perAddress);
   }
 
   /**
@@ -82,7 +82,8 @@ export class RequestLimits {
     if (this.isOff) return undefined;
     const nowMs = this.#nowMs();
     const host = hostOf(address);
-    const caller = this.#users && this.#callers.isNeeded ? this.#callers.identify(credentials, address) : undefined;
+    const caller =
+      this.#users && this.#callers.isAuthEnabled ? this.#callers.identify(credentials, address) : undefined;
     // Count a request against a user only after the password is verified. Otherwise anyone could exhaust that user's limit.
     const user = typeof caller === 'object' ? caller.user : undefined;
     const ofAddressMs = this.#addresses?.waitMs(host, nowMs) ?? 0;

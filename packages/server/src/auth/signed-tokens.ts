@@ -30,7 +30,7 @@ export function newTokenKey(): Uint8Array {
   return randomBytes(KEY_BYTES);
 }
 
-interface Known {
+interface VerifiedToken {
   readonly user: string;
   readonly passwordRevision: number;
   /** Time at which the token was issued or last used, in milliseconds. */
@@ -42,7 +42,7 @@ export class SignedTokens {
   readonly #clusterId: () => number;
   readonly #nowMs: () => number;
   /** Cache of tokens verified against `#key`. Verifying a signature takes longer than most reads. */
-  readonly #known = new TokenMap<Known>();
+  readonly #verifiedTokens = new TokenMap<VerifiedToken>();
   #key: Uint8Array | undefined;
 
   constructor(ttlMs: number, clusterId: () => number, nowMs: () => number = Date.now) {
@@ -69,35 +69,35 @@ export class SignedTokens {
     if (auth.tokenKey !== this.#key) {
       // Clear the token cache only if the signing key's bytes have changed. Loading a snapshot creates a new key object with the same
       // bytes.
-      if (this.#key === undefined || Buffer.compare(auth.tokenKey, this.#key) !== 0) this.#known.clear();
+      if (this.#key === undefined || Buffer.compare(auth.tokenKey, this.#key) !== 0) this.#verifiedTokens.clear();
       this.#key = auth.tokenKey;
     }
-    const known = this.#known.get(token) ?? this.#read(auth, token);
+    const known = this.#verifiedTokens.get(token) ?? this.#read(auth, token);
     if (known === undefined) return undefined;
     const nowMs = this.#nowMs();
     const isValid =
       nowMs - known.usedMs <= this.#ttlMs && auth.users.get(known.user)?.passwordRevision === known.passwordRevision;
     if (!isValid) {
-      this.#known.delete(token);
+      this.#verifiedTokens.delete(token);
       return undefined;
     }
     if (isUse) known.usedMs = Math.max(known.usedMs, nowMs);
     return known.user;
   }
 
-  #read({ tokenKey }: AuthState, token: string): Known | undefined {
+  #read({ tokenKey }: AuthState, token: string): VerifiedToken | undefined {
     const [text = '', signed = '', rest] = token.split('.');
     if (rest !== undefined) return undefined;
     const expected = signature(tokenKey, text);
     const given = Buffer.from(signed, 'base64url');
-    if (isPadded(signed, given) || given.length !== expected.length || !timingSafeEqual(given, expected))
+    if (hasExtraCharacters(signed, given) || given.length !== expected.length || !timingSafeEqual(given, expected))
       return undefined;
     const [user, passwordRevision, usedMs, , clusterId] = JSON.parse(
       Buffer.from(text, 'base64url').toString(),
     ) as TokenClaims;
     if (clusterId !== undefined && clusterId !== this.#clusterId()) return undefined;
     const known = { user, passwordRevision, usedMs };
-    this.#known.set(token, known, user);
+    this.#verifiedTokens.set(token, known, user);
     return known;
   }
 }
@@ -106,7 +106,7 @@ export class SignedTokens {
  * Whether `text` is longer than the base64 of `decoded`. Decoding skips invalid characters, so without this check a valid token, and thus a
  * cache key, could have any length.
  */
-export function isPadded(text: string, decoded: Uint8Array): boolean {
+export function hasExtraCharacters(text: string, decoded: Uint8Array): boolean {
   return text.length > 4 * Math.ceil(decoded.length / 3);
 }
 

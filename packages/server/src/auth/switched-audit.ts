@@ -1,10 +1,10 @@
 /** A server's audit log, which can be turned on, turned off and moved while the server runs. */
 import type { Audit, AuditEntry, AuditLog } from './audit.js';
 
-export class SwitchedAudit implements Audit {
+export class SwitchableAudit implements Audit {
   isOff: boolean;
   #log: AuditLog | undefined;
-  #lostEarlier = 0;
+  #linesLostByEarlierLogs = 0;
   /** Settles when the earlier logs have written their last lines. */
   #closed: Promise<unknown> = Promise.resolve();
 
@@ -15,7 +15,7 @@ export class SwitchedAudit implements Audit {
 
   /** Number of lines lost since the start. */
   get linesLost(): number {
-    return this.#lostEarlier + (this.#log?.linesLost ?? 0);
+    return this.#linesLostByEarlierLogs + (this.#log?.linesLost ?? 0);
   }
 
   record(entry: AuditEntry, isRefusal?: boolean): void {
@@ -32,8 +32,8 @@ export class SwitchedAudit implements Audit {
     this.isOff = log === undefined;
     if (earlier === undefined) return;
     const lost = earlier.linesLost;
-    this.#lostEarlier += lost;
-    const closing = earlier.close().then(() => (this.#lostEarlier += earlier.linesLost - lost));
+    this.#linesLostByEarlierLogs += lost;
+    const closing = earlier.close().then(() => (this.#linesLostByEarlierLogs += earlier.linesLost - lost));
     this.#closed = Promise.all([this.#closed, closing]);
   }
 

@@ -1,22 +1,22 @@
 /** A bounded cache keyed by auth token, which stays small however long the tokens are. The memory budget does not count it. */
 import { createHash } from 'node:crypto';
-import { memoryThere } from '@quorate/replica/starting';
+import { machineMemory } from '@quorate/replica/starting';
 
 const ENTRIES_MAX = 10_000;
 /** Tokens up to this length are used as map keys unhashed. Hashing every token would slow down every request. */
-const KEPT_CHARS_MAX = 256;
+const UNHASHED_CHARS_MAX = 256;
 /** Share of the heap that the user names in one map may take. */
 const NAMES_SHARE = 1 / 256;
 
 /** A digest begins with `#`. A token that does so is hashed too, so that it cannot pass for the digest of another. */
 function keyOf(token: string): string {
-  if (token.length <= KEPT_CHARS_MAX && !token.startsWith('#')) return token;
+  if (token.length <= UNHASHED_CHARS_MAX && !token.startsWith('#')) return token;
   return `#${createHash('sha256').update(token, 'utf16le').digest('base64')}`;
 }
 
 export class TokenMap<Value> {
   readonly #entries = new Map<string, { readonly value: Value; readonly nameChars: number }>();
-  readonly #nameCharsMax = memoryThere().heapBytes * NAMES_SHARE;
+  readonly #nameCharsMax = machineMemory().heapBytes * NAMES_SHARE;
   #nameChars = 0;
 
   get size(): number {

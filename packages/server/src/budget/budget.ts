@@ -1,9 +1,9 @@
 /** Accounts for and limits the memory, requests and connections that clients use, over all protocols (docs/internals/decisions/0038). */
-import { memoryThere } from '@quorate/replica/starting';
-import { BudgetClaim, type ClaimTerms, type Ledgers } from './claim.js';
-import { Pool, type Who } from './pool.js';
-import { type Lobby, Seat } from './seat.js';
-import { Unread } from './unread.js';
+import { machineMemory } from '@quorate/replica/starting';
+import { type BudgetPools, Reservation, type ReservationOptions } from './claim.js';
+import { type CallerIdentity, Pool } from './pool.js';
+import { ConnectionSlot, type OverflowQueue } from './seat.js';
+import { UnreadResponses } from './unread.js';
 
 /** The address and credentials of a request. */
 export interface RequestSender {
@@ -31,10 +31,18 @@ export interface BudgetOptions {
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-type Thing = 'grpcCall' | 'grpcStream' | 'httpRequest' | 'http2Bridge' | 'watch' | 'renewal' | 'connection' | 'caller';
+type ResourceKind =
+  | 'grpcCall'
+  | 'grpcStream'
+  | 'httpRequest'
+  | 'http2Bridge'
+  | 'watch'
+  | 'renewal'
+  | 'connection'
+  | 'caller';
 
 /** Fixed memory charge for each kind of resource, in bytes. Headers, keys and bodies are charged in addition. */
-export const COSTS: Readonly<Record<Thing, number>> = {
+export const COSTS: Readonly<Record<ResourceKind, number>> = {
   grpcCall: 1.5 * KIB,
   grpcStream: 4 * KIB,
   httpRequest: 6 * KIB,
@@ -53,107 +61,116 @@ export const COSTS: Readonly<Record<Thing, number>> = {
 const CREDENTIALS_KEPT_MAX = KIB;
 const PROBE_BYTES_MAX = 4 * MIB;
 /** Minimum budget for unauthenticated callers. The largest request must fit, because it may carry a password that is not verified yet. */
-const STRANGER_BYTES_MIN = 5 * MIB;
-const STRANGERS_SHARE = 1 / 8;
-const SWEEP_MS = 500;
+const UNAUTHENTICATED_BYTES_MIN = 5 * MIB;
+const UNAUTHENTICATED_SHARE = 1 / 8;
+const TIMEOUT_CHECK_MS = 500;
 const REPORT_MS = 60_000;
 /** Connections may be charged this multiple of `bytesMax`, because an ordinary one takes a quarter of its charge. */
 const CONNECTIONS_FACTOR = 2;
 
-const MEMBERS: Who = { name: 'members', isStranger: false };
+const MEMBERS_IDENTITY: CallerIdentity = { name: 'members', isUnauthenticated: false };
 
 /** Returns the default budget: a quarter of the heap beyond its first 64 MiB. The store may take the rest (memory-quota.ts). */
-export function bytesOfHeap(heapBytes: number): number {
+export function budgetForHeap(heapBytes: number): number {
   return Math.floor(Math.min(4096 * MIB, Math.max(16 * MIB, (heapBytes - 64 * MIB) / 4)));
 }
 
-const strangersOf = (limit: number): number => Math.ceil(limit * STRANGERS_SHARE);
-const whose = (isForStrangers: boolean): string => (isForStrangers ? ' for callers without a login' : '');
+const unauthenticatedLimitOf = (limit: number): number => Math.ceil(limit * UNAUTHENTICATED_SHARE);
+const refusalSuffix = (isForUnauthenticated: boolean): string =>
+  isForUnauthenticated ? ' for callers without a login' : '';
 
-export class Budget implements Ledgers {
+export class Budget implements BudgetPools {
   readonly memory: Pool;
   readonly requests: Pool;
   readonly connections: Pool;
-  readonly unread: Unread;
+  readonly unread: UnreadResponses;
   /** Health probes have their own pool, which evicts the oldest when full. So no other load can block a new probe. */
   readonly #probes: Pool;
-  readonly #lobby: Lobby = new Map();
+  readonly #overflowQueue: OverflowQueue = new Map();
   readonly #options: BudgetOptions;
   /** Time of the last report of each reason. */
   readonly #reportedMs = new Map<string, number>();
-  #isSweepDue = false;
+  #isCheckScheduled = false;
 
   constructor(options: BudgetOptions) {
-    const { requestsMax, connectionsMax, bytesMax = bytesOfHeap(memoryThere().heapBytes) } = options;
+    const { requestsMax, connectionsMax, bytesMax = budgetForHeap(machineMemory().heapBytes) } = options;
     this.#options = options;
     this.memory = new Pool(bytesMax, {
       headroom: 1 / 4,
       userCost: COSTS.caller,
-      strangersMax: (limit) => Math.max(strangersOf(limit), Math.min(STRANGER_BYTES_MIN, limit / 2)),
-      refusal: (limit, isForStrangers) =>
-        this.#reported(
-          `too many requests and watches: this member's heap allows ${limit} bytes${whose(isForStrangers)}`,
+      unauthenticatedMax: (limit) =>
+        Math.max(unauthenticatedLimitOf(limit), Math.min(UNAUTHENTICATED_BYTES_MIN, limit / 2)),
+      refusal: (limit, isForUnauthenticated) =>
+        this.#reportFull(
+          `too many requests and watches: this member's heap allows ${limit} bytes${refusalSuffix(isForUnauthenticated)}`,
         ),
     });
     this.requests = new Pool(requestsMax, {
       headroom: 0,
-      strangersMax: strangersOf,
-      refusal: (limit, isForStrangers) =>
-        this.#reported(
-          `too many requests under way: QUORATE_HTTP_REQUESTS_MAX allows ${limit}${whose(isForStrangers)}`,
+      unauthenticatedMax: unauthenticatedLimitOf,
+      refusal: (limit, isForUnauthenticated) =>
+        this.#reportFull(
+          `too many requests under way: QUORATE_HTTP_REQUESTS_MAX allows ${limit}${refusalSuffix(isForUnauthenticated)}`,
         ),
     });
     this.connections = new Pool(
       Math.min(connectionsMax, Math.floor((CONNECTIONS_FACTOR * bytesMax) / COSTS.connection)),
       {
         headroom: 0,
-        strangersMax: strangersOf,
+        unauthenticatedMax: unauthenticatedLimitOf,
         refusal: (limit) =>
-          this.#reported(
+          this.#reportFull(
             `too many connections: ${limit < connectionsMax ? "this member's heap" : 'QUORATE_HTTP_CONNECTIONS_MAX'} allows ${limit}`,
           ),
       },
     );
     this.#probes = new Pool(PROBE_BYTES_MAX, {
       headroom: 0,
-      strangersMax: (limit) => limit,
+      unauthenticatedMax: (limit) => limit,
       refusal: (limit) => `too many probes: this member allows ${limit} bytes for them`,
     });
-    this.unread = new Unread(options.unreadBytesMax ?? Math.floor(bytesMax / 2), (reason) => this.#reported(reason));
+    this.unread = new UnreadResponses(options.unreadBytesMax ?? Math.floor(bytesMax / 2), (reason) =>
+      this.#reportFull(reason),
+    );
   }
 
   /**
    * Decides which caller a request is charged to. A user name counts only once it is authenticated, so nobody can spend another's share.
    */
-  termsOf(sender: RequestSender): ClaimTerms {
-    const who = this.#whoIs(sender);
-    const mayLogIn = who.isStranger && sender.authorization !== undefined;
-    const identify = mayLogIn ? () => this.#whoIs(sender) : undefined;
-    const isBulky = (sender.authorization?.length ?? 0) > CREDENTIALS_KEPT_MAX;
-    return { ledgers: this, pool: this.memory, who, identify, isBulky };
+  reservationOptionsOf(sender: RequestSender): ReservationOptions {
+    const identity = this.#identify(sender);
+    const mayLogIn = identity.isUnauthenticated && sender.authorization !== undefined;
+    const identify = mayLogIn ? () => this.#identify(sender) : undefined;
+    const hasLongCredentials = (sender.authorization?.length ?? 0) > CREDENTIALS_KEPT_MAX;
+    return { budget: this, pool: this.memory, identity, identify, hasLongCredentials };
   }
 
   /** The reservation options for an authenticated request from another member, such as a join. */
-  get memberTerms(): ClaimTerms {
-    return { ledgers: this, pool: this.memory, who: MEMBERS };
+  get memberReservationOptions(): ReservationOptions {
+    return { budget: this, pool: this.memory, identity: MEMBERS_IDENTITY };
   }
 
-  probeTerms(host: string): ClaimTerms {
-    return { ledgers: this, pool: this.#probes, who: { name: `probe ${host}`, isStranger: true }, isExpendable: true };
+  probeReservationOptions(host: string): ReservationOptions {
+    return {
+      budget: this,
+      pool: this.#probes,
+      identity: { name: `probe ${host}`, isUnauthenticated: true },
+      isAlwaysEvictable: true,
+    };
   }
 
   /** Allocates a slot for a new connection. `close` is called if the connection is evicted. */
-  seat(host: string, close: () => void): Seat {
-    return new Seat(this.connections, this.#lobby, this.#whoIs({ host }), close);
+  openConnectionSlot(host: string, close: () => void): ConnectionSlot {
+    return new ConnectionSlot(this.connections, this.#overflowQueue, this.#identify({ host }), close);
   }
 
-  watchTime(): void {
-    if (this.#isSweepDue) return;
-    this.#isSweepDue = true;
-    setTimeout(() => this.#sweep(), SWEEP_MS).unref();
+  scheduleTimeoutCheck(): void {
+    if (this.#isCheckScheduled) return;
+    this.#isCheckScheduled = true;
+    setTimeout(() => this.#checkTimeouts(), TIMEOUT_CHECK_MS).unref();
   }
 
-  #reported(reason: string): string {
+  #reportFull(reason: string): string {
     const nowMs = performance.now();
     if (nowMs - (this.#reportedMs.get(reason) ?? -Infinity) >= REPORT_MS) {
       this.#reportedMs.set(reason, nowMs);
@@ -162,23 +179,23 @@ export class Budget implements Ledgers {
     return reason;
   }
 
-  #whoIs(sender: RequestSender): Who {
+  #identify(sender: RequestSender): CallerIdentity {
     const user = this.#options.userOf?.(sender);
-    if (typeof user === 'string') return { name: `user ${user}`, isStranger: false, isUser: true };
-    return { name: `${user === null ? 'stranger' : 'address'} ${sender.host}`, isStranger: user === null };
+    if (typeof user === 'string') return { name: `user ${user}`, isUnauthenticated: false, isUser: true };
+    return { name: `${user === null ? 'stranger' : 'address'} ${sender.host}`, isUnauthenticated: user === null };
   }
 
-  #sweep(): void {
+  #checkTimeouts(): void {
     const nowMs = performance.now();
     const { receiveTimeoutMs } = this.#options;
     const reason = `the request did not arrive in time: ROUTER_REQUEST_TIMEOUT allows ${receiveTimeoutMs} ms`;
     // The margin lets a route's own timeout come first.
-    const lateMs = nowMs - receiveTimeoutMs - SWEEP_MS;
+    const lateMs = nowMs - receiveTimeoutMs - TIMEOUT_CHECK_MS;
     for (const { holder } of [this.memory, this.#probes].flatMap((pool) => pool.waitingSince(lateMs))) {
-      if (holder instanceof BudgetClaim && holder.movedMs <= lateMs) holder.end(reason, 'late');
+      if (holder instanceof Reservation && holder.lastProgressMs <= lateMs) holder.end(reason, 'late');
     }
-    this.unread.sweep(nowMs);
-    this.#isSweepDue = false;
-    if (this.memory.used + this.#probes.used + this.unread.used > 0) this.watchTime();
+    this.unread.dropStalled(nowMs);
+    this.#isCheckScheduled = false;
+    if (this.memory.used + this.#probes.used + this.unread.used > 0) this.scheduleTimeoutCheck();
   }
 }

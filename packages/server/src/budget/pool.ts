@@ -7,10 +7,10 @@
 import { assert, assertionFailed } from '@quorate/common/assert';
 
 /** The identity that usage is charged to: an authenticated user, an IP address, or the other members. */
-export interface Who {
+export interface CallerIdentity {
   readonly name: string;
   /** Whether the caller lacks a login that the cluster demands. */
-  readonly isStranger: boolean;
+  readonly isUnauthenticated: boolean;
   readonly isUser?: boolean;
 }
 
@@ -19,13 +19,13 @@ export interface Who {
  * - `standing`: lasts as long as the client likes, as a watch does. Such allocations are evicted last, beginning with the newest.
  * - `working`: the member is at work, and will finish by itself. An eviction would free nothing.
  */
-export type HoldState = 'waiting' | 'standing' | 'working';
+export type AllocationState = 'waiting' | 'standing' | 'working';
 
-export interface Holder {
+export interface AllocationHolder {
   /** Whether evicting this allocation would end others too, like the watches of a stream. If so, it is evicted only when stalled. */
   readonly isShared: boolean;
   /** Identifies an unauthenticated caller again, because its password may have been verified meanwhile. */
-  identify(): Who;
+  identify(): CallerIdentity;
   /** Must release the allocation, or set it to `working` until the member has finished with the request. */
   evict(reason: string): void;
 }
@@ -35,14 +35,14 @@ export interface PoolRules {
   readonly headroom: number;
   /** Amount that a user's account takes while it holds anything. */
   readonly userCost?: number;
-  strangersMax(limit: number): number;
+  unauthenticatedMax(limit: number): number;
   /** Builds the error message for a client that exceeds `limit`. */
-  refusal(limit: number, isForStrangers: boolean): string;
+  refusal(limit: number, isForUnauthenticated: boolean): string;
 }
 
 /** Milliseconds after which a client that keeps the member waiting counts as stalled. */
 export const STALLED_MS = 2_000;
-const ACCOUNTS_KEPT = 64;
+const EMPTY_ACCOUNTS_MAX = 64;
 
 /** A node of a circular doubly linked list. The links are intrusive, so insertion and removal create no objects. */
 class Link {
@@ -51,43 +51,43 @@ class Link {
 }
 
 class Account {
-  readonly who: Who;
+  readonly identity: CallerIdentity;
   readonly isForWatches: boolean;
   readonly waiting: Link = new Link();
   readonly standing: Link = new Link();
   used = 0;
-  holds = 0;
+  allocationCount = 0;
 
-  constructor(who: Who, isForWatches: boolean) {
-    this.who = who;
+  constructor(identity: CallerIdentity, isForWatches: boolean) {
+    this.identity = identity;
     this.isForWatches = isForWatches;
   }
 
   /** Call this after the allocation's amount has been subtracted from `used`. */
-  removeHold(): void {
-    this.holds -= 1;
-    if (this.holds < 0 || (this.holds === 0 && Math.abs(this.used) >= 1)) {
-      assertionFailed(`[G1] an account with ${this.holds} holds uses ${this.used}`);
+  removeAllocation(): void {
+    this.allocationCount -= 1;
+    if (this.allocationCount < 0 || (this.allocationCount === 0 && Math.abs(this.used) >= 1)) {
+      assertionFailed(`[G1] an account with ${this.allocationCount} holds uses ${this.used}`);
     }
   }
 }
 
-export class PoolHold extends Link {
-  readonly holder: Holder;
+export class Allocation extends Link {
+  readonly holder: AllocationHolder;
   /** Undefined after the release. */
   account: Account | undefined;
   amount = 0;
-  state: HoldState = 'working';
+  state: AllocationState = 'working';
   /** Time at which the allocation last became `waiting`. */
   sinceMs = 0;
 
-  constructor(holder: Holder, account: Account) {
+  constructor(holder: AllocationHolder, account: Account) {
     super();
     this.holder = holder;
     this.account = account;
   }
 
-  enter(state: HoldState): void {
+  enter(state: AllocationState): void {
     this.older.newer = this.newer;
     this.newer.older = this.older;
     this.state = state;
@@ -112,8 +112,8 @@ export class Pool {
   evictions = 0;
   readonly #rules: PoolRules;
   readonly #accounts = new Map<string, Account>();
-  #accountsMax = ACCOUNTS_KEPT;
-  #usedByStrangers = 0;
+  #accountsMax = EMPTY_ACCOUNTS_MAX;
+  #usedByUnauthenticated = 0;
   #usedByWatches = 0;
 
   constructor(limit: number, rules: PoolRules) {
@@ -122,175 +122,199 @@ export class Pool {
   }
 
   /** Returns an allocation with the amount 0. */
-  open(who: Who, holder: Holder): PoolHold {
-    const account = this.#accountOf(who, false);
-    account.holds += 1;
-    return new PoolHold(holder, account);
+  open(identity: CallerIdentity, holder: AllocationHolder): Allocation {
+    const account = this.#accountOf(identity, false);
+    account.allocationCount += 1;
+    return new Allocation(holder, account);
   }
 
-  release(hold: PoolHold): void {
-    if (hold.account === undefined) return;
-    this.#add(hold, -hold.amount);
-    hold.account.removeHold();
-    hold.account = undefined;
-    hold.enter('working');
+  release(allocation: Allocation): void {
+    if (allocation.account === undefined) return;
+    this.#add(allocation, -allocation.amount);
+    allocation.account.removeAllocation();
+    allocation.account = undefined;
+    allocation.enter('working');
   }
 
   /** Moves the allocation to another account. */
-  move(hold: PoolHold, who: Who, isForWatches = false): void {
-    const { amount, account } = hold;
-    if (account === undefined || (account.who.name === who.name && account.isForWatches === isForWatches)) return;
-    this.#add(hold, -amount);
-    account.removeHold();
-    hold.account = this.#accountOf(who, isForWatches);
-    hold.account.holds += 1;
-    this.#add(hold, amount);
-    hold.enter(hold.state);
+  move(allocation: Allocation, identity: CallerIdentity, isForWatches = false): void {
+    const { amount, account } = allocation;
+    if (account === undefined || (account.identity.name === identity.name && account.isForWatches === isForWatches))
+      return;
+    this.#add(allocation, -amount);
+    account.removeAllocation();
+    allocation.account = this.#accountOf(identity, isForWatches);
+    allocation.account.allocationCount += 1;
+    this.#add(allocation, amount);
+    allocation.enter(allocation.state);
   }
 
   /** Moves the allocation to its caller's account for watches. An unauthenticated caller's is not moved, so that a login can evict it. */
-  markForWatch(hold: PoolHold): void {
-    if (hold.account?.who.isStranger === false) this.move(hold, hold.account.who, true);
+  markForWatch(allocation: Allocation): void {
+    if (allocation.account?.identity.isUnauthenticated === false)
+      this.move(allocation, allocation.account.identity, true);
   }
 
   /** Grows the allocation if `more` is free, without evictions or limits per caller. */
-  takeIfFree(hold: PoolHold, more: number): boolean {
+  takeIfFree(allocation: Allocation, more: number): boolean {
     const isFree = this.used + more <= this.limit;
-    if (isFree) this.#add(hold, more);
+    if (isFree) this.#add(allocation, more);
     return isFree;
   }
 
   /** Sets the allocation's amount. Returns the reason if it does not fit. */
-  resize(hold: PoolHold, amount: number): string | undefined {
-    const more = amount - hold.amount;
-    if (more > 0 && !this.#fits(hold, more) && !this.#makeRoom(hold, more)) {
+  resize(allocation: Allocation, amount: number): string | undefined {
+    const more = amount - allocation.amount;
+    if (more > 0 && !this.#fits(allocation, more) && !this.#evictToFit(allocation, more)) {
       this.refusals += 1;
-      return this.#reason(this.#isCapped(hold, more));
+      return this.#reason(this.#exceedsUnauthenticatedMax(allocation, more));
     }
     const ceiling = (1 + this.#rules.headroom) * this.limit;
     if (more > 0) assert(this.used + more <= ceiling, '[G2] a grant stays within the limit and its headroom');
-    this.#add(hold, more);
+    this.#add(allocation, more);
     return undefined;
   }
 
   /** Moves an unauthenticated caller's allocation to its user, if the login has been verified by now. Returns whether it has. */
-  recheck(hold: PoolHold): boolean {
-    if (hold.account?.who.isStranger !== true) return false;
-    const who = hold.holder.identify();
-    if (!who.isStranger) this.move(hold, who);
-    return !who.isStranger;
+  reidentify(allocation: Allocation): boolean {
+    if (allocation.account?.identity.isUnauthenticated !== true) return false;
+    const identity = allocation.holder.identify();
+    if (!identity.isUnauthenticated) this.move(allocation, identity);
+    return !identity.isUnauthenticated;
   }
 
   /** Returns the allocations that have been `waiting` since `timeMs` or longer. */
-  waitingSince(timeMs: number): readonly PoolHold[] {
-    const found: PoolHold[] = [];
+  waitingSince(timeMs: number): readonly Allocation[] {
+    const found: Allocation[] = [];
     for (const { waiting } of this.#accounts.values()) {
-      for (let hold = waiting.newer; hold instanceof PoolHold && hold.sinceMs <= timeMs; hold = hold.newer)
-        found.push(hold);
+      for (
+        let allocation = waiting.newer;
+        allocation instanceof Allocation && allocation.sinceMs <= timeMs;
+        allocation = allocation.newer
+      )
+        found.push(allocation);
     }
     return found;
   }
 
-  #fits(hold: PoolHold, more: number): boolean {
-    return this.used + more <= this.limit && !this.#isCapped(hold, more);
+  #fits(allocation: Allocation, more: number): boolean {
+    return this.used + more <= this.limit && !this.#exceedsUnauthenticatedMax(allocation, more);
   }
 
-  #isCapped({ account }: PoolHold, more: number): boolean {
-    return account?.who.isStranger === true && this.#usedByStrangers + more > this.#rules.strangersMax(this.limit);
+  #exceedsUnauthenticatedMax({ account }: Allocation, more: number): boolean {
+    return (
+      account?.identity.isUnauthenticated === true &&
+      this.#usedByUnauthenticated + more > this.#rules.unauthenticatedMax(this.limit)
+    );
   }
 
-  #reason(isForStrangers: boolean): string {
-    return this.#rules.refusal(isForStrangers ? this.#rules.strangersMax(this.limit) : this.limit, isForStrangers);
+  #reason(isForUnauthenticated: boolean): string {
+    return this.#rules.refusal(
+      isForUnauthenticated ? this.#rules.unauthenticatedMax(this.limit) : this.limit,
+      isForUnauthenticated,
+    );
   }
 
-  #makeRoom(hold: PoolHold, more: number): boolean {
-    this.recheck(hold);
-    const { account } = hold;
+  #evictToFit(allocation: Allocation, more: number): boolean {
+    this.reidentify(allocation);
+    const { account } = allocation;
     if (account === undefined) return false;
-    if (hold.amount + more > (account.who.isStranger ? this.#rules.strangersMax(this.limit) : this.limit)) return false;
+    if (
+      allocation.amount + more >
+      (account.identity.isUnauthenticated ? this.#rules.unauthenticatedMax(this.limit) : this.limit)
+    )
+      return false;
     const stalledMs = performance.now() - STALLED_MS;
-    let leaving = 0;
-    while (!this.#fits(hold, more)) {
+    let pendingRelease = 0;
+    while (!this.#fits(allocation, more)) {
       // Evicted requests may free their memory only later. Count it as free now, so that no more are evicted than necessary.
-      if (this.#fits(hold, more - leaving)) return this.#fitsHeadroom(account, more);
-      const isCapped = this.#isCapped(hold, more);
-      const rivals = this.#rivalsOf(account, more, isCapped);
-      let victim = firstOf(rivals, (rival) => stalledOf(rival, stalledMs, hold));
+      if (this.#fits(allocation, more - pendingRelease)) return this.#fitsHeadroom(account, more);
+      const isCapped = this.#exceedsUnauthenticatedMax(allocation, more);
+      const candidates = this.#evictionCandidates(account, more, isCapped);
+      let victim = firstOf(candidates, (candidate) => stalledOf(candidate, stalledMs, allocation));
       const isSmall =
-        Math.max(rivals[0]?.used ?? 0, account.isForWatches || isCapped ? 0 : this.#usedByWatches) >=
+        Math.max(candidates[0]?.used ?? 0, account.isForWatches || isCapped ? 0 : this.#usedByWatches) >=
         2 * (account.used + more);
-      const mayExceed = (isSmall || hold.holder.isShared) && this.#fitsHeadroom(account, more);
+      const mayExceed = (isSmall || allocation.holder.isShared) && this.#fitsHeadroom(account, more);
       if (victim === undefined && !isCapped && mayExceed) return true;
       // A pool that is mostly full of requests will soon have capacity again, so no watch is evicted.
       const mayEndWatch = account.isForWatches && 2 * this.#usedByWatches > this.limit;
-      victim ??= firstOf(rivals, (rival) =>
-        rival.isForWatches && !mayEndWatch ? undefined : evictableOf(rival, hold),
+      victim ??= firstOf(candidates, (candidate) =>
+        candidate.isForWatches && !mayEndWatch ? undefined : evictableOf(candidate, allocation),
       );
       // Unauthenticated callers at one address are indistinguishable. Evict the oldest request, so that a login is always accepted.
-      victim ??= account.who.isStranger ? evictableOf(account, hold) : stalledOf(account, stalledMs, hold);
+      victim ??= account.identity.isUnauthenticated
+        ? evictableOf(account, allocation)
+        : stalledOf(account, stalledMs, allocation);
       // Requests that wait for a password cannot be evicted. A flood of them must not keep out the login from another address.
       if (victim === undefined) return mayExceed;
-      if (this.recheck(victim)) continue;
+      if (this.reidentify(victim)) continue;
       assertMayEvict(account, victim, stalledMs);
       this.evictions += 1;
       victim.holder.evict(this.#reason(isCapped));
-      if (hold.account === undefined) return false;
-      leaving += victim.amount;
+      if (allocation.account === undefined) return false;
+      pendingRelease += victim.amount;
     }
     return true;
   }
 
-  #fitsHeadroom({ who, isForWatches }: Account, more: number): boolean {
+  #fitsHeadroom({ identity, isForWatches }: Account, more: number): boolean {
     const factor = 1 + this.#rules.headroom / (isForWatches ? 2 : 1);
-    const isCapped = who.isStranger && this.#usedByStrangers + more > factor * this.#rules.strangersMax(this.limit);
+    const isCapped =
+      identity.isUnauthenticated &&
+      this.#usedByUnauthenticated + more > factor * this.#rules.unauthenticatedMax(this.limit);
     return !isCapped && this.used + more <= factor * this.limit;
   }
 
   /** The accounts whose allocations may be evicted for `account`, the largest first. */
-  #rivalsOf(account: Account, more: number, isCapped: boolean): readonly Account[] {
-    const areStrangersOver = !account.who.isStranger && this.#usedByStrangers > this.#rules.strangersMax(this.limit);
-    const rivals: Account[] = [];
+  #evictionCandidates(account: Account, more: number, isCapped: boolean): readonly Account[] {
+    const areUnauthenticatedOver =
+      !account.identity.isUnauthenticated && this.#usedByUnauthenticated > this.#rules.unauthenticatedMax(this.limit);
+    const candidates: Account[] = [];
     for (const other of this.#accounts.values()) {
-      const { isStranger } = other.who;
-      if (isCapped && !isStranger) continue;
-      if (other.used > account.used + more || (isStranger && areStrangersOver)) rivals.push(other);
+      const { isUnauthenticated } = other.identity;
+      if (isCapped && !isUnauthenticated) continue;
+      if (other.used > account.used + more || (isUnauthenticated && areUnauthenticatedOver)) candidates.push(other);
     }
-    return rivals.toSorted((one, other) => other.used - one.used);
+    return candidates.toSorted((one, other) => other.used - one.used);
   }
 
-  #add(hold: PoolHold, more: number): void {
-    const { account } = hold;
+  #add(allocation: Allocation, more: number): void {
+    const { account } = allocation;
     if (account === undefined) return;
-    hold.amount += more;
-    const userCost = account.who.isUser === true ? (this.#rules.userCost ?? 0) : 0;
+    allocation.amount += more;
+    const userCost = account.identity.isUser === true ? (this.#rules.userCost ?? 0) : 0;
     const total = more + userCost * (Math.sign(account.used + more) - Math.sign(account.used));
     account.used += more;
     this.used += total;
     if (account.isForWatches) this.#usedByWatches += total;
-    if (account.who.isStranger) this.#usedByStrangers += more;
+    if (account.identity.isUnauthenticated) this.#usedByUnauthenticated += more;
   }
 
-  #accountOf(who: Who, isForWatches: boolean): Account {
-    const key = isForWatches ? `watches of ${who.name}` : who.name;
+  #accountOf(identity: CallerIdentity, isForWatches: boolean): Account {
+    const key = isForWatches ? `watches of ${identity.name}` : identity.name;
     const known = this.#accounts.get(key);
     if (known !== undefined) return known;
     // Empty accounts are dropped in batches, so that a lone request does not create and drop one.
     if (this.#accounts.size >= this.#accountsMax) {
-      for (const [name, { holds }] of this.#accounts) if (holds === 0) this.#accounts.delete(name);
-      this.#accountsMax = 2 * this.#accounts.size + ACCOUNTS_KEPT;
+      for (const [name, { allocationCount: holds }] of this.#accounts) if (holds === 0) this.#accounts.delete(name);
+      this.#accountsMax = 2 * this.#accounts.size + EMPTY_ACCOUNTS_MAX;
     }
-    const account = new Account(who, isForWatches);
+    const account = new Account(identity, isForWatches);
     this.#accounts.set(key, account);
     return account;
   }
 }
 
-function assertMayEvict(asking: Account, victim: PoolHold, stalledMs: number): void {
-  if (victim.account?.isForWatches !== true || asking.isForWatches) return;
+function assertMayEvict(requester: Account, victim: Allocation, stalledMs: number): void {
+  if (victim.account?.isForWatches !== true || requester.isForWatches) return;
   assert(victim.state === 'waiting' && victim.sinceMs <= stalledMs, '[G3] a request evicts only a stalled watch');
 }
 
-function firstOf(accounts: readonly Account[], find: (account: Account) => PoolHold | undefined): PoolHold | undefined {
+function firstOf(
+  accounts: readonly Account[],
+  find: (account: Account) => Allocation | undefined,
+): Allocation | undefined {
   for (const account of accounts) {
     const found = find(account);
     if (found !== undefined) return found;
@@ -298,17 +322,17 @@ function firstOf(accounts: readonly Account[], find: (account: Account) => PoolH
   return undefined;
 }
 
-function stalledOf({ waiting }: Account, stalledMs: number, asking: PoolHold): PoolHold | undefined {
-  const oldest = waiting.newer === asking ? asking.newer : waiting.newer;
-  return oldest instanceof PoolHold && oldest.sinceMs <= stalledMs ? oldest : undefined;
+function stalledOf({ waiting }: Account, stalledMs: number, requester: Allocation): Allocation | undefined {
+  const oldest = waiting.newer === requester ? requester.newer : waiting.newer;
+  return oldest instanceof Allocation && oldest.sinceMs <= stalledMs ? oldest : undefined;
 }
 
-function evictableOf({ waiting, standing, who }: Account, asking: PoolHold): PoolHold | undefined {
-  const find = (ring: Link, step: keyof Link): PoolHold | undefined => {
-    for (let hold = ring[step]; hold instanceof PoolHold; hold = hold[step]) {
-      if (hold !== asking && !hold.holder.isShared) return hold;
+function evictableOf({ waiting, standing, identity }: Account, requester: Allocation): Allocation | undefined {
+  const find = (ring: Link, step: keyof Link): Allocation | undefined => {
+    for (let allocation = ring[step]; allocation instanceof Allocation; allocation = allocation[step]) {
+      if (allocation !== requester && !allocation.holder.isShared) return allocation;
     }
     return undefined;
   };
-  return find(waiting, 'newer') ?? find(standing, who.isStranger ? 'newer' : 'older');
+  return find(waiting, 'newer') ?? find(standing, identity.isUnauthenticated ? 'newer' : 'older');
 }

@@ -2,66 +2,70 @@
  * One connection's slot under the member's connection limit. The caller is unknown until the first request. So a connection that finds no
  * free slot enters a small overflow queue for a few seconds, where it can send a health probe, log in, or identify its caller.
  */
-import type { ClaimTerms } from './claim.js';
-import type { Holder, Pool, PoolHold, Who } from './pool.js';
+import type { ReservationOptions } from './claim.js';
+import type { Allocation, AllocationHolder, CallerIdentity, Pool } from './pool.js';
 
-const LOBBY_SEATS = 100;
-const LOBBY_MS = 3_000;
+const OVERFLOW_CONNECTIONS_MAX = 100;
+const OVERFLOW_TIMEOUT_MS = 3_000;
 
 /** The connections without a slot, the oldest first. */
-export type Lobby = Map<Seat, NodeJS.Timeout>;
+export type OverflowQueue = Map<ConnectionSlot, NodeJS.Timeout>;
 
-export class Seat implements Holder {
+export class ConnectionSlot implements AllocationHolder {
   readonly isShared = false;
   readonly #pool: Pool;
-  readonly #lobby: Lobby;
-  readonly #hold: PoolHold;
+  readonly #overflowQueue: OverflowQueue;
+  readonly #allocation: Allocation;
   readonly #close: () => void;
-  #who: Who;
-  #identify: ClaimTerms['identify'];
+  #identity: CallerIdentity;
+  #identify: ReservationOptions['identify'];
 
-  constructor(pool: Pool, lobby: Lobby, who: Who, close: () => void) {
+  constructor(pool: Pool, overflowQueue: OverflowQueue, identity: CallerIdentity, close: () => void) {
     this.#pool = pool;
-    this.#lobby = lobby;
-    this.#who = who;
+    this.#overflowQueue = overflowQueue;
+    this.#identity = identity;
     this.#close = close;
-    this.#hold = pool.open(who, this);
+    this.#allocation = pool.open(identity, this);
     if (this.#takeIfFree()) return;
-    const [oldest] = lobby.keys();
-    if (lobby.size >= LOBBY_SEATS) oldest?.evict();
-    lobby.set(this, setTimeout(() => this.#endWait(), LOBBY_MS).unref());
+    const [oldest] = overflowQueue.keys();
+    if (overflowQueue.size >= OVERFLOW_CONNECTIONS_MAX) oldest?.evict();
+    overflowQueue.set(this, setTimeout(() => this.#endWait(), OVERFLOW_TIMEOUT_MS).unref());
   }
 
-  identify(): Who {
-    return this.#identify?.() ?? this.#who;
+  identify(): CallerIdentity {
+    return this.#identify?.() ?? this.#identity;
   }
 
   /** Charges the connection to the sender of a request. Returns the reason if that caller gets no slot. */
-  use({ who, identify, isBulky }: Pick<ClaimTerms, 'who' | 'identify' | 'isBulky'>): string | undefined {
-    if (this.#who.isStranger && isBulky !== true) this.#identify = identify ?? this.#identify;
-    if (!who.isStranger && who.name !== this.#who.name) {
-      this.#who = who;
+  use({
+    identity,
+    identify,
+    hasLongCredentials: isBulky,
+  }: Pick<ReservationOptions, 'identity' | 'identify' | 'hasLongCredentials'>): string | undefined {
+    if (this.#identity.isUnauthenticated && isBulky !== true) this.#identify = identify ?? this.#identify;
+    if (!identity.isUnauthenticated && identity.name !== this.#identity.name) {
+      this.#identity = identity;
       this.#identify = undefined;
-      this.#pool.move(this.#hold, who);
+      this.#pool.move(this.#allocation, identity);
     }
-    if (this.#hold.amount === 0) {
-      if (who.isStranger) return undefined;
-      const refusal = this.#pool.resize(this.#hold, 1);
+    if (this.#allocation.amount === 0) {
+      if (identity.isUnauthenticated) return undefined;
+      const refusal = this.#pool.resize(this.#allocation, 1);
       if (refusal !== undefined) return refusal;
-      this.#leaveLobby();
+      this.#leaveOverflowQueue();
     }
-    if (this.#hold.state !== 'standing') this.#hold.enter('standing');
+    if (this.#allocation.state !== 'standing') this.#allocation.enter('standing');
     return undefined;
   }
 
   /** Marks the connection as idle, which makes it the first to be closed. */
-  rest(): void {
-    if (this.#hold.amount > 0) this.#hold.enter('waiting');
+  markIdle(): void {
+    if (this.#allocation.amount > 0) this.#allocation.enter('waiting');
   }
 
   release(): void {
-    this.#leaveLobby();
-    this.#pool.release(this.#hold);
+    this.#leaveOverflowQueue();
+    this.#pool.release(this.#allocation);
   }
 
   evict(): void {
@@ -71,19 +75,19 @@ export class Seat implements Holder {
 
   #endWait(): void {
     // A stream's password may have been verified since its only request.
-    this.use({ who: this.identify() });
-    if (this.#hold.amount === 0 && !this.#takeIfFree()) this.evict();
+    this.use({ identity: this.identify() });
+    if (this.#allocation.amount === 0 && !this.#takeIfFree()) this.evict();
   }
 
   #takeIfFree(): boolean {
-    if (!this.#pool.takeIfFree(this.#hold, 1)) return false;
-    this.#leaveLobby();
-    this.rest();
+    if (!this.#pool.takeIfFree(this.#allocation, 1)) return false;
+    this.#leaveOverflowQueue();
+    this.markIdle();
     return true;
   }
 
-  #leaveLobby(): void {
-    clearTimeout(this.#lobby.get(this));
-    this.#lobby.delete(this);
+  #leaveOverflowQueue(): void {
+    clearTimeout(this.#overflowQueue.get(this));
+    this.#overflowQueue.delete(this);
   }
 }

@@ -10,12 +10,12 @@ export const SLICE_BYTES: number = 64 * 1024;
 export function writeInSlices(
   target: Writable,
   bytes: Uint8Array,
-  moved: () => void,
+  onProgress: () => void,
   finish: (last: Uint8Array) => void,
 ): void {
   const writeFrom = (at: number): void => {
     const end = at + SLICE_BYTES;
-    moved();
+    onProgress();
     // Copy the last slice, so that the rest of the buffer can be garbage-collected.
     if (end >= bytes.length) finish(Buffer.from(bytes.subarray(at)));
     else target.write(bytes.subarray(at, end), (error) => void (error || target.destroyed || writeFrom(end)));

@@ -8,15 +8,15 @@ import { assertionFailed } from '@quorate/common/assert';
 import { STALLED_MS } from './pool.js';
 
 /** What a reader would send next: a `small` response, the `events` of a live stream without a backlog, or `any` response. */
-export type Weight = 'small' | 'events' | 'any';
+export type ResponseKind = 'small' | 'events' | 'any';
 
 /** A caller may send each kind of response while its unread bytes are within this multiple of its share. */
-const LEEWAY: Readonly<Record<Weight, number>> = { small: 2, events: 1.5, any: 1 };
-const WEIGHTS = Object.keys(LEEWAY) as readonly Weight[];
+const SHARE_FACTORS: Readonly<Record<ResponseKind, number>> = { small: 2, events: 1.5, any: 1 };
+const RESPONSE_KINDS = Object.keys(SHARE_FACTORS) as readonly ResponseKind[];
 export const SMALL_BYTES: number = 16 * 1024;
 
 export interface ResponseReader {
-  weigh(): Weight;
+  nextResponseKind(): ResponseKind;
   /** Must set the reader's backlog to 0. */
   drop(reason: string): void;
 }
@@ -24,16 +24,16 @@ export interface ResponseReader {
 interface Backlog {
   bytes: number;
   /** Time at which the client last read something. */
-  movedMs: number;
+  lastProgressMs: number;
 }
 
 interface Account {
   bytes: number;
   /** The part of `bytes` in backlogs below LARGE_BYTES. */
-  lesserBytes: number;
+  smallBacklogBytes: number;
   readonly backlogs: Map<ResponseReader, Backlog>;
   /** The readers that wait to send, in one queue for each kind of response. Empty queues are deleted. */
-  readonly waiting: Map<Weight, Map<ResponseReader, () => void>>;
+  readonly waiting: Map<ResponseKind, Map<ResponseReader, () => void>>;
 }
 
 /** A response below this size is never dropped on arrival. Its request is charged about as much, which bounds their number. */
@@ -45,9 +45,9 @@ const TINY_BYTES = 2 * 1024;
  */
 const LARGE_BYTES = 64 * 1024;
 
-const lesserOf = (bytes: number): number => (bytes < LARGE_BYTES ? bytes : 0);
+const bytesIfSmall = (bytes: number): number => (bytes < LARGE_BYTES ? bytes : 0);
 
-export class Unread {
+export class UnreadResponses {
   readonly limit: number;
   used = 0;
   /** Always 0, because responses wait instead. */
@@ -56,7 +56,7 @@ export class Unread {
   /** The callers that have unread responses, or wait. */
   readonly #accounts = new Map<string, Account>();
   readonly #onDrop: ((reason: string) => void) | undefined;
-  #isDue = false;
+  #isWakeScheduled = false;
 
   constructor(limit: number, onDrop?: (reason: string) => void) {
     this.#onDrop = onDrop;
@@ -73,39 +73,45 @@ export class Unread {
   }
 
   hasRoom(name: string, reader: ResponseReader): boolean {
-    return this.#allows(name, 'any') || this.#allows(name, reader.weigh());
+    return this.#allows(name, 'any') || this.#allows(name, reader.nextResponseKind());
   }
 
-  #allows(name: string, weight: Weight): boolean {
-    return (this.#accounts.get(name)?.bytes ?? 0) <= this.#share * LEEWAY[weight];
+  #allows(name: string, kind: ResponseKind): boolean {
+    return (this.#accounts.get(name)?.bytes ?? 0) <= this.#share * SHARE_FACTORS[kind];
   }
 
   /** Calls `then` asynchronously once the caller may send. Call this only if it may not send now. */
   wait(name: string, reader: ResponseReader, then: () => void): void {
     const waiting = this.#accounts.get(name)?.waiting;
-    const weight = reader.weigh();
+    const kind = reader.nextResponseKind();
     // A reader that waits already keeps its position in the queue.
-    if (waiting?.get(weight)?.has(reader) !== true) this.#leave(name, reader);
-    waiting?.set(weight, (waiting.get(weight) ?? new Map()).set(reader, then));
+    if (waiting?.get(kind)?.has(reader) !== true) this.#removeWaiter(name, reader);
+    waiting?.set(kind, (waiting.get(kind) ?? new Map()).set(reader, then));
   }
 
-  #leave(name: string, reader: ResponseReader): void {
+  #removeWaiter(name: string, reader: ResponseReader): void {
     const waiting = this.#accounts.get(name)?.waiting;
-    for (const [weight, line] of waiting ?? []) if (line.delete(reader) && line.size === 0) waiting?.delete(weight);
+    for (const [kind, queue] of waiting ?? []) if (queue.delete(reader) && queue.size === 0) waiting?.delete(kind);
   }
 
   set(name: string, reader: ResponseReader, bytes: number): void {
-    const account = this.#accounts.get(name) ?? { bytes: 0, lesserBytes: 0, backlogs: new Map(), waiting: new Map() };
-    const backlog = account.backlogs.get(reader) ?? { bytes: 0, movedMs: performance.now() };
+    const account = this.#accounts.get(name) ?? {
+      bytes: 0,
+      smallBacklogBytes: 0,
+      backlogs: new Map(),
+      waiting: new Map(),
+    };
+    const backlog = account.backlogs.get(reader) ?? { bytes: 0, lastProgressMs: performance.now() };
     const more = bytes - backlog.bytes;
     // The responses of writes do not wait for capacity, so they need a bound of their own.
     if (this.used > 2 * this.limit) {
-      const [floor, held] = bytes < LARGE_BYTES ? [TINY_BYTES, account.lesserBytes] : [LARGE_BYTES, account.bytes];
+      const [floor, held] =
+        bytes < LARGE_BYTES ? [TINY_BYTES, account.smallBacklogBytes] : [LARGE_BYTES, account.bytes];
       if (backlog.bytes < floor && bytes >= floor && held > 2 * this.#share) {
         process.nextTick(() => backlog.bytes >= floor && this.#drop(reader));
       }
     }
-    account.lesserBytes += lesserOf(bytes) - lesserOf(backlog.bytes);
+    account.smallBacklogBytes += bytesIfSmall(bytes) - bytesIfSmall(backlog.bytes);
     if (more <= 0) backlog.movedMs = performance.now();
     backlog.bytes = bytes;
     account.bytes += more;
@@ -120,23 +126,23 @@ export class Unread {
     // A stream whose backlog has drained may now belong in a queue with a higher priority.
     const then = bytes === 0 ? account.waiting.get('any')?.get(reader) : undefined;
     if (then !== undefined) this.wait(name, reader, then);
-    if (more < 0 && account.waiting.size > 0) this.#serveSoon();
+    if (more < 0 && account.waiting.size > 0) this.#scheduleWake();
   }
 
   forget(name: string, reader: ResponseReader): void {
-    this.#leave(name, reader);
+    this.#removeWaiter(name, reader);
     this.set(name, reader, 0);
   }
 
   /** Drops stalled responses of the callers that are above their share. */
-  sweep(nowMs: number): void {
+  dropStalled(nowMs: number): void {
     for (const account of this.#accounts.values()) {
-      for (const [reader, { movedMs }] of account.backlogs) {
+      for (const [reader, { lastProgressMs: movedMs }] of account.backlogs) {
         if (account.bytes <= this.#share) break;
         if (nowMs - movedMs >= STALLED_MS) this.#drop(reader);
       }
     }
-    this.#serve();
+    this.#wakeWaiters();
   }
 
   #drop(reader: ResponseReader): void {
@@ -146,19 +152,19 @@ export class Unread {
     reader.drop(reason);
   }
 
-  #serveSoon(): void {
-    if (this.#isDue) return;
-    this.#isDue = true;
-    setImmediate(() => this.#serve());
+  #scheduleWake(): void {
+    if (this.#isWakeScheduled) return;
+    this.#isWakeScheduled = true;
+    setImmediate(() => this.#wakeWaiters());
   }
 
-  #serve(): void {
-    this.#isDue = false;
+  #wakeWaiters(): void {
+    this.#isWakeScheduled = false;
     for (const [name, account] of this.#accounts) {
-      for (const weight of WEIGHTS) {
-        for (const [reader, then] of account.waiting.get(weight) ?? []) {
-          if (!this.#allows(name, weight)) break;
-          this.#leave(name, reader);
+      for (const kind of RESPONSE_KINDS) {
+        for (const [reader, then] of account.waiting.get(kind) ?? []) {
+          if (!this.#allows(name, kind)) break;
+          this.#removeWaiter(name, reader);
           then();
         }
       }

@@ -2,10 +2,10 @@
 import type { BackupStatus, MemberStatus } from '@quorate/replica';
 import type { Problem } from './problems.js';
 
-type View = Pick<MemberStatus, 'name' | 'role' | 'backup'>;
+type MemberBackupStatus = Pick<MemberStatus, 'name' | 'role' | 'backup'>;
 
 /** Followers repeat the leader's problems, so equal problems are given once. */
-export function backupProblems(views: readonly View[]): readonly Problem[] {
+export function backupProblems(views: readonly MemberBackupStatus[]): readonly Problem[] {
   const backups = views.flatMap(({ backup }) => backup ?? []);
   if (backups.length === 0) return [];
   const without = views.filter(({ backup }) => backup === undefined).map(({ name }) => name);
@@ -28,7 +28,7 @@ export function isFirstStart({ remedy }: Problem): boolean {
 }
 
 /** Describes the backup in one line, as the leader knows it if possible. Returns undefined if no member has backup settings. */
-export function backupSummary(views: readonly View[]): string | undefined {
+export function backupSummary(views: readonly MemberBackupStatus[]): string | undefined {
   const backup = views.find(({ role }) => role === 'leader')?.backup ?? views.find((view) => view.backup)?.backup;
   if (backup === undefined) return undefined;
   const { url, earliestMs, verifiedMs } = backup;
@@ -41,7 +41,7 @@ export function backupSummary(views: readonly View[]): string | undefined {
 }
 
 /** Returns the status without the texts that can name the bucket, its endpoint or its files. */
-export function withoutPlace(backup: BackupStatus): BackupStatus {
+export function redactLocation(backup: BackupStatus): BackupStatus {
   const hidden = 'the reason is shown to users with the permission monitor';
   return { ...backup, url: '(hidden)', problem: backup.problem && hidden, warning: backup.warning && hidden };
 }

@@ -1,10 +1,10 @@
 /** Finds the revision that was current at a wall-clock time, for the HTTP API and the web page. */
 
-import { AHEAD_MS_MAX } from '@quorate/core';
+import { CLOCK_AHEAD_MS_MAX } from '@quorate/core';
 import type { MemberStatus } from '@quorate/replica';
-import type { Dates } from '@quorate/store/write/revision-dates';
+import type { ReadonlyRevisionDates } from '@quorate/store/write/revision-dates';
 
-export { AHEAD_MS_MAX };
+export { CLOCK_AHEAD_MS_MAX };
 
 export type RevisionLookup =
   | { readonly revision: number }
@@ -15,8 +15,8 @@ export type RevisionLookup =
     };
 
 /** Returns the revision that was current when the second of `dateMs` began, or the reason why it is not known. */
-export function momentAt(
-  { dates, revision: latest }: { readonly dates?: Dates | undefined; readonly revision: number },
+export function revisionAtTime(
+  { dates, revision: latest }: { readonly dates?: ReadonlyRevisionDates | undefined; readonly revision: number },
   dateMs: number,
   forces: MemberStatus['forces'] = [],
 ): RevisionLookup {
@@ -29,7 +29,7 @@ export function momentAt(
   const revision = dates.revisionAt(dateMs, latest);
   // Revision timestamps never decrease, so a clock that was ahead also affects the changes made after its correction.
   const nextMs = revision === undefined ? earliestMs : revision < latest ? dates.dateOf(revision + 1) : undefined;
-  if (nextMs !== undefined && nextMs > Date.now() + AHEAD_MS_MAX) {
+  if (nextMs !== undefined && nextMs > Date.now() + CLOCK_AHEAD_MS_MAX) {
     const message = `changes are dated ${new Date(nextMs).toISOString()}, which is in the future, so a member's clock is or was wrong`;
     return { error: 'wrong-clock', message };
   }

@@ -8,7 +8,7 @@ export function printable(text: string): string {
   return text.replace(UNPRINTABLE, escaped);
 }
 
-const SHORT: ReadonlyMap<string, string> = new Map([
+const SHORT_ESCAPES: ReadonlyMap<string, string> = new Map([
   ['\n', '\\n'],
   ['\r', '\\r'],
   ['\t', '\\t'],
@@ -17,7 +17,7 @@ const SHORT: ReadonlyMap<string, string> = new Map([
 function escaped(character: string): string {
   const code = character.charCodeAt(0);
   const long = code < 0x100 ? `\\x${hexadecimal(code, 2)}` : `\\u${hexadecimal(code, 4)}`;
-  return SHORT.get(character) ?? long;
+  return SHORT_ESCAPES.get(character) ?? long;
 }
 
 function hexadecimal(code: number, digits: number): string {

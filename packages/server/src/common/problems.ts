@@ -16,10 +16,10 @@ export const NO_LEADER: Problem = {
 
 export const MEMBER_DIFFERS_PAGE = 'docs/operating/emergencies/member-differs.md';
 
-export const MAKE_ROOM = 'run `quorate del --prefix PREFIX` and then `quorate compact`';
-export const RUNS_ALONE =
+export const FREE_SPACE_REMEDY = 'run `quorate del --prefix PREFIX` and then `quorate compact`';
+export const NO_PEER_PORT_MESSAGE =
   'this member runs alone, without a peer port: restart it with --peer-listen and --bootstrap-expect 1 before another member joins';
-export const QUOTA_REMEDY: string = `${MAKE_ROOM}, or raise QUORATE_QUOTA (--quota, or --quota-backend-bytes of quorate-etcd)`;
+export const QUOTA_REMEDY: string = `${FREE_SPACE_REMEDY}, or raise QUORATE_QUOTA (--quota, or --quota-backend-bytes of quorate-etcd)`;
 
 /** Returns one problem for each alarm that any of the members knows. */
 export function alarmProblems(
@@ -38,7 +38,7 @@ export function alarmProblems(
 }
 
 /** Reports the members that refuse clients because of a second cluster. `givesWay` is the reason from the member's `/readyz`. */
-export function givingWayProblems(
+export function splitBrainProblems(
   views: readonly { readonly name: string; readonly givesWay?: string | undefined }[],
 ): readonly Problem[] {
   return views.flatMap(({ name, givesWay }) =>
@@ -91,7 +91,7 @@ export function bestSurvivor<View extends MemberLogEnd>(views: readonly View[]):
 }
 
 /** Returns advice on which member to keep after a lost majority. `refusing` names a member that responded with an error. */
-export function survivorRemark(best: MemberLogEnd | undefined, refusing: string | undefined): string {
+export function survivorAdvice(best: MemberLogEnd | undefined, refusing: string | undefined): string {
   if (refusing !== undefined) {
     return `the member to keep cannot be named, because ${refusing} runs but does not report its log, which may be the newest (docs/operating/emergencies/lost-majority.md)`;
   }
@@ -101,13 +101,13 @@ export function survivorRemark(best: MemberLogEnd | undefined, refusing: string 
   return `if the unreachable members are lost for good, keep ${best.name}: it has the newest log of those that respond`;
 }
 
-export const FASTER_DISK = 'use a faster volume, or take other load off it (docs/operating/monitoring.md)';
+export const SLOW_DISK_REMEDY = 'use a faster volume, or take other load off it (docs/operating/monitoring.md)';
 
 export function slowDiskProblems(views: readonly MemberStatus[]): readonly Problem[] {
   return views
     .filter(({ slowSyncMs }) => slowSyncMs !== undefined)
     .map(({ name, slowSyncMs }) => ({
       title: `the disk of ${name} is slow`,
-      remedy: `a sync takes ${slowSyncMs} ms; ${FASTER_DISK}`,
+      remedy: `a sync takes ${slowSyncMs} ms; ${SLOW_DISK_REMEDY}`,
     }));
 }

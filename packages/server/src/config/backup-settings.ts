@@ -27,15 +27,15 @@ export interface AwsVariables {
 }
 
 const DAY_MS = 86_400_000;
-const keepRange = duration(60_000, 3_650 * DAY_MS);
+const retentionRange = duration(60_000, 3_650 * DAY_MS);
 /** The patterns allow no user or password, because the URLs appear in the log and the status. */
 const BACKUP_URL = /^(?:s3:\/\/[\w.-]+(?:\/[^\p{Cc}?#]*)?|file:\/\/\/[^\p{Cc}?#]+)$/u;
 const BACKUP_ENDPOINT = /^https?:\/\/[^\s/?#@]+(?:\/[^\s?#]*)?$/;
 
-const keep: Kind<number> = {
+const retention: Kind<number> = {
   allowed: 'a duration such as 7d or 36h, from 1m to 3650d',
-  parse: (given) => keepRange.parse(given),
-  format: (valueMs) => (valueMs % DAY_MS === 0 ? `${valueMs / DAY_MS}d` : keepRange.format(valueMs)),
+  parse: (given) => retentionRange.parse(given),
+  format: (valueMs) => (valueMs % DAY_MS === 0 ? `${valueMs / DAY_MS}d` : retentionRange.format(valueMs)),
 };
 
 const word = text('a value without spaces or quotes', /^[^\s"']+$/);
@@ -53,7 +53,7 @@ export const backupSettings: { readonly [K in keyof BackupConfig]: Setting<NonNu
     file,
     'file with the keys that encrypt the backup, one a line: the first writes, all read; none: no encryption. Required for S3',
   ),
-  backupKeepMs: setting('QUORATE_BACKUP_KEEP', keep, 'how long every revision stays restorable', {
+  backupKeepMs: setting('QUORATE_BACKUP_KEEP', retention, 'how long every revision stays restorable', {
     default: 7 * DAY_MS,
   }),
   backupIntervalMs: setting(

@@ -4,9 +4,16 @@
  * Unlike Node.js, this parser rejects malformed lines. Otherwise a typo could silently leave a setting at its default or swallow the next
  * line. A message gives the line's number and names from the table of settings, but nothing of the line's text, which may be a secret.
  */
-import { isHashWord, readingsOfPlain, readingsOfQuoted } from './readings.js';
+import { interpretQuoted, interpretUnquoted, startsWithHashWord } from './readings.js';
 import { isDecoded } from './text-file.js';
-import { assignedIn, gluedSecretIn, holdsAssignment, isIgnored, PROTECTING, VARIABLES } from './variables.js';
+import {
+  embeddedAssignmentMessage,
+  findAssignedName,
+  SECURITY_VARIABLES,
+  secretMissingEquals,
+  unknownVariableMessage,
+  VARIABLES,
+} from './variables.js';
 
 export interface EnvValue {
   readonly line: number;
@@ -27,8 +34,8 @@ const ASSIGNMENT = /^\s*(?:export\s+)?([A-Za-z_][\w.-]*)\s*=\s*(.*)$/;
 /** Matches a quoted value, which may span lines, and an optional trailing comment. */
 const QUOTED = /^(["'`])((?:(?!\1)[^])*)\1[^\S\n]*(#.*)?(?:\n|$)/;
 /** Matches the rest of a line after a character that some editors show as a line end, or that reveals another encoding. */
-const BEHIND_ODD_END = /[\0\v\f\x85\u2028\u2029][^]*/;
-const OURS = /^(?:SERVER|ROUTER|SERVICE|QUORATE)_/i;
+const AFTER_UNUSUAL_LINE_END = /[\0\v\f\x85\u2028\u2029][^]*/;
+const SETTING_PREFIX = /^(?:SERVER|ROUTER|SERVICE|QUORATE)_/i;
 
 interface Assignment {
   readonly name: string;
@@ -46,7 +53,7 @@ export function parseEnvFile(content: string): EnvFile {
   for (let index = 0; index < lines.length; index += 1) {
     const line = index + 1;
     const written = lines[index] as string;
-    const hidden = assignedIn(BEHIND_ODD_END.exec(written.trimStart())?.[0].replaceAll('\0', '') ?? '');
+    const hidden = findAssignedName(AFTER_UNUSUAL_LINE_END.exec(written.trimStart())?.[0].replaceAll('\0', '') ?? '');
     if (hidden !== undefined) {
       errors.push(
         `line ${line} has ${hidden}= behind a character that is no line end: save the file as UTF-8, with LF`,
@@ -62,14 +69,14 @@ export function parseEnvFile(content: string): EnvFile {
       }
       const { name, value, lineCount, comment } = assignment;
       const problem = problemOf(assignment);
-      const earlier = PROTECTING.includes(name) ? values.get(name) : undefined;
+      const earlier = SECURITY_VARIABLES.includes(name) ? values.get(name) : undefined;
       if (earlier !== undefined) warnings.push(`line ${earlier.line} is ignored: line ${line} sets ${name} too`);
       if (problem !== undefined) errors.push(`line ${line}: ${problem}`);
       else values.set(name, value);
-      if (problem === undefined && OURS.test(name) && settingOf(name) === undefined) {
-        warnings.push(`line ${line} ${isIgnored(name)}`);
+      if (problem === undefined && SETTING_PREFIX.test(name) && settingOf(name) === undefined) {
+        warnings.push(`line ${line} ${unknownVariableMessage(name)}`);
       }
-      if (problem === undefined && mayBeJoined(assignment)) {
+      if (problem === undefined && mayContainAssignment(assignment)) {
         warnings.push(
           `line ${line}: ${valueOf(name)} seems to include another variable: put quotes around it if that is meant`,
         );
@@ -78,9 +85,9 @@ export function parseEnvFile(content: string): EnvFile {
       comments.set(index + 1, comment);
     }
   }
-  const unset = PROTECTING.filter((name) => !values.has(name) && !values.has(name.toLowerCase()));
+  const unset = SECURITY_VARIABLES.filter((name) => !values.has(name) && !values.has(name.toLowerCase()));
   for (const [line, comment] of comments) {
-    const name = assignedIn(comment, unset);
+    const name = findAssignedName(comment, unset);
     if (name !== undefined) warnings.push(`line ${line}: ${name}= is part of a comment, and is not set by this file`);
   }
   return { values: Object.fromEntries(values), errors, warnings };
@@ -94,31 +101,31 @@ function assignmentAt(lines: readonly string[], index: number): Assignment | str
   if (!/^["'`]/.test(text)) {
     const value: EnvValue = {
       line,
-      readings: readingsOfPlain(text),
-      ...(isHashWord(text) && { isCommentedOut: true }),
+      readings: interpretUnquoted(text),
+      ...(startsWithHashWord(text) && { isCommentedOut: true }),
     };
     return { name, value, isQuoted: false, lineCount: 1, comment: /#.*/.exec(text)?.[0] ?? '' };
   }
   const [whole, quote = '', quoted = '', comment = ''] = QUOTED.exec([text, ...lines.slice(line)].join('\n')) ?? [];
   if (whole === undefined) return `: ${valueOf(name)} begins with ${text[0]} and does not end with it`;
-  const value = { line, readings: readingsOfQuoted(quote, quoted) };
+  const value = { line, readings: interpretQuoted(quote, quoted) };
   return { name, value, isQuoted: true, lineCount: quoted.split('\n').length, comment };
 }
 
 function problemOf({ name, value: { readings }, isQuoted, lineCount }: Assignment): string | undefined {
-  const glued = gluedSecretIn(name);
+  const glued = secretMissingEquals(name);
   if (glued !== undefined) return `${glued} has no = behind it`;
   if (!readings.every(isDecoded)) return `${valueOf(name)} is not UTF-8: save the file as UTF-8`;
   // Another program's variable may hold settings on purpose, as in OPTIONS="-e QUORATE_LOG_LEVEL=debug".
   const isMeant = isQuoted && lineCount === 1 && settingOf(name) === undefined;
-  const swallowed = isMeant ? undefined : assignedIn(readings.at(-1) ?? '');
-  return swallowed && `${valueOf(name)} ${holdsAssignment(swallowed)}`;
+  const swallowed = isMeant ? undefined : findAssignedName(readings.at(-1) ?? '');
+  return swallowed && `${valueOf(name)} ${embeddedAssignmentMessage(swallowed)}`;
 }
 
 /**
  * Whether an unquoted value seems to contain another program's NAME=. That could be part of a path or password, so it is only a warning.
  */
-function mayBeJoined({ name, value, isQuoted }: Assignment): boolean {
+function mayContainAssignment({ name, value, isQuoted }: Assignment): boolean {
   return !isQuoted && settingOf(name) !== undefined && /[\s;][A-Z][A-Z\d_]+=/.test(value.readings.at(-1) ?? '');
 }
 

@@ -78,8 +78,8 @@ export const addressList: Kind<readonly string[]> = {
       .map((part) => part.trim())
       .filter((part) => part !== '');
     const parsed = parts.map(parseAddress);
-    const sound = parsed.every((one) => one !== undefined && one.host !== '' && one.port > 0);
-    return sound && parts.length > 0 && parts.length <= LIST_LENGTH_MAX ? parts : undefined;
+    const isValid = parsed.every((one) => one !== undefined && one.host !== '' && one.port > 0);
+    return isValid && parts.length > 0 && parts.length <= LIST_LENGTH_MAX ? parts : undefined;
   },
   format: (value) => value.join(','),
 };

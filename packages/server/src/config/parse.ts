@@ -11,13 +11,13 @@ import { formatAddress, isLoopback, isUnspecified, parseAddress } from './addres
 import { type AwsVariables, checkBackupRelations } from './backup-settings.js';
 import { type EnvValue, parseEnvFile } from './env-file.js';
 import {
-  BLANK,
-  isHashWord,
-  looksUnexpanded,
+  ANGLE_PLACEHOLDER,
+  interpretVariable,
   PLACEHOLDER,
-  REFERENCE,
-  readingsOfVariable,
-  withoutFileMarks,
+  startsWithHashWord,
+  stripBomAndLineEnd,
+  unexpandedMessage,
+  VARIABLE_REFERENCE,
 } from './readings.js';
 import { checkRelations } from './relations.js';
 import { ignoredMemberLists, missingSettings } from './required.js';
@@ -32,16 +32,16 @@ import {
 } from './settings.js';
 import { decodeSecret } from './text-file.js';
 import {
-  assignedIn,
-  gluedSecretIn,
-  holdsAssignment,
+  embeddedAssignmentMessage,
+  findAssignedName,
   IMAGE_DEFAULTS,
-  isIgnored,
+  intendedSecuritySetting,
   lettersOf,
   misspeltAs,
-  PLAIN_NAMES,
-  PROTECTING,
-  protectionMeantBy,
+  SECURITY_VARIABLES,
+  secretMissingEquals,
+  unknownVariableMessage,
+  VARIABLE_ALIASES,
   VARIABLES,
   variablesOf,
 } from './variables.js';
@@ -85,7 +85,7 @@ export type ConfigResult =
     }
   | { readonly ok: false; readonly errors: readonly string[]; readonly warnings: readonly string[] };
 
-interface Found {
+interface RawValue {
   /** Possible interpretations of the raw value (see readings.ts). Never empty. */
   readonly readings: readonly string[];
   readonly origin: string;
@@ -98,7 +98,7 @@ interface Found {
 }
 
 const FLAGS: ReadonlyMap<string, string> = new Map(Object.values(settings).map(({ name, flag }) => [name, flag]));
-const UNREPLACED = 'the value is the name of a variable, which nothing has replaced: give the secret itself';
+const UNEXPANDED_MESSAGE = 'the value is the name of a variable, which nothing has replaced: give the secret itself';
 
 export function parseConfig(sources: ConfigSources): ConfigResult {
   const errors: string[] = [];
@@ -106,8 +106,8 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
   const file = readFiles(sources, { errors, warnings });
   const applied = withoutUnusedPeerDefault(sources, file);
   const isFileWhole = errors.length === 0;
-  reportUnknown(namesIn(sources.env, /^(?:QUORATE|SERVICE_RAFT)_/).filter(isTyped), { errors, warnings });
-  reportLost(sources, file, { errors, warnings });
+  reportUnknown(namesIn(sources.env, /^(?:QUORATE|SERVICE_RAFT)_/).filter(isSetByUser), { errors, warnings });
+  reportMistypedSecuritySettings(sources, file, { errors, warnings });
   const values: Partial<Record<SettingKey, unknown>> = {};
   const entries: ConfigEntry[] = [];
   const unexpanded: string[] = [];
@@ -116,9 +116,9 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
     const found = findValue(key, setting, applied, file, { errors, warnings }, values);
     if (setting.secret && found && isUnexpanded(setting.name, found, { errors, warnings }))
       unexpanded.push(setting.name);
-    const used = found && usedReading(key, found, values, sources);
-    const isForPeople = key === 'logFormat' && found === undefined && sources.isTerminal === true;
-    const unset = isForPeople ? 'text' : setting.default;
+    const used = found && interpretationMatchingDisk(key, found, values, sources);
+    const isTerminalLog = key === 'logFormat' && found === undefined && sources.isTerminal === true;
+    const unset = isTerminalLog ? 'text' : setting.default;
     const value = found === undefined ? unset : (used ?? valueOf(setting, found, errors, warnings));
     if (found !== undefined && value === undefined) continue;
     values[key] = value;
@@ -127,7 +127,7 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
       name: setting.name,
       variable: found?.variable ?? setting.variable,
       value: value === undefined ? undefined : setting.kind.format(value),
-      origin: found?.origin ?? (isForPeople ? 'default in a terminal' : 'default'),
+      origin: found?.origin ?? (isTerminalLog ? 'default in a terminal' : 'default'),
       secret: setting.secret,
     });
   }
@@ -163,16 +163,16 @@ function withoutUnusedPeerDefault(sources: ConfigSources, file: Files): ConfigSo
 }
 
 /** Reports a secret that looks like a placeholder, and returns whether it must be refused as a new secret. */
-function isUnexpanded(name: string, found: Found, { errors, warnings }: Problems): boolean {
+function isUnexpanded(name: string, found: RawValue, { errors, warnings }: Problems): boolean {
   const matches = (pattern: RegExp): boolean => found.readings.some((text) => pattern.test(text));
-  const place = `${name} (${placeOf(found)})`;
-  if (matches(BLANK))
-    warnings.push(`${place}: the value looks like a placeholder in angle brackets, and that text is the secret`);
-  if (!matches(REFERENCE) && !matches(PLACEHOLDER)) return false;
-  if (matches(REFERENCE)) errors.push(`${place}: ${UNREPLACED}`);
+  const location = `${name} (${locationOf(found)})`;
+  if (matches(ANGLE_PLACEHOLDER))
+    warnings.push(`${location}: the value looks like a placeholder in angle brackets, and that text is the secret`);
+  if (!matches(VARIABLE_REFERENCE) && !matches(PLACEHOLDER)) return false;
+  if (matches(VARIABLE_REFERENCE)) errors.push(`${location}: ${UNEXPANDED_MESSAGE}`);
   else if (found.isWholeFile === true)
-    warnings.push(`${place}: the file holds what looks like a placeholder, and that text is the secret`);
-  else warnings.push(`${place}: ${looksUnexpanded(name)}. If that text is in use, change the secret`);
+    warnings.push(`${location}: the file holds what looks like a placeholder, and that text is the secret`);
+  else warnings.push(`${location}: ${unexpandedMessage(name)}. If that text is in use, change the secret`);
   return found.isWholeFile !== true;
 }
 
@@ -241,14 +241,14 @@ export function withSettingsFile(config: Config, readFile: ConfigSources['readFi
   return { ok: true, config: { ...config, ...values } as Config, entries: [], warnings };
 }
 
-interface ReadFile {
+interface LoadedEnvFile {
   readonly path: string;
   readonly values: ReadonlyMap<string, Partial<EnvValue> & Pick<EnvValue, 'readings'>>;
 }
 
 /** The env file, and the settings file if there is one. */
-interface Files extends ReadFile {
-  readonly overriding?: ReadFile;
+interface Files extends LoadedEnvFile {
+  readonly overriding?: LoadedEnvFile;
 }
 
 function awsVariablesIn({ values, overriding }: Files): AwsVariables {
@@ -262,8 +262,8 @@ function readFiles(sources: ConfigSources, problems: Problems): Files {
   // Overriding a default of the Docker image is normal, and gets no warning.
   const typed = (name: string): string | undefined =>
     sources.env[name] === IMAGE_DEFAULTS[name] ? undefined : sources.env[name];
-  problems.warnings.push(...differingSpellings('environment', typed));
-  const joined = joinedVariables(sources.env);
+  problems.warnings.push(...aliasConflictWarnings('environment', typed));
+  const joined = mergedVariableErrors(sources.env);
   problems.errors.push(...joined);
   // Stop here: the settings file's path may have swallowed a secret's assignment, and an error about the file would print it.
   if (joined.length > 0) return file;
@@ -280,10 +280,13 @@ function readFiles(sources: ConfigSources, problems: Problems): Files {
  * Returns an error for each of the variables `names` whose value holds another one. Docker and systemd pass on a line with two settings
  * as one variable.
  */
-export function joinedVariables(env: ConfigSources['env'], names: readonly string[] = VARIABLES): readonly string[] {
+export function mergedVariableErrors(
+  env: ConfigSources['env'],
+  names: readonly string[] = VARIABLES,
+): readonly string[] {
   return names.flatMap((name) => {
-    const swallowed = assignedIn(readingsOfVariable(env[name] ?? '').at(-1) ?? '', names);
-    return swallowed === undefined ? [] : [`${name} (environment): the value ${holdsAssignment(swallowed)}`];
+    const swallowed = findAssignedName(interpretVariable(env[name] ?? '').at(-1) ?? '', names);
+    return swallowed === undefined ? [] : [`${name} (environment): the value ${embeddedAssignmentMessage(swallowed)}`];
   });
 }
 
@@ -292,7 +295,7 @@ function readEnvFile(
   sources: Pick<ConfigSources, 'envFile' | 'readFile'>,
   label: string,
   { errors, warnings }: Problems,
-): ReadFile {
+): LoadedEnvFile {
   const path = sources.envFile ?? DEFAULT_ENV_FILE;
   let content: string | undefined;
   try {
@@ -316,15 +319,17 @@ function readEnvFile(
     const capital = name.toUpperCase();
     if (!values.has(capital)) values.set(capital, value);
   }
-  warnings.push(...differingSpellings(path, (name) => values.get(name)?.readings.at(-1)));
+  warnings.push(...aliasConflictWarnings(path, (name) => values.get(name)?.readings.at(-1)));
   return { path, values };
 }
 
 /** Returns a warning for each setting whose two variables differ within one source. */
-function differingSpellings(place: string, textOf: (name: string) => string | undefined): readonly string[] {
-  return [...PLAIN_NAMES]
+function aliasConflictWarnings(location: string, textOf: (name: string) => string | undefined): readonly string[] {
+  return [...VARIABLE_ALIASES]
     .filter(([older, plain]) => textOf(plain) && textOf(older) !== undefined && textOf(older) !== textOf(plain))
-    .map(([older, plain]) => `${place}: ${older} overrides ${plain}: they are one setting, so set only one of the two`);
+    .map(
+      ([older, plain]) => `${location}: ${older} overrides ${plain}: they are one setting, so set only one of the two`,
+    );
 }
 
 function namesIn(values: Readonly<Record<string, string | undefined>>, pattern: RegExp): readonly string[] {
@@ -336,25 +341,25 @@ function namesIn(values: Readonly<Record<string, string | undefined>>, pattern: 
 /**
  * False for a variable that Kubernetes injects, such as QUORATE_PORT_8888_TCP_ADDR. Any other variable is assumed to be set by the user.
  */
-function isTyped(name: string): boolean {
+function isSetByUser(name: string): boolean {
   return !/_SERVICE_(?:HOST|PORT(?:_\w+)?)$|_PORT(?:_\d+_(?:TCP|UDP|SCTP)(?:_(?:PROTO|PORT|ADDR))?)?$/.test(name);
 }
 
 /** Reports unknown environment variables. They have no line number, so the warning must show the name. */
 function reportUnknown(names: readonly string[], { errors, warnings }: Problems): void {
   for (const name of names.filter((one) => !VARIABLES.includes(one))) {
-    const glued = gluedSecretIn(name);
+    const glued = secretMissingEquals(name);
     if (glued !== undefined) errors.push(`environment: ${glued} has no = behind it`);
-    else warnings.push(`environment: ${/^\w*/.exec(name)?.[0]} ${isIgnored(name)}`);
+    else warnings.push(`environment: ${/^\w*/.exec(name)?.[0]} ${unknownVariableMessage(name)}`);
   }
 }
 
-function isMisspelt(name: string): string {
+function misspelledMessage(name: string): string {
   return `${name} is not set, but a variable with almost that name is: correct that name, or remove the variable`;
 }
 
 /** Reports a security setting that is not set, although another program's variable or a misspelt name holds it. */
-function reportLost(sources: ConfigSources, file: Files, { errors, warnings }: Problems): void {
+function reportMistypedSecuritySettings(sources: ConfigSources, file: Files, { errors, warnings }: Problems): void {
   const { env, flags } = sources;
   const flagged = new Map(settingKeys.map((key) => [settings[key].name, flags[key]]));
   const textOf = (name: string): string => find(name, flagged.get(name), sources, file)?.readings.at(-1) ?? '';
@@ -363,9 +368,10 @@ function reportLost(sources: ConfigSources, file: Files, { errors, warnings }: P
     file.values.has(name) ||
     file.overriding?.values.has(name) === true ||
     textOf(name) !== '';
-  const unset = PROTECTING.filter((name) => ![name, `${name}_FILE`, name.replace(/_FILE$/, '')].some(isSet));
+  const unset = SECURITY_VARIABLES.filter((name) => ![name, `${name}_FILE`, name.replace(/_FILE$/, '')].some(isSet));
   const meantBy = (variable: string, value: string): string | undefined =>
-    misspeltAs(variable, unset) ?? (isTyped(variable) ? protectionMeantBy(variable, value, textOf) : undefined);
+    misspeltAs(variable, unset) ??
+    (isSetByUser(variable) ? intendedSecuritySetting(variable, value, textOf) : undefined);
   for (const [variable, value = ''] of Object.entries(env)) {
     const meant = value === '' ? undefined : unset.find((name) => lettersOf(name) === lettersOf(variable));
     if (meant !== undefined)
@@ -373,16 +379,17 @@ function reportLost(sources: ConfigSources, file: Files, { errors, warnings }: P
         `environment: ${meant} is not set, but a variable whose name differs in case or punctuation is: correct that name`,
       );
     const misspelt = value === '' || meant !== undefined ? undefined : meantBy(variable, value);
-    if (misspelt !== undefined) errors.push(`environment: ${isMisspelt(misspelt)} ${/^\w*/.exec(variable)?.[0]}`);
+    if (misspelt !== undefined)
+      errors.push(`environment: ${misspelledMessage(misspelt)} ${/^\w*/.exec(variable)?.[0]}`);
     // The variable may hold the text on purpose, as a package manager's list of scripts does.
-    const held = VARIABLES.includes(variable) ? undefined : assignedIn(value, unset);
+    const held = VARIABLES.includes(variable) ? undefined : findAssignedName(value, unset);
     if (held !== undefined) warnings.push(`environment: ${held}= is part of another variable's value, and is not set`);
   }
   for (const { path, values } of file.overriding === undefined ? [file] : [file, file.overriding]) {
     for (const [variable, { line, readings }] of values) {
       const misspelt =
         readings[0] === '' || variable !== variable.toUpperCase() ? undefined : meantBy(variable, readings[0] ?? '');
-      if (misspelt !== undefined) errors.push(`${path} line ${line}: ${isMisspelt(misspelt)}`);
+      if (misspelt !== undefined) errors.push(`${path} line ${line}: ${misspelledMessage(misspelt)}`);
     }
   }
 }
@@ -397,7 +404,7 @@ interface Problems {
  * mean the same to a member that reads it from an env file.
  */
 function isVerbatim(key: SettingKey, { secret, kind }: Setting<unknown>, text: string): boolean {
-  return secret && ((key === 'rootPassword' && kind.parse(text) !== undefined) || isHashWord(text.trimStart()));
+  return secret && ((key === 'rootPassword' && kind.parse(text) !== undefined) || startsWithHashWord(text.trimStart()));
 }
 
 /**
@@ -427,7 +434,7 @@ function findValue(
   file: Files,
   problems: Problems,
   earlier: Partial<Record<SettingKey, unknown>> = {},
-): Found | undefined {
+): RawValue | undefined {
   const [name = '', fileVariable] = variablesOf(setting);
   const given = find(name, sources.flags[key], sources, file, (text) => isVerbatim(key, setting, text));
   const older = given?.origin === 'environment' && given.variable !== name ? findIn(file, name) : undefined;
@@ -435,23 +442,26 @@ function findValue(
     // A script may export a QUORATE_DATA_DIR of its own, which releases up to 0.10.0 ignored. The env file's older variable then wins, so
     // that its member does not start with an empty directory.
     const isMeant =
-      given.readings[0] === IMAGE_DEFAULTS[setting.variable] || usedReading(key, given, earlier, sources) !== undefined;
+      given.readings[0] === IMAGE_DEFAULTS[setting.variable] ||
+      interpretationMatchingDisk(key, given, earlier, sources) !== undefined;
     const [used, unused] = isMeant ? [given, older] : [older, given];
-    problems.warnings.push(`${used.variable} (${placeOf(used)}) overrides ${unused.variable} (${placeOf(unused)})`);
+    problems.warnings.push(
+      `${used.variable} (${locationOf(used)}) overrides ${unused.variable} (${locationOf(unused)})`,
+    );
     return used;
   }
   const named = fileVariable === undefined ? undefined : find(fileVariable, undefined, sources, file);
-  const isProtecting = setting.secret || PROTECTING.includes(name);
-  if (isProtecting && given === undefined && named === undefined) reportEmpty(setting, sources, file, problems);
+  const isSecuritySetting = setting.secret || SECURITY_VARIABLES.includes(name);
+  if (isSecuritySetting && given === undefined && named === undefined) reportEmpty(setting, sources, file, problems);
   if (named === undefined) return given;
   const path = named.readings.at(-1) ?? '';
   try {
-    if (given !== undefined) throw new Error(`${name} is set too (${placeOf(given)}); set only one of the two`);
+    if (given !== undefined) throw new Error(`${name} is set too (${locationOf(given)}); set only one of the two`);
     const content = sources.readFile(path);
     if (content === undefined) throw new Error('there is no such file');
     return { readings: [decodeSecret(Buffer.from(content))], origin: `${fileVariable} ${path}`, isWholeFile: true };
   } catch (error) {
-    problems.errors.push(`${fileVariable} (${placeOf(named)}): ${messageOf(error)}`);
+    problems.errors.push(`${fileVariable} (${locationOf(named)}): ${messageOf(error)}`);
     return undefined;
   }
 }
@@ -463,21 +473,21 @@ function find(
   sources: ConfigSources,
   file: Files,
   isAsWritten: (text: string) => boolean = () => false,
-): Found | undefined {
+): RawValue | undefined {
   if (flag !== undefined) return { readings: [flag], origin: `flag --${FLAGS.get(name)}` };
-  const plain = PLAIN_NAMES.get(name) ?? name;
+  const plain = VARIABLE_ALIASES.get(name) ?? name;
   if (file.overriding?.values.has(name) || file.overriding?.values.has(plain)) return findIn(file.overriding, name);
   // The older variable wins even if it is empty, because `docker run -e SERVICE_RAFT_STORE_DIR=` clears the image's default.
   const variable = sources.env[name] === undefined ? plain : name;
   const text = sources.env[variable] ?? '';
-  const line = withoutFileMarks(text);
-  const readings = isAsWritten(line) ? [line] : readingsOfVariable(text);
+  const line = stripBomAndLineEnd(text);
+  const readings = isAsWritten(line) ? [line] : interpretVariable(text);
   if (readings.at(-1) !== '') return { readings, variable, origin: 'environment' };
   return findIn(file, name);
 }
 
-function findIn(file: ReadFile, name: string): Found | undefined {
-  const variable = file.values.has(name) ? name : (PLAIN_NAMES.get(name) ?? name);
+function findIn(file: LoadedEnvFile, name: string): RawValue | undefined {
+  const variable = file.values.has(name) ? name : (VARIABLE_ALIASES.get(name) ?? name);
   const value = file.values.get(variable);
   return value === undefined || value.readings.at(-1) === ''
     ? undefined
@@ -488,9 +498,9 @@ function findIn(file: ReadFile, name: string): Found | undefined {
  * Resolves an ambiguous value for the data directory or the member name (see readings.ts). Picks the interpretation that matches the data
  * on disk, because a wrong guess would start a new, empty member. Returns undefined for all other settings.
  */
-function usedReading(
+function interpretationMatchingDisk(
   key: SettingKey,
-  { readings }: Found,
+  { readings }: RawValue,
   { raftStoreDir: dir }: Partial<Record<SettingKey, unknown>>,
   { memberIn = () => undefined }: ConfigSources,
 ): string | undefined {
@@ -500,16 +510,16 @@ function usedReading(
   return readings.find((reading) => reading === name);
 }
 
-function placeOf({ origin, line }: Found): string {
+function locationOf({ origin, line }: RawValue): string {
   return line === undefined ? origin : `${origin} line ${line}`;
 }
 
 /** Parses a setting. If the value is invalid or ambiguous, adds to `errors` and returns undefined. */
-function valueOf(setting: Setting<unknown>, found: Found, errors: string[], warnings: string[]): unknown {
+function valueOf(setting: Setting<unknown>, found: RawValue, errors: string[], warnings: string[]): unknown {
   const { value, problem } = readValue(setting, found);
   if (problem !== undefined) {
     (value === undefined ? errors : warnings).push(
-      `${found.variable ?? setting.variable} (${placeOf(found)})${PROBLEMS[problem](setting)}`,
+      `${found.variable ?? setting.variable} (${locationOf(found)})${PROBLEMS[problem](setting)}`,
     );
   }
   return value;
@@ -528,7 +538,7 @@ const PROBLEMS = {
 /** Parses a value. A `problem` is a warning if a `value` is returned too, and otherwise an error. */
 function readValue<T>(
   { kind }: Setting<T>,
-  { readings, origin, line }: Found,
+  { readings, origin, line }: RawValue,
 ): { readonly value?: T | undefined; readonly problem?: keyof typeof PROBLEMS } {
   const allowed = readings.filter((reading) => kind.parse(reading) !== undefined);
   const [text] = allowed;

@@ -4,7 +4,7 @@ import { flagName } from './settings.js';
 
 const MASK = '(secret)';
 
-function shown(entry: ConfigEntry): string {
+function displayValue(entry: ConfigEntry): string {
   if (entry.value === undefined) return '';
   return entry.secret ? MASK : entry.value;
 }
@@ -17,9 +17,11 @@ export function configTable(entries: readonly ConfigEntry[]): string {
     return source === undefined ? origin : `from ${nameOf(source)}`;
   };
   const nameWidth = Math.max(...entries.map((entry) => nameOf(entry).length), 0);
-  const valueWidth = Math.max(...entries.map((entry) => shown(entry).length), 0);
+  const valueWidth = Math.max(...entries.map((entry) => displayValue(entry).length), 0);
   return entries
-    .map((entry) => `${nameOf(entry).padEnd(nameWidth)}  ${shown(entry).padEnd(valueWidth)}  ${originOf(entry)}\n`)
+    .map(
+      (entry) => `${nameOf(entry).padEnd(nameWidth)}  ${displayValue(entry).padEnd(valueWidth)}  ${originOf(entry)}\n`,
+    )
     .join('');
 }
 
@@ -29,7 +31,7 @@ export function configJson(entries: readonly ConfigEntry[]): string {
     entries.map((entry) => [
       entry.name,
       {
-        value: entry.value === undefined ? null : shown(entry),
+        value: entry.value === undefined ? null : displayValue(entry),
         origin: entry.origin,
         flag: `--${flagName(entry.name)}`,
       },

@@ -45,13 +45,13 @@ export function checkRelations(config: Partial<Config>, errors: string[], warnin
   checkRootRelations(config, errors, warnings);
   checkBackupRelations(config, errors, warnings);
   if (config.debug === true) return;
-  checkFounding(config, errors);
+  checkBootstrap(config, errors);
   if (config.raftAddress !== undefined && config.raftAddress === config.serverAddress) {
     errors.push(`QUORATE_PEER_LISTEN and QUORATE_LISTEN are both ${config.raftAddress}: they need different ports`);
   }
 }
 
-function checkFounding({ expect, raftLeader, raftJoinAddresses }: Partial<Config>, errors: string[]): void {
+function checkBootstrap({ expect, raftLeader, raftJoinAddresses }: Partial<Config>, errors: string[]): void {
   if (expect === undefined) return;
   if (raftLeader === true) {
     errors.push(

@@ -8,7 +8,7 @@ import { VARIABLES } from './variables.js';
 /** The parsed settings. A setting that failed to parse has no key here, and one that is not set has its default or undefined. */
 type Values = Readonly<Partial<Record<SettingKey, unknown>>>;
 
-const NO_WAY_IN =
+const NO_BOOTSTRAP_OR_JOIN =
   'QUORATE_BOOTSTRAP is required unless QUORATE_BOOTSTRAP_EXPECT or QUORATE_JOIN is set: ' +
   'a member with a peer address must bootstrap a cluster or join one';
 const NO_PEER_ADDRESS =
@@ -17,12 +17,12 @@ const NO_PEER_ADDRESS =
 /** Returns an error for each setting that is missing. */
 export function missingSettings(values: Values): readonly string[] {
   const lacks = (key: SettingKey): boolean => key in values && [values[key] ?? []].flat().length === 0;
-  const lacksWayIn = lacks('raftLeader') && lacks('expect') && lacks('raftJoinAddresses');
-  const isAlone = lacksWayIn && lacks('raftAddress') && lacks('raftAdvertiseAddress');
+  const lacksBootstrapOrJoin = lacks('raftLeader') && lacks('expect') && lacks('raftJoinAddresses');
+  const isAlone = lacksBootstrapOrJoin && lacks('raftAddress') && lacks('raftAdvertiseAddress');
   return settingKeys.filter(lacks).flatMap((key) => {
     const { variable, flag, required, kind } = settings[key];
     if (required === 'no' || (required !== 'always' && values.debug === true)) return [];
-    if (key === 'raftLeader') return lacksWayIn && !isAlone ? NO_WAY_IN : [];
+    if (key === 'raftLeader') return lacksBootstrapOrJoin && !isAlone ? NO_BOOTSTRAP_OR_JOIN : [];
     if (key === 'raftAddress') return isAlone ? [] : NO_PEER_ADDRESS;
     return `${variable} is required: set it, or give --${flag}; allowed: ${kind.allowed}`;
   });

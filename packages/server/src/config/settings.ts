@@ -365,7 +365,7 @@ export function runsAlone({ debug, raftAddress }: Config): boolean {
   return !debug && raftAddress === undefined;
 }
 
-export const LIVE_KEYS: readonly SettingKey[] = settingKeys.filter((key) => settings[key].live);
+export const RELOADABLE_KEYS: readonly SettingKey[] = settingKeys.filter((key) => settings[key].live);
 
 /** Maps the settings to the member's OpenOptions. */
 export function memberOptions(config: Config): Partial<OpenOptions> {

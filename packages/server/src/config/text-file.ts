@@ -25,7 +25,7 @@ const LINE_BYTES_MAX = 400_000_000;
 const SAVE_AS_UTF8 = 'save the file as UTF-8';
 
 /** Archives and compressed files, by their first bytes in hexadecimal. */
-const PACKED: readonly (readonly [head: RegExp, problem: string])[] = [
+const ARCHIVE_SIGNATURES: readonly (readonly [head: RegExp, problem: string])[] = [
   [/^1f8b/, 'is compressed with gzip: unpack it first'],
   [/^28b52ffd/, 'is compressed with zstd: unpack it first'],
   [/^fd377a58/, 'is compressed with xz: unpack it first'],
@@ -34,27 +34,27 @@ const PACKED: readonly (readonly [head: RegExp, problem: string])[] = [
   [/^.{514}7573746172(?:00|202000)/, 'is a tar archive: unpack it first'],
 ];
 /** Bytes at the start of a file that reveal its archive or compression format. */
-const PACKING_BYTES = 265;
+const SIGNATURE_BYTES = 265;
 
 /** Returns the end of an error message if the file is an archive or compressed, and otherwise undefined. */
-export function packingOf(head: Buffer): string | undefined {
-  const hex = head.toString('hex', 0, PACKING_BYTES);
-  return PACKED.find(([pattern]) => pattern.test(hex))?.[1];
+export function archiveProblemOf(head: Buffer): string | undefined {
+  const hex = head.toString('hex', 0, SIGNATURE_BYTES);
+  return ARCHIVE_SIGNATURES.find(([pattern]) => pattern.test(hex))?.[1];
 }
 
-function notText(head: Buffer): string | undefined {
+function formatProblemOf(head: Buffer): string | undefined {
   const isUtf32 = /^(?:fffe0000|0000feff|..000000|000000..)/.test(head.toString('hex', 0, HEAD_BYTES));
-  return packingOf(head) ?? (isUtf32 ? `is UTF-32: ${SAVE_AS_UTF8}` : undefined);
+  return archiveProblemOf(head) ?? (isUtf32 ? `is UTF-32: ${SAVE_AS_UTF8}` : undefined);
 }
 
-function refuseNotText(head: Buffer): void {
-  const problem = notText(head);
+function assertText(head: Buffer): void {
+  const problem = formatProblemOf(head);
   if (problem !== undefined) throw new TextFileError(problem);
 }
 
 /** Returns the text of a file of settings. Throws if the file is no text. */
 export function decodeSettings(bytes: Buffer): string {
-  const problem = notText(bytes);
+  const problem = formatProblemOf(bytes);
   if (problem !== undefined) throw new Error(`it ${problem}`);
   return decodeTextFile(bytes);
 }
@@ -69,7 +69,7 @@ export function isDecoded(text: string): boolean {
  * because nobody could type any other secret again.
  */
 export function decodeSecret(bytes: Buffer): string {
-  refuseNotText(bytes);
+  assertText(bytes);
   const secret = decodeTextFile(bytes).trim();
   if (!isDecoded(secret)) throw new TextFileError(`is not UTF-8: ${SAVE_AS_UTF8}`);
   if (secret === '') throw new TextFileError('is empty');
@@ -129,7 +129,7 @@ async function* asUtf8(source: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer
 type Converter = (piece: Buffer, hasMore: boolean) => Buffer;
 
 function converterFor(head: Buffer): Converter {
-  refuseNotText(head);
+  assertText(head);
   const encoding = encodingOf(head);
   if (encoding === 'utf-8') return (piece) => piece;
   const decoder = new TextDecoder(encoding, { fatal: true });

@@ -11,7 +11,7 @@ export function variablesOf({ name, secret }: Pick<Setting<unknown>, 'name' | 's
 }
 
 /** Maps a setting's older variable (SERVER_ADDRESS) to the one named after its flag (QUORATE_LISTEN). */
-export const PLAIN_NAMES: ReadonlyMap<string, string> = new Map(
+export const VARIABLE_ALIASES: ReadonlyMap<string, string> = new Map(
   Object.values(settings).flatMap(({ name, variable }) => (name === variable ? [] : [[name, variable]])),
 );
 
@@ -24,12 +24,12 @@ export const IMAGE_DEFAULTS: Readonly<Record<string, string>> = {
 
 export const VARIABLES: readonly string[] = [
   ...settingKeys.flatMap((key) => variablesOf(settings[key])),
-  ...PLAIN_NAMES.values(),
+  ...VARIABLE_ALIASES.values(),
   ...OTHER_VARIABLES,
 ];
 
 /** The settings without which a member lets everybody in, and the file that may hold them. */
-export const PROTECTING: readonly string[] = VARIABLES.filter((name) =>
+export const SECURITY_VARIABLES: readonly string[] = VARIABLES.filter((name) =>
   /^QUORATE_(?:ROOT|JOIN|TLS|PEER_TLS|SETTINGS)_/.test(name),
 );
 
@@ -38,7 +38,7 @@ const SECRETS = settingKeys.filter((key) => settings[key].secret).map((key) => s
  * Minimum characters after a secret's variable name that count as its value with a missing `=`. Fewer may be a variant such as
  * QUORATE_ROOT_PASSWORD2.
  */
-const GLUED_MIN = 8;
+const APPENDED_SECRET_CHARS_MIN = 8;
 /** Number of letters from which a name may have two typos. Two letters turn QUORATE_TLS_DIR into a script's own QUORATE_TMP_DIR. */
 const LONG_NAME_LETTERS = 16;
 
@@ -48,7 +48,7 @@ const TLS_SWITCHES = ['QUORATE_TLS_CERT_FILE', 'QUORATE_TLS_DIR', 'QUORATE_TLS_A
  * Wrong names that users may guess for each security feature, and the real settings that turn it on. A script's own QUORATE_ROOT_DIR or
  * QUORATE_JOIN_ADDR must not match.
  */
-const GUESSES: readonly (readonly [RegExp, readonly string[]])[] = [
+const GUESSED_NAMES: readonly (readonly [RegExp, readonly string[]])[] = [
   [/^QUORATE_(?:TLS|SSL)(?:_|$)/, TLS_SWITCHES],
   [/^QUORATE_PEER_TLS(?:_|$)/, ['QUORATE_PEER_TLS_CERT_FILE', ...TLS_SWITCHES]],
   [/^QUORATE_ROOT_(?:PASS|PW|SECRET|CERT)/, ['QUORATE_ROOT_PASSWORD', 'QUORATE_ROOT_CERTIFICATE']],
@@ -56,22 +56,25 @@ const GUESSES: readonly (readonly [RegExp, readonly string[]])[] = [
 ];
 
 /** Returns the one of `names` that the text assigns a value to, in capital or small letters. */
-export function assignedIn(text: string, names: readonly string[] = VARIABLES): string | undefined {
+export function findAssignedName(text: string, names: readonly string[] = VARIABLES): string | undefined {
   if (!text.includes('=')) return undefined;
   const capitals = text.toUpperCase().replace(/[ \t]+/g, ' ');
   return names.find((name) => capitals.includes(`${name}=`) || capitals.includes(`${name} =`));
 }
 
-/** The end of a sentence about a value in which assignedIn() has found `name`. */
-export function holdsAssignment(name: string): string {
+/** The end of a sentence about a value in which findAssignedName() has found `name`. */
+export function embeddedAssignmentMessage(name: string): string {
   return `holds ${name}=, so a line end or a closing quote seems to be missing: give each setting a line of its own`;
 }
 
 /** Returns the secret whose value follows its name without `=`. Such a line passes for an assignment if the value has a `=` of its own. */
-export function gluedSecretIn(variable: string): string | undefined {
+export function secretMissingEquals(variable: string): string | undefined {
   const capitals = variable.toUpperCase();
   return SECRETS.find(
-    (name) => capitals.startsWith(name) && capitals[name.length] !== '_' && capitals.length >= name.length + GLUED_MIN,
+    (name) =>
+      capitals.startsWith(name) &&
+      capitals[name.length] !== '_' &&
+      capitals.length >= name.length + APPENDED_SECRET_CHARS_MIN,
   );
 }
 
@@ -97,18 +100,18 @@ export function misspeltAs(variable: string, names: readonly string[]): string |
 }
 
 /** If an unknown variable seems meant to turn on a security feature that is off, returns the setting that would turn it on. */
-export function protectionMeantBy(
+export function intendedSecuritySetting(
   variable: string,
   value: string,
   textOf: (name: string) => string,
 ): string | undefined {
-  if (VARIABLES.includes(variable) || gluedSecretIn(variable) !== undefined || OFF.test(value)) return undefined;
-  const [, switches = []] = GUESSES.find(([guess]) => guess.test(variable)) ?? [];
+  if (VARIABLES.includes(variable) || secretMissingEquals(variable) !== undefined || OFF.test(value)) return undefined;
+  const [, switches = []] = GUESSED_NAMES.find(([guess]) => guess.test(variable)) ?? [];
   return switches.some((name) => !OFF.test(textOf(name) + textOf(`${name}_FILE`))) ? undefined : switches[0];
 }
 
 /** Returns the end of the warning about an unknown variable. */
-export function isIgnored(variable: string): string {
+export function unknownVariableMessage(variable: string): string {
   const capitals = variable.toUpperCase();
   const suggestion = VARIABLES.find((name) => capitals === `QUORATE_${name}`) ?? nearest(capitals, VARIABLES);
   return `is not a setting and is ignored${suggestion === undefined ? '' : `; did you mean ${suggestion}?`}`;

@@ -5,11 +5,11 @@ import type { Callers } from '../auth/callers.js';
 import type { Budget } from '../budget/budget.js';
 import { AuthService } from './auth/auth.js';
 import { ClusterService } from './cluster/cluster.js';
-import type { EtcdOwner } from './common/owner.js';
-import type { Served } from './common/service.js';
+import type { EtcdDependencies } from './common/owner.js';
+import type { ServedMethod } from './common/service.js';
 import { ElectionService } from './concurrency/election.js';
 import { LockService } from './concurrency/lock.js';
-import { budgeted } from './guards/budgeted.js';
+import { withSmallReadCheck } from './guards/budgeted.js';
 import { ServicesByCaller } from './guards/services-by-caller.js';
 import { KvService } from './kv/kv.js';
 import { LeaseService } from './lease/lease.js';
@@ -24,10 +24,14 @@ export interface ServicesOptions extends ServerGuards {
   readonly onFault: (error: unknown) => void;
 }
 
-export function etcdServices(owner: EtcdOwner, callers: Callers, options: ServicesOptions): readonly Served[] {
-  const dispatchers = new Dispatchers(owner.door);
-  const make = (one: EtcdOwner): readonly Served[] => [
-    ...budgeted(one, new KvService(one).methods(), options.budget),
+export function etcdServices(
+  deps: EtcdDependencies,
+  callers: Callers,
+  options: ServicesOptions,
+): readonly ServedMethod[] {
+  const dispatchers = new Dispatchers(deps.door);
+  const make = (one: EtcdDependencies): readonly ServedMethod[] => [
+    ...withSmallReadCheck(one, new KvService(one).methods(), options.budget),
     ...new LeaseService(one).methods(),
     ...new WatchService(one).methods(),
     ...new ClusterService(one).methods(),
@@ -37,5 +41,5 @@ export function etcdServices(owner: EtcdOwner, callers: Callers, options: Servic
     ...new ElectionService(one).methods(),
     ...new QueueService(one, dispatchers).methods(),
   ];
-  return new ServicesByCaller(owner, callers, make, options).methods();
+  return new ServicesByCaller(deps, callers, make, options).methods();
 }

@@ -3,7 +3,7 @@
  * (QUORATE_JOIN_TOKEN).
  */
 import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
-import * as answers from '../listen/responses.js';
+import * as responses from '../listen/responses.js';
 import type { HttpRequest, HttpResponse } from '../listen/types.js';
 
 export const JOIN_TOKEN_HEADER = 'quorate-join-token';
@@ -63,7 +63,7 @@ export class Admission {
   /** Returns a 403 response, or undefined if the caller may join. */
   refusal(request: HttpRequest): HttpResponse | undefined {
     const isNeeded = this.hasProof || this.demands();
-    return isNeeded && !this.isProven(request) ? answers.jsonError(403, REFUSED, REASON) : undefined;
+    return isNeeded && !this.isProven(request) ? responses.jsonError(403, REFUSED, REASON) : undefined;
   }
 }
 

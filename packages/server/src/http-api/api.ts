@@ -6,17 +6,17 @@
 import { COSTLY_BYTES, turns } from '@quorate/grpc';
 import type { Cluster, Kv, ServedDoor, UserDoor } from '@quorate/replica';
 import { kvThrough, type Limits, type Member } from '@quorate/replica';
-import { clusterThrough, servedDoor } from '@quorate/replica/serving';
+import { clusterForCaller, servedDoor } from '@quorate/replica/serving';
 import type { Audit } from '../auth/audit.js';
 import type { Callers } from '../auth/callers.js';
 import type { RequestLimits } from '../auth/request-limits.js';
-import { RUNS_ALONE } from '../common/problems.js';
+import { NO_PEER_PORT_MESSAGE } from '../common/problems.js';
 import { QUORATE_VERSION } from '../common/version.js';
-import * as answers from '../listen/responses.js';
+import * as responses from '../listen/responses.js';
 import type { HttpRequest, HttpResponse, RequestHandler } from '../listen/types.js';
 import type { Traffic } from '../traffic/traffic.js';
 import { Admission } from './admission.js';
-import { type AuditNote, CLUSTER_CHANGES, intercepted, KV_CHANGES } from './audited.js';
+import { type ChangeRecorder, CLUSTER_CHANGES, intercepted, KV_CHANGES } from './audited.js';
 import { CallerGate, type Handlers } from './caller-gate.js';
 import { acceptsJson, ClusterRoutes } from './cluster-calls.js';
 import { HealthChecks } from './health.js';
@@ -50,7 +50,7 @@ export interface HttpApiOptions {
 const KEY_PATH = '/key';
 const SLASH = 0x2f;
 
-type Answer = Promise<HttpResponse> | HttpResponse;
+type MaybeAsyncResponse = Promise<HttpResponse> | HttpResponse;
 
 /** Paths whose POST requests have a body. The only other request with a body is `PUT /key/{key}`. */
 const POSTS_WITH_BODY: ReadonlySet<string> = new Set(
@@ -58,8 +58,8 @@ const POSTS_WITH_BODY: ReadonlySet<string> = new Set(
 );
 
 function pathOf(target: string): string {
-  const mark = target.indexOf('?');
-  return mark === -1 ? target : target.slice(0, mark);
+  const queryStart = target.indexOf('?');
+  return queryStart === -1 ? target : target.slice(0, queryStart);
 }
 
 /** The server's state until its member is open. 'no-cluster' means that the data directory does not belong to a cluster yet. */
@@ -83,7 +83,7 @@ export class HttpApi implements RequestHandler {
   #member: Member | undefined;
   #reports: ServedDoor['reports'];
   #phase: StartPhase = 'starting';
-  #newcomer: Newcomer | undefined;
+  #joiningIdentity: Newcomer | undefined;
   readonly #gate: CallerGate;
   #stopping = false;
 
@@ -105,10 +105,10 @@ export class HttpApi implements RequestHandler {
   /**
    * Connects the API to an open member. From now on, that member handles key and cluster requests.
    *
-   * `founders` lists the members that created the cluster. `GET /cluster/status` includes this list while there is no leader. A bootstrap
+   * `initialMembers` lists the members that created the cluster. `GET /cluster/status` includes this list while there is no leader. A bootstrap
    * member that was interrupted while creating the cluster needs the list to complete its startup.
    */
-  attach(member: Member, founders?: readonly unknown[]): void {
+  attach(member: Member, initialMembers?: readonly unknown[]): void {
     this.#member = member;
     const { limits, traffic } = this.#options;
     const door = servedDoor(member.door);
@@ -122,22 +122,26 @@ export class HttpApi implements RequestHandler {
       });
     if (traffic) traffic.progress = reports?.progress;
     this.health.diskHang = () => reports?.diskHang;
-    const handlersOver = (kv: Kv, cluster: Cluster, through: ServedDoor, noted?: AuditNote): Handlers => ({
-      keys: new KeyCalls(kv, through, limits, this.#onFault),
-      cluster: new ClusterRoutes({ kv, cluster, mayMonitor: () => mayMonitor(through) }, this.#onFault, founders),
-      rotateTokenKey: () => noted?.({}, () => rotateTokenKey(through)) ?? rotateTokenKey(through),
-      noting: (note) =>
-        handlersOver(intercepted(kv, KV_CHANGES, note), intercepted(cluster, CLUSTER_CHANGES, note), through, note),
+    const handlersOver = (kv: Kv, cluster: Cluster, callerDoor: ServedDoor, noted?: ChangeRecorder): Handlers => ({
+      keys: new KeyCalls(kv, callerDoor, limits, this.#onFault),
+      cluster: new ClusterRoutes(
+        { kv, cluster, mayMonitor: () => mayMonitor(callerDoor) },
+        this.#onFault,
+        initialMembers,
+      ),
+      rotateTokenKey: () => noted?.({}, () => rotateTokenKey(callerDoor)) ?? rotateTokenKey(callerDoor),
+      withAudit: (note) =>
+        handlersOver(intercepted(kv, KV_CHANGES, note), intercepted(cluster, CLUSTER_CHANGES, note), callerDoor, note),
     });
-    this.#gate.attach(door, handlersOver(member.kv, member.cluster, door), (through) =>
-      handlersOver(kvThrough(through, member.kv), clusterThrough(member.cluster, through), through),
+    this.#gate.attach(door, handlersOver(member.kv, member.cluster, door), (callerDoor) =>
+      handlersOver(kvThrough(callerDoor, member.kv), clusterForCaller(member.cluster, callerDoor), callerDoor),
     );
   }
 
   /** Marks this server as not belonging to a cluster yet. The API reports that state to other members. */
   enterNoCluster(newcomer?: Newcomer): void {
     this.#phase = 'no-cluster';
-    this.#newcomer = newcomer;
+    this.#joiningIdentity = newcomer;
   }
 
   /** Marks this server as about to bootstrap a cluster alone. Other empty members then wait to join it, and bootstrap none of their own. */
@@ -157,7 +161,7 @@ export class HttpApi implements RequestHandler {
     return method === 'PUT' && /^\/key\/[^/]+$/.test(path);
   }
 
-  handle(request: HttpRequest): Answer {
+  handle(request: HttpRequest): MaybeAsyncResponse {
     if ((request.body?.length ?? 0) < COSTLY_BYTES) return this.#handle(request);
     return new Promise((resolve, reject) =>
       turns.run(() => {
@@ -170,19 +174,19 @@ export class HttpApi implements RequestHandler {
     );
   }
 
-  #handle(request: HttpRequest): Answer {
+  #handle(request: HttpRequest): MaybeAsyncResponse {
     const path = pathOf(request.path);
     const query = request.path.slice(path.length + 1);
-    const route = (handlers: Handlers | undefined): Answer => this.#route(request, path, query, handlers);
+    const route = (handlers: Handlers | undefined): MaybeAsyncResponse => this.#route(request, path, query, handlers);
     return path === '/metrics' ? this.#gate.admitScrape(request, route) : this.#gate.admit(request, path, route);
   }
 
-  #route(request: HttpRequest, path: string, query: string, handlers: Handlers | undefined): Answer {
+  #route(request: HttpRequest, path: string, query: string, handlers: Handlers | undefined): MaybeAsyncResponse {
     const keys = handlers?.keys;
     if (path.startsWith(KEY_PATH)) {
-      if (path.length === KEY_PATH.length) return keyCollection(request, keys);
+      if (path.length === KEY_PATH.length) return routeKeyCollection(request, keys);
       if (path.charCodeAt(KEY_PATH.length) === SLASH) {
-        return oneKey(request, path.slice(KEY_PATH.length + 1), query, keys);
+        return routeSingleKey(request, path.slice(KEY_PATH.length + 1), query, keys);
       }
     }
     const found = findPath(path);
@@ -200,14 +204,14 @@ export class HttpApi implements RequestHandler {
     segment: string | undefined,
     query: string,
     handlers: Handlers | undefined,
-  ): Answer {
+  ): MaybeAsyncResponse {
     const { metrics, version } = this.#options;
-    const life = { member: this.#member, stopping: this.#stopping };
-    const withMember = (act: (handlers: Handlers) => Answer): Answer =>
+    const serverState = { member: this.#member, stopping: this.#stopping };
+    const withMember = (act: (handlers: Handlers) => MaybeAsyncResponse): MaybeAsyncResponse =>
       handlers === undefined ? this.#withoutMember() : act(handlers);
     switch (route) {
       case 'GET /hello':
-        return answers.WORLD;
+        return responses.HELLO_WORLD;
       case 'POST /register-follower':
         return this.#register(request, handlers?.cluster);
       case 'GET /cluster/status':
@@ -221,11 +225,11 @@ export class HttpApi implements RequestHandler {
       case 'GET /cluster/top':
         return withMember(() => top(this.#reports, query));
       case 'POST /cluster/members':
-        return withMember(({ cluster }) => this.#refuseGrowth() ?? cluster.add(request.body));
+        return withMember(({ cluster }) => this.#refuseNewMember() ?? cluster.add(request.body));
       case 'DELETE /cluster/members/{member}':
-        return decoded(segment, (member) => withMember(({ cluster }) => cluster.remove(member, query)));
+        return withDecodedSegment(segment, (member) => withMember(({ cluster }) => cluster.remove(member, query)));
       case 'POST /cluster/members/{member}/promote':
-        return decoded(segment, (member) => withMember(({ cluster }) => cluster.promote(member)));
+        return withDecodedSegment(segment, (member) => withMember(({ cluster }) => cluster.promote(member)));
       case 'POST /cluster/transfer-leadership':
         return withMember(({ cluster }) => cluster.transferLeadership(request.body));
       case 'POST /cluster/check':
@@ -235,44 +239,44 @@ export class HttpApi implements RequestHandler {
       case 'POST /cluster/rotate-token-key':
         return withMember((own) => own.rotateTokenKey());
       case 'GET /health':
-        return this.health.health(life, query);
+        return this.health.health(serverState, query);
       case 'GET /livez':
       case 'GET /livez/{check}':
-        return orNotFound(this.health.livez(life, segment, query));
+        return orNotFound(this.health.livez(serverState, segment, query));
       case 'GET /readyz':
       case 'GET /readyz/{check}':
-        return orNotFound(this.health.readyz(life, segment, query));
+        return orNotFound(this.health.readyz(serverState, segment, query));
       case 'GET /metrics':
-        if (metrics === undefined) return answers.PAGE_NOT_FOUND;
+        if (metrics === undefined) return responses.PAGE_NOT_FOUND;
         // The gate gives handlers only to a caller who may monitor.
         return metrics
           .render(handlers !== undefined)
           .then((body) => ({ status: 200, contentType: metrics.contentType, body }));
       case 'GET /version':
-        return { ...answers.json(200, version), body: JSON.stringify(version) };
+        return { ...responses.json(200, version), body: JSON.stringify(version) };
       default:
         throw new Error(`${String(route satisfies never)} has no handler`);
     }
   }
 
-  #register(request: HttpRequest, cluster: ClusterRoutes | undefined): Answer {
+  #register(request: HttpRequest, cluster: ClusterRoutes | undefined): MaybeAsyncResponse {
     if (cluster !== undefined) {
-      const refusal = this.admission.refusal(request) ?? this.#refuseGrowth();
-      if (refusal !== undefined) return acceptsJson(request) ? refusal : answers.REGISTRATION_FAILED;
+      const refusal = this.admission.refusal(request) ?? this.#refuseNewMember();
+      if (refusal !== undefined) return acceptsJson(request) ? refusal : responses.REGISTRATION_FAILED;
       return cluster.register(request);
     }
-    return acceptsJson(request) ? this.#withoutMember() : answers.REGISTRATION_FAILED;
+    return acceptsJson(request) ? this.#withoutMember() : responses.REGISTRATION_FAILED;
   }
 
   /**
    * Returns an error response if no member may be added. That includes a split brain, because a refusing cluster would serve clients
    * again once it has grown.
    */
-  #refuseGrowth(): HttpResponse | undefined {
-    if (this.#options.runsAlone === true) return answers.jsonError(400, 'invalid-argument', RUNS_ALONE);
+  #refuseNewMember(): HttpResponse | undefined {
+    if (this.#options.runsAlone === true) return responses.jsonError(400, 'invalid-argument', NO_PEER_PORT_MESSAGE);
     const { misplaced } = this.health;
     if (misplaced === undefined) return undefined;
-    return answers.jsonError(
+    return responses.jsonError(
       503,
       'no-leader',
       `this member refuses requests because of a second cluster: ${misplaced}`,
@@ -280,56 +284,64 @@ export class HttpApi implements RequestHandler {
   }
 
   #withoutMember(): HttpResponse {
-    if (this.#phase === 'starting') return answers.jsonError(503, 'starting', 'this member is starting');
-    return answers.jsonError(503, 'no-cluster', 'this member belongs to no cluster yet', this.#newcomer);
+    if (this.#phase === 'starting') return responses.jsonError(503, 'starting', 'this member is starting');
+    return responses.jsonError(503, 'no-cluster', 'this member belongs to no cluster yet', this.#joiningIdentity);
   }
 }
 
-function keyCollection(request: HttpRequest, keys: KeyCalls | undefined): Answer {
-  if (request.method !== 'POST') return answers.methodNotAllowed('POST');
-  return keys === undefined ? answers.STARTING : keys.create(request.body);
+function routeKeyCollection(request: HttpRequest, keys: KeyCalls | undefined): MaybeAsyncResponse {
+  if (request.method !== 'POST') return responses.methodNotAllowed('POST');
+  return keys === undefined ? responses.STARTING : keys.create(request.body);
 }
 
-function oneKey(request: HttpRequest, segment: string, query: string, keys: KeyCalls | undefined): Answer {
-  if (segment === '' || segment.includes('/')) return answers.PAGE_NOT_FOUND;
+function routeSingleKey(
+  request: HttpRequest,
+  segment: string,
+  query: string,
+  keys: KeyCalls | undefined,
+): MaybeAsyncResponse {
+  if (segment === '' || segment.includes('/')) return responses.PAGE_NOT_FOUND;
   const conditions = Preconditions.of(request.headers);
   switch (request.method) {
     case 'GET':
-      return keys === undefined ? answers.STARTING : keys.get(segment, query, conditions);
+      return keys === undefined ? responses.STARTING : keys.get(segment, query, conditions);
     case 'PUT':
-      return keys === undefined ? answers.STARTING : keys.put(segment, request.body, conditions);
+      return keys === undefined ? responses.STARTING : keys.put(segment, request.body, conditions);
     case 'DELETE':
-      return keys === undefined ? answers.STARTING : keys.delete(segment, conditions);
+      return keys === undefined ? responses.STARTING : keys.delete(segment, conditions);
     default:
-      return answers.methodNotAllowed('GET, PUT, DELETE');
+      return responses.methodNotAllowed('GET, PUT, DELETE');
   }
 }
 
 /** Each group of routes has its own format for errors. The probes and /version use etcd's. */
 function wrongMethod(path: string, allow: string): HttpResponse {
   if (path.startsWith('/cluster/')) {
-    return { ...answers.jsonError(405, 'method-not-allowed', `only ${allow} here`), headers: { allow } };
+    return { ...responses.jsonError(405, 'method-not-allowed', `only ${allow} here`), headers: { allow } };
   }
-  if (path === '/hello' || path === '/register-follower') return answers.methodNotAllowed(allow);
-  return answers.textError(405, 'Method Not Allowed', { allow });
+  if (path === '/hello' || path === '/register-follower') return responses.methodNotAllowed(allow);
+  return responses.textError(405, 'Method Not Allowed', { allow });
 }
 
 function unknownPath(path: string): HttpResponse {
-  if (!path.startsWith('/cluster/')) return answers.PAGE_NOT_FOUND;
-  return answers.jsonError(404, 'unknown-path', `there is nothing at ${path}`);
+  if (!path.startsWith('/cluster/')) return responses.PAGE_NOT_FOUND;
+  return responses.jsonError(404, 'unknown-path', `there is nothing at ${path}`);
 }
 
 async function orNotFound(response: Promise<HttpResponse | undefined>): Promise<HttpResponse> {
-  return (await response) ?? answers.PAGE_NOT_FOUND;
+  return (await response) ?? responses.PAGE_NOT_FOUND;
 }
 
 /** Percent-decodes a path segment and calls `act` with it, or responds with 400. */
-function decoded(segment: string | undefined, act: (text: string) => Answer): Answer {
+function withDecodedSegment(
+  segment: string | undefined,
+  act: (text: string) => MaybeAsyncResponse,
+): MaybeAsyncResponse {
   let text: string;
   try {
     text = decodeURIComponent(segment ?? '');
   } catch {
-    return answers.jsonError(400, 'invalid-argument', 'the path is not valid percent-encoding');
+    return responses.jsonError(400, 'invalid-argument', 'the path is not valid percent-encoding');
   }
   return act(text);
 }

@@ -5,15 +5,15 @@
  * handler called the member.
  */
 
-import { RareReports } from '@quorate/io/node';
+import { LogRateLimiter } from '@quorate/io/node';
 import type { Cluster, Kv } from '@quorate/replica';
 import type { Audit } from '../auth/audit.js';
-import { aboutOf, brieflyAbout, fieldsOf, TEXT_MAX } from '../auth/audit-about.js';
-import { auditTrail, whoOf } from '../auth/audit-trail.js';
+import { describeBriefly, describeInFull, fieldsOf, TEXT_MAX } from '../auth/audit-about.js';
+import { auditIdentityOf, auditTrail } from '../auth/audit-trail.js';
 import type { Callers, Requester } from '../auth/callers.js';
 import type { ForeignListener } from '../listen/early-responses.js';
 import { Peer } from '../listen/peer.js';
-import { later } from '../listen/responses.js';
+import { deferred } from '../listen/responses.js';
 import type { HttpResponse } from '../listen/types.js';
 import { decodeKeySegment } from './key-path.js';
 
@@ -21,7 +21,7 @@ const KEYS = '/key/';
 const DENIED: ReadonlySet<number> = new Set([401, 403, 429]);
 
 /** Records the arguments of a change for the audit log, and then runs the change. */
-export type AuditNote = <Value>(change: object, make: () => Promise<Value>) => Promise<Value>;
+export type ChangeRecorder = <Value>(change: object, make: () => Promise<Value>) => Promise<Value>;
 
 /** For each method that makes a change, a function that describes the change. Reads are undefined. */
 type Descriptions<Api> = {
@@ -30,16 +30,16 @@ type Descriptions<Api> = {
     : never;
 };
 
-const ofKey = (key: string | Uint8Array): object => ({ key: Buffer.from(key) });
-const ofMember = (ID?: number): object => ({ ID: BigInt(ID ?? 0) });
+const describeKey = (key: string | Uint8Array): object => ({ key: Buffer.from(key) });
+const describeMember = (ID?: number): object => ({ ID: BigInt(ID ?? 0) });
 
 export const KV_CHANGES: Descriptions<Kv> = {
   get: undefined,
   range: undefined,
-  put: ofKey,
-  create: ofKey,
-  compareAndSet: ofKey,
-  delete: ofKey,
+  put: describeKey,
+  create: describeKey,
+  compareAndSet: describeKey,
+  delete: describeKey,
   compact: (revision) => ({ revision }),
   execute: ({ operation }) => operation,
 };
@@ -49,10 +49,10 @@ export const CLUSTER_CHANGES: Descriptions<Required<Cluster>> = {
   members: undefined,
   join: (request) => request,
   add: (request) => request,
-  update: (id, peerUrls) => ({ ...ofMember(id), peerUrls }),
-  promote: ofMember,
-  remove: ofMember,
-  transferLeadership: ofMember,
+  update: (id, peerUrls) => ({ ...describeMember(id), peerUrls }),
+  promote: describeMember,
+  remove: describeMember,
+  transferLeadership: describeMember,
   check: () => ({}),
 };
 
@@ -60,7 +60,7 @@ export const CLUSTER_CHANGES: Descriptions<Required<Cluster>> = {
 export function intercepted<Api extends object>(
   api: Api,
   descriptions: Descriptions<Required<Api>>,
-  around: AuditNote,
+  around: ChangeRecorder,
 ): Api {
   type Methods<Value> = Record<string, ((...given: readonly unknown[]) => Value) | undefined>;
   const methods = Object.entries(descriptions as Methods<object>).map(([name, describe]) => {
@@ -73,30 +73,30 @@ export function intercepted<Api extends object>(
 
 export interface AuditedRequest {
   /** The handlers' APIs must be intercepted() with this function. */
-  readonly note: AuditNote;
+  readonly recordChange: ChangeRecorder;
   /** Records the request when it has its response. */
-  finish(answer: Promise<HttpResponse> | HttpResponse): Promise<HttpResponse>;
+  finish(response: Promise<HttpResponse> | HttpResponse): Promise<HttpResponse>;
 }
 
-export function audited(
+export function beginAudit(
   audit: Audit,
   callers: Callers | undefined,
   sender: Requester,
   method: string,
   path: string,
 ): AuditedRequest {
-  const who = whoOf(callers, sender);
+  const who = auditIdentityOf(callers, sender);
   let change: object | undefined;
   const record = (status: number): void => {
     // A refused join has status 500 unless the caller accepts JSON.
     const isDenied = DENIED.has(status) || (change === undefined && path === '/register-follower' && status === 500);
     if (change === undefined && !isDenied) return;
     const key = path.startsWith(KEYS) ? decodeKeySegment(path.slice(KEYS.length)) : undefined;
-    const about = (isDenied ? brieflyAbout : aboutOf)(fieldsOf(change ?? (key && ofKey(key))));
+    const about = (isDenied ? describeBriefly : describeInFull)(fieldsOf(change ?? (key && describeKey(key))));
     const call = `${method} ${key === undefined ? path : '/key'}`.slice(0, TEXT_MAX);
     auditTrail(audit, call, sender, who).record(status < 300 ? 'ok' : `HTTP ${status}`, { about }, isDenied);
   };
-  const note: AuditNote = (noted, make) => {
+  const note: ChangeRecorder = (noted, make) => {
     change = noted;
     return make();
   };
@@ -110,23 +110,23 @@ export function audited(
     const build = response.later;
     if (build === undefined || change !== undefined) return response;
     // A read may lose its permission while it waits for memory for its response.
-    return later(() => {
+    return deferred(() => {
       const built = build();
       record(built.status);
       return built;
     });
   };
-  return { note, finish };
+  return { recordChange: note, finish };
 }
 
 /**
  * Writes an audit log entry for requests whose `Origin` or `Host` header is not allowed. Any web page could flood the log with such
  * requests. Entries are therefore limited to one per minute for each pair of client address and header name.
  */
-export function auditedForeign(audit: Audit): ForeignListener {
-  const reports = new RareReports(() => performance.now());
+export function auditForbiddenOrigins(audit: Audit): ForeignListener {
+  const reports = new LogRateLimiter(() => performance.now());
   return ({ method, url = '', socket }, header, value) => {
-    if (!reports.passes(`${socket.remoteAddress} ${header}`)) return;
+    if (!reports.allows(`${socket.remoteAddress} ${header}`)) return;
     const [path] = url.split('?', 1);
     audit.record({
       user: undefined,

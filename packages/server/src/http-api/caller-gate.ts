@@ -5,27 +5,27 @@ import type { ServedDoor, UserDoor } from '@quorate/replica';
 import type { AuthErrorCode } from '@quorate/store';
 import {
   type AdmissionRefusal,
-  type ArrivedRequest,
   admit,
-  proceed,
+  authorizeAndServe,
+  type IncomingRequest,
+  type MemberAccess,
   type ServerGuards,
-  type WayIn,
 } from '../auth/admit.js';
-import { ByCaller } from '../auth/by-caller.js';
+import { HandlersByCaller } from '../auth/by-caller.js';
 import type { Callers } from '../auth/callers.js';
-import * as answers from '../listen/responses.js';
+import * as responses from '../listen/responses.js';
 import type { HttpRequest, HttpResponse } from '../listen/types.js';
 import type { Admission } from './admission.js';
-import { type AuditedRequest, type AuditNote, audited } from './audited.js';
+import { type AuditedRequest, beginAudit, type ChangeRecorder } from './audited.js';
 import { acceptsJson, type ClusterRoutes } from './cluster-calls.js';
 import type { KeyCalls } from './key-calls.js';
 
-type Answer = Promise<HttpResponse> | HttpResponse;
+type MaybeAsyncResponse = Promise<HttpResponse> | HttpResponse;
 /**
  * Access level that a route requires: no login ('open'), permission for the requested key ('keys'), any logged-in user ('user'), the
  * permission `monitor`, or root permissions ('root').
  */
-type Need = 'open' | 'keys' | 'user' | 'monitor' | 'root';
+type AccessLevel = 'open' | 'keys' | 'user' | 'monitor' | 'root';
 
 const USER = { kind: 'user' } as const;
 const CHALLENGE = { 'www-authenticate': 'Basic realm="quorate", charset="UTF-8"' } as const;
@@ -41,7 +41,7 @@ const CATCH_UP_MS_MAX = 500;
 const REGISTER = '/register-follower';
 const READ_BY_USERS: ReadonlySet<string> = new Set(['/cluster/status', '/cluster/members', '/cluster/revision']);
 
-function needOf(method: string, path: string): Need {
+function requiredAccessOf(method: string, path: string): AccessLevel {
   if (path.startsWith('/key')) return 'keys';
   if (!path.startsWith('/cluster/')) return 'open';
   if (path === '/cluster/top') return 'monitor';
@@ -54,7 +54,7 @@ export interface Handlers {
   readonly cluster: ClusterRoutes;
   rotateTokenKey(): Promise<HttpResponse>;
   /** Returns the same handlers for one audited request. They pass each change to `note`. */
-  noting(note: AuditNote): Handlers;
+  withAudit(note: ChangeRecorder): Handlers;
 }
 
 type Options = ServerGuards & { readonly callers?: Callers };
@@ -63,9 +63,9 @@ export class CallerGate {
   readonly #options: Options;
   readonly #admission: Admission;
   /** The handlers without permission checks. Undefined until the member is open. */
-  #own: Handlers | undefined;
+  #unrestrictedHandlers: Handlers | undefined;
   /** Undefined until the member is open, and without the option `callers`, in which case requests have all permissions. */
-  #way: WayIn<Handlers> | undefined;
+  #access: MemberAccess<Handlers> | undefined;
 
   constructor(options: Options, admission: Admission) {
     this.#options = options;
@@ -74,107 +74,120 @@ export class CallerGate {
 
   attach(door: ServedDoor, own: Handlers, handlersOver: (door: UserDoor) => Handlers): void {
     const { callers } = this.#options;
-    this.#own = own;
+    this.#unrestrictedHandlers = own;
     if (callers === undefined) return;
     const gate = callers.gateOf(door);
-    const byCaller = new ByCaller(door, (through) => ({ ...handlersOver(through), door: through }));
-    this.#way = { callers, door, gate, handlersOf: (caller) => byCaller.of(caller) };
-    this.#admission.demands = () => callers.isNeeded || gate.awaitsAuth;
+    const byCaller = new HandlersByCaller(door, (callerDoor) => ({ ...handlersOver(callerDoor), door: callerDoor }));
+    this.#access = { callers, door, gate, handlersOf: (caller) => byCaller.of(caller) };
+    this.#admission.demands = () => callers.isAuthEnabled || gate.awaitsAuth;
   }
 
   /**
    * Calls `route` for every scrape, with handlers only if the caller may monitor. A scraper with wrong credentials keeps its other metrics,
    * but its password is throttled and audited like any other, because the response reveals whether it was right.
    */
-  async admitScrape(request: HttpRequest, route: (handlers: Handlers | undefined) => Answer): Promise<HttpResponse> {
-    const way = this.#way;
-    if (way === undefined) return await route(this.#own);
+  async admitScrape(
+    request: HttpRequest,
+    route: (handlers: Handlers | undefined) => MaybeAsyncResponse,
+  ): Promise<HttpResponse> {
+    const access = this.#access;
+    if (access === undefined) return await route(this.#unrestrictedHandlers);
     // A member that has not caught up may have missed `auth enable`. If no client has called it yet, the scrape makes it catch up.
-    if (way.door.behind !== undefined && way.door.hasLeader()) {
-      const passed = new Promise((resolve) => way.gate.pass('data', resolve));
+    if (access.door.behind !== undefined && access.door.hasLeader()) {
+      const passed = new Promise((resolve) => access.gate.pass('data', resolve));
       await Promise.race([passed, delay(CATCH_UP_MS_MAX, undefined, { ref: false })]);
     }
-    if (!way.gate.isOpen) return await route(undefined);
+    if (!access.gate.isOpen) return await route(undefined);
     const { method, headers, peer } = request;
     const authorization = authorizationOf(headers);
     const sender = { authorization, certificateName: peer?.certificateName, address: peer?.address };
-    let line: AuditedRequest | undefined;
+    let auditedRequest: AuditedRequest | undefined;
     const verdict = await admit<Handlers, Handlers | AdmissionRefusal>(this.#options, {
       sender,
       rule: { isLimited: false, refusalOf },
       request: 'monitor',
-      way,
+      access,
       purpose: undefined,
       audit: (log) => {
-        if (authorization) line = audited(log, this.#options.callers, sender, method, '/metrics');
+        if (authorization) auditedRequest = beginAudit(log, this.#options.callers, sender, method, '/metrics');
       },
       serve: (handlers) => handlers,
       refuse: (refusal) => refusal,
     });
     if (!('outcome' in verdict)) return await route(verdict);
-    await line?.finish(responseTo(verdict, request, 'monitor'));
+    await auditedRequest?.finish(responseTo(verdict, request, 'monitor'));
     return await route(undefined);
   }
 
   /** Refuses the request, or calls `route` with the caller's handlers. */
-  admit(request: HttpRequest, path: string, route: (handlers: Handlers | undefined) => Answer): Answer {
+  admit(
+    request: HttpRequest,
+    path: string,
+    route: (handlers: Handlers | undefined) => MaybeAsyncResponse,
+  ): MaybeAsyncResponse {
     const { method, headers, peer } = request;
-    const way = this.#way;
-    const need = needOf(method, path);
+    const access = this.#access;
+    const need = requiredAccessOf(method, path);
     const authorization = authorizationOf(headers);
     const sender = { authorization, certificateName: peer?.certificateName, address: peer?.address };
     const isMember = this.#admission.isProven(request);
     // The join token or a member certificate grants access to the routes needed for joining.
     const isJoin = method === 'POST' && (path === REGISTER || path === '/cluster/members');
-    const isOwner = way === undefined || (isMember && (need === 'user' || isJoin));
+    const isUnrestricted = access === undefined || (isMember && (need === 'user' || isJoin));
     // Members without a token or certificates ask anonymously. They must find each other before any of them can catch up.
-    const mayBeMember = path === '/cluster/status' && !this.#admission.hasProof && way?.door.hasLeader() === false;
+    const mayBeMember = path === '/cluster/status' && !this.#admission.hasProof && access?.door.hasLeader() === false;
     // Probes and other members have no limit, because an overloaded server must still respond to them.
     const isLimited = !isMember && (need !== 'open' || path.startsWith(REGISTER));
-    let line: AuditedRequest | undefined;
+    let auditedRequest: AuditedRequest | undefined;
     // The promise turns a handler's exception into a rejection, so that it is audited too.
-    const run = (handlers: Handlers | undefined, note = line?.note): Answer =>
-      note === undefined ? route(handlers) : new Promise((resolve) => resolve(route(handlers?.noting(note))));
-    const arrival: ArrivedRequest<Handlers, HttpResponse> = {
+    const run = (handlers: Handlers | undefined, note = auditedRequest?.recordChange): MaybeAsyncResponse =>
+      note === undefined ? route(handlers) : new Promise((resolve) => resolve(route(handlers?.withAudit(note))));
+    const incoming: IncomingRequest<Handlers, HttpResponse> = {
       sender,
       rule: { isLimited, refusalOf },
       request: need,
-      way: isOwner || need === 'open' ? () => run(isOwner ? this.#own : way.handlersOf(undefined)) : way,
+      access:
+        isUnrestricted || need === 'open'
+          ? () => run(isUnrestricted ? this.#unrestrictedHandlers : access.handlersOf(undefined))
+          : access,
       // `/cluster/top` counts as `data`: it shows keys and users of other members, so a member with stale permissions must not serve it.
       purpose: mayBeMember ? undefined : need === 'user' ? 'status' : 'data',
       audit: (log) => {
-        line = audited(log, this.#options.callers, sender, method, path);
+        auditedRequest = beginAudit(log, this.#options.callers, sender, method, path);
       },
       serve: (handlers) => {
-        if (!(authorization || sender.certificateName) || way?.callers.isNeeded) return run(handlers);
+        if (!(authorization || sender.certificateName) || access?.callers.isAuthEnabled) return run(handlers);
         // The credentials were ignored, but this member may be about to learn that authentication is enabled. A refused call had no effect,
         // so it can be authorized again under the caller's name.
         return Promise.resolve(run(handlers)).then((response) =>
-          response.status === 403 && way?.callers.isNeeded ? proceed(arrival) : response,
+          response.status === 403 && access?.callers.isAuthEnabled ? authorizeAndServe(incoming) : response,
         );
       },
       refuse: (refusal) => responseTo(refusal, request, need),
     };
-    const answer = admit(this.#options, arrival);
-    return line?.finish(answer) ?? answer;
+    const response = admit(this.#options, incoming);
+    return auditedRequest?.finish(response) ?? response;
   }
 }
 
-function refusalOf(door: UserDoor, need: Exclude<Need, 'open'>): AuthErrorCode | undefined {
+function refusalOf(door: UserDoor, need: Exclude<AccessLevel, 'open'>): AuthErrorCode | undefined {
   const code = door.refusalOf(USER);
   if (code === 'user-empty' || code === 'auth-old') return code;
   return need === 'keys' ? undefined : door.refusalOf({ kind: need });
 }
 
-function responseTo(refusal: AdmissionRefusal, request: HttpRequest, need: Need): HttpResponse {
+function responseTo(refusal: AdmissionRefusal, request: HttpRequest, need: AccessLevel): HttpResponse {
   if (refusal.outcome === 'limited') {
     // A joining member reads the reason from an error in JSON.
     const isJoin = request.path.startsWith(REGISTER) && acceptsJson(request);
-    return { ...answers.tooMany(refusal.waitMs), ...(isJoin && answers.jsonError(429, 'busy', 'too many requests')) };
+    return {
+      ...responses.rateLimited(refusal.waitMs),
+      ...(isJoin && responses.jsonError(429, 'busy', 'too many requests')),
+    };
   }
   if (refusal.outcome === 'unavailable') {
-    if (need !== 'keys') return answers.jsonError(503, refusal.failure.code, refusal.failure.message);
-    return refusal.failure.code === 'stopped' ? answers.STOPPING : answers.NO_LEADER;
+    if (need !== 'keys') return responses.jsonError(503, refusal.failure.code, refusal.failure.message);
+    return refusal.failure.code === 'stopped' ? responses.STOPPING : responses.NO_LEADER;
   }
   if (refusal.outcome === 'wait') {
     const seconds = Math.ceil(refusal.waitMs / 1000);
@@ -193,5 +206,5 @@ export function authorizationOf({ authorization }: HttpRequest['headers']): stri
 }
 
 function refused(status: number, message: string, headers?: HttpResponse['headers']): HttpResponse {
-  return { ...answers.jsonError(status, 'permission-denied', message), ...(headers && { headers }) };
+  return { ...responses.jsonError(status, 'permission-denied', message), ...(headers && { headers }) };
 }

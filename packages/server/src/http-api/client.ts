@@ -59,7 +59,7 @@ export class RequestFailure extends Error {
 }
 
 /** Maximum size of a response, in bytes. No Quorate member sends a larger one. */
-const ANSWER_BYTES_MAX = 64 * 1024 * 1024;
+const RESPONSE_BYTES_MAX = 64 * 1024 * 1024;
 
 /** Sends an HTTP request. If no response arrives, the promise rejects with a RequestFailure. */
 export async function send(request: ClientRequest): Promise<ClientResponse> {
@@ -117,16 +117,16 @@ function sendOnce(request: ClientRequest): Promise<ClientResponse> {
         incoming.on('data', (chunk: Buffer) => {
           chunks.push(chunk);
           bytes += chunk.length;
-          if (bytes > ANSWER_BYTES_MAX) incoming.destroy(new Error('the response is too long'));
+          if (bytes > RESPONSE_BYTES_MAX) incoming.destroy(new Error('the response is too long'));
         });
         incoming.once('error', fail);
         incoming.once('end', () => {
           const refusal = incoming.headers[REFUSAL_TRAILER];
           const wait = incoming.statusCode === 429 && { retryAfterMs: retryAfterMsOf(incoming.headers['retry-after']) };
-          const answer = { status: incoming.statusCode ?? 0, body: Buffer.concat(chunks).toString(), ...wait };
-          if (answer.status === 400 && answer.body.trim() === HTTPS_ONLY_TEXT) {
+          const response = { status: incoming.statusCode ?? 0, body: Buffer.concat(chunks).toString(), ...wait };
+          if (response.status === 400 && response.body.trim() === HTTPS_ONLY_TEXT) {
             reject(new RequestFailure('unreachable', `${address}: ${NEEDS_TLS}`, { isTlsMismatch: true }));
-          } else resolve(typeof refusal === 'string' ? { ...answer, refusal } : answer);
+          } else resolve(typeof refusal === 'string' ? { ...response, refusal } : response);
         });
       },
     );
@@ -154,8 +154,8 @@ const TLS_REASONS: ReadonlyMap<string, string> = new Map([
  * Explains a connection reset, which may mean that the server rejected the client's certificate. In TLS 1.3 the client finishes its
  * handshake before the server verifies the certificate, so the rejection may not show up as a handshake error.
  */
-const CUT_OFF = 'it closed the connection: it may need a certificate, or another one';
-const CUT_OFF_PLAIN =
+const TLS_RESET_MESSAGE = 'it closed the connection: it may need a certificate, or another one';
+const PLAINTEXT_RESET_MESSAGE =
   'it closed the connection: the member may have stopped, or this is its peer port, not its client port';
 
 function failureOf(address: string, error: Error, connected: boolean, isSecure: boolean): RequestFailure {
@@ -164,11 +164,11 @@ function failureOf(address: string, error: Error, connected: boolean, isSecure: 
     return new RequestFailure('refused', `${address}: connection refused`, { cause: error });
   }
   const isLate = error.name === 'AbortError' || error.name === 'TimeoutError';
-  const isCutOff = connected && code === 'ECONNRESET';
+  const isReset = connected && code === 'ECONNRESET';
   // Node.js reports OpenSSL's code only in the message if the handshake fails during a write.
   const tlsCode =
     code === 'EPROTO' && /wrong version number/.test(error.message) ? 'ERR_SSL_WRONG_VERSION_NUMBER' : code;
-  const known = isCutOff ? (isSecure ? CUT_OFF : CUT_OFF_PLAIN) : TLS_REASONS.get(tlsCode);
+  const known = isReset ? (isSecure ? TLS_RESET_MESSAGE : PLAINTEXT_RESET_MESSAGE) : TLS_REASONS.get(tlsCode);
   const reason = isLate ? 'no response in time' : (known ?? messageOf(error));
   // System errors such as ECONNRESET may come from a load balancer without members. The codes of TLS and of certificates have underscores.
   const isTlsMismatch = isSecure && !isLate && (code === 'EPROTO' || (code.includes('_') && !('syscall' in error)));

@@ -8,11 +8,11 @@
 import { isUtf8 } from 'node:buffer';
 import { excessOf } from '@quorate/proto';
 import type { Cluster, JoinRequest, Kv, Member, MemberInfo, MemberStatus, ServedDoor } from '@quorate/replica';
-import { withoutPlace } from '../common/backup-problems.js';
+import { redactLocation } from '../common/backup-problems.js';
 import { findMember, memberIdText } from '../common/member-id.js';
-import * as answers from '../listen/responses.js';
+import * as responses from '../listen/responses.js';
 import type { HttpRequest, HttpResponse } from '../listen/types.js';
-import { BODY_LIMITS, decodeStringFields, excessIn } from './json-body.js';
+import { BODY_LIMITS, bodyLimitMessage, decodeStringFields } from './json-body.js';
 import { readOptions } from './key-calls.js';
 
 const NAME_CHARS_SHOWN = 256;
@@ -21,7 +21,7 @@ const REGISTRATION_FIELDS = ['follower_id', 'follower_addr', 'client_addr', 'ins
 /** The store's errors for a caller who lacks the role `root`. */
 const DENIALS: ReadonlySet<string> = new Set(['user-empty', 'user-not-found', 'auth-old', 'permission-denied']);
 
-type Resolved = { readonly member: MemberInfo } | { readonly refusal: HttpResponse };
+type MemberLookup = { readonly member: MemberInfo } | { readonly refusal: HttpResponse };
 
 /** The member as one caller may use it. */
 interface Caller extends Pick<Member, 'cluster' | 'kv'> {
@@ -33,15 +33,19 @@ export class ClusterRoutes {
   readonly #cluster: Cluster;
   readonly #kv: Kv;
   readonly #onFault: (error: unknown) => void;
-  readonly #founders: readonly unknown[] | undefined;
+  readonly #initialMembers: readonly unknown[] | undefined;
 
   /** `founders` lists the members that created the cluster. Status responses include this list while the cluster has no leader. */
-  constructor({ cluster, kv, mayMonitor }: Caller, onFault: (error: unknown) => void, founders?: readonly unknown[]) {
+  constructor(
+    { cluster, kv, mayMonitor }: Caller,
+    onFault: (error: unknown) => void,
+    initialMembers?: readonly unknown[],
+  ) {
     this.#cluster = cluster;
     this.#kv = kv;
     this.#mayMonitor = mayMonitor;
     this.#onFault = onFault;
-    this.#founders = founders;
+    this.#initialMembers = initialMembers;
   }
 
   async register(request: HttpRequest): Promise<HttpResponse> {
@@ -49,12 +53,12 @@ export class ClusterRoutes {
     const fields = decodeStringFields(request.body, REGISTRATION_FIELDS);
     if (fields === undefined) {
       return wantsJson
-        ? badRequest(excessIn(request.body) ?? 'the body is not valid JSON')
-        : answers.BAD_REGISTRATION_BODY;
+        ? badRequest(bodyLimitMessage(request.body) ?? 'the body is not valid JSON')
+        : responses.BAD_REGISTRATION_BODY;
     }
     const { follower_id: name = '', follower_addr: peerAddress = '', client_addr: clientAddress, instance } = fields;
     if (name === '' || peerAddress === '') {
-      return wantsJson ? badRequest('follower_id and follower_addr are required') : answers.REGISTRATION_FAILED;
+      return wantsJson ? badRequest('follower_id and follower_addr are required') : responses.REGISTRATION_FAILED;
     }
     const join: JoinRequest = {
       name,
@@ -65,10 +69,10 @@ export class ClusterRoutes {
     };
     try {
       const result = await this.#cluster.join(join);
-      return wantsJson ? answers.json(200, result) : answers.REGISTERED;
+      return wantsJson ? responses.json(200, result) : responses.REGISTERED;
     } catch (error) {
-      const answer = this.#answerTo(error);
-      return wantsJson ? answer : answers.REGISTRATION_FAILED;
+      const response = this.#errorResponse(error);
+      return wantsJson ? response : responses.REGISTRATION_FAILED;
     }
   }
 
@@ -86,9 +90,9 @@ export class ClusterRoutes {
       ...(givesWay !== undefined && { givesWay }),
       ...(lacksJoinAddress && { lacksJoinAddress }),
     };
-    if (status.backup !== undefined && !this.#mayMonitor()) status.backup = withoutPlace(status.backup);
-    const isFounding = status.leaderId === 0 && this.#founders !== undefined;
-    return answers.jsonOfState(isFounding ? { ...status, founders: this.#founders } : status);
+    if (status.backup !== undefined && !this.#mayMonitor()) status.backup = redactLocation(status.backup);
+    const isBootstrapping = status.leaderId === 0 && this.#initialMembers !== undefined;
+    return responses.jsonOfState(isBootstrapping ? { ...status, founders: this.#initialMembers } : status);
   }
 
   async members(query: string): Promise<HttpResponse> {
@@ -98,15 +102,15 @@ export class ClusterRoutes {
       const members = await this.#cluster.members(options);
       // `quorate snapshot save` checks a learner's backup against these fields.
       const { clusterId, revision } = this.#cluster.status();
-      return answers.jsonOfState({ members, clusterId, revision });
+      return responses.jsonOfState({ members, clusterId, revision });
     } catch (error) {
-      return this.#answerTo(error);
+      return this.#errorResponse(error);
     }
   }
 
   async add(body: Uint8Array | undefined): Promise<HttpResponse> {
     const fields = decodeObject(body);
-    if (fields === undefined) return badRequest(excessIn(body) ?? 'the body is not a JSON object in UTF-8');
+    if (fields === undefined) return badRequest(bodyLimitMessage(body) ?? 'the body is not a JSON object in UTF-8');
     const { name, peerAddress, clientAddress, promoteWhenCaughtUp } = fields;
     if (fields['peerUrls'] !== undefined) return this.#addByUrls(fields['peerUrls'], fields['isLearner']);
     if (typeof name !== 'string' || name === '') return badRequest('name must be a non-empty string');
@@ -124,9 +128,9 @@ export class ClusterRoutes {
         ...(clientAddress === undefined ? {} : { clientAddress }),
         ...(promoteWhenCaughtUp === undefined ? {} : { promoteWhenCaughtUp }),
       });
-      return answers.jsonOfState(result);
+      return responses.jsonOfState(result);
     } catch (error) {
-      return this.#answerTo(error);
+      return this.#errorResponse(error);
     }
   }
 
@@ -138,9 +142,9 @@ export class ClusterRoutes {
     if (isLearner !== undefined && typeof isLearner !== 'boolean') return badRequest('isLearner must be true or false');
     try {
       const request = { peerUrls: peerUrls as string[], isLearner: isLearner === true };
-      return answers.jsonOfState(await this.#cluster.add(request));
+      return responses.jsonOfState(await this.#cluster.add(request));
     } catch (error) {
-      return this.#answerTo(error);
+      return this.#errorResponse(error);
     }
   }
 
@@ -149,24 +153,24 @@ export class ClusterRoutes {
     if (rejoin !== 'true' && rejoin !== 'false') return badRequest('rejoin must be true or false');
     return this.#withMember(idOrName, async (member) => {
       await this.#cluster.remove(member.id, { mayRejoin: rejoin === 'true' });
-      return answers.jsonOfState({ removed: member });
+      return responses.jsonOfState({ removed: member });
     });
   }
 
   async promote(idOrName: string): Promise<HttpResponse> {
     return this.#withMember(idOrName, async (member) => {
       await this.#cluster.promote(member.id);
-      return answers.jsonOfState({ promoted: member });
+      return responses.jsonOfState({ promoted: member });
     });
   }
 
   async transferLeadership(body: Uint8Array | undefined): Promise<HttpResponse> {
     const fields = body === undefined || body.length === 0 ? {} : decodeObject(body);
-    if (fields === undefined) return badRequest(excessIn(body) ?? 'the body is not a JSON object in UTF-8');
+    if (fields === undefined) return badRequest(bodyLimitMessage(body) ?? 'the body is not a JSON object in UTF-8');
     const { target } = fields;
     const transfer = async (id?: number): Promise<HttpResponse> => {
       await this.#cluster.transferLeadership(id);
-      return answers.json(200, { leaderId: this.#cluster.status().leaderId });
+      return responses.json(200, { leaderId: this.#cluster.status().leaderId });
     };
     if (typeof target === 'number' || typeof target === 'string') {
       return this.#withMember(String(target), (member) => transfer(member.id));
@@ -175,17 +179,17 @@ export class ClusterRoutes {
     try {
       return await transfer();
     } catch (error) {
-      return this.#answerTo(error);
+      return this.#errorResponse(error);
     }
   }
 
   async check(): Promise<HttpResponse> {
     try {
       const status = await this.#cluster.check?.();
-      if (status === undefined) return answers.jsonError(501, 'unsupported', 'this member has no checks');
-      return answers.jsonOfState(status);
+      if (status === undefined) return responses.jsonError(501, 'unsupported', 'this member has no checks');
+      return responses.jsonOfState(status);
     } catch (error) {
-      return this.#answerTo(error);
+      return this.#errorResponse(error);
     }
   }
 
@@ -196,17 +200,17 @@ export class ClusterRoutes {
   async raiseRevision(body: Uint8Array | undefined): Promise<HttpResponse> {
     const above = decodeObject(body)?.['above'];
     if (typeof above !== 'number' || !Number.isSafeInteger(above) || above < 0) {
-      return badRequest(excessIn(body) ?? 'above must be a revision: an integer from 0');
+      return badRequest(bodyLimitMessage(body) ?? 'above must be a revision: an integer from 0');
     }
     try {
       const operation = { kind: 'raise-revision', revision: above } as const;
       const response = await this.#kv.execute({ operation, limits: undefined });
-      if (response.kind === 'compact') return answers.json(200, { revision: response.revision });
+      if (response.kind === 'compact') return responses.json(200, { revision: response.revision });
       const reason = response.kind === 'error' ? response.code : response.kind;
-      if (DENIALS.has(reason)) return answers.jsonError(403, 'permission-denied', 'permission denied');
-      return answers.jsonError(409, reason, `the revision cannot be raised above ${above}: ${reason}`);
+      if (DENIALS.has(reason)) return responses.jsonError(403, 'permission-denied', 'permission denied');
+      return responses.jsonError(409, reason, `the revision cannot be raised above ${above}: ${reason}`);
     } catch (error) {
-      return this.#answerTo(error);
+      return this.#errorResponse(error);
     }
   }
 
@@ -215,25 +219,25 @@ export class ClusterRoutes {
       const resolved = await this.#resolve(idOrName);
       return 'refusal' in resolved ? resolved.refusal : await act(resolved.member);
     } catch (error) {
-      return this.#answerTo(error);
+      return this.#errorResponse(error);
     }
   }
 
   /** Finds a member by its id or name. If the text matches both one member's id and another member's name, the id wins. */
-  async #resolve(idOrName: string): Promise<Resolved> {
+  async #resolve(idOrName: string): Promise<MemberLookup> {
     const members = await this.#cluster.members();
     const member = findMember(members, idOrName);
     if (member !== undefined) return { member };
     const names = members.map((one) => `${one.name} (${memberIdText(one.id)})`).join(', ');
     const message = `there is no member ${JSON.stringify(idOrName.slice(0, NAME_CHARS_SHOWN))}; the members are ${names}`;
-    return { refusal: answers.jsonError(404, 'member-not-found', message) };
+    return { refusal: responses.jsonError(404, 'member-not-found', message) };
   }
 
-  #answerTo(error: unknown): HttpResponse {
-    const answer = answers.jsonOfError(error);
-    if (answer !== undefined) return answer;
+  #errorResponse(error: unknown): HttpResponse {
+    const response = responses.jsonOfError(error);
+    if (response !== undefined) return response;
     this.#onFault(error);
-    return answers.jsonError(500, 'internal', 'internal error');
+    return responses.jsonError(500, 'internal', 'internal error');
   }
 }
 
@@ -243,7 +247,7 @@ export function acceptsJson(request: HttpRequest): boolean {
 }
 
 function badRequest(message: string): HttpResponse {
-  return answers.jsonError(400, 'invalid-argument', message);
+  return responses.jsonError(400, 'invalid-argument', message);
 }
 
 function decodeObject(body: Uint8Array | undefined): Readonly<Record<string, unknown>> | undefined {

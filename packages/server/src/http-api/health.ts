@@ -43,8 +43,8 @@ const serializableRead: Check = async (member) => {
 const leaderRead = readCheck({ consistency: 'linearizable' });
 
 /** Maximum probes waiting for the leader: about as many as fit in the memory budget for probes. */
-const WAITING_MAX = 512;
-const waiting = new Set<(reason: string) => void>();
+const WAITING_PROBES_MAX = 512;
+const waitingProbes = new Set<(reason: string) => void>();
 
 /**
  * Reads through the leader. The memory budget evicts the oldest probe for a new one, so the oldest wait ends too, which frees its request.
@@ -52,12 +52,13 @@ const waiting = new Set<(reason: string) => void>();
 const linearizableRead: Check = (member) =>
   new Promise((resolve) => {
     const end = (reason: string | undefined): void => {
-      waiting.delete(end);
+      waitingProbes.delete(end);
       resolve(reason);
     };
-    const [oldest] = waiting;
-    if (waiting.size >= WAITING_MAX) oldest?.(`too many probes: at most ${WAITING_MAX} may wait for the leader`);
-    waiting.add(end);
+    const [oldest] = waitingProbes;
+    if (waitingProbes.size >= WAITING_PROBES_MAX)
+      oldest?.(`too many probes: at most ${WAITING_PROBES_MAX} may wait for the leader`);
+    waitingProbes.add(end);
     void leaderRead(member).then(end);
   });
 
@@ -142,13 +143,13 @@ export class HealthChecks {
    * Responds to `/health` with the cluster's health as this member sees it. With `?serializable=true`, reports only this member's health.
    * Each `exclude` parameter names an alarm to ignore, as in `?exclude=NOSPACE`.
    */
-  async health(life: ServerCondition, query: string): Promise<HttpResponse> {
+  async health(serverState: ServerCondition, query: string): Promise<HttpResponse> {
     const parameters = new URLSearchParams(query);
     const reason =
       this.misplaced ??
       (this.awaitsAuth() ? AWAITS_AUTH : undefined) ??
       this.#diskFailure(query) ??
-      (await healthReason(life, parameters.get('serializable') === 'true', parameters.getAll('exclude')));
+      (await healthReason(serverState, parameters.get('serializable') === 'true', parameters.getAll('exclude')));
     const body = JSON.stringify({ health: reason === '' ? 'true' : 'false', reason });
     if (reason !== '') {
       this.#failures += 1;
@@ -159,24 +160,32 @@ export class HealthChecks {
   }
 
   /** Serves `/livez` or one of its checks. Returns undefined for an unknown check. */
-  async livez(life: ServerCondition, check: string | undefined, query: string): Promise<HttpResponse | undefined> {
+  async livez(
+    serverState: ServerCondition,
+    check: string | undefined,
+    query: string,
+  ): Promise<HttpResponse | undefined> {
     const checks = select(LIVEZ_CHECKS, check);
     if (checks === undefined) return undefined;
     // A member that is still replaying its log counts as alive: a restart would not help.
-    return life.member === undefined ? text(200, 'ok\n') : this.#run('livez', checks, life.member, query);
+    return serverState.member === undefined ? text(200, 'ok\n') : this.#run('livez', checks, serverState.member, query);
   }
 
   /** Serves `/readyz` or one of its checks. Returns undefined for an unknown check. */
-  async readyz(life: ServerCondition, check: string | undefined, query: string): Promise<HttpResponse | undefined> {
+  async readyz(
+    serverState: ServerCondition,
+    check: string | undefined,
+    query: string,
+  ): Promise<HttpResponse | undefined> {
     const checks = select(READYZ_CHECKS, check);
     if (checks === undefined) return undefined;
-    if (life.stopping) return textError(503, '[-]running failed: this member is stopping');
-    if (life.member === undefined) return textError(503, '[-]running failed: starting');
+    if (serverState.stopping) return textError(503, '[-]running failed: this member is stopping');
+    if (serverState.member === undefined) return textError(503, '[-]running failed: starting');
     if (this.misplaced !== undefined) return textError(503, `[-]own_cluster failed: ${this.misplaced}`);
     if (this.awaitsAuth()) return textError(503, `[-]running failed: ${AWAITS_AUTH}`);
     const disk = check === undefined ? this.#diskFailure(query) : undefined;
     if (disk !== undefined) return textError(503, `[-]disk failed: ${disk}`);
-    return this.#run('readyz', checks, life.member, query);
+    return this.#run('readyz', checks, serverState.member, query);
   }
 
   /**
@@ -210,17 +219,17 @@ function noCounts(type: CheckCounts['type'], name: string): CheckCounts {
 }
 
 async function healthReason(
-  life: ServerCondition,
+  serverState: ServerCondition,
   serializable: boolean,
   excluded: readonly string[],
 ): Promise<string> {
-  if (life.member === undefined) return 'RAFT NO LEADER';
-  const before = alarmReason(life.member, excluded);
+  if (serverState.member === undefined) return 'RAFT NO LEADER';
+  const before = alarmReason(serverState.member, excluded);
   if (before !== undefined) return before;
-  if (!serializable && life.member.cluster.status().leaderId === 0) return 'RAFT NO LEADER';
-  const failure = await (serializable ? serializableRead : linearizableRead)(life.member);
+  if (!serializable && serverState.member.cluster.status().leaderId === 0) return 'RAFT NO LEADER';
+  const failure = await (serializable ? serializableRead : linearizableRead)(serverState.member);
   // Check the alarms again: after a linearizable read, this member knows about every alarm that was raised before the request.
-  return alarmReason(life.member, excluded) ?? (failure === undefined ? '' : `RANGE ERROR:${failure}`);
+  return alarmReason(serverState.member, excluded) ?? (failure === undefined ? '' : `RANGE ERROR:${failure}`);
 }
 
 function alarmReason(member: Member, excluded: readonly string[]): string | undefined {

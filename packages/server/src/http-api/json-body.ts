@@ -43,7 +43,7 @@ export function decodeStringFields<Name extends string>(
 }
 
 /** Returns an error message if the body has more objects or fields than BODY_LIMITS allows. */
-export function excessIn(body: Uint8Array | undefined): string | undefined {
+export function bodyLimitMessage(body: Uint8Array | undefined): string | undefined {
   const excess = body && excessOf(asText(body), BODY_LIMITS);
   return excess instanceof TooManyPartsError ? excess.message : undefined;
 }

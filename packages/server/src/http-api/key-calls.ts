@@ -20,12 +20,12 @@ import {
   type WriteOptions,
 } from '@quorate/replica';
 import { storeError } from '@quorate/replica/serving';
-import { textOf } from '../auth/callers.js';
+import { fromStoredName } from '../auth/callers.js';
 import { escapedPieces, PIECE_CHARS } from '../common/json-pieces.js';
-import { momentAt } from '../common/moments.js';
-import * as answers from '../listen/responses.js';
+import { revisionAtTime } from '../common/moments.js';
+import * as responses from '../listen/responses.js';
 import { type HttpResponse, JSON_TYPE } from '../listen/types.js';
-import { decodeStringFields, excessIn } from './json-body.js';
+import { bodyLimitMessage, decodeStringFields } from './json-body.js';
 import { decodeKeySegment, isLongerThan, queryParameter } from './key-path.js';
 import { entityTagOf, type Preconditions } from './preconditions.js';
 
@@ -38,11 +38,11 @@ const SERIALIZABLE: ReadOptions = { consistency: 'serializable' };
  * Longest value whose response is built without waiting for the memory budget. As JSON, a value can take twelve times its bytes of the
  * heap.
  */
-const AT_ONCE_BYTES_MAX = 1024;
+const SMALL_VALUE_BYTES_MAX = 1024;
 /** Maximum number of changes in a key history response. Older changes are omitted. */
 const CHANGES_MAX = 1000;
 
-interface Stored {
+interface StoredValue {
   readonly value: Uint8Array;
   readonly modRevision: number;
 }
@@ -73,15 +73,15 @@ export class KeyCalls {
     if (refusal !== undefined) return refusal;
     try {
       const result = await this.#kv.create(fields.key, value, this.#writeOptions);
-      return result.created ? answers.CREATED : answers.KEY_EXISTS;
+      return result.created ? responses.CREATED : responses.KEY_EXISTS;
     } catch (error) {
-      return this.#answerTo(error);
+      return this.#errorResponse(error);
     }
   }
 
   async put(segment: string, body: Uint8Array | undefined, conditions?: Preconditions): Promise<HttpResponse> {
     const key = decodeKeySegment(segment);
-    if (key === undefined) return answers.BAD_KEY_ENCODING;
+    if (key === undefined) return responses.BAD_KEY_ENCODING;
     const value = decodeStringFields(body, PUT_FIELDS)?.value;
     if (value === undefined) return badBody(body);
     const refusal = this.#refusal(key, value);
@@ -89,9 +89,9 @@ export class KeyCalls {
     try {
       if (conditions !== undefined) return await this.#putIf(key, value, conditions);
       const result = await this.#kv.put(key, value, this.#writeOptions);
-      return result.created ? answers.CREATED : answers.UPDATED;
+      return result.created ? responses.CREATED : responses.UPDATED;
     } catch (error) {
-      return this.#answerTo(error);
+      return this.#errorResponse(error);
     }
   }
 
@@ -102,7 +102,7 @@ export class KeyCalls {
       const refusal = conditions.refuseWrite(modRevision);
       if (refusal !== undefined) return refusal;
       const { succeeded } = await this.#kv.compareAndSet(key, modRevision, value, this.#writeOptions);
-      if (succeeded) return modRevision === 0 ? answers.CREATED : answers.UPDATED;
+      if (succeeded) return modRevision === 0 ? responses.CREATED : responses.UPDATED;
     }
   }
 
@@ -110,7 +110,7 @@ export class KeyCalls {
     const range = { key: Buffer.from(key).toString('latin1'), rangeEnd: undefined };
     for (;;) {
       const modRevision = await this.#modRevisionOf(key);
-      const refusal = modRevision === 0 ? answers.KEY_NOT_FOUND : conditions.refuseWrite(modRevision);
+      const refusal = modRevision === 0 ? responses.KEY_NOT_FOUND : conditions.refuseWrite(modRevision);
       if (refusal !== undefined) return refusal;
       const compares = [{ ...range, target: 'mod', result: 'equal', operand: modRevision }] as const;
       const success = [{ ...range, kind: 'delete', returnPrevious: false }] as const;
@@ -119,44 +119,44 @@ export class KeyCalls {
         limits: undefined,
       });
       if (response.kind === 'error') throw storeError(response);
-      if (response.kind === 'txn' && response.succeeded) return answers.DELETED;
+      if (response.kind === 'txn' && response.succeeded) return responses.DELETED;
     }
   }
 
   async #modRevisionOf(key: string | Uint8Array): Promise<number> {
-    await readable(this.#door, 'linearizable');
+    await waitUntilReadable(this.#door, 'linearizable');
     return this.#stored(key)?.modRevision ?? 0;
   }
 
   async get(segment: string, query: string, conditions?: Preconditions): Promise<HttpResponse> {
     const key = decodeKeySegment(segment);
-    if (key === undefined) return answers.BAD_KEY_ENCODING;
-    if (isLongerThan(key, this.#limits.keyBytesMax)) return answers.keyTooLong(this.#limits.keyBytesMax);
+    if (key === undefined) return responses.BAD_KEY_ENCODING;
+    if (isLongerThan(key, this.#limits.keyBytesMax)) return responses.keyTooLong(this.#limits.keyBytesMax);
     const options = readOptions(query);
-    if (options === undefined) return answers.BAD_CONSISTENCY;
+    if (options === undefined) return responses.BAD_CONSISTENCY;
     const isHistory = query !== '' && flagIn(query, 'history');
-    if (isHistory === undefined) return answers.BAD_HISTORY;
+    if (isHistory === undefined) return responses.BAD_HISTORY;
     if (isHistory) return await this.#history(key, options);
     try {
       // kv.get() would copy a large value for every request that waits.
-      if (this.#isLarge(key)) await readable(this.#door, options.consistency ?? 'linearizable');
+      if (this.#isLarge(key)) await waitUntilReadable(this.#door, options.consistency ?? 'linearizable');
       else {
         const found = await this.#kv.get(key, options);
-        if ((found?.value.length ?? 0) <= AT_ONCE_BYTES_MAX) return valueResponse(key, found, conditions);
+        if ((found?.value.length ?? 0) <= SMALL_VALUE_BYTES_MAX) return valueResponse(key, found, conditions);
       }
-      return this.#later(() => valueResponse(key, this.#stored(key), conditions));
+      return this.#deferredResponse(() => valueResponse(key, this.#stored(key), conditions));
     } catch (error) {
-      return this.#answerTo(error);
+      return this.#errorResponse(error);
     }
   }
 
-  #stored(key: string | Uint8Array): Stored | undefined {
+  #stored(key: string | Uint8Array): StoredValue | undefined {
     return this.#door.store().get(Buffer.from(key).toString('latin1'));
   }
 
   #isLarge(key: string | Uint8Array): boolean {
     try {
-      return (this.#stored(key)?.value.length ?? 0) > AT_ONCE_BYTES_MAX;
+      return (this.#stored(key)?.value.length ?? 0) > SMALL_VALUE_BYTES_MAX;
     } catch {
       // Ignore a denial: this member may not have applied a recent grant yet. The actual read checks the permission again.
       return false;
@@ -167,8 +167,8 @@ export class KeyCalls {
    * Builds the response once the memory budget allows. The store may be newer by then, which is still consistent unless the member has been
    * quarantined meanwhile.
    */
-  #later(build: () => HttpResponse): HttpResponse {
-    return answers.later(() => {
+  #deferredResponse(build: () => HttpResponse): HttpResponse {
+    return responses.deferred(() => {
       try {
         // A serializable read calls back synchronously.
         this.#door.read('serializable', (result) => {
@@ -176,7 +176,7 @@ export class KeyCalls {
         });
         return build();
       } catch (error) {
-        return this.#answerTo(error);
+        return this.#errorResponse(error);
       }
     });
   }
@@ -184,22 +184,22 @@ export class KeyCalls {
   async #history(key: string | Uint8Array, { consistency = 'linearizable' }: ReadOptions): Promise<HttpResponse> {
     const bytes = Buffer.from(key);
     try {
-      await readable(this.#door, consistency);
+      await waitUntilReadable(this.#door, consistency);
       // An error response need not wait for the memory budget.
-      if (this.#door.store().changesOf(bytes.toString('latin1'), 1).length === 0) return answers.KEY_NOT_FOUND;
-      return this.#later(() => this.#changesOf(bytes));
+      if (this.#door.store().changesOf(bytes.toString('latin1'), 1).length === 0) return responses.KEY_NOT_FOUND;
+      return this.#deferredResponse(() => this.#changesOf(bytes));
     } catch (error) {
-      return this.#answerTo(error);
+      return this.#errorResponse(error);
     }
   }
 
   #changesOf(bytes: Buffer): HttpResponse {
     const found = this.#door.store().changesOf(bytes.toString('latin1'), CHANGES_MAX);
-    if (found.length === 0) return answers.KEY_NOT_FOUND;
+    if (found.length === 0) return responses.KEY_NOT_FOUND;
     const changes = found.map(({ revision, version, user, dateMs }) => ({
       revision,
       ...(version === 0 ? { change: 'delete' } : { change: 'put', version }),
-      ...(user !== undefined && { user: textOf(user) }),
+      ...(user !== undefined && { user: fromStoredName(user) }),
       dateMs,
     }));
     // Each change names its user, so the whole text may be too long for the heap.
@@ -216,60 +216,61 @@ export class KeyCalls {
   /** `GET /cluster/revision?at=MS`. The response names no key, so any user may ask. */
   async revisionAt(query: string, forces: () => MemberStatus['forces']): Promise<HttpResponse> {
     const at = queryParameter(query, 'at') ?? '';
-    if (!/^\d{1,15}$/.test(at)) return answers.jsonError(400, 'invalid-argument', 'at must be milliseconds since 1970');
+    if (!/^\d{1,15}$/.test(at))
+      return responses.jsonError(400, 'invalid-argument', 'at must be milliseconds since 1970');
     try {
-      await readable(this.#door, 'linearizable');
+      await waitUntilReadable(this.#door, 'linearizable');
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
-      return answers.jsonError(error.code === 'permission-denied' ? 403 : 503, error.code, error.message);
+      return responses.jsonError(error.code === 'permission-denied' ? 403 : 503, error.code, error.message);
     }
-    const moment = momentAt(this.#door.store(), Number(at), forces());
-    return answers.json('revision' in moment ? 200 : moment.error === 'compacted' ? 410 : 409, moment);
+    const moment = revisionAtTime(this.#door.store(), Number(at), forces());
+    return responses.json('revision' in moment ? 200 : moment.error === 'compacted' ? 410 : 409, moment);
   }
 
   /** Deletes a key without checking its length, because another API may have written keys that exceed this API's limit. */
   async delete(segment: string, conditions?: Preconditions): Promise<HttpResponse> {
     const key = decodeKeySegment(segment);
-    if (key === undefined) return answers.BAD_KEY_ENCODING;
+    if (key === undefined) return responses.BAD_KEY_ENCODING;
     try {
       if (conditions !== undefined) return await this.#deleteIf(key, conditions);
       const result = await this.#kv.delete(key);
-      return result.deleted === 0 ? answers.KEY_NOT_FOUND : answers.DELETED;
+      return result.deleted === 0 ? responses.KEY_NOT_FOUND : responses.DELETED;
     } catch (error) {
-      return this.#answerTo(error);
+      return this.#errorResponse(error);
     }
   }
 
   /** Checks the size limits up front in order to fail fast. The store checks them again when it applies the write. */
   #refusal(key: string | Uint8Array, value: string): HttpResponse | undefined {
-    if (key.length === 0) return answers.KEY_EMPTY;
-    if (isLongerThan(key, this.#limits.keyBytesMax)) return answers.keyTooLong(this.#limits.keyBytesMax);
-    if (isLongerThan(value, this.#limits.valueBytesMax)) return answers.valueTooLong(this.#limits.valueBytesMax);
+    if (key.length === 0) return responses.KEY_EMPTY;
+    if (isLongerThan(key, this.#limits.keyBytesMax)) return responses.keyTooLong(this.#limits.keyBytesMax);
+    if (isLongerThan(value, this.#limits.valueBytesMax)) return responses.valueTooLong(this.#limits.valueBytesMax);
     return undefined;
   }
 
-  #answerTo(error: unknown): HttpResponse {
-    const answer = this.#limitAnswer(error) ?? answers.textOfError(error);
-    if (answer !== undefined) return answer;
+  #errorResponse(error: unknown): HttpResponse {
+    const response = this.#limitResponse(error) ?? responses.textOfError(error);
+    if (response !== undefined) return response;
     this.#onFault(error);
-    return answers.INTERNAL_ERROR;
+    return responses.INTERNAL_ERROR;
   }
 
   /** Maps a limit-exceeded error to its response. Returns undefined for any other error. */
-  #limitAnswer(error: unknown): HttpResponse | undefined {
+  #limitResponse(error: unknown): HttpResponse | undefined {
     if (!(error instanceof QuorateError)) return undefined;
-    if (error.code === 'key-too-long') return answers.keyTooLong(this.#limits.keyBytesMax);
-    if (error.code === 'value-too-long') return answers.valueTooLong(this.#limits.valueBytesMax);
-    return error.code === 'too-many-keys' ? answers.tooManyKeys(this.#limits.keysMax) : undefined;
+    if (error.code === 'key-too-long') return responses.keyTooLong(this.#limits.keyBytesMax);
+    if (error.code === 'value-too-long') return responses.valueTooLong(this.#limits.valueBytesMax);
+    return error.code === 'too-many-keys' ? responses.tooManyKeys(this.#limits.keysMax) : undefined;
   }
 }
 
 function valueResponse(
   key: string | Uint8Array,
-  found: Stored | undefined,
+  found: StoredValue | undefined,
   conditions: Preconditions | undefined,
 ): HttpResponse {
-  if (found === undefined) return answers.KEY_NOT_FOUND;
+  if (found === undefined) return responses.KEY_NOT_FOUND;
   const { value, modRevision } = found;
   const refusal = conditions?.refuseRead(modRevision);
   if (refusal !== undefined) return refusal;
@@ -284,12 +285,12 @@ function valueResponse(
 }
 
 function badBody(body: Uint8Array | undefined): HttpResponse {
-  const excess = excessIn(body);
-  if (excess !== undefined) return { ...answers.BAD_BODY, body: `Unable to decode body: ${excess}\n` };
-  return body === undefined || isUtf8(body) ? answers.BAD_BODY : answers.BODY_NOT_UTF8;
+  const excess = bodyLimitMessage(body);
+  if (excess !== undefined) return { ...responses.BAD_BODY, body: `Unable to decode body: ${excess}\n` };
+  return body === undefined || isUtf8(body) ? responses.BAD_BODY : responses.BODY_NOT_UTF8;
 }
 
-function readable(door: ServedDoor, consistency: Consistency): Promise<void> {
+function waitUntilReadable(door: ServedDoor, consistency: Consistency): Promise<void> {
   return new Promise((resolve, reject) =>
     door.read(consistency, (result) => {
       if (result.ok) resolve();

@@ -3,7 +3,7 @@ import type { MemberStatus } from '@quorate/replica';
 import { JOIN_TOKEN_HEADER, statusTokenOf } from './admission.js';
 import { type ClientRequest, send } from './client.js';
 
-export interface OtherStatus extends MemberStatus {
+export interface RemoteMemberStatus extends MemberStatus {
   /**
    * The cluster's bootstrap members, as raw JSON that the caller must validate. Present only while the cluster has no leader (see
    * run/bootstrap-list.ts).
@@ -12,7 +12,7 @@ export interface OtherStatus extends MemberStatus {
 }
 
 /** Credentials for calling other members over HTTP. */
-export interface MemberAccess extends Pick<ClientRequest, 'security'> {
+export interface MemberCredentials extends Pick<ClientRequest, 'security'> {
   /**
    * The cluster's join token. A status request is authenticated with a token derived from the join token, and needs no user credentials.
    */
@@ -20,15 +20,17 @@ export interface MemberAccess extends Pick<ClientRequest, 'security'> {
 }
 
 /** Fetches a member's status. Returns undefined if the request fails or the response is not a status. */
-export async function statusAt({
+export async function fetchMemberStatus({
   token,
-  ...question
-}: MemberAccess & Pick<ClientRequest, 'address' | 'timeoutMs' | 'signal'>): Promise<OtherStatus | undefined> {
+  ...request
+}: MemberCredentials & Pick<ClientRequest, 'address' | 'timeoutMs' | 'signal'>): Promise<
+  RemoteMemberStatus | undefined
+> {
   const headers = token === undefined ? {} : { [JOIN_TOKEN_HEADER]: statusTokenOf(token) };
   try {
-    const { status, body } = await send({ ...question, headers, method: 'GET', path: '/cluster/status' });
-    const content = status === 200 ? (JSON.parse(body) as Partial<OtherStatus> | null) : undefined;
-    return Array.isArray(content?.members) ? (content as OtherStatus) : undefined;
+    const { status, body } = await send({ ...request, headers, method: 'GET', path: '/cluster/status' });
+    const content = status === 200 ? (JSON.parse(body) as Partial<RemoteMemberStatus> | null) : undefined;
+    return Array.isArray(content?.members) ? (content as RemoteMemberStatus) : undefined;
   } catch {
     return undefined;
   }

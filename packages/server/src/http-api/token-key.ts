@@ -2,7 +2,7 @@
 import type { Result, ServedDoor, StoreResponse } from '@quorate/replica';
 import { QuorateError } from '@quorate/replica';
 import { newTokenKey } from '../auth/signed-tokens.js';
-import * as answers from '../listen/responses.js';
+import * as responses from '../listen/responses.js';
 import type { HttpResponse } from '../listen/types.js';
 
 /** `door` acts on behalf of the caller. */
@@ -12,10 +12,12 @@ export async function rotateTokenKey(door: ServedDoor): Promise<HttpResponse> {
     door.execute({ operation, limits: undefined }, resolve),
   );
   if (!result.ok)
-    return answers.jsonOfError(new QuorateError(result.code, result.outcome, result.message)) ?? answers.INTERNAL_ERROR;
-  if (result.value.kind !== 'error') return answers.json(200, { rotated: true });
-  if (result.value.code !== 'auth-invalid') return answers.jsonError(403, 'permission-denied', 'permission denied');
-  return answers.jsonError(
+    return (
+      responses.jsonOfError(new QuorateError(result.code, result.outcome, result.message)) ?? responses.INTERNAL_ERROR
+    );
+  if (result.value.kind !== 'error') return responses.json(200, { rotated: true });
+  if (result.value.code !== 'auth-invalid') return responses.jsonError(403, 'permission-denied', 'permission denied');
+  return responses.jsonError(
     409,
     'configuration-refused',
     'authentication is disabled, and enabling it creates a new key',

@@ -1,5 +1,5 @@
 /** Serves `GET /cluster/top`, which responds when its measurement is over. */
-import * as answers from '../listen/responses.js';
+import * as responses from '../listen/responses.js';
 import type { HttpResponse } from '../listen/types.js';
 import { type LoadSource, measureCluster } from '../traffic/cluster-load.js';
 import { MEASUREMENT_MS_MAX, MEASUREMENTS_MAX } from '../traffic/measurements.js';
@@ -8,28 +8,28 @@ const SECONDS_MIN = 0.1;
 const DEPTH_MAX = 16;
 
 /** Number of measurements that each member is coordinating. Each one makes all members write two reports, even if its client has left. */
-const leading = new WeakMap<LoadSource, number>();
+const activeMeasurements = new WeakMap<LoadSource, number>();
 
 export async function top(reports: LoadSource | undefined, query: string): Promise<HttpResponse> {
-  if (reports === undefined) return answers.jsonError(501, 'unsupported', 'this member gives no reports');
+  if (reports === undefined) return responses.jsonError(501, 'unsupported', 'this member gives no reports');
   const parameters = new URLSearchParams(query);
   const seconds = Number(parameters.get('seconds') ?? 2);
   const depth = Number(parameters.get('depth') ?? 2);
   const secondsMax = MEASUREMENT_MS_MAX / 1000;
   if (!(seconds >= SECONDS_MIN && seconds <= secondsMax)) {
-    return answers.jsonError(400, 'invalid-argument', `seconds is not a number from ${SECONDS_MIN} to ${secondsMax}`);
+    return responses.jsonError(400, 'invalid-argument', `seconds is not a number from ${SECONDS_MIN} to ${secondsMax}`);
   }
   if (!(Number.isInteger(depth) && depth >= 1 && depth <= DEPTH_MAX)) {
-    return answers.jsonError(400, 'invalid-argument', `depth is not a whole number from 1 to ${DEPTH_MAX}`);
+    return responses.jsonError(400, 'invalid-argument', `depth is not a whole number from 1 to ${DEPTH_MAX}`);
   }
-  const count = leading.get(reports) ?? 0;
+  const count = activeMeasurements.get(reports) ?? 0;
   if (count >= MEASUREMENTS_MAX) {
-    return answers.jsonError(503, 'busy', `this member runs ${MEASUREMENTS_MAX} measurements already`);
+    return responses.jsonError(503, 'busy', `this member runs ${MEASUREMENTS_MAX} measurements already`);
   }
-  leading.set(reports, count + 1);
+  activeMeasurements.set(reports, count + 1);
   try {
-    return answers.json(200, await measureCluster(reports, seconds * 1000, depth));
+    return responses.json(200, await measureCluster(reports, seconds * 1000, depth));
   } finally {
-    leading.set(reports, (leading.get(reports) ?? 1) - 1);
+    activeMeasurements.set(reports, (activeMeasurements.get(reports) ?? 1) - 1);
   }
 }

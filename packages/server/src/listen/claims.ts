@@ -2,8 +2,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { type Budget, COSTS } from '../budget/budget.js';
-import { BudgetClaim, type BudgetClaimant, type Cause, type ClaimTerms } from '../budget/claim.js';
-import type { Seat } from '../budget/seat.js';
+import { type Evictable, type EvictionCause, Reservation, type ReservationOptions } from '../budget/claim.js';
+import type { ConnectionSlot } from '../budget/seat.js';
 import { SLICE_BYTES, writeInSlices } from '../budget/slices.js';
 import { Peer } from './peer.js';
 import type { HttpRequest } from './types.js';
@@ -15,36 +15,36 @@ const FIELD_BYTES = 80;
 const BACKLOG_BYTES_MIN = 16 * 1024;
 const SOCKET_READ_BYTES = 64 * 1024;
 
-const seats = new WeakMap<Socket, Seat>();
-const claims = new WeakMap<IncomingMessage, HttpClaim>();
+const connectionSlots = new WeakMap<Socket, ConnectionSlot>();
+const reservations = new WeakMap<IncomingMessage, HttpReservation>();
 
-export function isForOperators(path: string): boolean {
+export function isProbePath(path: string): boolean {
   return PROBE.test(path);
 }
 
-export function seatOf(socket: Socket): Seat | undefined {
-  return seats.get(socket);
+export function connectionSlotOf(socket: Socket): ConnectionSlot | undefined {
+  return connectionSlots.get(socket);
 }
 
 /** Returns the request's memory reservation, or undefined where there is no budget, as for the web page mounted in an application. */
-export function claimOf(incoming: IncomingMessage): BudgetClaim | undefined {
-  return claims.get(incoming)?.claim;
+export function reservationOf(incoming: IncomingMessage): Reservation | undefined {
+  return reservations.get(incoming)?.reservation;
 }
 
 /** Sets how the request notifies its client of an eviction. Without a listener, the connection is closed. */
-export function onEviction(incoming: IncomingMessage, listener: BudgetClaimant['evict'] | undefined): void {
-  const known = claims.get(incoming);
+export function onEviction(incoming: IncomingMessage, listener: Evictable['evict'] | undefined): void {
+  const known = reservations.get(incoming);
   if (known !== undefined) known.listener = listener;
 }
 
 /** Charges the response's unsent bytes to the memory budget, plus `queuedBytes` that are not written to the socket yet. */
 export function chargeUnread(outgoing: ServerResponse, queuedBytes = 0): void {
   const bytes = queuedBytes + outgoing.writableLength;
-  claimOf(outgoing.req)?.setUnread(bytes < BACKLOG_BYTES_MIN ? 0 : bytes);
+  reservationOf(outgoing.req)?.setUnread(bytes < BACKLOG_BYTES_MIN ? 0 : bytes);
 }
 
 /** Ends a response with its body, and charges it until the client has read it. Calls `onProgress` as the client reads. */
-export function endCharged(outgoing: ServerResponse, body: string | Uint8Array, moved?: () => void): void {
+export function endAndChargeUnread(outgoing: ServerResponse, body: string | Uint8Array, onProgress?: () => void): void {
   const finish = (last: string | Uint8Array): void => {
     outgoing.end(last);
     chargeUnread(outgoing);
@@ -54,8 +54,8 @@ export function endCharged(outgoing: ServerResponse, body: string | Uint8Array, 
     return;
   }
   const charge = (): void => {
-    claimOf(outgoing.req)?.setUnread(body.length);
-    moved?.();
+    reservationOf(outgoing.req)?.setUnread(body.length);
+    onProgress?.();
   };
   writeInSlices(outgoing, body, charge, finish);
 }
@@ -76,16 +76,16 @@ export function unreadBodyBytesMax({ headers, readableHighWaterMark }: IncomingM
   return Math.min(Number(headers['content-length'] ?? 0), bytesMax);
 }
 
-class HttpClaim implements BudgetClaimant {
-  claim: BudgetClaim | undefined;
-  listener: BudgetClaimant['evict'] | undefined;
+class HttpReservation implements Evictable {
+  reservation: Reservation | undefined;
+  listener: Evictable['evict'] | undefined;
   readonly #outgoing: ServerResponse;
 
   constructor(outgoing: ServerResponse) {
     this.#outgoing = outgoing;
   }
 
-  evict(reason: string, cause: Cause): void {
+  evict(reason: string, cause: EvictionCause): void {
     const outgoing = this.#outgoing;
     // A response that has begun stays in memory for as long as its connection is open.
     if (cause !== 'unread' && !outgoing.writableEnded) this.listener?.(reason, cause);
@@ -95,89 +95,94 @@ class HttpClaim implements BudgetClaimant {
   }
 }
 
-export class HttpClaims {
+export class HttpReservations {
   readonly budget: Budget;
   readonly #isMember: (request: HttpRequest) => boolean;
   /** Connection slots by local and remote address. A TLS socket exposes nothing else of its underlying TCP socket. */
-  readonly #byEnds = new Map<string, Seat>();
+  readonly #slotsByAddresses = new Map<string, ConnectionSlot>();
 
   constructor(budget: Budget, isMember: (request: HttpRequest) => boolean = () => false) {
     this.budget = budget;
     this.#isMember = isMember;
   }
 
-  seat(socket: Socket): void {
-    const seat = this.budget.seat(socket.remoteAddress ?? '', () => socket.destroy());
-    const ends = endsOf(socket);
-    seats.set(socket, seat);
-    this.#byEnds.set(ends, seat);
+  assignSlot(socket: Socket): void {
+    const slot = this.budget.openConnectionSlot(socket.remoteAddress ?? '', () => socket.destroy());
+    const ends = addressPairOf(socket);
+    connectionSlots.set(socket, slot);
+    this.#slotsByAddresses.set(ends, slot);
     socket.once('close', () => {
-      if (this.#byEnds.get(ends) === seat) this.#byEnds.delete(ends);
-      seat.release();
+      if (this.#slotsByAddresses.get(ends) === slot) this.#slotsByAddresses.delete(ends);
+      slot.release();
     });
   }
 
-  seatSecure(socket: Socket): void {
-    const seat = this.#byEnds.get(endsOf(socket));
-    if (seat !== undefined) seats.set(socket, seat);
+  assignTlsSlot(socket: Socket): void {
+    const slot = this.#slotsByAddresses.get(addressPairOf(socket));
+    if (slot !== undefined) connectionSlots.set(socket, slot);
   }
 
   /** Reserves memory for a request until its response closes. Returns the reason if the budget refuses. */
   admit(incoming: IncomingMessage, outgoing: ServerResponse): string | undefined {
     const { socket } = incoming;
-    const held = new HttpClaim(outgoing);
-    const claim = this.open(socket, incoming, headBytesOf(incoming), held);
-    if (typeof claim === 'string') return claim;
-    held.claim = claim;
-    claims.set(incoming, held);
+    const held = new HttpReservation(outgoing);
+    const reservation = this.open(socket, incoming, headBytesOf(incoming), held);
+    if (typeof reservation === 'string') return reservation;
+    held.reservation = reservation;
+    reservations.set(incoming, held);
     // The listener runs before the one that begins the next pipelined request.
     outgoing.prependOnceListener('close', () => {
-      claim.release();
-      seatOf(socket)?.rest();
+      reservation.release();
+      connectionSlotOf(socket)?.markIdle();
       const isLeftOver = !incoming.complete || (incoming.isPaused() && !incoming.readableEnded);
-      if (isLeftOver && socket.writable) this.#claimLeftOver(socket, incoming);
+      if (isLeftOver && socket.writable) this.#reserveUntilBodyEnds(socket, incoming);
     });
     return undefined;
   }
 
   /** node:http keeps a request that got an early response, with all its headers, until the rest of its body has been read. */
-  #claimLeftOver(socket: Socket, incoming: IncomingMessage): void {
-    const claim = BudgetClaim.empty(this.termsOf(socket, incoming), { evict: () => socket.destroy() });
+  #reserveUntilBodyEnds(socket: Socket, incoming: IncomingMessage): void {
+    const reservation = Reservation.empty(this.reservationOptionsOf(socket, incoming), {
+      evict: () => socket.destroy(),
+    });
     const release = (): void => {
       socket.off('close', release);
-      claim.release();
+      reservation.release();
     };
     socket.on('close', release);
     incoming.once('end', release);
-    claim.enter('waiting');
-    claim.keep(headBytesOf(incoming) + incoming.readableLength);
+    reservation.enter('waiting');
+    reservation.keep(headBytesOf(incoming) + incoming.readableLength);
   }
 
   open(
     socket: Socket,
     request: Pick<IncomingMessage, 'method' | 'url' | 'headers'>,
     bytes: number,
-    claimant: BudgetClaimant,
-  ): BudgetClaim | string {
-    const terms = this.termsOf(socket, request);
-    return seatOf(socket)?.use(terms) ?? BudgetClaim.open(terms, bytes, claimant);
+    evictable: Evictable,
+  ): Reservation | string {
+    const options = this.reservationOptionsOf(socket, request);
+    return connectionSlotOf(socket)?.use(options) ?? Reservation.open(options, bytes, evictable);
   }
 
-  termsOf(socket: Socket, request: Pick<IncomingMessage, 'method' | 'url' | 'headers'>): ClaimTerms {
+  reservationOptionsOf(
+    socket: Socket,
+    request: Pick<IncomingMessage, 'method' | 'url' | 'headers'>,
+  ): ReservationOptions {
     const { method = 'GET', url: path = '/', headers } = request;
     const host = socket.remoteAddress ?? '';
-    if (method === 'OPTIONS' || isForOperators(path)) return this.budget.probeTerms(host);
+    if (method === 'OPTIONS' || isProbePath(path)) return this.budget.probeReservationOptions(host);
     const peer = new Peer(socket);
     const isBetweenMembers = path.startsWith('/cluster/') || path.startsWith('/register-follower');
     if (isBetweenMembers && this.#isMember({ method, path, headers, peer, body: undefined })) {
-      return this.budget.memberTerms;
+      return this.budget.memberReservationOptions;
     }
     const given = headers['grpc-metadata-token'] ?? headers['grpc-metadata-authorization'] ?? headers.authorization;
     const authorization = Array.isArray(given) ? given[0] : given;
-    return this.budget.termsOf({ host, authorization, certificateName: peer.certificateName });
+    return this.budget.reservationOptionsOf({ host, authorization, certificateName: peer.certificateName });
   }
 }
 
-function endsOf({ localAddress, localPort, remoteAddress, remotePort }: Socket): string {
+function addressPairOf({ localAddress, localPort, remoteAddress, remotePort }: Socket): string {
   return `${localAddress} ${localPort} ${remoteAddress} ${remotePort}`;
 }

@@ -9,13 +9,13 @@ import type { TlsAcceptor } from '@quorate/io/tls';
 import onDemand from '../common/on-demand.cjs';
 import { unreadBodyBytesMax } from './claims.js';
 import { detectProtocol } from './first-bytes.js';
-import { chargeHeads, releaseHead } from './heads.js';
+import { chargePartialHeaders, releasePartialHeaders } from './heads.js';
 import { Http2Requests } from './http2-requests.js';
-import { mergePieces, parseInTurns, RecordTurns } from './merged-pieces.js';
+import { coalesceChunks, TlsRecordThrottle, throttleParsing } from './merged-pieces.js';
 import { Pipelines } from './pipelines.js';
-import { PlainConnection, type PlainConnectionOwner } from './plain-connection.js';
+import { PlainConnection, type PlainConnectionDependencies } from './plain-connection.js';
 
-export interface ConnectionsOwner extends PlainConnectionOwner {
+export interface ConnectionsDependencies extends PlainConnectionDependencies {
   /** Called for each request from node:http, once all earlier requests on the same connection have their responses. */
   onRequest(incoming: IncomingMessage, outgoing: ServerResponse): void;
   /** Called instead of onRequest() when too many requests wait on the connection. */
@@ -33,21 +33,21 @@ export class HttpConnections {
   readonly server: Server;
   /** Number of open connections. */
   count = 0;
-  readonly #owner: ConnectionsOwner;
+  readonly #deps: ConnectionsDependencies;
   readonly #http2: Http2Listener | undefined;
   readonly #http2Requests: Http2Requests;
   /** node:http's original `connection` listener. */
   readonly #serveByNode: (socket: Socket) => void;
-  readonly #plain: Set<PlainConnection> = new Set();
+  readonly #fastConnections: Set<PlainConnection> = new Set();
   /** Connections that have not sent a request yet. Tracked here because node:http does not close them as idle at shutdown. */
-  readonly #fresh: Set<Socket> = new Set();
+  readonly #unusedSockets: Set<Socket> = new Set();
   readonly #pipelines: Pipelines;
-  readonly #records = new RecordTurns();
+  readonly #tlsThrottle = new TlsRecordThrottle();
 
-  constructor(owner: ConnectionsOwner, http2: Http2Listener | undefined) {
-    this.#owner = owner;
+  constructor(deps: ConnectionsDependencies, http2: Http2Listener | undefined) {
+    this.#deps = deps;
     this.#http2 = http2;
-    this.#pipelines = new Pipelines(owner.claims);
+    this.#pipelines = new Pipelines(deps.claims);
     this.server = onDemand.http().createServer({
       maxHeaderSize: HEADER_BYTES_MAX,
       headersTimeout: HEADERS_TIMEOUT_MS,
@@ -55,18 +55,18 @@ export class HttpConnections {
       requestTimeout: 0,
       // `idleMs` is the advertised keep-alive timeout plus a margin of less than a second (KEEP_ALIVE_MARGIN_MS). The margin does not
       // appear in the Keep-Alive header, because node:http rounds that header down to whole seconds.
-      keepAliveTimeout: owner.idleMs,
+      keepAliveTimeout: deps.idleMs,
       noDelay: true,
       // #enter() checks the Host header instead, within the pipelining limit. node:http would queue its own 400 responses without a bound.
       requireHostHeader: false,
     });
-    answerHalfClosed(this.server);
+    allowHalfOpen(this.server);
     const [serve] = this.server.listeners('connection') as ((this: Server, socket: Socket) => void)[];
     const serveWhole = (socket: Socket): void => serve?.call(this.server, socket);
     this.#serveByNode = (socket) => {
       serveWhole(socket);
-      parseInTurns(socket);
-      chargeHeads(socket, owner.claims, () => this.#pipelines.isBusy(socket));
+      throttleParsing(socket);
+      chargePartialHeaders(socket, deps.claims, () => this.#pipelines.isBusy(socket));
     };
     this.#http2Requests = new Http2Requests({
       headerBytesMax: HEADER_BYTES_MAX,
@@ -83,27 +83,27 @@ export class HttpConnections {
    * Serves a new connection. Set `isNodeOnly` to serve it with node:http only, without the fast parser or HTTP/2. If the client starts a
    * TLS handshake, the socket is passed to `tls`.
    */
-  serve(socket: Socket, isOrdinary: boolean, tls?: TlsAcceptor): void {
+  serve(socket: Socket, isNodeOnly: boolean, tls?: TlsAcceptor): void {
     this.count += 1;
-    this.#fresh.add(socket);
+    this.#unusedSockets.add(socket);
     socket.once('close', () => {
       this.count -= 1;
-      this.#fresh.delete(socket);
+      this.#unusedSockets.delete(socket);
     });
-    this.#read(socket, isOrdinary, tls);
+    this.#read(socket, isNodeOnly, tls);
   }
 
   /** Serves a TLS socket. Does not increase the connection count, because serve() has already counted the underlying TCP connection. */
-  serveSecure(socket: Socket, isOrdinary: boolean): void {
-    this.#fresh.add(socket);
-    socket.once('close', () => this.#fresh.delete(socket));
-    this.#read(socket, isOrdinary, undefined);
+  serveSecure(socket: Socket, isNodeOnly: boolean): void {
+    this.#unusedSockets.add(socket);
+    socket.once('close', () => this.#unusedSockets.delete(socket));
+    this.#read(socket, isNodeOnly, undefined);
   }
 
-  #read(socket: Socket, isOrdinary: boolean, tls: TlsAcceptor | undefined): void {
-    mergePieces(socket);
-    if ('encrypted' in socket) this.#records.add(socket);
-    if (isOrdinary && tls === undefined) {
+  #read(socket: Socket, isNodeOnly: boolean, tls: TlsAcceptor | undefined): void {
+    coalesceChunks(socket);
+    if ('encrypted' in socket) this.#tlsThrottle.add(socket);
+    if (isNodeOnly && tls === undefined) {
       this.#serveByNode(socket);
       return;
     }
@@ -111,13 +111,13 @@ export class HttpConnections {
       if (protocol === 'tls' && tls !== undefined) {
         socket.unshift(head);
         tls.accept(socket);
-      } else if (isOrdinary) {
+      } else if (isNodeOnly) {
         socket.unshift(head);
         this.#serveByNode(socket);
       } else {
-        this.#fresh.delete(socket);
+        this.#unusedSockets.delete(socket);
         if (protocol === 'http2' && this.#http2 !== undefined) this.#http2(socket, head, this.#httpHandler(socket));
-        else this.#servePlain(socket, head);
+        else this.#serveFastPath(socket, head);
       }
     });
   }
@@ -127,44 +127,44 @@ export class HttpConnections {
     return 'encrypted' in socket ? (stream) => this.#http2Requests.accept(stream, socket) : undefined;
   }
 
-  #servePlain(socket: Socket, head: Buffer): void {
-    const connection = new PlainConnection(this.#owner, socket, (isOpen) => {
-      this.#plain.delete(connection);
+  #serveFastPath(socket: Socket, head: Buffer): void {
+    const connection = new PlainConnection(this.#deps, socket, (isOpen) => {
+      this.#fastConnections.delete(connection);
       if (!isOpen) return;
-      this.#fresh.add(socket);
+      this.#unusedSockets.add(socket);
       this.#serveByNode(socket);
     });
-    this.#plain.add(connection);
+    this.#fastConnections.add(connection);
     connection.begin(head);
   }
 
   #enter(incoming: IncomingMessage, outgoing: ServerResponse, isExpectationKnown = true): void {
-    releaseHead(incoming.socket);
+    releasePartialHeaders(incoming.socket);
     // The parser finishes its chunk after an eviction, which has dropped some of the headers.
     if (incoming.socket.destroyed) return;
-    if (unreadBodyBytesMax(incoming) > 0) mergePieces(incoming);
+    if (unreadBodyBytesMax(incoming) > 0) coalesceChunks(incoming);
     const begin = (): void => {
-      this.#fresh.delete(incoming.socket);
+      this.#unusedSockets.delete(incoming.socket);
       const lacksHost = incoming.httpVersion === '1.1' && incoming.headers.host === undefined;
       if (lacksHost || !isExpectationKnown) outgoing.writeHead(lacksHost ? 400 : 417, { connection: 'close' }).end();
-      else this.#owner.onRequest(incoming, outgoing);
+      else this.#deps.onRequest(incoming, outgoing);
     };
-    this.#pipelines.enter(incoming, outgoing, begin, () => this.#owner.onOverflow(incoming, outgoing));
+    this.#pipelines.enter(incoming, outgoing, begin, () => this.#deps.onOverflow(incoming, outgoing));
   }
 
   closeIdle(): void {
     this.server.close();
-    for (const socket of this.#fresh) socket.destroy();
-    for (const connection of this.#plain) connection.closeIfIdle();
+    for (const socket of this.#unusedSockets) socket.destroy();
+    for (const connection of this.#fastConnections) connection.closeIfIdle();
   }
 
   destroy(): void {
     this.server.closeAllConnections();
-    for (const connection of this.#plain) connection.destroy();
+    for (const connection of this.#fastConnections) connection.destroy();
   }
 }
 
 /** Sets the undocumented `httpAllowHalfOpen`, so that a client that half-closes after sending its request still gets the response. */
-function answerHalfClosed(server: Server): void {
+function allowHalfOpen(server: Server): void {
   (server as Server & { httpAllowHalfOpen: boolean }).httpAllowHalfOpen = true;
 }

@@ -12,7 +12,7 @@
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { hostOf, isBrowser, type OwnHosts } from './own-hosts.js';
-import * as answers from './responses.js';
+import * as responses from './responses.js';
 import type { HttpResponse } from './types.js';
 
 const METHODS = 'POST, GET, OPTIONS, PUT, DELETE';
@@ -22,7 +22,7 @@ const GRPC_TYPE = /^application\/grpc([+;]|$)/i;
 /** Called when a request is rejected because its `Origin` or `Host` header has a value that is not allowed. */
 export type ForeignListener = (incoming: IncomingMessage, header: 'Origin' | 'Host', value: string) => void;
 
-export class EarlyAnswers {
+export class EarlyResponses {
   readonly #origins: ReadonlySet<string>;
   readonly #hosts: OwnHosts;
   readonly #onForeign: ForeignListener | undefined;
@@ -43,25 +43,25 @@ export class EarlyAnswers {
   find(incoming: IncomingMessage, outgoing: ServerResponse): HttpResponse | undefined {
     const { method, url = '/', headers, socket } = incoming;
     const { origin, host = '' } = headers;
-    if (origin !== undefined && this.#isListed(origin)) allowPage(outgoing, origin, url);
-    else if (origin !== undefined && !this.#isOwnPage(origin, host)) {
+    if (origin !== undefined && this.#isListed(origin)) setCorsHeaders(outgoing, origin, url);
+    else if (origin !== undefined && !this.#isSameOrigin(origin, host)) {
       this.#onForeign?.(incoming, 'Origin', origin);
-      return answers.foreignPage(origin);
+      return responses.forbiddenOrigin(origin);
     } else if (!('encrypted' in socket) && !this.#hosts.isServed(host, () => isBrowser(headers))) {
       this.#onForeign?.(incoming, 'Host', host);
-      return answers.foreignHost(host);
+      return responses.forbiddenHost(host);
     }
-    if ('encrypted' in socket && GRPC_TYPE.test(headers['content-type'] ?? '')) return answers.GRPC_NEEDS_HTTP2;
-    if (method === 'OPTIONS') return answers.OPTIONS;
+    if ('encrypted' in socket && GRPC_TYPE.test(headers['content-type'] ?? '')) return responses.GRPC_NEEDS_HTTP2;
+    if (method === 'OPTIONS') return responses.OPTIONS;
     const cleaned = cleanedTarget(url);
-    return cleaned === url ? undefined : answers.redirect(cleaned);
+    return cleaned === url ? undefined : responses.redirect(cleaned);
   }
 
   #isListed(origin: string): boolean {
     return this.#origins.has('*') || this.#origins.has(origin.toLowerCase());
   }
 
-  #isOwnPage(origin: string, host: string): boolean {
+  #isSameOrigin(origin: string, host: string): boolean {
     const [, scheme = '', page = ''] = /^(https?):\/\/(.+)$/.exec(origin.toLowerCase()) ?? [];
     const defaultPort = scheme === 'https' ? /:443$/ : /:80$/;
     const isSame = page !== '' && page.replace(defaultPort, '') === host.toLowerCase().replace(defaultPort, '');
@@ -70,7 +70,7 @@ export class EarlyAnswers {
 }
 
 /** Sets the headers that etcd sends with --cors, and those for the conditional requests of /key. */
-function allowPage(outgoing: ServerResponse, origin: string, url: string): void {
+function setCorsHeaders(outgoing: ServerResponse, origin: string, url: string): void {
   const isKey = url.startsWith('/key/');
   if (isKey) outgoing.setHeader('access-control-expose-headers', 'etag');
   outgoing.setHeader('access-control-allow-origin', origin);
@@ -91,13 +91,13 @@ export function originForm(target: string): string {
 /** Removes empty and dot segments, as Go's servers do. Skips paths under /key, where such segments are part of the key. */
 function cleanedTarget(target: string): string {
   if (!/\/[/.]/.test(target) || target.startsWith('/key')) return target;
-  const mark = target.indexOf('?');
-  const path = mark === -1 ? target : target.slice(0, mark);
+  const queryStart = target.indexOf('?');
+  const path = queryStart === -1 ? target : target.slice(0, queryStart);
   const segments: string[] = [];
   for (const segment of path.split('/').slice(1)) {
     if (segment === '..') segments.pop();
     else if (segment !== '' && segment !== '.') segments.push(segment);
   }
   const isFolder = path.endsWith('/') && segments.length > 0;
-  return `/${segments.join('/')}${isFolder ? '/' : ''}${mark === -1 ? '' : target.slice(mark)}`;
+  return `/${segments.join('/')}${isFolder ? '/' : ''}${queryStart === -1 ? '' : target.slice(queryStart)}`;
 }

@@ -2,19 +2,19 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { turns } from '@quorate/grpc';
-import type { BudgetClaim } from '../budget/claim.js';
-import { claimOf, endCharged, onEviction } from './claims.js';
+import type { Reservation } from '../budget/claim.js';
+import { endAndChargeUnread, onEviction, reservationOf } from './claims.js';
 import type { ListedDeadline } from './deadlines.js';
 import { Peer } from './peer.js';
 import { declaredBytesOf, discardBody, limitUnreadBody, readBody } from './request-body.js';
-import * as answers from './responses.js';
+import * as responses from './responses.js';
 import { StreamSocket } from './stream-socket.js';
 import type { HttpRequest, HttpResponse } from './types.js';
 
 /** Most bytes of a rejected request's body that are discarded before its connection closes. */
 const LINGER_BYTES_MAX = 4 * 1024 * 1024;
 
-export interface ExchangeOwner {
+export interface ExchangeDependencies {
   readonly bodyBytesMax: number;
   /** Request timeout in milliseconds. Also bounds how long the body may keep arriving after the response. */
   readonly requestTimeoutMs: number;
@@ -35,7 +35,7 @@ export interface Exchange extends ListedDeadline {
   readonly startedAtMs: number;
   /** The request, once it has arrived whole. */
   readonly request: HttpRequest | undefined;
-  readonly claim: BudgetClaim | undefined;
+  readonly reservation: Reservation | undefined;
   start(): void;
   /** Rejects the request with the given response, without calling the API. */
   refuse(response: HttpResponse): void;
@@ -51,20 +51,20 @@ export class NodeExchange implements Exchange {
   readonly method: string;
   readonly path: string;
   readonly isWrite: boolean;
-  readonly claim: BudgetClaim | undefined;
-  readonly #owner: ExchangeOwner;
+  readonly reservation: Reservation | undefined;
+  readonly #deps: ExchangeDependencies;
   readonly #incoming: IncomingMessage;
   readonly #outgoing: ServerResponse;
   #stopReading: (() => void) | undefined;
   /** Whether the client is waiting for `100 Continue` before sending the body. */
   #awaitsContinue: boolean;
-  #answered = false;
+  #hasResponded = false;
 
-  constructor(owner: ExchangeOwner, incoming: IncomingMessage, outgoing: ServerResponse) {
-    this.#owner = owner;
+  constructor(deps: ExchangeDependencies, incoming: IncomingMessage, outgoing: ServerResponse) {
+    this.#deps = deps;
     this.#incoming = incoming;
     this.#outgoing = outgoing;
-    this.claim = claimOf(incoming);
+    this.reservation = reservationOf(incoming);
     this.method = incoming.method ?? 'GET';
     this.path = incoming.url ?? '/';
     this.#awaitsContinue = incoming.headers.expect !== undefined;
@@ -73,24 +73,24 @@ export class NodeExchange implements Exchange {
 
   start(): void {
     this.#outgoing.once('close', () => this.#abandon());
-    if (this.#owner.readsBody(this.method, this.path)) this.#readBody();
-    else this.#handOver(undefined);
+    if (this.#deps.readsBody(this.method, this.path)) this.#readBody();
+    else this.#dispatch(undefined);
   }
 
   /** Rejects the request. If its Content-Length exceeds the size limit, the connection is closed. Otherwise node:http discards the body. */
   refuse(response: HttpResponse): void {
-    this.#send(response, declaredBytesOf(this.#incoming) > this.#owner.bodyBytesMax);
+    this.#send(response, declaredBytesOf(this.#incoming) > this.#deps.bodyBytesMax);
   }
 
   /** Rejects a request that exceeds the memory budget, and closes its connection. */
-  turnAway(reason: string): void {
-    this.#send(answers.busy(reason), true);
+  rejectAsBusy(reason: string): void {
+    this.#send(responses.busy(reason), true);
   }
 
   expire(): void {
     // A write that was already passed to the member may still be applied after this timeout, so report its outcome as unknown.
     const unknown = this.request !== undefined && this.isWrite;
-    this.#send(unknown ? answers.OUTCOME_UNKNOWN : answers.TIMED_OUT, !this.#incoming.complete);
+    this.#send(unknown ? responses.OUTCOME_UNKNOWN : responses.TIMED_OUT, !this.#incoming.complete);
   }
 
   #hasBody(): boolean {
@@ -99,37 +99,37 @@ export class NodeExchange implements Exchange {
 
   #readBody(): void {
     const incoming = this.#incoming;
-    const bytesMax = this.#owner.bodyBytesMax;
+    const bytesMax = this.#deps.bodyBytesMax;
     this.#stopReading = readBody(incoming, this.#outgoing, { bytesMax }, (body) => {
-      if (typeof body === 'string') this.#send(answers.bodyTooLarge(bytesMax), true);
-      else this.#handOver(body);
+      if (typeof body === 'string') this.#send(responses.bodyTooLarge(bytesMax), true);
+      else this.#dispatch(body);
     });
     // A body that is declared too large gets no `100 Continue`.
-    if (this.#answered) return;
+    if (this.#hasResponded) return;
     if (this.#awaitsContinue) this.#outgoing.writeContinue();
     this.#awaitsContinue = false;
-    onEviction(incoming, (reason) => this.turnAway(reason));
+    onEviction(incoming, (reason) => this.rejectAsBusy(reason));
   }
 
-  #handOver(body: Uint8Array | undefined): void {
-    this.claim?.enter('working');
+  #dispatch(body: Uint8Array | undefined): void {
+    this.reservation?.enter('working');
     onEviction(this.#incoming, undefined);
     const { method, path } = this;
     const peer = new Peer(this.#incoming.socket);
     this.request = { method, path, headers: this.#incoming.headers, body, peer };
-    ask(this.#owner, this.request, this.claim, (response) => this.#send(response, false));
+    callHandler(this.#deps, this.request, this.reservation, (response) => this.#send(response, false));
   }
 
   /** Sends the response. Pass `isCutOff` as true if the rest of the request will not be read; the connection then closes afterwards. */
   #send(response: HttpResponse, isCutOff: boolean): void {
-    if (this.#answered) return;
-    this.#answered = true;
+    if (this.#hasResponded) return;
+    this.#hasResponded = true;
     this.#stopReading?.();
     const outgoing = this.#outgoing;
     // Also close the connection if the client is still waiting for `100 Continue`. That client might still send its body, and the server
     // could not tell the body from a new request.
     const cutOff = isCutOff || this.#awaitsContinue;
-    const body = answers.bodyOf(response);
+    const body = responses.bodyOf(response);
     const headers: Record<string, string | number> = {
       'content-type': response.contentType,
       'content-length': Buffer.byteLength(body),
@@ -138,14 +138,14 @@ export class NodeExchange implements Exchange {
     };
     // A cache would take the length in a 304 for that of its stored response.
     if (response.status === 304) delete headers['content-length'];
-    if (cutOff || this.#owner.closing) headers['connection'] = 'close';
+    if (cutOff || this.#deps.closing) headers['connection'] = 'close';
     outgoing.writeHead(response.status, headers);
     if (cutOff) this.#linger(body);
     else {
-      endCharged(outgoing, body);
-      if (this.#hasBody()) limitUnreadBody(this.#incoming, this.#owner.requestTimeoutMs);
+      endAndChargeUnread(outgoing, body);
+      if (this.#hasBody()) limitUnreadBody(this.#incoming, this.#deps.requestTimeoutMs);
     }
-    this.#owner.onEnd(this, response.status, response);
+    this.#deps.onEnd(this, response.status, response);
   }
 
   /** Sends the response, drains the request up to LINGER_MS or LINGER_BYTES_MAX, then closes the connection. */
@@ -158,46 +158,46 @@ export class NodeExchange implements Exchange {
   }
 
   #abandon(): void {
-    if (this.#answered) return;
-    this.#answered = true;
-    this.#owner.onEnd(this, 0);
+    if (this.#hasResponded) return;
+    this.#hasResponded = true;
+    this.#deps.onEnd(this, 0);
   }
 }
 
 /** Calls the API and passes its response to `respond`, possibly synchronously. If the API throws, sends status 500. */
-export function ask(
-  owner: ExchangeOwner,
+export function callHandler(
+  deps: ExchangeDependencies,
   request: HttpRequest,
-  claim: BudgetClaim | undefined,
+  reservation: Reservation | undefined,
   respond: (response: HttpResponse) => void,
 ): void {
-  const unpin = claim?.pin();
+  const unpin = reservation?.pin();
   const send = (response: HttpResponse): void => {
     const { later } = response;
-    if (later !== undefined) whenRoom(claim, () => respond(later()));
+    if (later !== undefined) sendWhenCapacity(reservation, () => respond(later()));
     unpin?.();
     if (later === undefined) respond(response);
   };
   const fail = (error: unknown): void => {
-    owner.onFault(error);
-    send(answers.INTERNAL_ERROR);
+    deps.onFault(error);
+    send(responses.INTERNAL_ERROR);
   };
   try {
-    const answer = owner.handle(request);
-    if (answer instanceof Promise) answer.then(send, fail);
-    else send(answer);
+    const response = deps.handle(request);
+    if (response instanceof Promise) response.then(send, fail);
+    else send(response);
   } catch (error) {
     fail(error);
   }
 }
 
 /** Builds, sends and charges a large response in one step, so that the next one sees how much of the memory budget is left. */
-function whenRoom(claim: BudgetClaim | undefined, send: () => void): void {
+function sendWhenCapacity(reservation: Reservation | undefined, send: () => void): void {
   // Keep the request charged while it waits for CPU time, because that queue retains it after a disconnect. The queue for memory does not.
-  const unpin = claim?.pin();
+  const unpin = reservation?.pin();
   turns.run(() => {
     unpin?.();
-    if (claim === undefined || claim.hasRoom) send();
-    else claim.whenRoom(() => whenRoom(claim, send));
+    if (reservation === undefined || reservation.hasRoom) send();
+    else reservation.whenRoom(() => sendWhenCapacity(reservation, send));
   });
 }

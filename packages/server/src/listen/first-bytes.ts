@@ -15,12 +15,12 @@ export function detectProtocol(
   onDetected: (protocol: Protocol, head: Buffer) => void,
 ): void {
   let head: Buffer = Buffer.alloc(0);
-  const leave = (): void => {
+  const cleanUp = (): void => {
     clearTimeout(timer);
     socket.off('readable', read);
     socket.off('end', hangUp);
-    socket.off('error', leave);
-    socket.off('close', leave);
+    socket.off('error', cleanUp);
+    socket.off('close', cleanUp);
   };
   const hangUp = (): void => socket.destroySoon();
   const read = (): void => {
@@ -30,12 +30,12 @@ export function detectProtocol(
     const start = head.subarray(0, PREFACE_START.length);
     const isHttp2 = start.equals(PREFACE_START.subarray(0, start.length));
     if (isHttp2 && start.length < PREFACE_START.length) return;
-    leave();
+    cleanUp();
     onDetected(isHttp2 ? 'http2' : head[0] === TLS_HANDSHAKE ? 'tls' : 'http1', head);
   };
   const timer = setTimeout(() => socket.destroy(), timeoutMs);
   socket.on('readable', read);
   socket.on('end', hangUp);
-  socket.on('error', leave);
-  socket.on('close', leave);
+  socket.on('error', cleanUp);
+  socket.on('close', cleanUp);
 }

@@ -3,8 +3,8 @@
  * each chunk costs about 100 bytes, and a client could send one byte at a time. A body that arrives as a single chunk is not copied.
  */
 export class GatheredBytes {
-  #only: Uint8Array | undefined;
-  #buffer: Buffer = NOTHING;
+  #singleChunk: Uint8Array | undefined;
+  #buffer: Buffer = EMPTY_BUFFER;
   #bytes = 0;
 
   get length(): number {
@@ -13,7 +13,7 @@ export class GatheredBytes {
 
   push(piece: Uint8Array): void {
     const bytes = this.#bytes + piece.length;
-    if (this.#bytes === 0) this.#only = piece;
+    if (this.#bytes === 0) this.#singleChunk = piece;
     else {
       if (bytes > this.#buffer.length) this.#grow(bytes);
       this.#buffer.set(piece, this.#bytes);
@@ -23,21 +23,21 @@ export class GatheredBytes {
 
   /** Returns the collected bytes and resets the collector. Later writes do not modify the returned buffer. */
   take(): Buffer {
-    const whole = this.#only ?? this.#buffer;
+    const whole = this.#singleChunk ?? this.#buffer;
     const taken = Buffer.from(whole.buffer, whole.byteOffset, this.#bytes);
-    this.#only = undefined;
-    this.#buffer = NOTHING;
+    this.#singleChunk = undefined;
+    this.#buffer = EMPTY_BUFFER;
     this.#bytes = 0;
     return taken;
   }
 
   #grow(bytes: number): void {
-    const grown = Buffer.allocUnsafeSlow(Math.max(bytes, 2 * this.#bytes, LEAST_BYTES));
-    grown.set(this.#only ?? this.#buffer.subarray(0, this.#bytes));
-    this.#only = undefined;
+    const grown = Buffer.allocUnsafeSlow(Math.max(bytes, 2 * this.#bytes, CAPACITY_BYTES_MIN));
+    grown.set(this.#singleChunk ?? this.#buffer.subarray(0, this.#bytes));
+    this.#singleChunk = undefined;
     this.#buffer = grown;
   }
 }
 
-const NOTHING: Buffer = Buffer.alloc(0);
-const LEAST_BYTES = 1024;
+const EMPTY_BUFFER: Buffer = Buffer.alloc(0);
+const CAPACITY_BYTES_MIN = 1024;

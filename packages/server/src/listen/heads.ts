@@ -7,8 +7,8 @@
  */
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
-import { BudgetClaim } from '../budget/claim.js';
-import { fieldBytesOf, type HttpClaims } from './claims.js';
+import { Reservation } from '../budget/claim.js';
+import { fieldBytesOf, type HttpReservations } from './claims.js';
 import { busy } from './responses.js';
 
 type OnFields = (this: Parser, fields: readonly string[], url: string) => void;
@@ -21,20 +21,20 @@ interface Parser {
   [callback: number]: OnFields | undefined;
 }
 
-const heads = new WeakMap<Socket, Head>();
-const wrapped = new WeakSet<Parser>();
+const partialHeaders = new WeakMap<Socket, PartialHeaders>();
+const wrappedParsers = new WeakSet<Parser>();
 
 /** Call this once node:http serves the socket. `isBusy` returns whether a response is under way on it. */
-export function chargeHeads(socket: Socket, claims: HttpClaims, isBusy: () => boolean): void {
+export function chargePartialHeaders(socket: Socket, reservations: HttpReservations, isBusy: () => boolean): void {
   const parser = parserOf(socket);
   const callback = parser?.constructor.kOnHeaders;
   if (parser === undefined || callback === undefined) return;
-  heads.set(socket, new Head(socket, claims, isBusy));
-  if (wrapped.has(parser)) return;
-  wrapped.add(parser);
+  partialHeaders.set(socket, new PartialHeaders(socket, reservations, isBusy));
+  if (wrappedParsers.has(parser)) return;
+  wrappedParsers.add(parser);
   const keep = parser[callback];
   parser[callback] = function (fields, url) {
-    const head = this.socket === null ? undefined : heads.get(this.socket);
+    const head = this.socket === null ? undefined : partialHeaders.get(this.socket);
     // The fields that follow a body are trailers, which no route reads.
     const isKept = head === undefined || (this.incoming?.complete !== false && head.add(fields, url));
     if (isKept) keep?.call(this, fields, url);
@@ -42,14 +42,14 @@ export function chargeHeads(socket: Socket, claims: HttpClaims, isBusy: () => bo
 }
 
 /** Call this when the headers are complete, because the request then gets its own reservation. */
-export function releaseHead(socket: Socket): void {
-  heads.get(socket)?.release();
+export function releasePartialHeaders(socket: Socket): void {
+  partialHeaders.get(socket)?.release();
 }
 
 /** Makes node:http forget the connection's further requests. It parses the rest of a read even if the socket has been destroyed. */
 export function dropLaterRequests(socket: Socket): void {
   const onIncoming = (incoming: IncomingMessage): number => {
-    releaseHead(socket);
+    releasePartialHeaders(socket);
     // node:http would abandon the socket for an upgrade, and stop reading it for an unread body.
     Object.assign(incoming, { upgrade: false }).resume();
     return 0;
@@ -61,16 +61,16 @@ function parserOf(socket: Socket): Parser | undefined {
   return (socket as { parser?: Parser | null }).parser ?? undefined;
 }
 
-class Head {
+class PartialHeaders {
   readonly #socket: Socket;
-  readonly #claims: HttpClaims;
+  readonly #reservations: HttpReservations;
   readonly #isBusy: () => boolean;
-  #claim: BudgetClaim | undefined;
+  #reservation: Reservation | undefined;
   #bytes = 0;
 
-  constructor(socket: Socket, claims: HttpClaims, isBusy: () => boolean) {
+  constructor(socket: Socket, reservations: HttpReservations, isBusy: () => boolean) {
     this.#socket = socket;
-    this.#claims = claims;
+    this.#reservations = reservations;
     this.#isBusy = isBusy;
     socket.once('close', () => this.release());
   }
@@ -78,17 +78,20 @@ class Head {
   /** Returns whether the fields may be kept. */
   add(fields: readonly string[], url: string): boolean {
     if (this.#socket.destroyed) return false;
-    if (this.#claim === undefined) {
-      this.#claim = BudgetClaim.empty(this.#claims.termsOf(this.#socket, { url, headers: {} }), this);
-      this.#claim.enter('waiting');
+    if (this.#reservation === undefined) {
+      this.#reservation = Reservation.empty(
+        this.#reservations.reservationOptionsOf(this.#socket, { url, headers: {} }),
+        this,
+      );
+      this.#reservation.enter('waiting');
     }
     this.#bytes += fieldBytesOf(fields) + url.length;
-    return this.#claim.keep(this.#bytes);
+    return this.#reservation.keep(this.#bytes);
   }
 
   release(): void {
-    this.#claim?.release();
-    this.#claim = undefined;
+    this.#reservation?.release();
+    this.#reservation = undefined;
     this.#bytes = 0;
   }
 

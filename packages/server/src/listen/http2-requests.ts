@@ -7,7 +7,7 @@ import type { Socket } from 'node:net';
 import type { HttpStream } from '@quorate/grpc';
 import onDemand from '../common/on-demand.cjs';
 import { GatheredBytes } from './gathered-bytes.js';
-import { mergePieces } from './merged-pieces.js';
+import { coalesceChunks } from './merged-pieces.js';
 import { shareCertificate } from './peer.js';
 import { StreamSocket } from './stream-socket.js';
 
@@ -17,7 +17,7 @@ export interface Http2RequestsOptions {
 }
 
 /** Number of requests that start in one event loop iteration. One read from a socket can bring thousands. */
-const STARTS_PER_TURN = 32;
+const STARTS_PER_ITERATION = 32;
 /** Bytes of a body that may wait for a write before the stream pauses. */
 const WAITING_BYTES_MAX = 16 * 1024;
 /** Headers that HTTP/2 forbids (RFC 9113 8.2.2). */
@@ -50,7 +50,7 @@ export class Http2Requests {
       for (const [stream, socket] of this.#waiting) {
         this.#waiting.delete(stream);
         this.#start(stream, socket);
-        if (++started === STARTS_PER_TURN) break;
+        if (++started === STARTS_PER_ITERATION) break;
       }
       this.#schedule();
     });
@@ -60,24 +60,24 @@ export class Http2Requests {
     const head = headOf(stream, this.#options.headerBytesMax);
     if (head === undefined) return respondEmpty(stream, 431);
     if (!METHOD.test(head.method)) return respondEmpty(stream, 400);
-    const [near, far] = StreamSocket.pair(socket);
+    const [clientSide, serverSide] = StreamSocket.pair(socket);
     let request: ClientRequest;
     try {
-      request = onDemand.http().request({ ...head, setHost: false, createConnection: () => near });
+      request = onDemand.http().request({ ...head, setHost: false, createConnection: () => clientSide });
     } catch {
       // node:http refuses a method, path or header that HTTP/1.1 cannot carry.
       return respondEmpty(stream, 400);
     }
-    mergePieces(far);
-    shareCertificate(socket, far as unknown as Socket);
-    this.#options.serve(far as unknown as Socket);
+    coalesceChunks(serverSide);
+    shareCertificate(socket, serverSide as unknown as Socket);
+    this.#options.serve(serverSide as unknown as Socket);
     stream.onCancel(() => {
-      near.destroy();
-      far.destroy();
+      clientSide.destroy();
+      serverSide.destroy();
     });
-    request.on('error', () => relayFailure(stream, far));
+    request.on('error', () => relayFailure(stream, serverSide));
     request.on('continue', () => stream.respond(100));
-    request.on('response', (response) => relayResponse(response, stream, far));
+    request.on('response', (response) => relayResponse(response, stream, serverSide));
     request.flushHeaders();
     relayBody(stream, request);
   }
@@ -133,7 +133,7 @@ function relayBody(stream: HttpStream, request: ClientRequest): void {
   );
 }
 
-function relayResponse(response: IncomingMessage, stream: HttpStream, far: StreamSocket): void {
+function relayResponse(response: IncomingMessage, stream: HttpStream, serverSide: StreamSocket): void {
   const { statusCode = 500, rawHeaders } = response;
   const fields: [string, string][] = [];
   for (let at = 0; at < rawHeaders.length; at += 2) {
@@ -143,8 +143,8 @@ function relayResponse(response: IncomingMessage, stream: HttpStream, far: Strea
   stream.respond(statusCode, fields);
   stream.onDrain(() => response.resume());
   // Once the server has written everything, the stream takes the rest, so that its timeout for unread responses applies.
-  far.once('close', () => response.resume());
-  response.on('data', (bytes: Buffer) => void (stream.write(bytes) || far.destroyed || response.pause()));
+  serverSide.once('close', () => response.resume());
+  response.on('data', (bytes: Buffer) => void (stream.write(bytes) || serverSide.destroyed || response.pause()));
   response.on('end', () => stream.end());
   response.on('error', () => stream.abort());
 }
@@ -153,8 +153,8 @@ function relayResponse(response: IncomingMessage, stream: HttpStream, far: Strea
  * node:http destroys the connection of a request that it cannot parse, which loses its error response. Send that status on the stream
  * instead.
  */
-function relayFailure(stream: HttpStream, far: StreamSocket): void {
-  const error: NodeJS.ErrnoException | null = far.errored;
+function relayFailure(stream: HttpStream, serverSide: StreamSocket): void {
+  const error: NodeJS.ErrnoException | null = serverSide.errored;
   const code = error?.code ?? '';
   if (code.startsWith('HPE_')) respondEmpty(stream, code === 'HPE_HEADER_OVERFLOW' ? 431 : 400);
   else stream.abort();

@@ -5,13 +5,13 @@ import { Turns } from '@quorate/grpc';
 import { GatheredBytes } from './gathered-bytes.js';
 
 /** Parsing has its own time budget and wait queue, so that a flood of chunks does not delay expensive gRPC requests. */
-const parsing = new Turns();
+const parseBudget = new Turns();
 
 /**
  * Spreads parsing over iterations of the event loop. One read can hold ten thousand chunks, and node:http would parse the reads of all
  * connections in one iteration. Call this once node:http serves the socket.
  */
-export function parseInTurns(socket: Socket): void {
+export function throttleParsing(socket: Socket): void {
   const parse = socket.listeners('data').at(-1) as (bytes: Buffer) => void;
   let isWaiting = false;
   const proceed = (): void => {
@@ -22,13 +22,13 @@ export function parseInTurns(socket: Socket): void {
   // A listener for data makes node:http give up its direct path from the socket to the parser.
   socket.off('data', parse).on('data', (bytes: Buffer) => {
     if (socket.destroyed) return;
-    if (!isWaiting && parsing.admits(socket, bytes.length)) {
+    if (!isWaiting && parseBudget.admits(socket, bytes.length)) {
       const begunMs = performance.now();
       parse(bytes);
-      parsing.spend(performance.now() - begunMs);
+      parseBudget.spend(performance.now() - begunMs);
     } else {
       socket.pause().unshift(bytes);
-      if (!isWaiting) parsing.wait(proceed);
+      if (!isWaiting) parseBudget.wait(proceed);
       isWaiting = true;
     }
   });
@@ -42,7 +42,7 @@ interface ReadHandle {
 }
 
 /** Maximum TLS records of all connections in one event loop iteration. They take about 10 ms. */
-const TURN_RECORDS_MAX = 2_000;
+const ITERATION_RECORDS_MAX = 2_000;
 
 function handleOf(socket: Socket): ReadHandle | undefined {
   return (socket as { _handle?: ReadHandle | null })._handle ?? undefined;
@@ -52,17 +52,17 @@ function handleOf(socket: Socket): ReadHandle | undefined {
  * Spreads the decryption of TLS records over iterations of the event loop. One read can hold thousands of them, and Node.js decrypts them
  * all, even for a paused socket. So once an iteration reaches its limit, all sockets stop reading before another one can add more.
  */
-export class RecordTurns {
+export class TlsRecordThrottle {
   /** The sockets that read again in the next event loop iteration. */
   readonly #sockets = new Set<Socket>();
   /** The sockets that exceeded an iteration's limit. Only one resumes in each iteration, so that other sockets overtake a flood. */
-  readonly #line = new Set<Socket>();
+  readonly #waitQueue = new Set<Socket>();
   #records = 0;
   #isScheduled = false;
 
   add(socket: Socket): void {
     this.#sockets.add(socket);
-    socket.once('close', () => void (this.#sockets.delete(socket) || this.#line.delete(socket)));
+    socket.once('close', () => void (this.#sockets.delete(socket) || this.#waitQueue.delete(socket)));
     const push = socket.push.bind(socket);
     socket.push = (record: Uint8Array | null): boolean => {
       this.#count(socket);
@@ -73,22 +73,22 @@ export class RecordTurns {
   #count(socket: Socket): void {
     this.#records += 1;
     this.#schedule();
-    if (this.#records === TURN_RECORDS_MAX) for (const other of this.#sockets) handleOf(other)?.readStop?.();
-    if (this.#records < TURN_RECORDS_MAX) return;
+    if (this.#records === ITERATION_RECORDS_MAX) for (const other of this.#sockets) handleOf(other)?.readStop?.();
+    if (this.#records < ITERATION_RECORDS_MAX) return;
     handleOf(socket)?.readStop?.();
-    if (this.#sockets.delete(socket)) this.#line.add(socket);
+    if (this.#sockets.delete(socket)) this.#waitQueue.add(socket);
   }
 
   #schedule(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
     setImmediate(() => {
-      const stopped = this.#records < TURN_RECORDS_MAX ? [] : [...this.#sockets];
+      const stopped = this.#records < ITERATION_RECORDS_MAX ? [] : [...this.#sockets];
       this.#records = 0;
       this.#isScheduled = false;
-      const [next] = this.#line;
+      const [next] = this.#waitQueue;
       if (next !== undefined) {
-        this.#line.delete(next);
+        this.#waitQueue.delete(next);
         this.#sockets.add(next);
         stopped.push(next);
         this.#schedule();
@@ -104,7 +104,7 @@ export class RecordTurns {
  *
  * Pieces wait here only while the stream's own buffer is not empty, so a later read is sure to fetch them.
  */
-export function mergePieces(stream: Readable): void {
+export function coalesceChunks(stream: Readable): void {
   const push = stream.push.bind(stream);
   const read = stream.read.bind(stream);
   let waiting: GatheredBytes | undefined;

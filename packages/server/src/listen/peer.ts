@@ -1,9 +1,9 @@
 /** The remote end of a connection: its address and TLS identity. */
 import type { Socket } from 'node:net';
-import type { Certified } from '@quorate/io/tls';
+import type { CertificateIdentity } from '@quorate/io/tls';
 
-const NOBODY: Certified = { name: undefined, isMember: false };
-const certified = new WeakMap<Socket, Certified>();
+const NO_CERTIFICATE: CertificateIdentity = { name: undefined, isMember: false };
+const tlsIdentities = new WeakMap<Socket, CertificateIdentity>();
 
 export class Peer {
   readonly #socket: Socket;
@@ -16,7 +16,7 @@ export class Peer {
   readonly isMember: boolean;
 
   constructor(socket: Socket) {
-    const { name, isMember } = certified.get(socket) ?? NOBODY;
+    const { name, isMember } = tlsIdentities.get(socket) ?? NO_CERTIFICATE;
     this.#socket = socket;
     this.certificateName = name;
     this.isMember = isMember;
@@ -29,16 +29,16 @@ export class Peer {
 }
 
 /** Makes Node.js cache the client's address, which a closed socket cannot look up. A slow request often ends after its client has left. */
-export function keepAddress(socket: Socket): void {
+export function cacheRemoteAddress(socket: Socket): void {
   void socket.remoteAddress;
 }
 
 /** Gives a socket that stands in for `real` the same identity. */
 export function shareCertificate(real: Socket, standIn: Socket): void {
-  certified.set(standIn, certified.get(real) ?? NOBODY);
+  tlsIdentities.set(standIn, tlsIdentities.get(real) ?? NO_CERTIFICATE);
 }
 
 /** Stores the client's identity from the TLS handshake. Every Peer that is later created for this socket reports that identity. */
-export function keepCertificate(socket: Socket, who: Certified): void {
-  certified.set(socket, who);
+export function keepCertificate(socket: Socket, who: CertificateIdentity): void {
+  tlsIdentities.set(socket, who);
 }

@@ -4,15 +4,15 @@
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { BudgetClaim } from '../budget/claim.js';
-import { type HttpClaims, headBytesOf, unreadBodyBytesMax } from './claims.js';
+import { Reservation } from '../budget/claim.js';
+import { type HttpReservations, headBytesOf, unreadBodyBytesMax } from './claims.js';
 import { dropLaterRequests } from './heads.js';
 import { LINGER_MS } from './request-body.js';
 
 /** Maximum number of queued requests per connection. Beyond this limit, the server rejects the request and closes the connection. */
 export const PIPELINED_MAX = 128;
 
-interface Waiting {
+interface QueuedRequest {
   readonly outgoing: ServerResponse;
   readonly begin: () => void;
   readonly bytes: number;
@@ -20,9 +20,9 @@ interface Waiting {
 
 interface Pipeline {
   isBusy: boolean;
-  readonly waiting: Waiting[];
+  readonly waiting: QueuedRequest[];
   /** The memory reservation for the headers and bodies of the requests that wait, which node:http keeps too. */
-  claim: BudgetClaim | undefined;
+  reservation: Reservation | undefined;
   /** Releases the reserved memory. An eviction does not, because node:http keeps the requests until the socket has closed. */
   release: () => void;
   bytes: number;
@@ -30,10 +30,10 @@ interface Pipeline {
 
 export class Pipelines {
   readonly #bySocket = new WeakMap<Socket, Pipeline>();
-  readonly #claims: HttpClaims;
+  readonly #reservations: HttpReservations;
 
-  constructor(claims: HttpClaims) {
-    this.#claims = claims;
+  constructor(reservations: HttpReservations) {
+    this.#reservations = reservations;
   }
 
   /**
@@ -41,7 +41,7 @@ export class Pipelines {
    */
   enter(incoming: IncomingMessage, outgoing: ServerResponse, begin: () => void, refuse: () => void): void {
     const { socket } = incoming;
-    const pipeline = this.#of(socket);
+    const pipeline = this.#pipelineOf(socket);
     if (!socket.writable) {
       incoming.resume();
       dropLaterRequests(socket);
@@ -51,7 +51,7 @@ export class Pipelines {
       this.#run(socket, pipeline, { outgoing, begin, bytes: 0 });
       return;
     }
-    socket.destroySoon = closeGently;
+    socket.destroySoon = lingeringClose;
     const bytes = headBytesOf(incoming) + unreadBodyBytesMax(incoming);
     const isCharged = this.#charge(incoming, pipeline, bytes);
     const isOverLimit = pipeline.waiting.length >= PIPELINED_MAX;
@@ -71,31 +71,33 @@ export class Pipelines {
   #charge(incoming: IncomingMessage, pipeline: Pipeline, bytes: number): boolean {
     const { socket } = incoming;
     if (socket.destroyed) return false;
-    if (pipeline.claim === undefined) {
-      const claim = BudgetClaim.empty(this.#claims.termsOf(socket, incoming), { evict: () => socket.destroy() });
-      const unpin = claim.pin();
-      claim.enter('standing');
-      pipeline.claim = claim;
+    if (pipeline.reservation === undefined) {
+      const reservation = Reservation.empty(this.#reservations.reservationOptionsOf(socket, incoming), {
+        evict: () => socket.destroy(),
+      });
+      const unpin = reservation.pin();
+      reservation.enter('standing');
+      pipeline.reservation = reservation;
       pipeline.release = () => {
         unpin();
-        claim.release();
-        pipeline.claim = undefined;
+        reservation.release();
+        pipeline.reservation = undefined;
       };
     }
     pipeline.bytes += bytes;
-    return pipeline.claim.keep(pipeline.bytes);
+    return pipeline.reservation.keep(pipeline.bytes);
   }
 
-  #of(socket: Socket): Pipeline {
+  #pipelineOf(socket: Socket): Pipeline {
     const known = this.#bySocket.get(socket);
     if (known !== undefined) return known;
-    const pipeline: Pipeline = { isBusy: false, waiting: [], claim: undefined, release: () => {}, bytes: 0 };
+    const pipeline: Pipeline = { isBusy: false, waiting: [], reservation: undefined, release: () => {}, bytes: 0 };
     socket.once('close', () => pipeline.release());
     this.#bySocket.set(socket, pipeline);
     return pipeline;
   }
 
-  #run(socket: Socket, pipeline: Pipeline, { outgoing, begin }: Waiting): void {
+  #run(socket: Socket, pipeline: Pipeline, { outgoing, begin }: QueuedRequest): void {
     pipeline.isBusy = true;
     outgoing.once('close', () => {
       pipeline.isBusy = false;
@@ -103,7 +105,7 @@ export class Pipelines {
       if (!socket.writable) return;
       const next = pipeline.waiting.shift();
       pipeline.bytes -= next?.bytes ?? 0;
-      if (pipeline.bytes > 0) pipeline.claim?.keep(pipeline.bytes);
+      if (pipeline.bytes > 0) pipeline.reservation?.keep(pipeline.bytes);
       else pipeline.release();
       if (next !== undefined) this.#run(socket, pipeline, next);
     });
@@ -115,6 +117,6 @@ export class Pipelines {
  * Replaces the way in which node:http closes after its last response. A client that pipelines may still be sending, which would reset a
  * closed socket and lose the responses that are on their way.
  */
-function closeGently(this: Socket): void {
+function lingeringClose(this: Socket): void {
   this.end(() => setTimeout(() => this.destroy(), LINGER_MS).unref());
 }

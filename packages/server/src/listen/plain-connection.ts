@@ -6,19 +6,19 @@
 
 import type { Socket } from 'node:net';
 import { COSTS } from '../budget/budget.js';
-import type { BudgetClaim } from '../budget/claim.js';
+import type { Reservation } from '../budget/claim.js';
 import { SLICE_BYTES, writeInSlices } from '../budget/slices.js';
 import onDemand from '../common/on-demand.cjs';
-import { type HttpClaims, seatOf } from './claims.js';
+import { connectionSlotOf, type HttpReservations } from './claims.js';
 import type { ListedDeadline } from './deadlines.js';
-import { ask, type Exchange, type ExchangeOwner } from './exchange.js';
+import { callHandler, type Exchange, type ExchangeDependencies } from './exchange.js';
 import { Peer } from './peer.js';
 import { type PlainFields, type PlainRequest, parsePlainRequest } from './plain-request.js';
-import * as answers from './responses.js';
+import * as responses from './responses.js';
 import type { HttpResponse } from './types.js';
 
-export interface PlainConnectionOwner extends ExchangeOwner {
-  readonly claims: HttpClaims;
+export interface PlainConnectionDependencies extends ExchangeDependencies {
+  readonly claims: HttpReservations;
   /** Idle timeout advertised in the Keep-Alive header, in milliseconds. */
   readonly keepAliveMs: number;
   /** Milliseconds until a connection without a request is closed. */
@@ -30,14 +30,14 @@ export interface PlainConnectionOwner extends ExchangeOwner {
 }
 
 export class PlainConnection {
-  readonly #owner: PlainConnectionOwner;
+  readonly #deps: PlainConnectionDependencies;
   readonly #socket: Socket;
-  readonly #onLeave: (isOpen: boolean) => void;
+  readonly #onDetach: (isOpen: boolean) => void;
   readonly #peer: Peer;
   #fields: PlainFields | undefined;
-  #underWay: PlainExchange | undefined;
+  #currentExchange: PlainExchange | undefined;
   /** The memory reservation of the current request. */
-  #claim: BudgetClaim | undefined;
+  #reservation: Reservation | undefined;
   /** Whether data arrived while a request was under way. */
   #isPipelined = false;
   #isHalfClosed = false;
@@ -48,9 +48,9 @@ export class PlainConnection {
    * The callback runs once, when this class is done with the socket. Its argument is true if node:http must take over the socket, and
    * false if the socket has closed.
    */
-  constructor(owner: PlainConnectionOwner, socket: Socket, onLeave: (isOpen: boolean) => void) {
-    this.#owner = owner;
-    this.#onLeave = onLeave;
+  constructor(deps: PlainConnectionDependencies, socket: Socket, onDetach: (isOpen: boolean) => void) {
+    this.#deps = deps;
+    this.#onDetach = onDetach;
     this.#socket = socket;
     this.#peer = new Peer(socket);
     socket.on('data', this.#onData);
@@ -58,7 +58,7 @@ export class PlainConnection {
     socket.on('close', this.#onClose);
     socket.on('error', ignore);
     socket.on('timeout', this.#onIdle);
-    socket.setTimeout(owner.idleMs);
+    socket.setTimeout(deps.idleMs);
   }
 
   /** Starts serving the connection. `head` contains the bytes already read from the socket. */
@@ -67,7 +67,7 @@ export class PlainConnection {
   }
 
   closeIfIdle(): void {
-    if (this.#underWay === undefined) this.#socket.destroySoon();
+    if (this.#currentExchange === undefined) this.#socket.destroySoon();
   }
 
   destroy(): void {
@@ -75,7 +75,7 @@ export class PlainConnection {
   }
 
   readonly #onData = (bytes: Buffer): void => {
-    if (this.#underWay !== undefined) {
+    if (this.#currentExchange !== undefined) {
       // Pause the socket until the current response is sent. While paused, the socket emits no events, even if the client closes the
       // connection.
       this.#isPipelined = true;
@@ -83,23 +83,27 @@ export class PlainConnection {
       return;
     }
     const request = parsePlainRequest(bytes, this.#fields, this.#peer);
-    if (request === undefined || (request.body?.length ?? 0) > this.#owner.bodyBytesMax || !this.#isForHere(request)) {
+    if (
+      request === undefined ||
+      (request.body?.length ?? 0) > this.#deps.bodyBytesMax ||
+      !this.#isHostAllowed(request)
+    ) {
       this.#putBack(bytes);
-      this.#handOver();
+      this.#handOverToNode();
       return;
     }
     this.#fields = request.fields;
     const { method, path: url } = request;
-    const claim = this.#owner.claims.open(
+    const reservation = this.#deps.claims.open(
       this.#socket,
       { method, url, headers: {} },
       COSTS.httpRequest + bytes.length,
       this,
     );
-    this.#claim = typeof claim === 'string' ? undefined : claim;
-    this.#underWay = new PlainExchange(this.#owner, this, request, this.#claim);
-    if (typeof claim === 'string') this.#underWay.refuse(answers.busy(claim));
-    else this.#owner.exchange(this.#underWay);
+    this.#reservation = typeof reservation === 'string' ? undefined : reservation;
+    this.#currentExchange = new PlainExchange(this.#deps, this, request, this.#reservation);
+    if (typeof reservation === 'string') this.#currentExchange.refuse(responses.busy(reservation));
+    else this.#deps.exchange(this.#currentExchange);
   };
 
   /** A request that has arrived whole is evicted only once its response stays unread. */
@@ -108,49 +112,49 @@ export class PlainConnection {
   }
 
   /** Whether the `Host` header is allowed. Skips the check on a TLS connection, or if the previous request had the same headers. */
-  #isForHere({ fields }: PlainRequest): boolean {
-    return fields === this.#fields || 'encrypted' in this.#socket || this.#owner.isServedHost(fields);
+  #isHostAllowed({ fields }: PlainRequest): boolean {
+    return fields === this.#fields || 'encrypted' in this.#socket || this.#deps.isServedHost(fields);
   }
 
   readonly #onEnd = (): void => {
     this.#isHalfClosed = true;
-    if (this.#underWay === undefined) this.#socket.end();
+    if (this.#currentExchange === undefined) this.#socket.end();
   };
 
   readonly #onClose = (): void => {
-    this.#claim?.release();
-    this.#underWay?.abandon();
-    this.#underWay = undefined;
-    this.#onLeave(false);
+    this.#reservation?.release();
+    this.#currentExchange?.abandon();
+    this.#currentExchange = undefined;
+    this.#onDetach(false);
   };
 
   readonly #onIdle = (): void => {
-    if (this.#underWay === undefined || this.#isSending) this.#socket.destroy();
+    if (this.#currentExchange === undefined || this.#isSending) this.#socket.destroy();
   };
 
-  answer(response: HttpResponse): void {
-    const encoded = encodeAnswer(response, this.#isLast, this.#owner.keepAliveMs);
+  respond(response: HttpResponse): void {
+    const encoded = encodeResponse(response, this.#isLast, this.#deps.keepAliveMs);
     if (typeof encoded === 'string' || encoded.length <= SLICE_BYTES) {
       this.#finish(encoded);
       return;
     }
     this.#isSending = true;
-    const charge = (): void => this.#claim?.setUnread(encoded.length);
+    const charge = (): void => this.#reservation?.setUnread(encoded.length);
     writeInSlices(this.#socket.pause(), encoded, charge, (last) => this.#finish(last));
   }
 
   get #isLast(): boolean {
-    return this.#owner.closing || this.#isHalfClosed;
+    return this.#deps.closing || this.#isHalfClosed;
   }
 
   #finish(last: string | Uint8Array): void {
     const socket = this.#socket;
-    this.#underWay = undefined;
+    this.#currentExchange = undefined;
     this.#isSending = false;
     const isTaken = socket.write(last);
-    this.#settle(isTaken);
+    this.#releaseAfterFlush(isTaken);
     if (this.#isLast) socket.destroySoon();
-    else if (this.#isPipelined) this.#handOver();
+    else if (this.#isPipelined) this.#handOverToNode();
     else if (!isTaken) {
       // Apply backpressure: stop reading requests until the client has read the pending responses.
       socket.pause();
@@ -159,21 +163,21 @@ export class PlainConnection {
   }
 
   /** Releases the request's reservation once the socket has flushed the response. */
-  #settle(isTaken: boolean): void {
+  #releaseAfterFlush(isTaken: boolean): void {
     const socket = this.#socket;
-    const claim = this.#claim;
-    this.#claim = undefined;
-    seatOf(socket)?.rest();
+    const reservation = this.#reservation;
+    this.#reservation = undefined;
+    connectionSlotOf(socket)?.markIdle();
     if (isTaken || socket.destroyed) {
-      claim?.release();
+      reservation?.release();
       return;
     }
     const release = (): void => {
       socket.off('drain', release).off('close', release);
-      claim?.release();
+      reservation?.release();
     };
     socket.on('drain', release).on('close', release);
-    claim?.setUnread(socket.writableLength);
+    reservation?.setUnread(socket.writableLength);
   }
 
   #putBack(bytes: Buffer): void {
@@ -181,7 +185,7 @@ export class PlainConnection {
     this.#socket.unshift(bytes);
   }
 
-  #handOver(): void {
+  #handOverToNode(): void {
     const socket = this.#socket;
     socket.off('data', this.#onData);
     socket.off('end', this.#onEnd);
@@ -189,7 +193,7 @@ export class PlainConnection {
     socket.off('error', ignore);
     socket.off('timeout', this.#onIdle);
     socket.setTimeout(0);
-    this.#onLeave(true);
+    this.#onDetach(true);
     socket.resume();
   }
 }
@@ -202,20 +206,20 @@ class PlainExchange implements Exchange {
   readonly method: string;
   readonly path: string;
   readonly isWrite: boolean;
-  readonly #owner: ExchangeOwner;
+  readonly #deps: ExchangeDependencies;
   readonly #connection: PlainConnection;
   readonly request: PlainRequest;
-  readonly claim: BudgetClaim | undefined;
-  #answered = false;
+  readonly reservation: Reservation | undefined;
+  #hasResponded = false;
 
   constructor(
-    owner: ExchangeOwner,
+    deps: ExchangeDependencies,
     connection: PlainConnection,
     request: PlainRequest,
-    claim: BudgetClaim | undefined,
+    reservation: Reservation | undefined,
   ) {
-    this.#owner = owner;
-    this.claim = claim;
+    this.#deps = deps;
+    this.reservation = reservation;
     this.#connection = connection;
     this.request = request;
     this.method = request.method;
@@ -224,7 +228,7 @@ class PlainExchange implements Exchange {
   }
 
   start(): void {
-    ask(this.#owner, this.request, this.claim, (response) => this.#send(response));
+    callHandler(this.#deps, this.request, this.reservation, (response) => this.#send(response));
   }
 
   refuse(response: HttpResponse): void {
@@ -233,29 +237,29 @@ class PlainExchange implements Exchange {
 
   expire(): void {
     // Report an unknown outcome for a write, because the member may still apply it.
-    this.#send(this.isWrite ? answers.OUTCOME_UNKNOWN : answers.TIMED_OUT);
+    this.#send(this.isWrite ? responses.OUTCOME_UNKNOWN : responses.TIMED_OUT);
   }
 
   abandon(): void {
-    if (this.#answered) return;
-    this.#answered = true;
-    this.#owner.onEnd(this, 0);
+    if (this.#hasResponded) return;
+    this.#hasResponded = true;
+    this.#deps.onEnd(this, 0);
   }
 
   #send(response: HttpResponse): void {
-    if (this.#answered) return;
-    this.#answered = true;
-    this.#connection.answer(response);
-    this.#owner.onEnd(this, response.status, response);
+    if (this.#hasResponded) return;
+    this.#hasResponded = true;
+    this.#connection.respond(response);
+    this.#deps.onEnd(this, response.status, response);
   }
 }
 
 /** The reason phrase of each status code. */
 let reasons: Readonly<Record<number, string | undefined>> | undefined;
 
-function encodeAnswer(response: HttpResponse, isLast: boolean, keepAliveMs: number): string | Buffer {
+function encodeResponse(response: HttpResponse, isLast: boolean, keepAliveMs: number): string | Buffer {
   const { status, contentType, headers } = response;
-  const body = answers.bodyOf(response);
+  const body = responses.bodyOf(response);
   let text = `HTTP/1.1 ${status} ${(reasons ??= onDemand.http().STATUS_CODES)[status]}\r\ncontent-type: ${contentType}\r\ncontent-length: ${Buffer.byteLength(body)}\r\nx-content-type-options: nosniff\r\n`;
   for (const name in headers) text += `${name}: ${headers[name]}\r\n`;
   const end = isLast

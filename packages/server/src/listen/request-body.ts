@@ -1,6 +1,6 @@
 /** Reads or discards the body of a request, for the HTTP API, the JSON gateway and the web page. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { claimOf } from './claims.js';
+import { reservationOf } from './claims.js';
 import { GatheredBytes } from './gathered-bytes.js';
 
 /** Time limit for discarding the body of a rejected request. Closing at once would reset the connection, and lose the response. */
@@ -26,7 +26,7 @@ export function readBody(
     done('too-large');
     return () => {};
   }
-  const reservation = claimOf(incoming);
+  const reservation = reservationOf(incoming);
   const gathered = new GatheredBytes();
   const stop = (): void => {
     clearTimeout(timer);

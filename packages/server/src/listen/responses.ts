@@ -30,14 +30,14 @@ export function bodyOf({ body, bytes }: HttpResponse): string | Buffer {
 }
 
 /** A response that is built only once its caller's share of the memory budget allows. */
-export function later(build: () => HttpResponse): HttpResponse {
+export function deferred(build: () => HttpResponse): HttpResponse {
   return { ...text(200, ''), later: build };
 }
 
 /** Responds with state that the member keeps in memory anyway, such as the member list. A large response waits for the memory budget. */
 export function jsonOfState(value: unknown): HttpResponse {
   const response = json(200, value);
-  return response.body.length <= SMALL_BYTES ? response : later(() => json(200, value));
+  return response.body.length <= SMALL_BYTES ? response : deferred(() => json(200, value));
 }
 
 export function jsonError(status: number, code: string, message: string, details?: object): HttpResponse {
@@ -46,7 +46,7 @@ export function jsonError(status: number, code: string, message: string, details
 
 const RETRY_SOON = { 'retry-after': '1' } as const;
 
-export const WORLD: HttpResponse = text(200, 'world!');
+export const HELLO_WORLD: HttpResponse = text(200, 'world!');
 export const CREATED: HttpResponse = text(201, 'key created successfully!');
 export const UPDATED: HttpResponse = text(200, 'key updated successfully!');
 export const DELETED: HttpResponse = text(200, 'key deleted successfully');
@@ -114,7 +114,7 @@ export function busy(reason: string): HttpResponse {
   return textError(503, reason, RETRY_SOON);
 }
 
-export function tooMany(waitMs: number): HttpResponse {
+export function rateLimited(waitMs: number): HttpResponse {
   const seconds = Math.ceil(waitMs / 1000);
   return textError(429, `too many requests, try again in ${seconds} s`, { 'retry-after': String(seconds) });
 }
@@ -123,11 +123,11 @@ export function redirect(location: string): HttpResponse {
   return { ...text(307, ''), headers: { location } };
 }
 
-export function foreignPage(origin: string): HttpResponse {
+export function forbiddenOrigin(origin: string): HttpResponse {
   return textError(403, `a web page of ${origin} may not call this server: QUORATE_HTTP_ORIGINS does not list it`);
 }
 
-export function foreignHost(host: string): HttpResponse {
+export function forbiddenHost(host: string): HttpResponse {
   const name = JSON.stringify(host.slice(0, HOST_CHARS_SHOWN));
   return textError(421, `this server is not known as ${name}: QUORATE_HTTP_HOSTS does not list it`);
 }

@@ -4,21 +4,21 @@
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { type AddressInfo, Server as NetServer, type Socket } from 'node:net';
-import { within } from '@quorate/io/node';
+import { waitAtMost } from '@quorate/io/node';
 import type { TlsAcceptor, TlsAcceptorOptions } from '@quorate/io/tls';
 import { REFUSAL_TRAILER, type RefusalCode } from '@quorate/proto/refusals';
 import { listenAtHost } from '@quorate/transport/tcp';
 import { Budget } from '../budget/budget.js';
 import { type Address, formatAddress, parseAddress } from '../config/address.js';
-import { HttpClaims } from './claims.js';
-import { type ConnectionsOwner, type Http2Listener, HttpConnections } from './connections.js';
+import { HttpReservations } from './claims.js';
+import { type ConnectionsDependencies, type Http2Listener, HttpConnections } from './connections.js';
 import { Deadlines } from './deadlines.js';
-import { EarlyAnswers, type ForeignListener, originForm } from './early-responses.js';
+import { EarlyResponses, type ForeignListener, originForm } from './early-responses.js';
 import { type Exchange, NodeExchange } from './exchange.js';
 import { isBrowser, OwnHosts } from './own-hosts.js';
-import { keepAddress, keepCertificate } from './peer.js';
+import { cacheRemoteAddress, keepCertificate } from './peer.js';
 import { headersOf, type PlainFields } from './plain-request.js';
-import * as answers from './responses.js';
+import * as responses from './responses.js';
 import type { HttpRequest, HttpResponse, RequestHandler } from './types.js';
 
 export interface HttpTlsOptions {
@@ -29,7 +29,7 @@ export interface HttpTlsOptions {
 }
 
 /** The paths and protocols served on a listen address. Default: all paths, in plaintext. */
-export interface Interface {
+export interface ListenerOptions {
   /** Returns whether a path is served. By default, all paths are served. */
   readonly serves?: ((path: string) => boolean) | undefined;
   /** Whether connections with TLS are served. Needs HttpServerOptions.tls. */
@@ -99,35 +99,35 @@ const TCP_KEEP_ALIVE_MS = 30_000;
 const HANDSHAKE_TIMEOUT_MS = 10_000;
 
 /** The paths and protocols that a connection may use. They come from the options of the listener that accepted it (see ListenerOptions). */
-interface Entrance {
+interface ListenerRules {
   readonly serves: ((path: string) => boolean) | undefined;
   /** The response to send for a path that `serves` rejects. */
   readonly refusal: HttpResponse;
   readonly tls: TlsAcceptor | undefined;
 }
 
-export class HttpServer implements ConnectionsOwner {
+export class HttpServer implements ConnectionsDependencies {
   /** This limit and `requestsMax` may change while the server runs. */
   bodyBytesMax: number;
   /** Reserves memory and connection slots in the budget. @internal */
-  readonly claims: HttpClaims;
+  readonly claims: HttpReservations;
   readonly requestTimeoutMs: number;
   readonly keepAliveMs: number;
   readonly idleMs: number;
   closing = false;
   readonly #handler: RequestHandler;
   readonly #hosts: OwnHosts;
-  readonly #earlyAnswers: EarlyAnswers;
+  readonly #earlyResponses: EarlyResponses;
   readonly #options: HttpServerOptions;
   readonly #connections: HttpConnections;
-  readonly #reads: Deadlines;
-  readonly #writes: Deadlines;
+  readonly #readDeadlines: Deadlines;
+  readonly #writeDeadlines: Deadlines;
   /** Listening sockets other than the first one, which the node:http server owns. */
-  readonly #furtherListeners: NetServer[] = [];
+  readonly #extraListeners: NetServer[] = [];
   /** Access rules for each connection that is restricted to certain paths. */
-  readonly #entrances: WeakMap<Socket, Entrance> = new WeakMap();
+  readonly #rulesBySocket: WeakMap<Socket, ListenerRules> = new WeakMap();
   /** Connection rules for the first listening socket, which the node:http server owns. */
-  #firstEntrance: Entrance | undefined;
+  #firstListenerRules: ListenerRules | undefined;
   readonly #acceptors: TlsAcceptor[] = [];
 
   constructor(handler: RequestHandler, options: HttpServerOptions) {
@@ -135,17 +135,17 @@ export class HttpServer implements ConnectionsOwner {
     this.#options = options;
     this.bodyBytesMax = options.bodyBytesMax;
     const { budget = new Budget({ ...options, receiveTimeoutMs: options.requestTimeoutMs }) } = options;
-    this.claims = new HttpClaims(budget, options.isMember);
+    this.claims = new HttpReservations(budget, options.isMember);
     this.requestTimeoutMs = options.requestTimeoutMs;
     this.keepAliveMs = options.keepAliveMs ?? KEEP_ALIVE_MS;
     this.idleMs = this.keepAliveMs + KEEP_ALIVE_MARGIN_MS;
     const { origins = [], hosts = origins.includes('*') ? ['*'] : undefined } = options;
     this.#hosts = new OwnHosts(hosts, () => handler.advertisedAddresses());
-    this.#earlyAnswers = new EarlyAnswers(origins, this.#hosts, options.onForeign);
-    this.#reads = new Deadlines(options.requestTimeoutMs, monotonicMs);
-    this.#writes = new Deadlines(Math.min(options.requestTimeoutMs, options.writeTimeoutMs), monotonicMs);
+    this.#earlyResponses = new EarlyResponses(origins, this.#hosts, options.onForeign);
+    this.#readDeadlines = new Deadlines(options.requestTimeoutMs, monotonicMs);
+    this.#writeDeadlines = new Deadlines(Math.min(options.requestTimeoutMs, options.writeTimeoutMs), monotonicMs);
     this.#connections = new HttpConnections(this, options.http2);
-    this.#connections.server.on('connection', (socket) => this.#greet(socket, this.#firstEntrance));
+    this.#connections.server.on('connection', (socket) => this.#onConnection(socket, this.#firstListenerRules));
   }
 
   get requestsMax(): number {
@@ -157,15 +157,15 @@ export class HttpServer implements ConnectionsOwner {
   }
 
   /** Adds a listener and resolves with the bound address; port 0 picks a free port. Passing a function is shorthand for `{ serves }`. */
-  async listen(address: string, offer: Interface | ((path: string) => boolean) = {}): Promise<Address> {
+  async listen(address: string, offer: ListenerOptions | ((path: string) => boolean) = {}): Promise<Address> {
     const { host, port } = parseAddress(address) ?? { host: address, port: 0 };
     const { server } = this.#connections;
-    const entrance = this.#entranceOf(typeof offer === 'function' ? { serves: offer } : offer);
-    if (!server.listening) this.#firstEntrance = entrance;
-    const create = (): NetServer => (server.listening ? this.#furtherListener(entrance) : server);
+    const rules = this.#rulesOf(typeof offer === 'function' ? { serves: offer } : offer);
+    if (!server.listening) this.#firstListenerRules = rules;
+    const create = (): NetServer => (server.listening ? this.#createExtraListener(rules) : server);
     const listening = await listenAtHost(create, { host, port });
     for (const listener of listening.servers) {
-      if (listener !== server) this.#furtherListeners.push(listener);
+      if (listener !== server) this.#extraListeners.push(listener);
       listener.on('error', (error) => this.onFault(error));
     }
     return { host, port: listening.port };
@@ -173,34 +173,34 @@ export class HttpServer implements ConnectionsOwner {
 
   /** The IP address and port of each listener. @internal */
   get bound(): readonly string[] {
-    const addresses = [this.#connections.server, ...this.#furtherListeners].map((one) => one.address() as AddressInfo);
+    const addresses = [this.#connections.server, ...this.#extraListeners].map((one) => one.address() as AddressInfo);
     return addresses.map(({ address: host, port }) => formatAddress({ host, port }));
   }
 
-  #furtherListener(entrance: Entrance | undefined): NetServer {
-    return new NetServer({ noDelay: true, allowHalfOpen: true }, (socket) => this.#greet(socket, entrance));
+  #createExtraListener(rules: ListenerRules | undefined): NetServer {
+    return new NetServer({ noDelay: true, allowHalfOpen: true }, (socket) => this.#onConnection(socket, rules));
   }
 
   /** Builds a listener's rules. Returns undefined for an unrestricted plaintext listener. */
-  #entranceOf({ serves, servesPlainly = serves, tls: isSecure = false }: Interface): Entrance | undefined {
+  #rulesOf({ serves, servesPlainly = serves, tls: isSecure = false }: ListenerOptions): ListenerRules | undefined {
     const { tls } = this.#options;
     if (!isSecure || tls === undefined) {
-      return serves && { serves, refusal: answers.PAGE_NOT_FOUND, tls: undefined };
+      return serves && { serves, refusal: responses.PAGE_NOT_FOUND, tls: undefined };
     }
-    const secure: Entrance = { serves, refusal: answers.PAGE_NOT_FOUND, tls: undefined };
+    const secure: ListenerRules = { serves, refusal: responses.PAGE_NOT_FOUND, tls: undefined };
     const acceptor = tls.accept({
       handshakeTimeoutMs: HANDSHAKE_TIMEOUT_MS,
       chooseProtocol: (offered) => this.#protocolOf(offered, serves === undefined),
       onSecure: (socket, { name, isMember }) => {
-        keepAddress(socket);
-        this.claims.seatSecure(socket);
+        cacheRemoteAddress(socket);
+        this.claims.assignTlsSlot(socket);
         keepCertificate(socket, { name: tls.namesUsers ? name : undefined, isMember });
-        if (serves !== undefined) this.#entrances.set(socket, secure);
+        if (serves !== undefined) this.#rulesBySocket.set(socket, secure);
         this.#connections.serveSecure(socket, serves !== undefined);
       },
     });
     this.#acceptors.push(acceptor);
-    const refusal = servesPlainly === serves ? answers.PAGE_NOT_FOUND : answers.HTTPS_ONLY;
+    const refusal = servesPlainly === serves ? responses.PAGE_NOT_FOUND : responses.HTTPS_ONLY;
     return { serves: servesPlainly, refusal, tls: acceptor };
   }
 
@@ -230,7 +230,7 @@ export class HttpServer implements ConnectionsOwner {
   }
 
   onEnd(exchange: Exchange, status: number, response?: HttpResponse): void {
-    (exchange.isWrite ? this.#writes : this.#reads).remove(exchange);
+    (exchange.isWrite ? this.#writeDeadlines : this.#readDeadlines).remove(exchange);
     const milliseconds = performance.now() - exchange.startedAtMs;
     this.#options.observe?.(exchange.method, exchange.path, status, milliseconds / 1000);
     this.#options.onExchange?.(exchange, response, milliseconds);
@@ -246,16 +246,16 @@ export class HttpServer implements ConnectionsOwner {
     this.closing = true;
     // Use net.Server's close(), because http.Server's close() would also drop idle connections immediately.
     const closed = Promise.all(
-      [this.#connections.server, ...this.#furtherListeners].map(
+      [this.#connections.server, ...this.#extraListeners].map(
         (listener) => new Promise<void>((resolve) => void NetServer.prototype.close.call(listener, () => resolve())),
       ),
     );
-    if (lingerMs > 0 && this.#connections.count > 0) await within(lingerMs, closed);
+    if (lingerMs > 0 && this.#connections.count > 0) await waitAtMost(lingerMs, closed);
     this.#connections.closeIdle();
     for (const acceptor of this.#acceptors) acceptor.close();
     await closed;
-    this.#reads.stop();
-    this.#writes.stop();
+    this.#readDeadlines.stop();
+    this.#writeDeadlines.stop();
   }
 
   /** Closes all connections, even those with requests in flight. */
@@ -263,13 +263,13 @@ export class HttpServer implements ConnectionsOwner {
     this.#connections.destroy();
   }
 
-  #greet(socket: Socket, entrance: Entrance | undefined): void {
-    this.claims.seat(socket);
-    keepAddress(socket);
+  #onConnection(socket: Socket, rules: ListenerRules | undefined): void {
+    this.claims.assignSlot(socket);
+    cacheRemoteAddress(socket);
     socket.setKeepAlive(true, TCP_KEEP_ALIVE_MS);
-    const isLimited = entrance?.serves !== undefined;
-    if (entrance !== undefined && isLimited) this.#entrances.set(socket, entrance);
-    this.#connections.serve(socket, isLimited, entrance?.tls);
+    const isLimited = rules?.serves !== undefined;
+    if (rules !== undefined && isLimited) this.#rulesBySocket.set(socket, rules);
+    this.#connections.serve(socket, isLimited, rules?.tls);
   }
 
   onRequest(incoming: IncomingMessage, outgoing: ServerResponse): void {
@@ -277,40 +277,40 @@ export class HttpServer implements ConnectionsOwner {
     const refusal = this.claims.admit(incoming, outgoing);
     if (refusal !== undefined) {
       outgoing.setHeader(REFUSAL_TRAILER, 'NoRoom' satisfies RefusalCode);
-      new NodeExchange(this, incoming, outgoing).turnAway(refusal);
+      new NodeExchange(this, incoming, outgoing).rejectAsBusy(refusal);
       return;
     }
-    const entrance = this.#entrances.get(incoming.socket);
-    const isServed = entrance?.serves?.(incoming.url) ?? true;
+    const rules = this.#rulesBySocket.get(incoming.socket);
+    const isServed = rules?.serves?.(incoming.url) ?? true;
     // A port for metrics is often open to more machines than the client port, so it must not let them guess passwords, or lock users out.
-    if (entrance !== undefined) incoming.headers.authorization = undefined;
+    if (rules !== undefined) incoming.headers.authorization = undefined;
     if (isServed && this.#options.page?.(incoming, outgoing) === true) return;
-    const answer = isServed ? this.#earlyAnswers.find(incoming, outgoing) : entrance?.refusal;
-    if (answer !== undefined) this.#answer(incoming, outgoing, answer);
+    const response = isServed ? this.#earlyResponses.find(incoming, outgoing) : rules?.refusal;
+    if (response !== undefined) this.#respond(incoming, outgoing, response);
     else if (this.#options.gateway?.(incoming, outgoing) !== true) {
       this.exchange(new NodeExchange(this, incoming, outgoing));
     }
   }
 
   onOverflow(incoming: IncomingMessage, outgoing: ServerResponse): void {
-    this.#answer(incoming, outgoing, answers.TOO_MANY_PIPELINED);
+    this.#respond(incoming, outgoing, responses.TOO_MANY_PIPELINED);
   }
 
-  #answer(incoming: IncomingMessage, outgoing: ServerResponse, response: HttpResponse): void {
+  #respond(incoming: IncomingMessage, outgoing: ServerResponse, response: HttpResponse): void {
     new NodeExchange(this, incoming, outgoing).refuse(response);
   }
 
   exchange(exchange: Exchange): void {
     // Only key requests count towards the limit on requests. Operators need the other routes most under overload.
-    const refusal = exchange.path.startsWith('/key') ? exchange.claim?.count() : undefined;
+    const refusal = exchange.path.startsWith('/key') ? exchange.reservation?.takeRequestSlot() : undefined;
     if (refusal !== undefined) {
-      exchange.refuse(answers.busy(refusal));
+      exchange.refuse(responses.busy(refusal));
       return;
     }
     // `POST /cluster/check` gets no deadline, because it lasts until all members have hashed their state. It has its own timeouts for a
     // lost leader and for silent members.
     const isCheck = exchange.method === 'POST' && CHECK_TARGET.test(exchange.path);
-    if (!isCheck) (exchange.isWrite ? this.#writes : this.#reads).add(exchange);
+    if (!isCheck) (exchange.isWrite ? this.#writeDeadlines : this.#readDeadlines).add(exchange);
     exchange.start();
   }
 }

@@ -8,14 +8,14 @@ export class StreamSocket extends Duplex {
   readonly remoteAddress: string | undefined;
   readonly remotePort: number | undefined;
   bytesWritten = 0;
-  #other: StreamSocket = this;
+  #otherEnd: StreamSocket = this;
   /** Completes the current write. It waits for the other end to read, which carries backpressure across. */
-  #written: (() => void) | undefined;
+  #writeCallback: (() => void) | undefined;
 
   /** Returns both ends of a connection. Each reports the remote address of `real`. */
   static pair(real: Socket): readonly [StreamSocket, StreamSocket] {
     const ends = [new StreamSocket(real), new StreamSocket(real)] as const;
-    [ends[1].#other, ends[0].#other] = ends;
+    [ends[1].#otherEnd, ends[0].#otherEnd] = ends;
     return ends;
   }
 
@@ -30,33 +30,33 @@ export class StreamSocket extends Duplex {
   }
 
   override _read(): void {
-    this.#other.#completeWrite();
+    this.#otherEnd.#completeWrite();
   }
 
   override _write(chunk: Buffer, _encoding: string, done: () => void): void {
     this.bytesWritten += chunk.length;
     // Deliver later, as a real socket does: node:http's parsers must not be re-entered.
     process.nextTick(() => {
-      this.#written = done;
-      if (chunk.length === 0 || this.#other.destroyed || this.#other.push(chunk)) this.#completeWrite();
+      this.#writeCallback = done;
+      if (chunk.length === 0 || this.#otherEnd.destroyed || this.#otherEnd.push(chunk)) this.#completeWrite();
     });
   }
 
   override _final(done: () => void): void {
-    this.#other.push(null);
+    this.#otherEnd.push(null);
     done();
   }
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
     // After an orderly close, the other end may still read the bytes that it has buffered.
-    if (this.writableFinished) this.#other.#completeWrite();
-    else this.#other.destroy();
+    if (this.writableFinished) this.#otherEnd.#completeWrite();
+    else this.#otherEnd.destroy();
     done(error);
   }
 
   #completeWrite(): void {
-    const written = this.#written;
-    this.#written = undefined;
+    const written = this.#writeCallback;
+    this.#writeCallback = undefined;
     written?.();
   }
 }

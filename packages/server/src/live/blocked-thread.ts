@@ -6,7 +6,7 @@ import { Worker } from 'node:worker_threads';
 import { observeBlockingWrites } from '@quorate/io/node';
 
 /** Placeholder for the duration in the preformatted log line. */
-export const DURATION_MARK = 987_654_321_012;
+export const DURATION_PLACEHOLDER = 987_654_321_012;
 const REPEAT_MS = 60_000;
 /** The worker ends after this many timeouts without a write. */
 const IDLE_TIMEOUTS = 6;
@@ -28,20 +28,20 @@ for (let seen = 0, waitedMs = 0, dueMs = timeoutMs; ; waitedMs += stepMs) {
   const now = new Date().toISOString();
   const timed = line.replace(/(\d{4}-\d\d-\d\dT)?\d\d:\d\d:\d\d\.\d{3}/, (_, date) => now.slice(date ? 0 : 11, 23));
   try {
-    writeSync(2, timed.replace('${DURATION_MARK}', Math.round(waitedMs)));
+    writeSync(2, timed.replace('${DURATION_PLACEHOLDER}', Math.round(waitedMs)));
   } catch {
     // A full standard error loses this line like any other.
   }
 }`;
 
 /** `line` is the complete line of the log, with DURATION_PLACEHOLDER as its duration. */
-export function logBlockedThread(timeoutMs: number, line: string, failed: (error: unknown) => void): void {
+export function logBlockedThread(timeoutMs: number, line: string, onError: (error: unknown) => void): void {
   observeBlockingWrites((counter) => {
     try {
       const options = { eval: true, workerData: { counter, timeoutMs, line }, execArgv: [], env: {} };
-      new Worker(PROGRAM, { ...options, resourceLimits: { maxYoungGenerationSizeMb: 1 } }).on('error', failed).unref();
+      new Worker(PROGRAM, { ...options, resourceLimits: { maxYoungGenerationSizeMb: 1 } }).on('error', onError).unref();
     } catch (error) {
-      failed(error);
+      onError(error);
     }
   });
 }

@@ -5,7 +5,14 @@
 import { messageOf } from '@quorate/api/common';
 import type { Logger } from 'pino';
 import type { ConfigResult } from '../config/parse.js';
-import { type Config, LIVE_KEYS, type Setting, type SettingKey, settingKeys, settings } from '../config/settings.js';
+import {
+  type Config,
+  RELOADABLE_KEYS,
+  type Setting,
+  type SettingKey,
+  settingKeys,
+  settings,
+} from '../config/settings.js';
 
 /** The old and the new value of each changed setting, by its name. Null means that the setting is not set. */
 export type SettingChanges = Readonly<Record<string, { readonly from: string | null; readonly to: string | null }>>;
@@ -35,7 +42,7 @@ export class LiveSettings {
   }
 
   /** Returns `config` with the present values of the settings that can change. */
-  over(config: Config): Config {
+  applyTo(config: Config): Config {
     return withLiveValues(config, this.#config);
   }
 
@@ -46,32 +53,32 @@ export class LiveSettings {
   attach(server: Reconfigurable, config: Config): void {
     this.#server = server;
     const missed = changesOf(config, this.#config);
-    if (Object.keys(missed).length > 0) server.reconfigure(this.over(config), missed);
+    if (Object.keys(missed).length > 0) server.reconfigure(this.applyTo(config), missed);
   }
 
   /** Rereads the settings. With `isExplicit`, the outcome is logged even if it equals that of the last reload. */
-  reload(isAsked: boolean): void {
+  reload(isExplicit: boolean): void {
     const result = this.#read();
     if (!result.ok) {
-      this.#refuse(result.errors, isAsked);
+      this.#refuse(result.errors, isExplicit);
       return;
     }
     const changed = settingKeys.filter((key) => textOf(key, result.config) !== textOf(key, this.#config));
-    const live = changed.filter((key) => LIVE_KEYS.includes(key));
+    const live = changed.filter((key) => RELOADABLE_KEYS.includes(key));
     try {
       if (live.length > 0) this.#apply(withLiveValues(this.#config, result.config));
     } catch (error) {
-      this.#refuse([messageOf(error)], isAsked);
+      this.#refuse([messageOf(error)], isExplicit);
       return;
     }
     const { hasFailed } = this;
     this.hasFailed = false;
     this.restartNeeded = changed.filter((key) => !live.includes(key)).map((key) => settings[key].name);
-    if (!this.#isNews([...result.warnings, ...this.restartNeeded]) && !isAsked && !hasFailed) return;
+    if (!this.#haveProblemsChanged([...result.warnings, ...this.restartNeeded]) && !isExplicit && !hasFailed) return;
     for (const warning of result.warnings) this.#log.warn(warning);
     if (this.restartNeeded.length > 0)
       this.#log.warn({ settings: this.restartNeeded }, 'changed settings need a restart');
-    else if (live.length === 0 && (isAsked || hasFailed)) this.#log.info('settings read again: nothing has changed');
+    else if (live.length === 0 && (isExplicit || hasFailed)) this.#log.info('settings read again: nothing has changed');
   }
 
   #apply(config: Config): void {
@@ -84,12 +91,13 @@ export class LiveSettings {
     this.#log.level = config.logLevel;
   }
 
-  #refuse(errors: readonly string[], isAsked: boolean): void {
+  #refuse(errors: readonly string[], isExplicit: boolean): void {
     this.hasFailed = true;
-    if (this.#isNews(errors) || isAsked) this.#log.error({ errors }, 'the settings are wrong: nothing has changed');
+    if (this.#haveProblemsChanged(errors) || isExplicit)
+      this.#log.error({ errors }, 'the settings are wrong: nothing has changed');
   }
 
-  #isNews(problems: readonly string[]): boolean {
+  #haveProblemsChanged(problems: readonly string[]): boolean {
     const before = this.#problems;
     this.#problems = problems.join('\n');
     return this.#problems !== before;
@@ -101,12 +109,12 @@ function textOf(key: SettingKey, config: Config): string | null {
 }
 
 function changesOf(before: Config, after: Config): SettingChanges {
-  const all = LIVE_KEYS.map(
+  const all = RELOADABLE_KEYS.map(
     (key) => [settings[key].name, { from: textOf(key, before), to: textOf(key, after) }] as const,
   );
   return Object.fromEntries(all.filter(([, { from, to }]) => from !== to));
 }
 
 function withLiveValues(config: Config, source: Config): Config {
-  return { ...config, ...Object.fromEntries(LIVE_KEYS.map((key) => [key, source[key]])) };
+  return { ...config, ...Object.fromEntries(RELOADABLE_KEYS.map((key) => [key, source[key]])) };
 }

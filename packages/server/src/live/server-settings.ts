@@ -2,10 +2,10 @@
 
 import type { Limits, Member } from '@quorate/replica';
 import { servedDoor } from '@quorate/replica/serving';
-import { memoryThere } from '@quorate/replica/starting';
+import { machineMemory } from '@quorate/replica/starting';
 import type { AuditLog } from '../auth/audit.js';
 import { type RequestLimits, ratesOf } from '../auth/request-limits.js';
-import type { SwitchedAudit } from '../auth/switched-audit.js';
+import type { SwitchableAudit } from '../auth/switched-audit.js';
 import type { Config } from '../config/settings.js';
 import type { HttpServer } from '../listen/server.js';
 import type { Traffic } from '../traffic/traffic.js';
@@ -14,9 +14,9 @@ import type { Reconfigurable, SettingChanges } from './live-settings.js';
 const QUOTA_ABOVE_MEMORY =
   'the quota exceeds the memory of this machine or container, so the member may be killed before it refuses writes: lower --quota (--quota-backend-bytes of quorate-etcd)';
 
-export interface LiveParts {
+export interface ReloadableComponents {
   readonly log: { warn(fields: object, message: string): void };
-  readonly users: { readonly audit: SwitchedAudit; readonly requestLimits: RequestLimits };
+  readonly users: { readonly audit: SwitchableAudit; readonly requestLimits: RequestLimits };
   /** Throws if the file cannot be opened. */
   readonly openAudit: (config: Config) => AuditLog | undefined;
   readonly traffic: Traffic;
@@ -32,24 +32,24 @@ export function limitsOf({ keyBytesMax, valueBytesMax, keysMax }: Config): Limit
 }
 
 export class ServerSettings implements Reconfigurable {
-  readonly #parts: LiveParts;
+  readonly #components: ReloadableComponents;
   #config: Config;
   #member: Member | undefined;
 
-  constructor(config: Config, parts: LiveParts) {
+  constructor(config: Config, parts: ReloadableComponents) {
     this.#config = config;
-    this.#parts = parts;
+    this.#components = parts;
     this.#warnOfQuota(config);
   }
 
   /** Gives the member its limits, which may have changed while it was starting. */
   attach(member: Member): void {
     this.#member = member;
-    this.#limitMember();
+    this.#applyMemberLimits();
   }
 
   reconfigure(config: Config, changes: SettingChanges): void {
-    const { users, traffic, http, limits, openAudit } = this.#parts;
+    const { users, traffic, http, limits, openAudit } = this.#components;
     const entry = { user: undefined, address: '', call: 'Settings', about: changes, outcome: 'ok' };
     // The audit log comes first, because only its file can fail. The old and the new file both get the line.
     if (config.auditLog !== this.#config.auditLog) {
@@ -65,17 +65,17 @@ export class ServerSettings implements Reconfigurable {
     Object.assign(limits, limitsOf(config));
     if (config.quotaBytes !== this.#config.quotaBytes) this.#warnOfQuota(config);
     this.#config = config;
-    this.#limitMember();
+    this.#applyMemberLimits();
   }
 
-  #warnOfQuota({ quotaBytes = this.#parts.quotaBytes ?? 0 }: Config): void {
-    const { totalBytes: memoryBytes } = memoryThere();
-    if (quotaBytes > memoryBytes) this.#parts.log.warn({ quotaBytes, memoryBytes }, QUOTA_ABOVE_MEMORY);
+  #warnOfQuota({ quotaBytes = this.#components.quotaBytes ?? 0 }: Config): void {
+    const { totalBytes: memoryBytes } = machineMemory();
+    if (quotaBytes > memoryBytes) this.#components.log.warn({ quotaBytes, memoryBytes }, QUOTA_ABOVE_MEMORY);
   }
 
-  #limitMember(): void {
+  #applyMemberLimits(): void {
     if (this.#member === undefined) return;
-    const { quotaBytes = this.#parts.quotaBytes, userLeasesMax } = this.#config;
+    const { quotaBytes = this.#components.quotaBytes, userLeasesMax } = this.#config;
     servedDoor(this.#member.door).configure?.({ quotaBytes, userLeasesMax });
   }
 }

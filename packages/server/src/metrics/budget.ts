@@ -10,25 +10,25 @@ const LABELS = {
 } as const;
 const RESOURCES = Object.keys(LABELS) as (keyof typeof LABELS)[];
 
-function each(field: 'used' | 'limit' | 'refusals' | 'evictions'): (budget: Budget) => readonly Sample[] {
+function perResource(field: 'used' | 'limit' | 'refusals' | 'evictions'): (budget: Budget) => readonly Sample[] {
   return (budget) => RESOURCES.map((resource) => ({ value: budget[resource][field], labels: LABELS[resource] }));
 }
 
 export const BUDGET_ROWS: readonly MetricRow<Budget>[] = [
-  ['quorate_budget_used', 'gauge', 'What the member holds for callers.', each('used'), ['resource']],
-  ['quorate_budget_limit', 'gauge', 'What the member may hold for callers.', each('limit'), ['resource']],
+  ['quorate_budget_used', 'gauge', 'What the member holds for callers.', perResource('used'), ['resource']],
+  ['quorate_budget_limit', 'gauge', 'What the member may hold for callers.', perResource('limit'), ['resource']],
   [
     'quorate_budget_refusals_total',
     'counter',
     'Requests and watches refused because the budget was full.',
-    each('refusals'),
+    perResource('refusals'),
     ['resource'],
   ],
   [
     'quorate_budget_evictions_total',
     'counter',
     'Requests, watches and connections ended to free part of the budget.',
-    each('evictions'),
+    perResource('evictions'),
     ['resource'],
   ],
 ];

@@ -1,6 +1,6 @@
 /** Metrics of calls to etcd's services, under the names that etcd's dashboards use [E47]. */
 import { GRPC_CODES, type MethodKind } from '@quorate/proto';
-import { CALL_BOUNDS, CallTimes, together } from '../etcd/common/call-times.js';
+import { addHistograms, CALL_BOUNDS, CallTimes } from '../etcd/common/call-times.js';
 import type { CallCount, CallCounts } from '../etcd/transport/call-counts.js';
 import type { Labels, MetricRow, Sample } from './scraped.js';
 
@@ -44,10 +44,10 @@ const byMethod =
     counts.all().map((count) => ({ value: read(count), labels: callLabels(count).all }));
 
 /** Durations of the successful calls of one method. */
-const succeeded =
+const successDurations =
   (service: string, method: string, bounds: readonly number[]) =>
   ({ counts }: CallStats): Sample['value'] =>
-    (find(counts, service, method)?.succeeded ?? new CallTimes()).within(bounds);
+    (find(counts, service, method)?.succeeded ?? new CallTimes()).histogramFor(bounds);
 
 export const CALL_ROWS: readonly MetricRow<CallStats>[] = [
   [
@@ -61,7 +61,7 @@ export const CALL_ROWS: readonly MetricRow<CallStats>[] = [
     'grpc_server_handled_total',
     'counter',
     'Completed requests, over gRPC and as JSON, by code.',
-    ({ counts }) => counts.all().flatMap(handled),
+    ({ counts }) => counts.all().flatMap(samplesByCode),
     [...CALL_LABELS, 'grpc_code'],
   ],
   [
@@ -119,7 +119,10 @@ export const CALL_ROWS: readonly MetricRow<CallStats>[] = [
     'histogram',
     'How long requests took, over gRPC and as JSON.',
     byMethod((count) =>
-      together(count.succeeded.within(CALL_BOUNDS.handling), count.failed.within(CALL_BOUNDS.handling)),
+      addHistograms(
+        count.succeeded.histogramFor(CALL_BOUNDS.handling),
+        count.failed.histogramFor(CALL_BOUNDS.handling),
+      ),
     ),
     CALL_LABELS,
   ],
@@ -148,37 +151,37 @@ export const CALL_ROWS: readonly MetricRow<CallStats>[] = [
     'etcd_debugging_server_watch_send_loop_control_stream_duration_seconds',
     'histogram',
     'How long responses to requests of watchers took.',
-    ({ counts }) => counts.watchTimes.control.within(CALL_BOUNDS.request),
+    ({ counts }) => counts.watchTimes.control.histogramFor(CALL_BOUNDS.request),
   ],
   [
     'etcd_debugging_server_watch_send_loop_progress_duration_seconds',
     'histogram',
     'How long sending progress to watchers took.',
-    ({ counts }) => counts.watchTimes.progress.within(CALL_BOUNDS.request),
+    ({ counts }) => counts.watchTimes.progress.histogramFor(CALL_BOUNDS.request),
   ],
   [
     'etcd_mvcc_hash_duration_seconds',
     'histogram',
     'How long hashing the store took.',
-    succeeded(MAINTENANCE, 'Hash', CALL_BOUNDS.hash),
+    successDurations(MAINTENANCE, 'Hash', CALL_BOUNDS.hash),
   ],
   [
     'etcd_mvcc_hash_rev_duration_seconds',
     'histogram',
     'How long hashing the store as of a revision took.',
-    succeeded(MAINTENANCE, 'HashKV', CALL_BOUNDS.hash),
+    successDurations(MAINTENANCE, 'HashKV', CALL_BOUNDS.hash),
   ],
   [
     'etcd_disk_backend_snapshot_duration_seconds',
     'histogram',
     'How long sending a backup to a client took.',
-    succeeded(MAINTENANCE, 'Snapshot', CALL_BOUNDS.snapshot),
+    successDurations(MAINTENANCE, 'Snapshot', CALL_BOUNDS.snapshot),
   ],
   [
     'etcd_disk_backend_defrag_duration_seconds',
     'histogram',
     'How long calls of Defragment took, which do nothing.',
-    succeeded(MAINTENANCE, 'Defragment', CALL_BOUNDS.defrag),
+    successDurations(MAINTENANCE, 'Defragment', CALL_BOUNDS.defrag),
   ],
 ];
 
@@ -188,8 +191,8 @@ export const CALL_ROWS: readonly MetricRow<CallStats>[] = [
  */
 function bySuccess(count: CallCount, bounds: readonly number[], labels: Labels): readonly Sample[] {
   return [
-    { value: count.succeeded.within(bounds), labels: { ...labels, success: 'true' } },
-    { value: count.failed.within(bounds), labels: { ...labels, success: 'false' } },
+    { value: count.succeeded.histogramFor(bounds), labels: { ...labels, success: 'true' } },
+    { value: count.failed.histogramFor(bounds), labels: { ...labels, success: 'false' } },
   ];
 }
 
@@ -218,7 +221,7 @@ function callLabels(count: CallCount): CallLabels {
  * Returns the call count for each gRPC code, including counts of zero, as etcd does. Without an earlier sample of zero, an alert could miss
  * the first occurrence of a code.
  */
-function handled(count: CallCount): readonly Sample[] {
+function samplesByCode(count: CallCount): readonly Sample[] {
   const { byCode } = callLabels(count);
   return count.ended.flatMap((value, code) => {
     const labels = byCode[code];

@@ -10,7 +10,7 @@ export interface Certificates {
 const CLIENTS: Labels = { port: 'clients' };
 const MEMBERS: Labels = { port: 'members' };
 
-function ofEach({ clients, members }: Certificates, read: (one: TlsCredentials) => number | undefined): Sample[] {
+function perPort({ clients, members }: Certificates, read: (one: TlsCredentials) => number | undefined): Sample[] {
   const ports = [[clients, CLIENTS] as const, [members, MEMBERS] as const];
   return ports.flatMap(([credentials, labels]) => {
     const value = credentials && read(credentials);
@@ -27,21 +27,21 @@ export const CERTIFICATE_ROWS: readonly MetricRow<Certificates>[] = [
     'quorate_tls_certificate_expiry_seconds',
     'gauge',
     'Seconds until the certificate expires; negative afterwards.',
-    (ports) => ofEach(ports, ({ expiry }) => secondsUntil(expiry.atMs)),
+    (ports) => perPort(ports, ({ expiry }) => secondsUntil(expiry.atMs)),
     ['port'],
   ],
   [
     'quorate_tls_revocation_list_expiry_seconds',
     'gauge',
     'Seconds until a newer revocation list is due; negative afterwards.',
-    (ports) => ofEach(ports, ({ revocationsUntilMs }) => secondsUntil(revocationsUntilMs)),
+    (ports) => perPort(ports, ({ revocationsUntilMs }) => secondsUntil(revocationsUntilMs)),
     ['port'],
   ],
   [
     'quorate_tls_reload_failures_total',
     'counter',
     'Changed certificates that could not be used; the old ones stay in use.',
-    (ports) => ofEach(ports, ({ reloadFailures }) => reloadFailures),
+    (ports) => perPort(ports, ({ reloadFailures }) => reloadFailures),
     ['port'],
   ],
 ];

@@ -4,7 +4,7 @@ import type { MemberReading } from './member.js';
 import type { MetricRow, Sample } from './scraped.js';
 
 /** Reads a value from the latest check. A single-member cluster exports none, because its last check would age and keep an alert firing. */
-function ofLatest(read: (check: CheckStatus) => number): (reading: MemberReading) => number | readonly Sample[] {
+function fromLatestCheck(read: (check: CheckStatus) => number): (reading: MemberReading) => number | readonly Sample[] {
   return ({ status: { check, members } }) => (check === undefined || members.length < 2 ? [] : read(check));
 }
 
@@ -20,13 +20,13 @@ export const CHECK_ROWS: readonly MetricRow<MemberReading>[] = [
     'quorate_check_last_timestamp_seconds',
     'gauge',
     'Date of the latest comparison. Absent before the first one, and in a cluster of one member.',
-    ofLatest(({ dateMs }) => dateMs / 1000),
+    fromLatestCheck(({ dateMs }) => dateMs / 1000),
   ],
   [
     'quorate_check_last_equal_timestamp_seconds',
     'gauge',
     'Date of the latest comparison that found all members equal, or 0 if none has. Absent like the one above.',
-    ofLatest(({ equalDateMs = 0 }) => equalDateMs / 1000),
+    fromLatestCheck(({ equalDateMs = 0 }) => equalDateMs / 1000),
   ],
   [
     'quorate_check_differing_members',

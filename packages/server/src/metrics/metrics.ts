@@ -32,13 +32,13 @@ const SLICE_MS = 2;
 /** Time to wait for the first samples of event loop lag, which is measured every 10 ms. */
 const FIRST_LAG_MS = 30;
 
-interface Scrapes {
-  underWay: number;
+interface ScrapeCounts {
+  inFlight: number;
   successes: number;
   failures: number;
 }
 
-const SCRAPE_ROWS: readonly MetricRow<Scrapes>[] = [
+const SCRAPE_ROWS: readonly MetricRow<ScrapeCounts>[] = [
   [
     'etcd_server_version',
     'gauge',
@@ -60,7 +60,7 @@ const SCRAPE_ROWS: readonly MetricRow<Scrapes>[] = [
     () => [{ value: 1, labels: { version: QUORATE_VERSION } }],
     ['version'],
   ],
-  ['promhttp_metric_handler_requests_in_flight', 'gauge', 'Scrapes under way.', ({ underWay }) => underWay],
+  ['promhttp_metric_handler_requests_in_flight', 'gauge', 'Scrapes under way.', ({ inFlight: underWay }) => underWay],
   [
     'promhttp_metric_handler_requests_total',
     'counter',
@@ -108,13 +108,13 @@ export class Metrics {
   readonly #member: () => Member | undefined;
   /** The member's metrics and status, read once per scrape. Undefined while the server is starting. */
   #reading: MemberReading | undefined;
-  readonly #scrapes: Scrapes = { underWay: 0, successes: 0, failures: 0 };
+  readonly #scrapes: ScrapeCounts = { inFlight: 0, successes: 0, failures: 0 };
 
   #queues: QueueSampler | undefined;
 
   readonly #hasProcess: boolean;
   /** Resolves once the process metrics have their first values. Undefined before the first scrape. */
-  #begun: Promise<void> | undefined;
+  #processMetricsReady: Promise<void> | undefined;
 
   /** `process: false` omits the process-wide metrics: memory, CPU, garbage collection and event loop. */
   constructor(member: () => Member | undefined, options: { readonly process?: boolean } = {}) {
@@ -182,7 +182,7 @@ export class Metrics {
   }
 
   /** Starts collecting process metrics. Deferred to the first scrape, because sampling event loop lag causes 100 wakeups per second. */
-  async #collectOfProcess(): Promise<void> {
+  async #startProcessMetrics(): Promise<void> {
     onDemand.promClient().collectDefaultMetrics({ register: this.#registry });
     // Wait for the first lag sample. An empty histogram reports a huge value as its minimum.
     await new Promise((resolve) => setTimeout(resolve, FIRST_LAG_MS));
@@ -190,13 +190,13 @@ export class Metrics {
 
   /** Renders all metrics. Unless `namesQueues` is set, queue metrics are aggregated and reveal no queue names. */
   async render(namesQueues: boolean = false): Promise<string> {
-    this.#scrapes.underWay += 1;
+    this.#scrapes.inFlight += 1;
     try {
-      if (this.#hasProcess) await (this.#begun ??= this.#collectOfProcess());
+      if (this.#hasProcess) await (this.#processMetricsReady ??= this.#startProcessMetrics());
       const queues = await this.#queues?.sample();
       const member = this.#member();
       this.#reading = member && { metrics: member.metrics(), status: member.cluster.status() };
-      const ofProcess = await this.#registry.metrics();
+      const processText = await this.#registry.metrics();
       const texts = [];
       let sinceMs = performance.now();
       const separated = this.#metrics.map((metric) => () => `${metric()}\n`);
@@ -206,14 +206,14 @@ export class Metrics {
         await new Promise(setImmediate);
         sinceMs = performance.now();
       }
-      const text = [...texts, ofProcess].join('');
+      const text = [...texts, processText].join('');
       this.#scrapes.successes += 1;
       return text;
     } catch (error) {
       this.#scrapes.failures += 1;
       throw error;
     } finally {
-      this.#scrapes.underWay -= 1;
+      this.#scrapes.inFlight -= 1;
     }
   }
 }

@@ -5,10 +5,10 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type CallOptions, type QueueCounts, Store, StoreError, systemClock, type TxnResult } from '@quorate/api';
 import { QUEUES_PREFIX, queueIn } from '@quorate/api/internal';
-import { within } from '@quorate/io/node';
+import { waitAtMost } from '@quorate/io/node';
 import type { MessageInit, TxnRequest } from '@quorate/proto';
 import type { Member, ServedDoor } from '@quorate/replica';
-import { MemberBackend, ownerDoor } from '@quorate/replica/serving';
+import { MemberBackend, privilegedDoor } from '@quorate/replica/serving';
 import { rangeOf, SLICE_STEPS } from '@quorate/store';
 import { keyRangeOf, prefixInterval } from '@quorate/store/keyspace/key-ranges';
 import { readLimitOf } from '../common/read-limits.js';
@@ -61,16 +61,16 @@ export class QueueSampler {
     const door = this.#door();
     if (door?.hasLeader() !== true) return undefined;
     if (performance.now() >= this.#nextRoundMs) {
-      this.#round ??= this.#runRound(ownerDoor(door)).finally(() => (this.#round = undefined));
-      await within(WAIT_MS_MAX, this.#round);
+      this.#round ??= this.#runRound(privilegedDoor(door)).finally(() => (this.#round = undefined));
+      await waitAtMost(WAIT_MS_MAX, this.#round);
     }
     return this.#latest;
   }
 
   async #runRound(door: ServedDoor): Promise<void> {
-    const begunMs = performance.now();
+    const startedMs = performance.now();
     try {
-      const { names, count } = await listedIn(door);
+      const { names, count } = await listQueues(door);
       const counts = count === 0 ? undefined : await countAll(door, names);
       this.#latest = counts && { counts, omitted: count - counts.size };
     } catch (error) {
@@ -79,7 +79,7 @@ export class QueueSampler {
       if (!(error instanceof StoreError)) this.#onFault(error);
     }
     const endMs = performance.now();
-    this.#nextRoundMs = endMs + Math.min(PAUSE_FACTOR * (endMs - begunMs), PAUSE_MS_MAX);
+    this.#nextRoundMs = endMs + Math.min(PAUSE_FACTOR * (endMs - startedMs), PAUSE_MS_MAX);
   }
 }
 
@@ -87,7 +87,7 @@ export class QueueSampler {
  * Returns the names of the oldest registered queues, and the total count. Oldest first, so that one tenant's new queues cannot displace
  * others. Skips long names without copying them, because a key can be a megabyte.
  */
-async function listedIn(door: ServedDoor): Promise<{ readonly names: readonly string[]; readonly count: number }> {
+async function listQueues(door: ServedDoor): Promise<{ readonly names: readonly string[]; readonly count: number }> {
   const { key, rangeEnd } = keyRangeOf(prefixInterval(QUEUES_PREFIX));
   const walk = door
     .store()
@@ -99,7 +99,7 @@ async function listedIn(door: ServedDoor): Promise<{ readonly names: readonly st
   try {
     for (let steps = 1; !walk.isDone; steps++) {
       if (steps % SLICE_STEPS === 0) {
-        walk.keep(true);
+        walk.retain(true);
         await nextTurn();
       }
       if (!walk.step() || walk.keyBytes > QUEUES_PREFIX.length + NAME_BYTES_MAX + 1) continue;

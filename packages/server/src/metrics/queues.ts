@@ -5,7 +5,7 @@ import { headOf, type Labels, linesOf, type Metric, type MetricRow, metricsOf, t
 
 const STATES = ['waiting', 'running', 'delayed', 'failed', 'done'] as const;
 /** Maximum number of queues for which a metric is rendered without yielding to the event loop. */
-const PIECE_QUEUES = 100;
+const QUEUES_PER_CHUNK = 100;
 
 interface QueueReading {
   readonly counts: readonly (readonly [name: string, counts: QueueCounts])[];
@@ -22,7 +22,7 @@ function samplesOf(
   return [{ value: counts.reduce((all, [, one]) => join(all, read(one)), 0), labels }];
 }
 
-const EACH_ROWS: readonly MetricRow<QueueReading>[] = [
+const PER_QUEUE_ROWS: readonly MetricRow<QueueReading>[] = [
   [
     'quorate_queue_jobs',
     'gauge',
@@ -79,14 +79,17 @@ const LIST_ROWS: readonly MetricRow<Pick<QueueSample, 'omitted'>>[] = [
   ],
 ];
 
-export const QUEUE_ROWS: readonly MetricRow<never>[] = [...EACH_ROWS, ...LIST_ROWS];
+export const QUEUE_ROWS: readonly MetricRow<never>[] = [...PER_QUEUE_ROWS, ...LIST_ROWS];
 
 /** Returns the text in pieces, between which a scrape can let other requests run. */
 export function queueMetricsOf(sample: QueueSample | undefined, hasNames: boolean): readonly Metric[] {
   const all = [...(sample?.counts ?? [])];
-  const size = hasNames ? PIECE_QUEUES : Math.max(1, all.length);
+  const size = hasNames ? QUEUES_PER_CHUNK : Math.max(1, all.length);
   const readings: QueueReading[] = [];
   for (let from = 0; from < all.length; from += size) readings.push({ counts: all.slice(from, from + size), hasNames });
-  const pieces = EACH_ROWS.flatMap((row) => [() => headOf(row), ...readings.map((one) => () => linesOf(row, one))]);
+  const pieces = PER_QUEUE_ROWS.flatMap((row) => [
+    () => headOf(row),
+    ...readings.map((one) => () => linesOf(row, one)),
+  ]);
   return [...pieces, ...metricsOf(LIST_ROWS, () => sample)];
 }

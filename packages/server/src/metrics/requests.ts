@@ -23,7 +23,7 @@ const BOUNDS: readonly number[] = [
   0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30,
 ];
 
-class Cell {
+class RouteStats {
   readonly route: string;
   readonly method: string;
   readonly labels: Labels;
@@ -54,15 +54,17 @@ class Cell {
 }
 
 export class RequestMetrics {
-  readonly #cells: readonly Cell[] = ROUTES.flatMap((route) => METHODS.map((method) => new Cell(route, method)));
+  readonly #routeStats: readonly RouteStats[] = ROUTES.flatMap((route) =>
+    METHODS.map((method) => new RouteStats(route, method)),
+  );
 
   observe(method: string, path: string, status: number, seconds: number): void {
-    this.#cells[routeIndex(path) * METHODS.length + methodIndex(method)]?.observe(status, seconds);
+    this.#routeStats[routeIndex(path) * METHODS.length + methodIndex(method)]?.observe(status, seconds);
   }
 
   /** Returns the counters of each route and method that has had at least one request. */
-  used(): readonly Cell[] {
-    return this.#cells.filter((cell) => cell.counts.size > 0);
+  used(): readonly RouteStats[] {
+    return this.#routeStats.filter((stats) => stats.counts.size > 0);
   }
 }
 
@@ -83,7 +85,7 @@ export const REQUEST_ROWS: readonly MetricRow<RequestMetrics>[] = [
     'quorate_http_request_duration_seconds',
     'histogram',
     'Time from the head of an HTTP request to its response.',
-    (requests) => requests.used().map((cell) => ({ value: cell.durations(), labels: cell.labels })),
+    (requests) => requests.used().map((stats) => ({ value: stats.durations(), labels: stats.labels })),
     ['route', 'method'],
   ],
 ];
@@ -96,8 +98,8 @@ const ONE_KEY_ROUTE = 1;
 function routeIndex(path: string): number {
   if (path.startsWith('/key/')) return ONE_KEY_ROUTE;
   if (path === '/key') return KEY_ROUTE;
-  const mark = path.indexOf('?');
-  const bare = mark === -1 ? path : path.slice(0, mark);
+  const queryStart = path.indexOf('?');
+  const bare = queryStart === -1 ? path : path.slice(0, queryStart);
   const slash = bare.indexOf('/', 1);
   const index = (ROUTES as readonly string[]).indexOf(slash === -1 ? bare : bare.slice(0, slash));
   return index === -1 ? OTHER_ROUTE : index;

@@ -10,7 +10,7 @@ import { CALL_BOUNDS, CallTimes } from '../etcd/common/call-times.js';
 import { handleLimit } from '../runtime/handle-limit.js';
 import type { MetricRow, Sample } from './scraped.js';
 
-interface Reading {
+interface MemoryStats {
   readonly heap: HeapInfo;
   readonly memory: NodeJS.MemoryUsage;
 }
@@ -119,34 +119,34 @@ const MISSING_GAUGES = [
   'etcd_debugging_store_watchers',
 ];
 
-const NO_TIMES = new CallTimes().within(CALL_BOUNDS.request);
+const EMPTY_HISTOGRAM = new CallTimes().histogramFor(CALL_BOUNDS.request);
 
 const MISSING_DURATIONS = [
   'etcd_debugging_disk_backend_commit_rebalance_duration_seconds',
   'etcd_debugging_disk_backend_commit_spill_duration_seconds',
 ];
 
-const HELP_OF_MISSING = 'Always 0: Quorate has nothing like it.';
+const UNSUPPORTED_HELP = 'Always 0: Quorate has nothing like it.';
 
 export const RUNTIME_ROWS: readonly MetricRow<ProcessReader>[] = [
   ...ROWS,
-  ...MISSING_COUNTERS.map((name) => [name, 'counter', HELP_OF_MISSING, () => 0] as const),
-  ...MISSING_GAUGES.map((name) => [name, 'gauge', HELP_OF_MISSING, () => 0] as const),
-  ...MISSING_DURATIONS.map((name) => [name, 'histogram', HELP_OF_MISSING, () => NO_TIMES] as const),
+  ...MISSING_COUNTERS.map((name) => [name, 'counter', UNSUPPORTED_HELP, () => 0] as const),
+  ...MISSING_GAUGES.map((name) => [name, 'gauge', UNSUPPORTED_HELP, () => 0] as const),
+  ...MISSING_DURATIONS.map((name) => [name, 'histogram', UNSUPPORTED_HELP, () => EMPTY_HISTOGRAM] as const),
 ];
 
 /** Milliseconds for which memory statistics are cached. */
-const READING_MS = 100;
+const STATS_CACHE_MS = 100;
 
 /** Reads the process statistics once per scrape and shares them among all metrics. */
 export class ProcessReader {
-  readonly pauses: Pauses = new Pauses();
-  #reading: Reading | undefined;
+  readonly pauses: GcPauses = new GcPauses();
+  #reading: MemoryStats | undefined;
   #readMs = 0;
 
-  get reading(): Reading {
+  get reading(): MemoryStats {
     const nowMs = performance.now();
-    if (this.#reading === undefined || nowMs - this.#readMs > READING_MS) {
+    if (this.#reading === undefined || nowMs - this.#readMs > STATS_CACHE_MS) {
       this.#reading = { heap: getHeapStatistics(), memory: process.memoryUsage() };
       this.#readMs = nowMs;
     }
@@ -157,7 +157,7 @@ export class ProcessReader {
 const PAUSES_KEPT = 256;
 const QUANTILES = [0, 0.25, 0.5, 0.75, 1];
 
-class Pauses {
+class GcPauses {
   /** Durations of the most recent garbage collection pauses, in seconds. */
   readonly #recent: number[] = [];
   #count = 0;
@@ -198,11 +198,11 @@ function finite(value: number): number {
 }
 
 function openHandles(): number {
-  return folderSize('/proc/self/fd');
+  return countDirectoryEntries('/proc/self/fd');
 }
 
 function threads(): number {
-  return folderSize('/proc/self/task');
+  return countDirectoryEntries('/proc/self/task');
 }
 
 /** Returns the address space limit in bytes. Like etcd's metrics library, returns 2^64 if there is no limit. */
@@ -229,7 +229,7 @@ function contentOf(path: string): string {
   }
 }
 
-function folderSize(folder: string): number {
+function countDirectoryEntries(folder: string): number {
   try {
     return readdirSync(folder).length;
   } catch {

@@ -68,13 +68,13 @@ function sampleText(name: string, { value, labels = NO_LABELS, suffix = '' }: Sa
   return `${text}${name}_sum${all} ${sum}\n${name}_count${all} ${cumulative[bounds.length] ?? 0}\n`;
 }
 
-const BUCKETS = new WeakMap<Labels, WeakMap<readonly number[], readonly Labels[]>>();
+const BUCKET_LABEL_CACHE = new WeakMap<Labels, WeakMap<readonly number[], readonly Labels[]>>();
 
 function bucketLabels(bounds: readonly number[], labels: Labels): readonly Labels[] {
-  let byBounds = BUCKETS.get(labels);
+  let byBounds = BUCKET_LABEL_CACHE.get(labels);
   if (byBounds === undefined) {
     byBounds = new WeakMap();
-    BUCKETS.set(labels, byBounds);
+    BUCKET_LABEL_CACHE.set(labels, byBounds);
   }
   let buckets = byBounds.get(bounds);
   if (buckets === undefined) {
@@ -84,14 +84,14 @@ function bucketLabels(bounds: readonly number[], labels: Labels): readonly Label
   return buckets;
 }
 
-const TEXTS = new WeakMap<Labels, string>();
+const LABEL_TEXT_CACHE = new WeakMap<Labels, string>();
 
 function labelsText(labels: Labels): string {
-  let text = TEXTS.get(labels);
+  let text = LABEL_TEXT_CACHE.get(labels);
   if (text === undefined) {
     const pairs = Object.entries(labels).map(([label, value]) => `${label}="${escaped(String(value))}"`);
     text = pairs.length === 0 ? '' : `{${pairs.join(',')}}`;
-    TEXTS.set(labels, text);
+    LABEL_TEXT_CACHE.set(labels, text);
   }
   return text;
 }

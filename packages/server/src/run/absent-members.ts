@@ -10,7 +10,7 @@ import type { Member, MemberStatus } from '@quorate/replica';
 import { memberIdText } from '../common/member-id.js';
 import type { Log } from './log.js';
 
-const LOOK_EVERY_MS = 1000;
+const CHECK_INTERVAL_MS = 1000;
 /** Never shrink below three voters: two need the same majority as three. The expected size may be 1 in a cluster that has since grown. */
 const VOTERS_MIN = 3;
 
@@ -21,54 +21,54 @@ export interface AbsenceOptions {
   readonly nowMs?: () => number;
 }
 
-interface Heard {
+interface LastActivity {
   /** Number of the peer's acknowledgements since startup. A member that the leader cannot reach still sends other messages. */
   readonly count: number | undefined;
   readonly atMs: number;
 }
 
-export class AbsentMembers {
+export class AbsentMemberRemover {
   readonly #member: Pick<Member, 'cluster' | 'metrics'>;
   readonly #log: Log;
   readonly #options: AbsenceOptions;
-  readonly #keep: number;
+  readonly #membersMin: number;
   readonly #nowMs: () => number;
   /** Last activity of each member, by id. Empty unless this member is the leader. */
-  readonly #heard = new Map<number, Heard>();
-  #lookedAtMs = -Infinity;
+  readonly #lastActivity = new Map<number, LastActivity>();
+  #lastCheckMs = -Infinity;
   #isRemoving = false;
 
   constructor(member: Pick<Member, 'cluster' | 'metrics'>, log: Log, options: AbsenceOptions) {
     this.#member = member;
     this.#log = log;
     this.#options = options;
-    this.#keep = options.keep ?? VOTERS_MIN;
+    this.#membersMin = options.keep ?? VOTERS_MIN;
     this.#nowMs = options.nowMs ?? ((): number => performance.now());
   }
 
   /** Checks for absent members. Must be called every CHECK_INTERVAL_MS. */
-  look(): void {
+  check(): void {
     const nowMs = this.#nowMs();
     const status = this.#member.cluster.status();
     // Reset the absence timers if this process was paused, since it could not hear from any member during the pause.
-    const stoodStill = nowMs - this.#lookedAtMs > 3 * LOOK_EVERY_MS;
-    this.#lookedAtMs = nowMs;
-    if (status.role !== 'leader' || stoodStill) this.#heard.clear();
+    const wasPaused = nowMs - this.#lastCheckMs > 3 * CHECK_INTERVAL_MS;
+    this.#lastCheckMs = nowMs;
+    if (status.role !== 'leader' || wasPaused) this.#lastActivity.clear();
     if (status.role !== 'leader') return;
     const { peerAcknowledgements } = this.#member.metrics();
     for (const { id } of status.members) {
       const count = peerAcknowledgements?.[id];
-      const known = this.#heard.get(id);
-      if (known === undefined || known.count !== count) this.#heard.set(id, { count, atMs: nowMs });
+      const known = this.#lastActivity.get(id);
+      if (known === undefined || known.count !== count) this.#lastActivity.set(id, { count, atMs: nowMs });
     }
-    if (status.members.length > this.#keep && !this.#isRemoving) this.#removeOne(status, nowMs);
+    if (status.members.length > this.#membersMin && !this.#isRemoving) this.#removeOne(status, nowMs);
   }
 
   #removeOne({ id: own, members }: MemberStatus, nowMs: number): void {
     const { afterMs } = this.#options;
-    const hasSpareVoter = members.filter(({ voter }) => voter).length > Math.max(this.#keep, VOTERS_MIN);
+    const hasSpareVoter = members.filter(({ voter }) => voter).length > Math.max(this.#membersMin, VOTERS_MIN);
     const spare = members.filter(({ id, voter }) => id !== own && (hasSpareVoter || !voter));
-    const absent = spare.find(({ id }) => nowMs - (this.#heard.get(id)?.atMs ?? nowMs) >= afterMs);
+    const absent = spare.find(({ id }) => nowMs - (this.#lastActivity.get(id)?.atMs ?? nowMs) >= afterMs);
     if (absent === undefined) return;
     const about = { name: absent.name, id: memberIdText(absent.id), afterMs };
     this.#isRemoving = true;
@@ -82,14 +82,14 @@ export class AbsentMembers {
       .finally(() => {
         this.#isRemoving = false;
         // Reset the member's timer, so that the removal is retried only after another `afterMs`.
-        this.#heard.delete(absent.id);
+        this.#lastActivity.delete(absent.id);
       });
   }
 }
 
 /** Periodically removes absent members until this member stops. */
 export function removeAbsentMembers(member: Member, log: Log, options: AbsenceOptions): void {
-  const absent = new AbsentMembers(member, log, options);
-  const timer = setInterval(() => absent.look(), LOOK_EVERY_MS).unref();
+  const absent = new AbsentMemberRemover(member, log, options);
+  const timer = setInterval(() => absent.check(), CHECK_INTERVAL_MS).unref();
   void member.stopped.finally(() => clearInterval(timer));
 }

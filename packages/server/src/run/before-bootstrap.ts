@@ -10,12 +10,12 @@ import { refuseUnexpanded } from './secure-start.js';
 
 const REMINDER_MS = 60_000;
 
-const DIALLED =
+const RUNNING_CLUSTER_MESSAGE =
   'the data directory is empty, but a running cluster dials this peer address, so this member waits and bootstraps no second one';
-const NEW_STORE =
+const NEW_STORE_WARNING =
   'the data directory is empty, and neither --peer-listen nor --join is set: creating a new store, which runs alone';
-const JOIN = 'restart the member with the client addresses of the others in --join';
-const JOIN_AS_ETCD =
+const JOIN_ADVICE = 'restart the member with the client addresses of the others in --join';
+const ETCD_JOIN_ADVICE =
   'remove and add the member with etcdctl, and restart it with all members in --initial-cluster and with --initial-cluster-state existing';
 
 interface StartingServer {
@@ -35,7 +35,7 @@ export function beforeBootstrap(config: Config, server: StartingServer): NonNull
     // cluster.
     const advice = await rescueAdvice(config);
     if (advice !== undefined) throw new Error(advice);
-    if (runsAlone(config)) server.log.warn(NEW_STORE);
+    if (runsAlone(config)) server.log.warn(NEW_STORE_WARNING);
   };
 }
 
@@ -61,9 +61,9 @@ export async function rescueAdvice({ raftStoreDir = '.' }: Config): Promise<stri
  * the join token. Nor does it exit: a supervisor would restart it until the other members happen to be down.
  */
 async function waitForOperator(clusterId: number, { log, signal, hasEtcdFlags }: StartingServer): Promise<never> {
-  const advice = `To join that cluster, ${hasEtcdFlags ? JOIN_AS_ETCD : JOIN}. To start a new cluster, stop that cluster and restart the member`;
+  const advice = `To join that cluster, ${hasEtcdFlags ? ETCD_JOIN_ADVICE : JOIN_ADVICE}. To start a new cluster, stop that cluster and restart the member`;
   for (;;) {
-    log.error({ clusterId }, `${DIALLED}. ${advice}`);
+    log.error({ clusterId }, `${RUNNING_CLUSTER_MESSAGE}. ${advice}`);
     await sleep(REMINDER_MS, undefined, { signal }).catch(() => signal.throwIfAborted());
   }
 }

@@ -8,40 +8,40 @@ import { ANY_CLUSTER, type SecondCluster } from '@quorate/core';
 import type { Log } from './log.js';
 import { syncDirectory } from './sync-directory.js';
 
-const GIVING_WAY_FILE = 'giving-way.json';
-const UNKNOWN: SecondCluster = {
+const MARKER_FILE = 'giving-way.json';
+const UNKNOWN_CLUSTER: SecondCluster = {
   clusterId: ANY_CLUSTER,
-  reason: `this member refused clients because of a second cluster before its restart, and ${GIVING_WAY_FILE} cannot be read`,
+  reason: `this member refused clients because of a second cluster before its restart, and ${MARKER_FILE} cannot be read`,
   mustYield: true,
 };
 
-export class GivingWay {
+export class SplitBrainMarker {
   readonly #file: string | undefined;
   readonly #log: Log;
-  #to: SecondCluster | undefined;
+  #otherCluster: SecondCluster | undefined;
   /** True while the file lags behind, because the last change could not be written. */
   #isUnsaved = false;
 
   /** A member without a data directory keeps the record in memory. */
   constructor(dir: string | undefined, log: Log) {
-    this.#file = dir === undefined ? undefined : path.join(dir, GIVING_WAY_FILE);
+    this.#file = dir === undefined ? undefined : path.join(dir, MARKER_FILE);
     this.#log = log;
-    this.#to = this.#file === undefined ? undefined : read(this.#file);
+    this.#otherCluster = this.#file === undefined ? undefined : read(this.#file);
   }
 
   /** The other cluster because of which the member refuses clients, if any. */
-  get to(): SecondCluster | undefined {
-    return this.#to;
+  get otherCluster(): SecondCluster | undefined {
+    return this.#otherCluster;
   }
 
   /** Stores or clears the marker. Every split-brain check calls this method, so a failed write is retried. */
-  record(to: SecondCluster | undefined): void {
-    const isSaved = to?.clusterId === this.#to?.clusterId && !this.#isUnsaved;
-    this.#to = to;
+  record(otherCluster: SecondCluster | undefined): void {
+    const isSaved = otherCluster?.clusterId === this.#otherCluster?.clusterId && !this.#isUnsaved;
+    this.#otherCluster = otherCluster;
     if (isSaved || this.#file === undefined) return;
     try {
-      if (to === undefined) rmSync(this.#file, { force: true });
-      else write(this.#file, to);
+      if (otherCluster === undefined) rmSync(this.#file, { force: true });
+      else write(this.#file, otherCluster);
       this.#isUnsaved = false;
     } catch (error) {
       const fields = { file: this.#file, reason: String(error) };
@@ -63,8 +63,8 @@ function read(file: string): SecondCluster | undefined {
   try {
     const { clusterId, reason } = JSON.parse(readFileSync(file, 'utf8')) as Readonly<Record<string, unknown>>;
     const isWhole = typeof clusterId === 'number' && typeof reason === 'string';
-    return isWhole ? { clusterId, reason, mustYield: true } : UNKNOWN;
+    return isWhole ? { clusterId, reason, mustYield: true } : UNKNOWN_CLUSTER;
   } catch (error) {
-    return (error as NodeJS.ErrnoException).code === 'ENOENT' ? undefined : UNKNOWN;
+    return (error as NodeJS.ErrnoException).code === 'ENOENT' ? undefined : UNKNOWN_CLUSTER;
   }
 }

@@ -1,6 +1,6 @@
 /** Explains why a new member finds no cluster. The most specific evidence comes first. */
 
-import type { Finding } from '@quorate/core';
+import type { ProbeResult } from '@quorate/core';
 import type { JoinRequest } from '@quorate/replica';
 import { isLoopback, parseAddress } from '../config/address.js';
 
@@ -16,14 +16,16 @@ const portOf = (address: string): number | undefined => parseAddress(address)?.p
 export function joinAdvice(
   { peerAddress, clientAddress }: JoinRequest,
   { addresses, found, expect }: JoinSettings,
-  findings: readonly (Finding & { readonly isTlsMismatch?: boolean })[],
+  probeResults: readonly (ProbeResult & { readonly isTlsMismatch?: boolean })[],
 ): string | undefined {
-  const has = (kind: Finding['kind']): boolean => findings.some((finding) => finding.kind === kind);
-  const unreached = addresses.filter((_, at) => findings[at]?.kind === 'absent' || findings[at]?.kind === 'silent');
+  const has = (kind: ProbeResult['kind']): boolean => probeResults.some((probeResult) => probeResult.kind === kind);
+  const unreached = addresses.filter(
+    (_, at) => probeResults[at]?.kind === 'absent' || probeResults[at]?.kind === 'silent',
+  );
   const peerPorts = unreached.filter((address) => portOf(address) === portOf(peerAddress));
   if (peerPorts.length > 0)
     return `--join takes client ports, such as ${clientAddress}, but ${peerPorts[0]} has the number of this member's peer port`;
-  if (findings.some(({ isTlsMismatch }) => isTlsMismatch))
+  if (probeResults.some(({ isTlsMismatch }) => isTlsMismatch))
     return 'give all members --tls-dir, with the files of one run of `quorate certificates`, and name each host of --join there with --host';
   if (has('member')) return undefined;
   if (unreached.length > 0) {
@@ -37,7 +39,8 @@ export function joinAdvice(
       : `start that member, or correct --join${listen}`;
     return `${own}no member responds at ${unreached.join(', ')}: ${cure}`;
   }
-  if (found || findings.some((finding) => finding.kind === 'empty' && finding.isCandidate)) return undefined;
+  if (found || probeResults.some((probeResult) => probeResult.kind === 'empty' && probeResult.isCandidate))
+    return undefined;
   if (expect === undefined) return 'to start a new cluster, give every member --bootstrap-expect';
   return `give every member the same --bootstrap-expect, and in --join the client addresses of ${expect} different members`;
 }

@@ -8,20 +8,20 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { backoffMs, jittered } from '@quorate/api/common';
 import {
-  type BackupAnswer,
+  type BootstrapPeer,
   type BootstrapPlan,
-  type Cofounder,
-  type Finding,
   mayBootstrap,
+  mergeProbeResults,
   mustWithdraw,
-  remembered,
+  type ProbeResult,
+  type ReadBackupResult,
 } from '@quorate/core';
 import type { JoinRequest, JoinResult, NewCluster } from '@quorate/replica';
 import { JOIN_TOKEN_HEADER } from '../http-api/admission.js';
 import { type ClientRequest, RequestFailure, send } from '../http-api/client.js';
-import { statusAt } from '../http-api/member-status.js';
+import { fetchMemberStatus } from '../http-api/member-status.js';
 import type { CallSecurity } from '../tls/call-security.js';
-import { readBootstrapList, readFounder, together } from './bootstrap-list.js';
+import { parseInitialMember, readBootstrapList, staticClusterOf } from './bootstrap-list.js';
 import { joinAdvice } from './join-advice.js';
 import type { Log } from './log.js';
 
@@ -32,7 +32,7 @@ export interface JoinOptions {
   /** Number of members that bootstrap the cluster together. They wait for each other indefinitely. */
   readonly expect?: number | undefined;
   /** Called before the cluster is created, so that the caller can persist the bootstrap list. */
-  readonly onBootstrap?: (founders: readonly Cofounder[]) => void;
+  readonly onBootstrap?: (initialMembers: readonly BootstrapPeer[]) => void;
   /** Called when this member leaves the bootstrap to another candidate. */
   readonly onWithdrawal?: () => void;
   /** Advice for a waiting member that replaces any advice about addresses. */
@@ -45,7 +45,7 @@ export interface JoinOptions {
    * Set if the members restore a backup at an empty start. That can take hours, so the timeout is suspended while a member may be
    * restoring.
    */
-  readonly readBackup?: ((isWhole: false) => Promise<BackupAnswer>) | undefined;
+  readonly readBackup?: ((isWhole: false) => Promise<ReadBackupResult>) | undefined;
   readonly log: Log;
   readonly signal?: AbortSignal;
   readonly security?: CallSecurity | undefined;
@@ -71,7 +71,7 @@ const WAIT_FOR_OTHERS_MS = 5000;
 /** Interval of a waiting member's warnings. It exceeds ATTEMPT_TIMEOUT_MS, so that the first warning can name a silent address. */
 const REMINDER_MS = 6000;
 
-const LONE_FOUNDING =
+const LONE_BOOTSTRAP_WARNING =
   'bootstrapping a new cluster although most of the other members could not be reached: if they belong to an older cluster, stop this member, ' +
   'empty its data directory and restart it when they are reachable. --bootstrap-expect prevents this';
 
@@ -79,7 +79,7 @@ const RESTORE_NEEDS_ALL =
   'a restore from the backup needs all members at the join addresses, because one that is down may have newer data: start them. ' +
   'If they are gone for good, start this member with --bootstrap-expect 1 instead of --bootstrap';
 
-const RESTORER_LOST =
+const LOST_RESTORE_ADVICE =
   'other members belong to a cluster, but have not accepted this member. If this member restored the backup and lost its disk before ' +
   'they were ever ready, they have no data and wait for ever: stop all members, move their data directories aside, and start again. ' +
   'If they have been ready and stay without a leader, see docs/operating/emergencies/lost-majority.md';
@@ -88,82 +88,86 @@ export class JoinError extends Error {
   override readonly name = 'JoinError';
 }
 
-type Explained = Finding & { readonly reason: string; readonly isStarting?: boolean; readonly isTlsMismatch?: boolean };
+type ProbeResultWithReason = ProbeResult & {
+  readonly reason: string;
+  readonly isStarting?: boolean;
+  readonly isTlsMismatch?: boolean;
+};
 
 /** The state of a join. */
 interface Progress {
   /** The latest result from each join address. */
-  readonly answers: Explained[];
+  readonly responses: ProbeResultWithReason[];
   waitsFor: string;
 }
 
 type Attempt =
   | { readonly kind: 'joined'; readonly result: JoinResult }
-  | Explained
+  | ProbeResultWithReason
   /** The join request was rejected, and retrying would not help. */
   | { readonly kind: 'refused'; readonly reason: string };
 
 /** Resolves when the member may open. Rejects with a JoinError, or with the signal's reason. */
 export async function joinCluster(request: JoinRequest, options: JoinOptions): Promise<JoinResult | NewCluster> {
-  const progress: Progress = { answers: [], waitsFor: 'waiting to join a cluster' };
+  const progress: Progress = { responses: [], waitsFor: 'waiting to join a cluster' };
   // A timer writes the warning, because one round over several silent addresses takes longer than an operator waits.
   const reminder = setInterval(() => {
-    const { answers, waitsFor } = progress;
+    const { responses, waitsFor } = progress;
     options.log.warn(
-      { reasons: reasonsOf(answers), advice: options.advice ?? joinAdvice(request, options, answers) },
+      { reasons: reasonsOf(responses), advice: options.advice ?? joinAdvice(request, options, responses) },
       waitsFor,
     );
   }, REMINDER_MS);
-  return await askInRounds(request, options, progress).finally(() => clearInterval(reminder));
+  return await joinWithRetries(request, options, progress).finally(() => clearInterval(reminder));
 }
 
-function reasonsOf(answers: readonly Explained[]): readonly string[] {
-  return answers.filter(({ kind }) => kind !== 'self').map(({ reason }) => reason);
+function reasonsOf(responses: readonly ProbeResultWithReason[]): readonly string[] {
+  return responses.filter(({ kind }) => kind !== 'self').map(({ reason }) => reason);
 }
 
-async function askInRounds(
+async function joinWithRetries(
   request: JoinRequest,
   options: JoinOptions,
   progress: Progress,
 ): Promise<JoinResult | NewCluster> {
   const { addresses, log, signal } = options;
-  const { answers } = progress;
+  const { responses } = progress;
   const begunMs = performance.now();
   const planAfter = plannerOf(request, options);
-  let deadlineMs = begunMs + (expectedOf(options) === undefined ? options.timeoutMs : Number.POSITIVE_INFINITY);
+  let deadlineMs = begunMs + (bootstrapSizeOf(options) === undefined ? options.timeoutMs : Number.POSITIVE_INFINITY);
   const restore = new RestoreGuard(options);
   for (let round = 1; ; round += 1) {
     for (const [position, address] of addresses.entries()) {
       const leftMs = Math.max(ATTEMPT_TIMEOUT_MIN_MS, deadlineMs - performance.now());
-      const attempt = await ask(address, request, options, Math.min(ATTEMPT_TIMEOUT_MS, leftMs));
+      const attempt = await requestJoin(address, request, options, Math.min(ATTEMPT_TIMEOUT_MS, leftMs));
       signal?.throwIfAborted();
       if (attempt.kind === 'joined') {
         log.info({ via: address, clusterId: attempt.result.clusterId, memberId: attempt.result.memberId }, 'joined');
         return attempt.result;
       }
       if (attempt.kind === 'refused') throw new JoinError(`joining was refused: ${attempt.reason}`);
-      answers[position] = attempt;
+      responses[position] = attempt;
     }
-    const reasons = reasonsOf(answers);
+    const reasons = reasonsOf(responses);
     const waitedMs = performance.now() - begunMs;
-    const verdict = mayBootstrap(planAfter(answers, waitedMs), request.formerId !== undefined);
-    const isHeld = verdict.kind === 'go' && (await restore.holds(answers));
-    if (verdict.kind === 'go' && !isHeld) {
-      const { founders, isDoubtful = false } = verdict.value;
-      if (isDoubtful) log.warn({ addresses, reasons }, LONE_FOUNDING);
-      if (founders === undefined) return { found: 'alone' };
-      options.onBootstrap?.(founders);
-      return { found: together(founders) };
+    const verdict = mayBootstrap(planAfter(responses, waitedMs), request.formerId !== undefined);
+    const mustWait = verdict.kind === 'go' && (await restore.mustWait(responses));
+    if (verdict.kind === 'go' && !mustWait) {
+      const { founders: initialMembers, mayClusterExist: isDoubtful = false } = verdict.value;
+      if (isDoubtful) log.warn({ addresses, reasons }, LONE_BOOTSTRAP_WARNING);
+      if (initialMembers === undefined) return { found: 'alone' };
+      options.onBootstrap?.(initialMembers);
+      return { found: staticClusterOf(initialMembers) };
     }
     progress.waitsFor = verdict.kind === 'go' ? RESTORE_NEEDS_ALL : verdict.reason;
-    restore.explain(answers, waitedMs);
+    restore.warnIfStuck(responses, waitedMs);
     if (round === 1 && verdict.kind !== 'go') log.info({ addresses, reasons }, verdict.reason);
     else log.debug({ round, reasons }, 'still waiting to join a cluster');
-    if (isHeld || (options.readBackup !== undefined && answers.some(mayBeRestoring)))
+    if (mustWait || (options.readBackup !== undefined && responses.some(mayBeRestoring)))
       deadlineMs = Math.max(deadlineMs, performance.now() + options.timeoutMs);
     const leftMs = deadlineMs - performance.now();
     if (leftMs <= 0) {
-      const advice = options.advice ?? joinAdvice(request, options, answers);
+      const advice = options.advice ?? joinAdvice(request, options, responses);
       const cause = reasons.join('; ') || 'the join addresses lead only to this member';
       throw new JoinError(
         `could not join within SERVICE_RAFT_TIMEOUT: ${cause}${advice === undefined ? '' : `; ${advice}`}`,
@@ -185,9 +189,9 @@ class RestoreGuard {
   }
 
   /** Whether a member with --bootstrap must wait although it may bootstrap: it would restore while another member is down. */
-  async holds(answers: readonly Explained[]): Promise<boolean> {
+  async mustWait(responses: readonly ProbeResultWithReason[]): Promise<boolean> {
     const { readBackup, expect, log } = this.#options;
-    const reasons = answers.filter(({ kind }) => kind === 'absent').map(({ reason }) => reason);
+    const reasons = responses.filter(({ kind }) => kind === 'absent').map(({ reason }) => reason);
     if (readBackup === undefined || expect !== undefined || reasons.length === 0) return false;
     if (this.#hasBackup) return true;
     const { kind } = await readBackup(false);
@@ -197,23 +201,23 @@ class RestoreGuard {
   }
 
   /** Logs, once, recovery advice for bootstrap members that have joined a restored member and never received its state. */
-  explain(answers: readonly Explained[], waitedMs: number): void {
+  warnIfStuck(responses: readonly ProbeResultWithReason[], waitedMs: number): void {
     const { readBackup, log, waitForOthersMs = WAIT_FOR_OTHERS_MS } = this.#options;
-    if (readBackup === undefined || expectedOf(this.#options) === undefined) return;
-    const members = answers.filter(({ kind, isStarting }) => kind === 'member' && isStarting !== true);
+    if (readBackup === undefined || bootstrapSizeOf(this.#options) === undefined) return;
+    const members = responses.filter(({ kind, isStarting }) => kind === 'member' && isStarting !== true);
     if (this.#hasExplained || members.length === 0 || waitedMs < waitForOthersMs) return;
     this.#hasExplained = true;
-    log.warn({ reasons: members.map(({ reason }) => reason) }, RESTORER_LOST);
+    log.warn({ reasons: members.map(({ reason }) => reason) }, LOST_RESTORE_ADVICE);
   }
 }
 
 /** A member that restores says that it has no cluster yet, or, if it has no join addresses, that it is starting. */
-function mayBeRestoring({ kind, isStarting = false }: Explained): boolean {
+function mayBeRestoring({ kind, isStarting = false }: ProbeResultWithReason): boolean {
   return kind === 'empty' || isStarting;
 }
 
 /** Returns the number of members that create the cluster together, or undefined if `expect` is unset or 1. */
-function expectedOf({ expect = 1 }: JoinOptions): number | undefined {
+function bootstrapSizeOf({ expect = 1 }: JoinOptions): number | undefined {
   return expect > 1 ? expect : undefined;
 }
 
@@ -221,42 +225,47 @@ function expectedOf({ expect = 1 }: JoinOptions): number | undefined {
 function plannerOf(
   { name, peerAddress, instance = '' }: JoinRequest,
   options: JoinOptions,
-): (round: readonly Finding[], waitedMs: number) => BootstrapPlan {
+): (round: readonly ProbeResult[], waitedMs: number) => BootstrapPlan {
   const { expect, found, timeoutMs, waitForOthersMs = expect === 1 ? 0 : WAIT_FOR_OTHERS_MS } = options;
-  const size = expectedOf(options);
+  const size = bootstrapSizeOf(options);
   const self = { name, peerAddress, instance };
   let onlyJoins = !found && expect === undefined;
   const lastCallMs = Math.min(waitForOthersMs, timeoutMs / 2);
-  let findings: readonly Finding[] = [];
+  let probeResults: readonly ProbeResult[] = [];
   return (round, waitedMs) => {
     if (size === undefined && mustWithdraw(self, round)) {
       onlyJoins = true;
       options.onWithdrawal?.();
     }
     if (onlyJoins) return { kind: 'join-only' };
-    findings = remembered(findings, round, size !== undefined);
-    if (size === undefined) return { kind: 'alone', findings, isLastCall: waitedMs >= lastCallMs };
-    return { kind: 'together', size, self, findings };
+    probeResults = mergeProbeResults(probeResults, round, size !== undefined);
+    if (size === undefined) return { kind: 'alone', findings: probeResults, isLastCall: waitedMs >= lastCallMs };
+    return { kind: 'together', size, self, findings: probeResults };
   };
 }
 
-async function ask(address: string, request: JoinRequest, options: JoinOptions, timeoutMs: number): Promise<Attempt> {
+async function requestJoin(
+  address: string,
+  request: JoinRequest,
+  options: JoinOptions,
+  timeoutMs: number,
+): Promise<Attempt> {
   const { name, peerAddress, clientAddress, instance, formerId } = request;
   const { signal, security, token } = options;
   const common = { address, timeoutMs, security, ...(signal === undefined ? {} : { signal }) };
-  const size = expectedOf(options);
+  const size = bootstrapSizeOf(options);
   // After an unclear response, check `/livez`. A bootstrap ignores silent addresses that are listed after those of the initial
   // members, so a slow member of an existing cluster must not count as silent.
-  const unclear = async (reason: string): Promise<Attempt> =>
+  const classifyUnclear = async (reason: string): Promise<Attempt> =>
     size !== undefined && (await isAlive(common)) ? await member(reason) : { kind: 'silent', reason };
   // Fetch the bootstrap list from the member's status. A member without a leader may block the join request until it times out, while it
   // waits for this very member.
   const member = async (reason: string): Promise<Attempt> => {
-    const status = await statusAt({ ...common, token });
+    const status = await fetchMemberStatus({ ...common, token });
     return { kind: 'member', reason, founders: readBootstrapList(status?.founders) };
   };
   try {
-    const answer = await send({
+    const response = await send({
       ...common,
       method: 'POST',
       path: '/register-follower',
@@ -269,14 +278,14 @@ async function ask(address: string, request: JoinRequest, options: JoinOptions, 
         former_id: formerId?.toString(),
       },
     });
-    const attempt = judgeAnswer(address, answer.status, answer.body, instance);
-    if (attempt.kind === 'silent') return await unclear(attempt.reason);
+    const attempt = classifyResponse(address, response.status, response.body, instance);
+    if (attempt.kind === 'silent') return await classifyUnclear(attempt.reason);
     return attempt.kind === 'member' && size !== undefined ? await member(attempt.reason) : attempt;
   } catch (error) {
     if (!(error instanceof RequestFailure)) throw error;
     const { kind, isTlsMismatch, message: reason } = error;
     if (isTlsMismatch) return { kind: 'member', reason, isTlsMismatch };
-    if (kind === 'lost') return await unclear(reason);
+    if (kind === 'lost') return await classifyUnclear(reason);
     return { kind: kind === 'refused' ? 'absent' : 'silent', reason };
   }
 }
@@ -289,7 +298,7 @@ function isAlive(at: Omit<ClientRequest, 'method' | 'path'>): Promise<boolean> {
 }
 
 /** HTTP statuses with which a member or a proxy rejects a caller. They say nothing about the cluster behind the address. */
-const TURNED_AWAY: ReadonlySet<number> = new Set([401, 403, 429]);
+const REJECTION_STATUSES: ReadonlySet<number> = new Set([401, 403, 429]);
 
 /**
  * Error codes after which the join is not retried.
@@ -299,23 +308,28 @@ const TURNED_AWAY: ReadonlySet<number> = new Set([401, 403, 429]);
  */
 const FINAL_CODES: ReadonlySet<string> = new Set(['invalid-argument', 'join-refused']);
 
-function judgeAnswer(address: string, status: number, body: string, instance: string | undefined): Attempt {
-  const answer = parseObject(body);
+function classifyResponse(address: string, status: number, body: string, instance: string | undefined): Attempt {
+  const response = parseObject(body);
   if (status === 200) {
-    if (typeof answer?.['clusterId'] === 'number' && typeof answer['memberId'] === 'number') {
-      return { kind: 'joined', result: answer as unknown as JoinResult };
+    if (typeof response?.['clusterId'] === 'number' && typeof response['memberId'] === 'number') {
+      return { kind: 'joined', result: response as unknown as JoinResult };
     }
     return { kind: 'refused', reason: `${address}: this is not a Quorate member` };
   }
-  const { error: code, message } = answer ?? {};
+  const { error: code, message } = response ?? {};
   const reason = `${address}: ${typeof message === 'string' ? message : `HTTP ${status}`}`;
   if (code === 'no-cluster') {
-    const isSelf = instance !== undefined && answer?.['instance'] === instance;
+    const isSelf = instance !== undefined && response?.['instance'] === instance;
     if (isSelf) return { kind: 'self', reason };
-    return { kind: 'empty', reason, founder: readFounder(answer), isCandidate: answer?.['isCandidate'] === true };
+    return {
+      kind: 'empty',
+      reason,
+      founder: parseInitialMember(response),
+      isCandidate: response?.['isCandidate'] === true,
+    };
   }
   if (typeof code !== 'string' || typeof message !== 'string') {
-    return { kind: TURNED_AWAY.has(status) ? 'member' : 'silent', reason };
+    return { kind: REJECTION_STATUSES.has(status) ? 'member' : 'silent', reason };
   }
   if (FINAL_CODES.has(code)) return { kind: 'refused', reason };
   return { kind: 'member', reason, isStarting: code === 'starting' };

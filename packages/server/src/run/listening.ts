@@ -2,7 +2,7 @@
 import { lookup } from 'node:dns/promises';
 import { type Address, isLoopback, parseAddress } from '../config/address.js';
 import type { Config } from '../config/settings.js';
-import { isForOperators } from '../listen/claims.js';
+import { isProbePath } from '../listen/claims.js';
 import type { HttpServer } from '../listen/server.js';
 import type { EtcdOptions } from './etcd-options.js';
 import type { Log } from './log.js';
@@ -19,14 +19,18 @@ export async function listenForClients(
   etcdOptions: EtcdOptions | undefined,
 ): Promise<Address> {
   const setting = etcdOptions === undefined ? '--listen' : '--listen-client-urls';
-  const taken = await named(http.listen(serverAddress, tls.offerAt(serverAddress)), setting, serverAddress);
+  const boundAddress = await withListenAdvice(
+    http.listen(serverAddress, tls.offerAt(serverAddress)),
+    setting,
+    serverAddress,
+  );
   for (const address of etcdOptions?.clientAddresses ?? []) {
-    await named(http.listen(address, tls.offerAt(address)), '--listen-client-urls', address);
+    await withListenAdvice(http.listen(address, tls.offerAt(address)), '--listen-client-urls', address);
   }
   for (const address of etcdOptions?.metricsAddresses ?? []) {
-    await named(http.listen(address, tls.offerAt(address, isForOperators)), '--listen-metrics-urls', address);
+    await withListenAdvice(http.listen(address, tls.offerAt(address, isProbePath)), '--listen-metrics-urls', address);
   }
-  return taken;
+  return boundAddress;
 }
 
 /** Debian and Ubuntu give a machine's own name the address 127.0.1.1. A listener at that name works, but only for this machine. */
@@ -57,7 +61,7 @@ const LISTEN_ADVICE: Readonly<Record<string, string>> = {
 };
 
 /** Adds the setting, the address and advice to the error if listening fails. */
-async function named(listening: Promise<Address>, setting: string, address: string): Promise<Address> {
+async function withListenAdvice(listening: Promise<Address>, setting: string, address: string): Promise<Address> {
   try {
     return await listening;
   } catch (cause) {

@@ -10,11 +10,11 @@ import { isatty } from 'node:tty';
 import { operatingSystem } from '@quorate/io/node';
 
 /** Maximum bytes of buffered lines. */
-export const WAITING_BYTES_MAX: number = 1024 * 1024;
+export const BUFFERED_BYTES_MAX: number = 1024 * 1024;
 /** Delay before retrying a write after EAGAIN. */
 const RETRY_MS = 20;
 /** Timeout for flushing the buffer at exit. */
-const LAST_LINES_MS = 500;
+const EXIT_FLUSH_TIMEOUT_MS = 500;
 const LINE_BREAK = Buffer.from('\n');
 
 /** A file descriptor, and whether a write to it can block. */
@@ -23,7 +23,7 @@ export interface LineTarget {
   readonly blocks: boolean;
 }
 
-interface Waiting {
+interface PendingWrite {
   bytes: Buffer;
   /** Set by writeWhole(). Its caller awaits each write, so these bytes do not count towards the buffer limit. */
   readonly done?: (error: Error | null) => void;
@@ -32,7 +32,7 @@ interface Waiting {
 export class LineOutput {
   readonly #target: LineTarget;
   readonly #onLost: (lines: number) => void;
-  readonly #waiting: Waiting[] = [];
+  readonly #pendingWrites: PendingWrite[] = [];
   #waitingBytes = 0;
   /** Whether an asynchronous write or a retry timer is pending. */
   #isBusy = false;
@@ -59,11 +59,11 @@ export class LineOutput {
   /** Queues a line, which must include its trailing newline. Never throws or blocks. */
   write(line: string): void {
     const bytes = Buffer.from(line);
-    if (this.#waitingBytes + bytes.length > WAITING_BYTES_MAX) {
+    if (this.#waitingBytes + bytes.length > BUFFERED_BYTES_MAX) {
       this.#linesLost += 1;
       return;
     }
-    this.#waiting.push({ bytes });
+    this.#pendingWrites.push({ bytes });
     this.#waitingBytes += bytes.length;
     if (!this.#isBusy) this.#writeWaiting();
   }
@@ -71,14 +71,14 @@ export class LineOutput {
   /** Queues whole lines of any length, and settles when they have been written. The caller must await that before its next call. */
   writeWhole(lines: Buffer): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.#waiting.push({ bytes: lines, done: (error) => (error === null ? resolve() : reject(error)) });
+      this.#pendingWrites.push({ bytes: lines, done: (error) => (error === null ? resolve() : reject(error)) });
       if (!this.#isBusy) this.#writeWaiting();
     });
   }
 
   /** Writes the waiting lines before the process ends. Gives up after EXIT_FLUSH_TIMEOUT_MS. */
-  writeLast(): void {
-    const deadlineMs = performance.now() + LAST_LINES_MS;
+  flushAtExit(): void {
+    const deadlineMs = performance.now() + EXIT_FLUSH_TIMEOUT_MS;
     // If a write is still running on the thread pool, give it a moment to finish, so that the lines stay in order in the file.
     if (this.#isBusy && this.#target.blocks) {
       blockThread();
@@ -91,13 +91,13 @@ export class LineOutput {
   }
 
   #writeUntil(deadlineMs: number): void {
-    while (this.#waiting.length > 0 && performance.now() < deadlineMs) {
+    while (this.#pendingWrites.length > 0 && performance.now() < deadlineMs) {
       if (!this.#writeNow()) blockThread();
     }
   }
 
   #writeWaiting(): void {
-    while (this.#waiting.length > 0) {
+    while (this.#pendingWrites.length > 0) {
       if (this.#target.blocks) {
         this.#isBusy = true;
         write(this.#target.fd, this.#next(), (error, written) => {
@@ -129,13 +129,13 @@ export class LineOutput {
   }
 
   #next(): Buffer {
-    return this.#isCutOff ? LINE_BREAK : (this.#waiting[0]?.bytes ?? LINE_BREAK);
+    return this.#isCutOff ? LINE_BREAK : (this.#pendingWrites[0]?.bytes ?? LINE_BREAK);
   }
 
   /** Handles the result of a write. Returns false if the write must be retried later. */
   #takeResult(error: NodeJS.ErrnoException | null, written: number): boolean {
     if (error?.code === 'EAGAIN') return false;
-    const first = this.#waiting[0] ?? { bytes: LINE_BREAK };
+    const first = this.#pendingWrites[0] ?? { bytes: LINE_BREAK };
     const { bytes: line, done } = first;
     if (error === null && this.#isCutOff) {
       this.#isCutOff = false;
@@ -147,7 +147,7 @@ export class LineOutput {
       this.#isPartlyWritten = true;
       return true;
     }
-    this.#waiting.shift();
+    this.#pendingWrites.shift();
     if (done === undefined) this.#waitingBytes -= line.length;
     done?.(error);
     if (error === null) this.#reportLost();
@@ -162,7 +162,7 @@ export class LineOutput {
   /** Reports the number of lost lines, but only once the buffer is empty. Before that, the number could still grow. */
   #reportLost(): void {
     const lines = this.#linesLost - this.#linesReported;
-    if (lines === 0 || this.#waiting.length > 0) return;
+    if (lines === 0 || this.#pendingWrites.length > 0) return;
     this.#linesReported = this.#linesLost;
     this.#onLost(lines);
   }

@@ -25,7 +25,7 @@ export function createLog(options: LogOptions): Log {
     timestamp: stdTimeFunctions.isoTime,
     formatters: { level: (label: string) => ({ level: label }), log: withIds },
   };
-  const write = options.write ?? writeToStandardError((lines) => log.warn({ lines }, LOST));
+  const write = options.write ?? writeToStandardError((lines) => log.warn({ lines }, LINES_LOST_MESSAGE));
   const log: Log = pino(settings, {
     write: options.format === 'text' ? (line: string) => write(textLine(line)) : write,
   });
@@ -38,7 +38,7 @@ export function serverLog({ logLevel: level, logFormat: format, raftNodeId }: Co
 }
 
 /** Fields that contain the id of a member or cluster. */
-const IDS: ReadonlySet<string> = new Set([
+const ID_FIELDS: ReadonlySet<string> = new Set([
   'clusterId',
   'formerId',
   'id',
@@ -52,13 +52,16 @@ const IDS: ReadonlySet<string> = new Set([
 /** Formats ids in hexadecimal, to match the CLI output and the metrics. */
 function withIds(fields: Record<string, unknown>): Record<string, unknown> {
   const entries = Object.entries(fields);
-  if (!entries.some(([name, value]) => typeof value === 'number' && IDS.has(name))) return fields;
+  if (!entries.some(([name, value]) => typeof value === 'number' && ID_FIELDS.has(name))) return fields;
   return Object.fromEntries(
-    entries.map(([name, value]) => [name, typeof value === 'number' && IDS.has(name) ? memberIdText(value) : value]),
+    entries.map(([name, value]) => [
+      name,
+      typeof value === 'number' && ID_FIELDS.has(name) ? memberIdText(value) : value,
+    ]),
   );
 }
 
-const LOST =
+const LINES_LOST_MESSAGE =
   'lines of this log were lost: standard error accepted none, because its disk is full or its reader is slow';
 
 let output: LineOutput | undefined;
@@ -71,7 +74,7 @@ export function logLinesLost(): number {
 /** All loggers in the process share one output buffer. */
 function sharedOutput(onLost: (lines: number) => void): LineOutput {
   const only = output ?? new LineOutput(standardError(), onLost);
-  if (output === undefined) process.on('exit', () => only.writeLast());
+  if (output === undefined) process.on('exit', () => only.flushAtExit());
   output = only;
   return only;
 }

@@ -5,11 +5,11 @@
 
 import type { HistogramSnapshot, Member, MemberInfo, MemberStatus } from '@quorate/replica';
 import { memberIdText } from '../common/member-id.js';
-import { FASTER_DISK, MAKE_ROOM } from '../common/problems.js';
-import { type MemberAccess, statusAt } from '../http-api/member-status.js';
+import { FREE_SPACE_REMEDY, SLOW_DISK_REMEDY } from '../common/problems.js';
+import { fetchMemberStatus, type MemberCredentials } from '../http-api/member-status.js';
 import type { Log } from './log.js';
 
-const LOOK_EVERY_MS = 3_000;
+const CHECK_INTERVAL_MS = 3_000;
 /** Time without a leader before a warning. An election takes much less. */
 const NO_LEADER_MS = 10_000;
 /** Warn about a follower that is silent for this long, or for two election timeouts if that is longer. */
@@ -17,11 +17,11 @@ const SILENT_MS = 5_000;
 /** Interval between repeated "no leader" warnings. */
 const REPEAT_MS = 60_000;
 /** Time limit for another member's response. */
-const ASK_MS = 2_000;
+const STATUS_TIMEOUT_MS = 2_000;
 
-const COPY =
+const COPIED_DIRECTORY_ADVICE =
   'If not, two processes run on copies of one data directory: stop one of them, and give it an empty directory and a name of its own';
-const COPIED = `nothing to do if it has moved. ${COPY}`;
+const MOVED_MEMBER_ADVICE = `nothing to do if it has moved. ${COPIED_DIRECTORY_ADVICE}`;
 const MORE_MEMORY = 'raise QUORATE_QUOTA (--quota, or --quota-backend-bytes of quorate-etcd)';
 const MORE_HEAP =
   'give keys and leases more space in the JavaScript heap (NODE_OPTIONS=--max-old-space-size=MEGABYTES)';
@@ -29,29 +29,29 @@ const MORE_HEAP =
  * Fraction of the quota used to guess why the no-space alarm fired. If the store uses less than this fraction, the cause must be a full
  * JavaScript heap and not the quota.
  */
-const HEAP_SIGN = 0.8;
-const UNREACHED =
+const HEAP_FULL_QUOTA_FRACTION = 0.8;
+const UNREACHABLE_ADVICE =
   'check that this address is right, that the other members resolve its name to this machine, and that no firewall blocks connections';
 const LOST_MAJORITY =
   'start the others again; if they are lost for good, save a snapshot from a remaining member and restore it, or let that member continue alone (docs/operating/emergencies/lost-majority.md)';
 
-export interface MemberWatchOptions {
+export interface HealthMonitorOptions {
   readonly electionMs: number;
   /** The host:port at which the other members reach this member's Raft transport. */
   readonly peerAddress: string;
-  readonly access?: MemberAccess;
+  readonly access?: MemberCredentials;
   readonly nowMs?: () => number;
   /** Fetches the status of the member at an HTTP address. Resolves with undefined if the member does not respond. */
   readonly ask?: (address: string) => Promise<MemberStatus | undefined>;
 }
 
 /** A sample of the member's counters, taken during one periodic check. */
-interface Sight {
+interface Sample {
   readonly atMs: number;
-  readonly received: Readonly<Record<number, number>>;
+  readonly bytesReceived: Readonly<Record<number, number>>;
   readonly acknowledgements: Readonly<Record<number, number>>;
   /** Ids of the members that accept this member's connections. */
-  readonly reached: readonly number[];
+  readonly connectedPeers: readonly number[];
   readonly syncs: HistogramSnapshot;
   readonly term: number;
 }
@@ -63,47 +63,55 @@ interface Silence {
   readonly isLogged: boolean;
 }
 
-export class MemberWatch {
+export class HealthMonitor {
   readonly #member: Member;
   readonly #log: Log;
-  readonly #options: MemberWatchOptions;
+  readonly #options: HealthMonitorOptions;
   readonly #nowMs: () => number;
-  readonly #ask: NonNullable<MemberWatchOptions['ask']>;
+  readonly #fetchStatus: NonNullable<HealthMonitorOptions['ask']>;
   /** Last activity of each follower, by id. Empty unless this member is the leader. */
   readonly #followers = new Map<number, Silence>();
-  #last: Sight | undefined;
+  #lastSample: Sample | undefined;
   #isFull = false;
   /** Time at which the disk was last seen to be slow. Undefined once its recovery is logged. */
   #slowAtMs: number | undefined;
-  #leaderlessSince: Sight | undefined;
-  #complainedAtMs = -Infinity;
+  #leaderlessSince: Sample | undefined;
+  #noLeaderWarnedAtMs = -Infinity;
   #addresses: ReadonlyMap<number, string> = new Map();
 
-  constructor(member: Member, log: Log, options: MemberWatchOptions) {
+  constructor(member: Member, log: Log, options: HealthMonitorOptions) {
     this.#member = member;
     this.#log = log;
     this.#options = options;
     this.#nowMs = options.nowMs ?? ((): number => performance.now());
-    this.#ask = options.ask ?? ((address) => statusAt({ address, timeoutMs: ASK_MS, ...options.access }));
+    this.#fetchStatus =
+      options.ask ?? ((address) => fetchMemberStatus({ address, timeoutMs: STATUS_TIMEOUT_MS, ...options.access }));
   }
 
   /** Runs one round of checks. Must be called every CHECK_INTERVAL_MS. */
-  look(): void {
+  check(): void {
     const status = this.#member.cluster.status();
     const { peerBytesReceived: received, walSyncSeconds: syncs, ...metrics } = this.#member.metrics();
     const { peerAcknowledgements: acknowledgements = {}, peers = [] } = metrics;
     const reached = peers.filter(({ isConnected }) => isConnected).map(({ id }) => id);
-    const sight: Sight = { atMs: this.#nowMs(), received, acknowledgements, reached, syncs, term: status.term };
-    this.#lookAtStore(status);
-    this.#lookAtDisk(status, sight);
-    this.#lookAtLeader(status, sight);
-    if (status.role === 'leader') this.#lookAtFollowers(status, sight);
+    const sample: Sample = {
+      atMs: this.#nowMs(),
+      bytesReceived: received,
+      acknowledgements,
+      connectedPeers: reached,
+      syncs,
+      term: status.term,
+    };
+    this.#checkQuota(status);
+    this.#checkDisk(status, sample);
+    this.#checkLeader(status, sample);
+    if (status.role === 'leader') this.#checkFollowers(status, sample);
     else this.#followers.clear();
-    this.#lookAtAddresses(status);
-    this.#last = sight;
+    this.#checkAddresses(status);
+    this.#lastSample = sample;
   }
 
-  #lookAtStore({ alarms, storeBytes, quotaBytes }: MemberStatus): void {
+  #checkQuota({ alarms, storeBytes, quotaBytes }: MemberStatus): void {
     const isFull = alarms.some(({ alarm }) => alarm === 'no-space');
     if (isFull === this.#isFull) return;
     this.#isFull = isFull;
@@ -112,16 +120,16 @@ export class MemberWatch {
     else {
       // If the store refuses writes although it is well below its quota, the JavaScript heap is full. The key tree and leases live on
       // that heap, which has its own limit.
-      const more = storeBytes < HEAP_SIGN * quotaBytes ? MORE_HEAP : MORE_MEMORY;
-      const advice = `${MAKE_ROOM}, or ${more}`;
+      const more = storeBytes < HEAP_FULL_QUOTA_FRACTION * quotaBytes ? MORE_HEAP : MORE_MEMORY;
+      const advice = `${FREE_SPACE_REMEDY}, or ${more}`;
       this.#log.warn({ ...sizes, advice }, 'the store has reached its quota: writes that need more memory are refused');
     }
   }
 
   /** A throttled volume is fast now and then, so a recovery counts only after REPEAT_MS. */
-  #lookAtDisk({ slowSyncMs: syncMs }: MemberStatus, { atMs }: Sight): void {
+  #checkDisk({ slowSyncMs: syncMs }: MemberStatus, { atMs }: Sample): void {
     if (syncMs !== undefined) {
-      if (this.#slowAtMs === undefined) this.#log.warn({ syncMs, advice: FASTER_DISK }, 'the disk is slow');
+      if (this.#slowAtMs === undefined) this.#log.warn({ syncMs, advice: SLOW_DISK_REMEDY }, 'the disk is slow');
       this.#slowAtMs = atMs;
     } else if (atMs - (this.#slowAtMs ?? Infinity) >= REPEAT_MS) {
       this.#log.info('the disk is fast again');
@@ -130,7 +138,7 @@ export class MemberWatch {
   }
 
   /** Warns about silent followers. A healthy follower responds several times per election timeout. */
-  #lookAtFollowers({ id: own, members }: MemberStatus, { atMs, acknowledgements }: Sight): void {
+  #checkFollowers({ id: own, members }: MemberStatus, { atMs, acknowledgements }: Sample): void {
     const silentMs = Math.max(SILENT_MS, 2 * this.#options.electionMs);
     for (const { id, name, peerAddress } of members) {
       const count = acknowledgements[id];
@@ -147,63 +155,69 @@ export class MemberWatch {
     }
   }
 
-  #lookAtLeader(status: MemberStatus, sight: Sight): void {
+  #checkLeader(status: MemberStatus, sample: Sample): void {
     if (status.leaderId !== 0 || status.role === 'removed') {
-      if (this.#complainedAtMs > -Infinity)
+      if (this.#noLeaderWarnedAtMs > -Infinity)
         this.#log.info({ leader: memberIdText(status.leaderId) }, 'there is a leader again');
       this.#leaderlessSince = undefined;
-      this.#complainedAtMs = -Infinity;
+      this.#noLeaderWarnedAtMs = -Infinity;
       return;
     }
-    const since = (this.#leaderlessSince ??= this.#last ?? sight);
-    const lastedMs = sight.atMs - since.atMs;
+    const since = (this.#leaderlessSince ??= this.#lastSample ?? sample);
+    const lastedMs = sample.atMs - since.atMs;
     // A member that has heard from nobody since its start probably has a wrong address, and its operator is watching.
-    const limitMs = Object.values(sight.received).some((bytes) => bytes > 0) ? NO_LEADER_MS : SILENT_MS;
-    if (lastedMs < limitMs || sight.atMs - this.#complainedAtMs < REPEAT_MS) return;
-    this.#complainedAtMs = sight.atMs;
-    void this.#explain(status, since, sight);
+    const limitMs = Object.values(sample.bytesReceived).some((bytes) => bytes > 0) ? NO_LEADER_MS : SILENT_MS;
+    if (lastedMs < limitMs || sample.atMs - this.#noLeaderWarnedAtMs < REPEAT_MS) return;
+    this.#noLeaderWarnedAtMs = sample.atMs;
+    void this.#diagnoseNoLeader(status, since, sample);
   }
 
-  async #explain(status: MemberStatus, since: Sight, sight: Sight): Promise<void> {
-    const previous = this.#last?.received;
-    const answers = await Promise.all(othersOf(status).map(({ clientAddress }) => this.#ask(clientAddress)));
+  async #diagnoseNoLeader(status: MemberStatus, since: Sample, sample: Sample): Promise<void> {
+    const previous = this.#lastSample?.bytesReceived;
+    const responses = await Promise.all(othersOf(status).map(({ clientAddress }) => this.#fetchStatus(clientAddress)));
     // Skip the warning if a leader was elected while the status requests were in flight.
     if (this.#leaderlessSince !== since) return;
     // A stale DNS name may lead to a member of another cluster.
-    const led = answers.find((answer) => answer?.clusterId === status.clusterId && answer.leaderId !== 0);
-    if (led !== undefined) {
-      this.#logLeftOut(status, led);
+    const statusWithLeader = responses.find(
+      (response) => response?.clusterId === status.clusterId && response.leaderId !== 0,
+    );
+    if (statusWithLeader !== undefined) {
+      this.#logIsolation(status, statusWithLeader);
       return;
     }
     // Members send to each other at least once in two election timeouts, which can be longer than the time since the last check.
-    const earlier = 2 * this.#options.electionMs > LOOK_EVERY_MS ? since.received : previous;
-    const running = status.members.filter(({ id, voter }) => voter && (id === status.id || sight.reached.includes(id)));
-    const unheard = running.filter(({ id }) => id !== status.id && sight.received[id] === earlier?.[id]).map(named);
+    const earlier = 2 * this.#options.electionMs > CHECK_INTERVAL_MS ? since.bytesReceived : previous;
+    const running = status.members.filter(
+      ({ id, voter }) => voter && (id === status.id || sample.connectedPeers.includes(id)),
+    );
+    const unheard = running
+      .filter(({ id }) => id !== status.id && sample.bytesReceived[id] === earlier?.[id])
+      .map(displayName);
     // A member that has just joined learns the list of members from the leader.
     if (status.members.length === 0 || (unheard.length > 0 && isMajority(running.length, status.members))) {
       const { peerAddress } = this.#options;
-      const advice = `other members run but send nothing to this one, and the cluster may be taking writes: ${UNREACHED}`;
+      const advice = `other members run but send nothing to this one, and the cluster may be taking writes: ${UNREACHABLE_ADVICE}`;
       this.#log.warn({ unheard, peerAddress, advice }, 'no leader has reached this member');
       return;
     }
     // Count a member as reachable only if bytes have arrived from it since the last check. This test works without a leader, because every
     // reachable member sends messages during an election.
-    const answering = status.members.filter(({ id }) => sight.received[id] !== previous?.[id]).map(named);
-    const syncMs = meanMs(since.syncs, sight.syncs);
+    const answering = status.members.filter(({ id }) => sample.bytesReceived[id] !== previous?.[id]).map(displayName);
+    const syncMs = meanMs(since.syncs, sample.syncs);
     const { electionMs } = this.#options;
     const advice =
       syncMs !== undefined && syncMs > electionMs / 2
-        ? `this member's disk takes ${syncMs} ms to make a write durable, and an election takes about ten times that: ${FASTER_DISK}`
+        ? `this member's disk takes ${syncMs} ms to make a write durable, and an election takes about ten times that: ${SLOW_DISK_REMEDY}`
         : isMajority(answering.length + 1, status.members)
           ? 'the members reach each other but elect no leader: check the logs of the others, and the speed of their disks'
           : LOST_MAJORITY;
-    const seconds = Math.round((sight.atMs - since.atMs) / 1000);
-    const seen = { seconds, elections: sight.term - since.term, answering, syncMs };
+    const seconds = Math.round((sample.atMs - since.atMs) / 1000);
+    const seen = { seconds, elections: sample.term - since.term, answering, syncMs };
     this.#log.warn({ ...seen, advice }, 'no leader: nothing can be written');
   }
 
   /** Logs the likely reason why this member knows no leader although the other members report one. */
-  #logLeftOut({ id: own }: MemberStatus, { members, leaderId }: MemberStatus): void {
+  #logIsolation({ id: own }: MemberStatus, { members, leaderId }: MemberStatus): void {
     const { peerAddress } = this.#options;
     const leader = memberIdText(leaderId);
     const known = members.find(({ id }) => id === own)?.peerAddress;
@@ -211,24 +225,24 @@ export class MemberWatch {
       this.#log.error({ leader }, 'this member was removed from its cluster: it can come back with an empty directory');
     } else if (known === peerAddress) {
       this.#log.warn(
-        { leader, peerAddress, advice: UNREACHED },
+        { leader, peerAddress, advice: UNREACHABLE_ADVICE },
         'the other members have a leader and do not reach this member',
       );
     } else {
       const command = `etcdctl member update ${memberIdText(own)} --peer-urls=http://${peerAddress}`;
-      const advice = `if this member has moved, run this with the endpoint of another member: ${command}. ${COPY}`;
+      const advice = `if this member has moved, run this with the endpoint of another member: ${command}. ${COPIED_DIRECTORY_ADVICE}`;
       this.#log.error({ leader, peerAddress, other: known, advice }, 'the others know this member at another address');
     }
   }
 
   /** Logs changes to member addresses. A change can mean that someone started a second process on a copy of a member's data directory. */
-  #lookAtAddresses({ members }: MemberStatus): void {
+  #checkAddresses({ members }: MemberStatus): void {
     for (const { id, name, peerAddress } of members) {
       const former = this.#addresses.get(id);
       // An embedded store has no peer address until it is first served.
       if (!former || former === peerAddress) continue;
       const about = { name, id: memberIdText(id), from: former, to: peerAddress };
-      this.#log.warn({ ...about, advice: COPIED }, 'a member has moved');
+      this.#log.warn({ ...about, advice: MOVED_MEMBER_ADVICE }, 'a member has moved');
     }
     this.#addresses = new Map(members.map(({ id, peerAddress }) => [id, peerAddress]));
   }
@@ -239,7 +253,7 @@ function othersOf({ id: own, members }: MemberStatus): readonly MemberInfo[] {
   return members.filter(({ id, clientAddress }) => id !== own && clientAddress !== '');
 }
 
-function named({ name, id }: MemberInfo): string {
+function displayName({ name, id }: MemberInfo): string {
   return name === '' ? memberIdText(id) : name;
 }
 
@@ -254,9 +268,9 @@ function meanMs(before: HistogramSnapshot, after: HistogramSnapshot): number | u
 }
 
 /** Checks the member now and every CHECK_INTERVAL_MS until it stops. */
-export function watchOver(member: Member, log: Log, options: MemberWatchOptions): void {
-  const watch = new MemberWatch(member, log, options);
-  watch.look();
-  const timer = setInterval(() => watch.look(), LOOK_EVERY_MS).unref();
+export function startHealthMonitor(member: Member, log: Log, options: HealthMonitorOptions): void {
+  const monitor = new HealthMonitor(member, log, options);
+  monitor.check();
+  const timer = setInterval(() => monitor.check(), CHECK_INTERVAL_MS).unref();
   void member.stopped.then(() => clearInterval(timer));
 }

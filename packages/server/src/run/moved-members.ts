@@ -3,7 +3,7 @@
  * @quorate/replica decides when to ask.
  */
 import type { MemberAddress, MemberStatus } from '@quorate/replica';
-import { type MemberAccess, statusAt } from '../http-api/member-status.js';
+import { fetchMemberStatus, type MemberCredentials } from '../http-api/member-status.js';
 
 const ATTEMPT_TIMEOUT_MS = 1000;
 
@@ -11,7 +11,7 @@ const ATTEMPT_TIMEOUT_MS = 1000;
 export async function locateMembers(
   addresses: readonly string[],
   clusterId: number,
-  access: MemberAccess,
+  access: MemberCredentials,
 ): Promise<readonly MemberAddress[]> {
   const statuses = await statusesAt(addresses, access);
   const own = statuses.filter((status) => status?.clusterId === clusterId);
@@ -23,7 +23,9 @@ export async function locateMembers(
 /** Fetches the member status from each address. Results are in the order of `addresses`. */
 export function statusesAt(
   addresses: readonly string[],
-  access: MemberAccess,
+  access: MemberCredentials,
 ): Promise<readonly (MemberStatus | undefined)[]> {
-  return Promise.all(addresses.map((address) => statusAt({ address, timeoutMs: ATTEMPT_TIMEOUT_MS, ...access })));
+  return Promise.all(
+    addresses.map((address) => fetchMemberStatus({ address, timeoutMs: ATTEMPT_TIMEOUT_MS, ...access })),
+  );
 }

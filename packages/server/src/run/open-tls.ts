@@ -3,7 +3,7 @@ import { refuseTilde } from '@quorate/io/node';
 import type { Audit } from '../auth/audit.js';
 import { isUnspecified, parseAddress } from '../config/address.js';
 import { type Config, settings } from '../config/settings.js';
-import { isForOperators } from '../listen/claims.js';
+import { isProbePath } from '../listen/claims.js';
 import { type TlsPlan, tlsPlan } from '../tls/plan.js';
 import type { ServerTls } from '../tls/server-tls.js';
 import type { EtcdOptions } from './etcd-options.js';
@@ -52,7 +52,7 @@ export async function openTls(
   const tls = await Opened.open(plan, {
     dir,
     hosts: [...new Set([...hosts, 'localhost'])],
-    isProbe: isForOperators,
+    isProbe: isProbePath,
     listener: {
       changed: () => log.info({ port: 'clients' }, 'certificates-changed'),
       refused: ({ message: reason }) => log.error({ port: 'clients', reason }, 'certificates-refused'),
@@ -62,8 +62,8 @@ export async function openTls(
       log.warn({ port: 'clients', remote, reason }, 'tls-refused');
       audit?.record({ user: undefined, address: remote, call: 'TLS connection', outcome: reason });
     },
-  }).catch((error: Error) => Promise.reject(namingSetting(error, plan, config, etcdOptions !== undefined)));
-  for (const reason of tls.clients?.unfitFor('serverAuth') ?? [])
+  }).catch((error: Error) => Promise.reject(withSettingName(error, plan, config, etcdOptions !== undefined)));
+  for (const reason of tls.clients?.keyUsageProblems('serverAuth') ?? [])
     log.warn({ port: 'clients', reason }, 'certificate-unfit');
   return tls;
 }
@@ -76,7 +76,7 @@ const FILES = [
 ] as const;
 
 /** Adds the responsible setting to an error about a file that cannot be read. */
-function namingSetting(error: Error, plan: TlsPlan, config: Config, hasEtcdFlags: boolean): Error {
+function withSettingName(error: Error, plan: TlsPlan, config: Config, hasEtcdFlags: boolean): Error {
   for (const [field, kind] of FILES) {
     const port = [plan.members, plan.clients].find((one) => error.message.startsWith(`${one?.[field]} cannot be read`));
     if (port === undefined) continue;

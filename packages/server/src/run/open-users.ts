@@ -3,9 +3,9 @@ import type { Member } from '@quorate/replica';
 import { SINCE } from '@quorate/store/model/features';
 import { AuditLog } from '../auth/audit.js';
 import { callerOptions } from '../auth/caller-options.js';
-import { Callers, NO_RIGHTS } from '../auth/callers.js';
+import { Callers, EMPTY_PERMISSIONS } from '../auth/callers.js';
 import { RequestLimits, ratesOf } from '../auth/request-limits.js';
-import { SwitchedAudit } from '../auth/switched-audit.js';
+import { SwitchableAudit } from '../auth/switched-audit.js';
 import { errorFields } from '../common/error-fields.js';
 import type { AuthConfig } from '../config/auth-settings.js';
 import { declaresRoot } from '../config/root-relations.js';
@@ -13,7 +13,7 @@ import { appendToLog, type Log } from './log.js';
 
 export interface ServerUsers {
   readonly callers: Callers;
-  readonly audit: SwitchedAudit;
+  readonly audit: SwitchableAudit;
   readonly requestLimits: RequestLimits;
 }
 
@@ -29,14 +29,14 @@ export async function openUsers(
     (member()?.cluster.status().clusterVersion ?? 0) >= SINCE.bcryptHashes ? cost : undefined;
   const options = { ...(await callerOptions(config)), isAuthRequired: declaresRoot(config), bcryptCost };
   const callers = new Callers(
-    () => member()?.door.rights() ?? NO_RIGHTS,
+    () => member()?.door.rights() ?? EMPTY_PERMISSIONS,
     options,
     () => member()?.door.header.clusterId ?? 0,
   );
   return {
     callers,
     requestLimits: new RequestLimits(callers, ratesOf(config)),
-    audit: new SwitchedAudit(openAudit(config, log)),
+    audit: new SwitchableAudit(openAudit(config, log)),
   };
 }
 

@@ -11,32 +11,32 @@ import { copyFileSync, existsSync, mkdirSync, readdirSync, realpathSync, renameS
 import path from 'node:path';
 import { MEMBER_DATA } from '@quorate/core';
 import { FORMER_IDENTITY_FILE, IDENTITY_FILE } from '@quorate/wal';
-import { FOUNDERS_FILE } from './bootstrap-list.js';
+import { BOOTSTRAP_LIST_FILE } from './bootstrap-list.js';
 import type { Log } from './log.js';
 import { syncDirectory } from './sync-directory.js';
 
 const LEAVING_FILE = 'identity.leaving';
 
 /** The outcome of running a member once, from its start to its stop. */
-export interface Ending {
+export interface RunOutcome {
   /** The error that stopped the member, or undefined after a requested shutdown. */
   readonly error: Error | undefined;
   readonly wasReady: boolean;
 }
 
 /** Whether the member discovered during startup that it had been removed from the cluster. */
-export function foundItselfRemoved({ error, wasReady }: Ending): boolean {
+export function wasRemovedAtStartup({ error, wasReady }: RunOutcome): boolean {
   return !wasReady && error !== undefined && 'code' in error && error.code === 'removed';
 }
 
 /** Whether the member halted because a majority has another state. */
-export function foundItselfDiffering({ error }: Ending): boolean {
+export function haltedAsCorrupt({ error }: RunOutcome): boolean {
   return error !== undefined && 'code' in error && error.code === 'corrupt';
 }
 
 export function setAside(given: string, log: Log): void {
   const dir = realpathSync.native(given);
-  for (const place of placesFor(dir)) rmSync(place, { recursive: true, force: true });
+  for (const place of archiveDirsFor(dir)) rmSync(place, { recursive: true, force: true });
   renameSync(path.join(dir, IDENTITY_FILE), path.join(dir, LEAVING_FILE));
   syncDirectory(dir);
   completeSettingAside(dir, log);
@@ -46,7 +46,7 @@ export function setAside(given: string, log: Log): void {
 export function completeSettingAside(given: string, log: Log): void {
   if (!existsSync(`${given}/${LEAVING_FILE}`)) return;
   const dir = realpathSync.native(given);
-  const [beside, inside] = placesFor(dir);
+  const [beside, inside] = archiveDirsFor(dir);
   let kept = beside;
   try {
     moveData(dir, beside);
@@ -65,14 +65,14 @@ export function completeSettingAside(given: string, log: Log): void {
   );
 }
 
-function placesFor(dir: string): readonly [string, string] {
+function archiveDirsFor(dir: string): readonly [string, string] {
   return [`${dir}.removed`, path.join(dir, 'former-data')];
 }
 
 function moveData(dir: string, kept: string): void {
   // A recursive mkdir would report a read-only file system as ENOENT.
   if (!existsSync(kept)) mkdirSync(kept, { mode: 0o700 });
-  for (const name of [...MEMBER_DATA, FOUNDERS_FILE]) {
+  for (const name of [...MEMBER_DATA, BOOTSTRAP_LIST_FILE]) {
     if (existsSync(path.join(dir, name))) renameSync(path.join(dir, name), path.join(kept, name));
   }
   copyFileSync(path.join(dir, LEAVING_FILE), path.join(kept, IDENTITY_FILE));

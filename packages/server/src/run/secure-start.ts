@@ -5,7 +5,7 @@ import type { Member } from '@quorate/replica';
 import { declareRoot } from '@quorate/replica/starting';
 import { errorFields } from '../common/error-fields.js';
 import { isLoopback } from '../config/address.js';
-import { looksUnexpanded } from '../config/readings.js';
+import { unexpandedMessage } from '../config/readings.js';
 import { declaresRoot } from '../config/root-relations.js';
 import { type Config, type SettingKey, settings } from '../config/settings.js';
 import type { Log } from './log.js';
@@ -57,5 +57,5 @@ function warnIfOpen({ addresses, requireCertificates }: ClientPorts, log: Log): 
 /** Throws if one of these secrets is a placeholder. */
 export function refuseUnexpanded({ unexpanded = [] }: Config, keys: readonly SettingKey[]): void {
   const name = keys.map((key) => settings[key].name).find((one) => unexpanded.includes(one));
-  if (name !== undefined) throw new Error(`${name}: ${looksUnexpanded(name)}`);
+  if (name !== undefined) throw new Error(`${name}: ${unexpandedMessage(name)}`);
 }

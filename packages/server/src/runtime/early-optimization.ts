@@ -16,7 +16,7 @@ import { setFlagsFromString } from 'node:v8';
 import { isFlagGiven } from './v8-flags.js';
 
 /** Flags for Node.js 20, whose only optimizing compiler is the expensive TurboFan. */
-const BY_BYTES: readonly string[] = [
+const BYTECODE_BUDGET_FLAGS: readonly string[] = [
   // Optimization threshold, in bytes of bytecode executed per function. V8's default is 67,584.
   '--interrupt-budget=8192',
   // Loop peeling copies the body of each loop, which costs compile time and gains little here.
@@ -25,12 +25,12 @@ const BY_BYTES: readonly string[] = [
   '--max-inlined-bytecode-size-cumulative=500',
 ];
 /** In Node.js 22 and later, sets how often a function must be called before TurboFan compiles it. V8's default is 3,000 calls. */
-const BY_CALLS: readonly string[] = ['--invocation-count-for-turbofan=1000'];
+const CALL_COUNT_FLAGS: readonly string[] = ['--invocation-count-for-turbofan=1000'];
 const V8_THAT_COUNTS_CALLS = 12;
 
 /** Returns the flags to set for this V8 version. Omits flags that the user has already given. */
 export function earlyOptimization(v8Version: string, given: readonly string[]): readonly string[] {
-  const flags = Number.parseInt(v8Version, 10) < V8_THAT_COUNTS_CALLS ? BY_BYTES : BY_CALLS;
+  const flags = Number.parseInt(v8Version, 10) < V8_THAT_COUNTS_CALLS ? BYTECODE_BUDGET_FLAGS : CALL_COUNT_FLAGS;
   return flags.filter((flag) => !isFlagGiven(flag, given));
 }
 

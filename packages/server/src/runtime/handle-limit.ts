@@ -3,18 +3,18 @@ import { readFileSync } from 'node:fs';
 import { operatingSystem } from '@quorate/io/node';
 
 /** File descriptors reserved for the log, snapshots, peers and the runtime. This is several times what they need. */
-const KEPT_HANDLES = 256;
+const RESERVED_DESCRIPTORS = 256;
 
 /**
  * Returns the connection limit: `wanted`, lowered if necessary to keep a reserve of file descriptors free. The reserve is
  * RESERVED_DESCRIPTORS or half of `handlesMax`, whichever is smaller.
  */
 export function connectionsWithin(wanted: number, handlesMax: number): number {
-  return Math.min(wanted, Math.max(Math.floor(handlesMax / 2), handlesMax - KEPT_HANDLES));
+  return Math.min(wanted, Math.max(Math.floor(handlesMax / 2), handlesMax - RESERVED_DESCRIPTORS));
 }
 
 /** The limit from a process report. It is read once, because a report blocks while it looks up the host name of every open socket. */
-let reported: number | undefined;
+let cachedLimit: number | undefined;
 
 /** Returns this process's limit on open files, or Infinity if there is no limit. */
 export function handleLimit(): number {
@@ -23,7 +23,7 @@ export function handleLimit(): number {
     // Try /proc first, because reading this file is much faster than calling process.report.
     return Number(/^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1'))?.[1] ?? Infinity);
   } catch {
-    return (reported ??= reportedLimit());
+    return (cachedLimit ??= reportedLimit());
   }
 }
 

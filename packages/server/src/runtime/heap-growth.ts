@@ -15,15 +15,15 @@
  * - SharedArrayBuffer for values: V8 does not count these buffers, so unreachable ones fill the memory before they are collected.
  */
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
-import { memoryThere } from '@quorate/replica/starting';
+import { machineMemory } from '@quorate/replica/starting';
 import { isFlagGiven } from './v8-flags.js';
 
 export const GROWTH_BYTES: number = 96 * 1024 * 1024;
 /** The allowed heap growth (GROWTH_BYTES) is limited to this fraction of the machine's or container's memory. */
 const GROWTH_SHARE = 0.1;
-const AS_V8_THINKS_FIT = 0;
+const V8_DEFAULT_PERCENT = 0;
 const FLAG = '--heap-growing-percent';
-const LOOK_EVERY_MS = 2_000;
+const ADJUST_INTERVAL_MS = 2_000;
 
 /** The V8 functions that HeapGrowth depends on. Tests substitute a fake. */
 export interface Engine {
@@ -37,7 +37,7 @@ export interface Engine {
 export class HeapGrowth {
   readonly #engine: Engine;
   readonly #growthBytes: number;
-  #percent = AS_V8_THINKS_FIT;
+  #percent = V8_DEFAULT_PERCENT;
 
   /** `memoryBytes` is the total memory of the machine or container. */
   constructor(engine: Engine, memoryBytes: number) {
@@ -46,11 +46,11 @@ export class HeapGrowth {
   }
 
   /** Sets --heap-growing-percent for the current heap size. V8 reads the flag after each collection, so call this regularly. */
-  look(): void {
+  adjust(): void {
     const { flags } = this.#engine;
     if (isFlagGiven(FLAG, flags)) return;
     const times = Math.floor(this.#growthBytes / this.#engine.usedBytes());
-    const percent = times === 0 ? AS_V8_THINKS_FIT : 100 * times;
+    const percent = times === 0 ? V8_DEFAULT_PERCENT : 100 * times;
     if (percent === this.#percent) return;
     this.#percent = percent;
     this.#engine.setFlag(`${FLAG}=${percent}`);
@@ -64,7 +64,7 @@ export function letSmallHeapGrow(): void {
     usedBytes: () => getHeapStatistics().used_heap_size,
     setFlag: setFlagsFromString,
   };
-  const growth = new HeapGrowth(engine, memoryThere().totalBytes);
-  growth.look();
-  setInterval(() => growth.look(), LOOK_EVERY_MS).unref();
+  const growth = new HeapGrowth(engine, machineMemory().totalBytes);
+  growth.adjust();
+  setInterval(() => growth.adjust(), ADJUST_INTERVAL_MS).unref();
 }

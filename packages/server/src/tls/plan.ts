@@ -11,7 +11,7 @@ export interface ClientPort extends Omit<TlsOptions, 'plain'> {
 }
 
 /** Whether a listen address accepts TLS, plaintext or both. */
-export interface AddressOffer {
+export interface AddressProtocols {
   readonly tls: boolean;
   readonly plain: boolean;
 }
@@ -22,13 +22,13 @@ export interface TlsPlan {
   /** TLS configuration of the peer port, or undefined for plaintext. */
   readonly members: TlsOptions | undefined;
   /** Protocols accepted on each client host:port. By default, `clients.plain` applies to all addresses. */
-  readonly offers?: ReadonlyMap<string, AddressOffer>;
+  readonly offers?: ReadonlyMap<string, AddressProtocols>;
   /** The ports that use a self-signed certificate, and the certificate's validity in days. */
   readonly selfSigned?: { readonly clients: boolean; readonly members: boolean; readonly days: number };
 }
 
 /** Names of the files that `quorate certificates` creates. */
-export const FOLDER_FILES = {
+export const TLS_DIR_FILES = {
   ca: 'ca.crt',
   caKey: 'ca.key',
   memberCa: 'members-ca.crt',
@@ -55,7 +55,7 @@ export const FOLDER_FILES = {
  */
 export const USERS_CA = 'Quorate users CA';
 
-const DAYS = 365;
+const SELF_SIGNED_DAYS = 365;
 
 export function tlsPlan(config: Config): TlsPlan {
   const { tlsDir, raftNodeId = '', tlsAuto } = config;
@@ -66,18 +66,18 @@ export function tlsPlan(config: Config): TlsPlan {
     cipherSuites: config.tlsCipherSuites,
   } as const;
   const clients = filesOf({
-    certFile: config.tlsCertFile ?? inFolder(FOLDER_FILES.certificate(raftNodeId)),
-    keyFile: config.tlsKeyFile ?? inFolder(FOLDER_FILES.key(raftNodeId)),
-    caFile: config.tlsCaFile ?? inFolder(FOLDER_FILES.ca),
+    certFile: config.tlsCertFile ?? inFolder(TLS_DIR_FILES.certificate(raftNodeId)),
+    keyFile: config.tlsKeyFile ?? inFolder(TLS_DIR_FILES.key(raftNodeId)),
+    caFile: config.tlsCaFile ?? inFolder(TLS_DIR_FILES.ca),
     crlFile: config.tlsCrlFile,
-    optionalCrlFile: inFolder(FOLDER_FILES.revoked),
+    optionalCrlFile: inFolder(TLS_DIR_FILES.revoked),
   });
   const members = filesOf({
-    certFile: config.peerTlsCertFile ?? inFolder(FOLDER_FILES.memberCertificate(raftNodeId)),
-    keyFile: config.peerTlsKeyFile ?? inFolder(FOLDER_FILES.memberKey(raftNodeId)),
-    caFile: config.peerTlsCaFile ?? inFolder(FOLDER_FILES.memberCa),
+    certFile: config.peerTlsCertFile ?? inFolder(TLS_DIR_FILES.memberCertificate(raftNodeId)),
+    keyFile: config.peerTlsKeyFile ?? inFolder(TLS_DIR_FILES.memberKey(raftNodeId)),
+    caFile: config.peerTlsCaFile ?? inFolder(TLS_DIR_FILES.memberCa),
     crlFile: config.peerTlsCrlFile,
-    optionalCrlFile: inFolder(FOLDER_FILES.revokedMembers),
+    optionalCrlFile: inFolder(TLS_DIR_FILES.revokedMembers),
   });
   return {
     clients: clients && {
@@ -95,7 +95,7 @@ export function tlsPlan(config: Config): TlsPlan {
       allowedHosts: config.peerTlsAllowedHosts,
       plain: config.peerTlsPlain,
     },
-    ...(tlsAuto && { selfSigned: { clients: true, members: true, days: DAYS } }),
+    ...(tlsAuto && { selfSigned: { clients: true, members: true, days: SELF_SIGNED_DAYS } }),
   };
 }
 

@@ -1,18 +1,18 @@
 /** Manages a running server's certificates for the client port, the peer port and outgoing HTTP requests to other members. */
 import path from 'node:path';
-import { anchorOf } from '@quorate/api/tls-files';
+import { trustAnchorOf } from '@quorate/api/tls-files';
 import type { TlsOptions } from '@quorate/io';
 import {
   authoritiesOf,
   type Expiry,
-  judgeServer,
   TlsAcceptor,
   type TlsAcceptorOptions,
   TlsCredentials,
   type TlsListener,
+  verifyServer,
   watchExpiry,
 } from '@quorate/io/tls';
-import type { HttpTlsOptions, Interface } from '../listen/server.js';
+import type { HttpTlsOptions, ListenerOptions } from '../listen/server.js';
 import { type CallSecurity, secureCalls } from './call-security.js';
 import { type ClientPort, type TlsPlan, USERS_CA } from './plan.js';
 import { selfSigned } from './self-signed.js';
@@ -37,7 +37,7 @@ export class ServerTls {
   readonly clients: TlsCredentials | undefined;
   readonly members: TlsCredentials | undefined;
   readonly #port: ClientPort | undefined;
-  readonly #offers: TlsPlan['offers'];
+  readonly #protocolsByAddress: TlsPlan['offers'];
   readonly #options: ServerTlsOptions;
   readonly #stopWarning: (() => void) | undefined;
 
@@ -49,7 +49,7 @@ export class ServerTls {
     options: ServerTlsOptions,
   ) {
     this.#port = port;
-    this.#offers = offers;
+    this.#protocolsByAddress = offers;
     this.clients = clients;
     this.members = members;
     this.#options = options;
@@ -59,7 +59,7 @@ export class ServerTls {
 
   /** Rejects with an Error that names the file which cannot be used. */
   static async open(plan: TlsPlan, options: ServerTlsOptions): Promise<ServerTls> {
-    const { clients, members } = await withOwn(plan, options);
+    const { clients, members } = await withSelfSigned(plan, options);
     const forMembers = members && (await TlsCredentials.load(members));
     try {
       const forClients = clients && (await TlsCredentials.load(optionsOf(clients)));
@@ -92,8 +92,8 @@ export class ServerTls {
   }
 
   /** Returns the paths and protocols to serve on a client address. The optional `serves` predicate selects the paths. */
-  offerAt(address: string, serves?: (path: string) => boolean): Interface {
-    const offer = this.#offers?.get(address);
+  offerAt(address: string, serves?: (path: string) => boolean): ListenerOptions {
+    const offer = this.#protocolsByAddress?.get(address);
     if (this.#port === undefined || offer?.tls === false) return { serves };
     const plain = offer === undefined ? this.#port.plain : offer.plain ? 'allowed' : 'refused';
     if (plain === 'allowed') return { serves, tls: true };
@@ -106,7 +106,7 @@ export class ServerTls {
     if (clients === undefined) return undefined;
     const trust = { credentials: clients, members };
     const calls = secureCalls(() => {
-      const ca = authoritiesOf(trust).map(anchorOf);
+      const ca = authoritiesOf(trust).map(trustAnchorOf);
       return {
         ...(members ?? clients).client,
         ...(ca.length > 0 && { ca, allowPartialTrustChain: true }),
@@ -119,7 +119,7 @@ export class ServerTls {
         const socket = calls.connect(host, port);
         // A revoked member must neither get the join token nor respond on behalf of the cluster.
         return socket.once('secureConnect', () => {
-          const admitted = judgeServer(socket, trust);
+          const admitted = verifyServer(socket, trust);
           if (typeof admitted === 'string') socket.destroy(new Error(admitted));
         });
       },
@@ -138,7 +138,7 @@ function optionsOf({ namesUsers: _namesUsers, plain: _plain, ...options }: Clien
 }
 
 /** Returns the TLS options of the client port and the peer port. Adds a self-signed certificate for each port named in `selfSigned`. */
-async function withOwn(
+async function withSelfSigned(
   { clients, members, selfSigned: own }: TlsPlan,
   { dir, hosts }: ServerTlsOptions,
 ): Promise<Pick<TlsPlan, 'clients' | 'members'>> {

@@ -7,7 +7,7 @@ import { addTo, LoadTable, noLoad } from './load-table.js';
 import { MEASUREMENTS_MAX, ROWS_REPORTED } from './measurements.js';
 
 /** Milliseconds that the other members have for their results. */
-const RESULT_MS = 3000;
+const RESULT_TIMEOUT_MS = 3000;
 
 export interface MemberLoad extends Partial<LoadAmounts> {
   readonly name: string;
@@ -83,7 +83,7 @@ function collect(
       stop();
       resolve();
     };
-    const timer = setTimeout(end, asked.length === 0 ? 0 : RESULT_MS);
+    const timer = setTimeout(end, asked.length === 0 ? 0 : RESULT_TIMEOUT_MS);
     const stop = reports.onReport((from, { server }) => {
       if (server?.load?.id !== id) return;
       results.set(from, server.load);

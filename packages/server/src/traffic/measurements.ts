@@ -1,6 +1,6 @@
 /** Measures who loads this member, for `quorate top`. Nothing is counted unless a measurement is running. */
 import type { Load, LoadAmounts, LoadRequest } from '@quorate/replica/serving';
-import { textOf } from '../auth/callers.js';
+import { fromStoredName } from '../auth/callers.js';
 import { addTo, LoadTable, noLoad, type Sums } from './load-table.js';
 
 export const MEASUREMENTS_MAX = 8;
@@ -68,5 +68,5 @@ export class Measurements {
 }
 
 function rowsOf(table: LoadTable): Load['callers'] {
-  return table.largest(ROWS_REPORTED).map((row) => ({ ...row, name: textOf(row.name) }));
+  return table.largest(ROWS_REPORTED).map((row) => ({ ...row, name: fromStoredName(row.name) }));
 }

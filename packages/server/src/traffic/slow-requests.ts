@@ -14,9 +14,9 @@ export class SlowRequests {
   /** Number of slow requests since the start, with those that were not logged. */
   total = 0;
   readonly #log: SlowLog;
-  readonly #kept: { readonly entry: SlowEntry; readonly atMs: number }[] = [];
+  readonly #recentRequests: { readonly entry: SlowEntry; readonly atMs: number }[] = [];
   /** Number of slow requests in the current one-second window, which starts with the first of them. */
-  #inSecond = 0;
+  #countInWindow = 0;
 
   constructor(log: SlowLog) {
     this.#log = log;
@@ -24,25 +24,25 @@ export class SlowRequests {
 
   /** Calls `describe` only for a request that is logged, because a stalled cluster ends thousands of slow requests at once. */
   add(describe: () => SlowEntry): void {
-    if (this.#inSecond === 0) setTimeout(() => this.#endSecond(), 1000).unref();
+    if (this.#countInWindow === 0) setTimeout(() => this.#endSecond(), 1000).unref();
     this.total += 1;
-    this.#inSecond += 1;
-    if (this.#inSecond > LINES_PER_SECOND) return;
+    this.#countInWindow += 1;
+    if (this.#countInWindow > LINES_PER_SECOND) return;
     const entry = describe();
-    this.#kept.push({ entry, atMs: performance.now() });
-    if (this.#kept.length > REQUESTS_KEPT) this.#kept.shift();
+    this.#recentRequests.push({ entry, atMs: performance.now() });
+    if (this.#recentRequests.length > REQUESTS_KEPT) this.#recentRequests.shift();
     this.#log.warn(entry, 'slow request');
   }
 
   /** Returns the recent slow requests, the oldest first. */
   latest(): readonly SlowRequest[] {
     const nowMs = performance.now();
-    return this.#kept.map(({ entry, atMs }) => ({ ...entry, agoMs: Math.round(nowMs - atMs) }));
+    return this.#recentRequests.map(({ entry, atMs }) => ({ ...entry, agoMs: Math.round(nowMs - atMs) }));
   }
 
   #endSecond(): void {
-    const requests = this.#inSecond - LINES_PER_SECOND;
-    this.#inSecond = 0;
+    const requests = this.#countInWindow - LINES_PER_SECOND;
+    this.#countInWindow = 0;
     if (requests > 0) this.#log.warn({ requests }, 'more requests were slow in the last second');
   }
 }

@@ -5,7 +5,7 @@
  * comparisons while nobody measures.
  */
 import type { Phases, ReportRequest, Reports, RequestKind, ServerReport } from '@quorate/replica/serving';
-import { type Callers, type PresentedCredentials, textOf } from '../auth/callers.js';
+import { type Callers, fromStoredName, type PresentedCredentials } from '../auth/callers.js';
 import type { Config } from '../config/settings.js';
 import { Measurements } from './measurements.js';
 import { type SlowEntry, type SlowLog, SlowRequests } from './slow-requests.js';
@@ -46,13 +46,13 @@ export class Traffic {
   readonly measurements: Measurements = new Measurements();
   /** Set once the member is open. */
   progress: Reports['progress'];
-  readonly #callers: Pick<Callers, 'isNeeded' | 'identify'>;
+  readonly #callers: Pick<Callers, 'isAuthEnabled' | 'identify'>;
   #requestMs = Number.POSITIVE_INFINITY;
   #applyMs = Number.POSITIVE_INFINITY;
   /** The lower of the two thresholds. */
   #leastMs = Number.POSITIVE_INFINITY;
 
-  constructor(callers: Pick<Callers, 'isNeeded' | 'identify'>, log: SlowLog, thresholds: Thresholds) {
+  constructor(callers: Pick<Callers, 'isAuthEnabled' | 'identify'>, log: SlowLog, thresholds: Thresholds) {
     this.#callers = callers;
     this.slow = new SlowRequests(log);
     this.configure(thresholds);
@@ -103,7 +103,7 @@ export class Traffic {
 
   /** Returns only verified names, because a name that a caller merely claims may be a password in the wrong field. */
   #userOf(sender: TrafficSource): string | undefined {
-    const caller = this.#callers.isNeeded ? this.#callers.identify(sender, sender.address) : undefined;
+    const caller = this.#callers.isAuthEnabled ? this.#callers.identify(sender, sender.address) : undefined;
     return typeof caller === 'object' ? caller.user.slice(0, NAME_BYTES_MAX) : undefined;
   }
 
@@ -112,8 +112,8 @@ export class Traffic {
     const user = this.#userOf(sender);
     return {
       method,
-      key: key && textOf(key),
-      user: user && textOf(user),
+      key: key && fromStoredName(key),
+      user: user && fromStoredName(user),
       address: sender.address,
       protocol,
       outcome,

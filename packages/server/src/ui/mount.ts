@@ -2,7 +2,7 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Store } from '@quorate/api';
-import { Checks, isObject, type Table } from '@quorate/api/arguments';
+import { Checks, isObject, type OptionChecks } from '@quorate/api/arguments';
 import { invalid } from '@quorate/api/common';
 import type { Member } from '@quorate/replica';
 import { SOCKET_ENDPOINT } from '../common/shared-socket.js';
@@ -17,13 +17,13 @@ export type { PageAccess, PageOptions } from './mount-options.js';
 type Embedded = Pick<Member, 'door' | 'cluster'> | (Store & { readonly isHost: boolean });
 
 const checks = new Checks(invalid);
-const matching = (allowed: string, isOf: (text: string) => boolean): ReturnType<typeof checks.listOf<string>> =>
+const matching = (allowed: string, isValid: (text: string) => boolean): ReturnType<typeof checks.listOf<string>> =>
   checks.listOf(
-    checks.kind<string>(allowed, (value) => typeof value === 'string' && isOf(value)),
+    checks.kind<string>(allowed, (value) => typeof value === 'string' && isValid(value)),
     'a list of strings',
   );
 
-const OPTIONS: Table<PageOptions<never>> = {
+const OPTIONS: OptionChecks<PageOptions<never>> = {
   authorize: checks.callback(),
   readOnly: checks.flag,
   name: checks.name,
@@ -42,10 +42,14 @@ interface Mount<Request> {
 }
 
 /** Checks the arguments at once, and loads the page's code at the first request. */
-function mount<Request>(owner: string, store: Embedded, given: PageOptions<Request> | undefined): Mount<Request> {
-  if (store instanceof Promise) throw invalid(`${owner} got a promise: await open() first`);
-  if (!isPageStore(store)) throw invalid(`${owner} ${NO_MEMBER}`);
-  const { onError = warn, ...options } = checks.optionsOf(owner, given, OPTIONS) as PageOptions<Request>;
+function mount<Request>(
+  functionName: string,
+  store: Embedded,
+  given: PageOptions<Request> | undefined,
+): Mount<Request> {
+  if (store instanceof Promise) throw invalid(`${functionName} got a promise: await open() first`);
+  if (!isPageStore(store)) throw invalid(`${functionName} ${NO_MEMBER}`);
+  const { onError = warn, ...options } = checks.optionsOf(functionName, given, OPTIONS) as PageOptions<Request>;
   let page: Promise<MountedPage<Request>> | undefined;
   return {
     handle: (request, incoming, outgoing, path) => {

@@ -15,24 +15,25 @@ import { type AccessDecision, MemberCalls } from './member-calls.js';
 import type { PageOptions } from './mount-options.js';
 import { Relay } from './relay.js';
 
-const BY_APPLICATION = 'this page is read-only: the application allows no changes here';
-const BY_DEFAULT = 'this page is read-only until the application passes the option `authorize`, or the store has users';
+const READ_ONLY_BY_APPLICATION = 'this page is read-only: the application allows no changes here';
+const READ_ONLY_BY_DEFAULT =
+  'this page is read-only until the application passes the option `authorize`, or the store has users';
 const REFUSED = new CallError(403, 'permission-denied', 'the application does not let you use this page');
-const UNDECIDED = new CallError(
+const ACCESS_NOT_CONFIGURED = new CallError(
   403,
   'permission-denied',
   'the application has not said who may use this page: pass the option `authorize`, or open the store with users',
 );
 const PROXY_HEADER = /^(?:forwarded|via|x-forwarded-.*|x-real-ip)$/;
 
-interface Shared {
+interface SharedDirectoryStore {
   readonly [SOCKET_ENDPOINT]: string | undefined;
 }
 
-export type PageStore = Pick<Member, 'door' | 'cluster'> | Shared;
+export type PageStore = Pick<Member, 'door' | 'cluster'> | SharedDirectoryStore;
 
 /** Authorizes a request. `hasUsers` says whether the caller's own login can protect the store. */
-type Judge = (incoming: IncomingMessage, hasUsers: boolean) => Promise<AccessDecision>;
+type AccessCheck = (incoming: IncomingMessage, hasUsers: boolean) => Promise<AccessDecision>;
 
 export class MountedPage<Request> {
   readonly #handler: PageHandler;
@@ -40,20 +41,23 @@ export class MountedPage<Request> {
 
   constructor(store: PageStore, options: PageOptions<Request>, onFault: (error: unknown) => void) {
     const { authorize, readOnly, name, color = 'blue', frameAncestors, hosts } = options;
-    const readOnlyReason = readOnly === true ? BY_APPLICATION : undefined;
+    const readOnlyReason = readOnly === true ? READ_ONLY_BY_APPLICATION : undefined;
     const access = async (incoming: IncomingMessage, hasUsers: boolean): Promise<AccessDecision> => {
       if (authorize !== undefined) {
         const result = await authorize(this.#requests.get(incoming) as Request);
         if (result !== true && result !== 'read-only') throw REFUSED;
-        return { isOwner: true, readOnlyReason: result === true ? readOnlyReason : BY_APPLICATION };
+        return { isOwner: true, readOnlyReason: result === true ? readOnlyReason : READ_ONLY_BY_APPLICATION };
       }
       if (hasUsers) return { readOnlyReason };
-      if (!isFromDeveloper(incoming)) throw UNDECIDED;
-      return { readOnlyReason: BY_DEFAULT };
+      if (!isFromDeveloper(incoming)) throw ACCESS_NOT_CONFIGURED;
+      return { readOnlyReason: READ_ONLY_BY_DEFAULT };
     };
     const environment = name === undefined ? undefined : { name, color };
     this.#handler = new PageHandler({
-      responder: SOCKET_ENDPOINT in store ? relayed(store, access, environment) : direct(store, access, environment),
+      responder:
+        SOCKET_ENDPOINT in store
+          ? relayResponder(store, access, environment)
+          : directResponder(store, access, environment),
       frameAncestors,
       hosts: new OwnHosts(
         hosts?.map((host) => host.toLowerCase()),
@@ -78,14 +82,18 @@ export class MountedPage<Request> {
   }
 }
 
-function direct(member: Exclude<PageStore, Shared>, judge: Judge, environment: PageSession['environment']): Responder {
+function directResponder(
+  member: Exclude<PageStore, SharedDirectoryStore>,
+  checkAccess: AccessCheck,
+  environment: PageSession['environment'],
+): Responder {
   const { door } = member;
   const callers = new Callers(
     () => door.rights(),
     CALLER_DEFAULTS,
     () => door.header.clusterId,
   );
-  const access = (incoming: IncomingMessage): Promise<AccessDecision> => judge(incoming, callers.isNeeded);
+  const access = (incoming: IncomingMessage): Promise<AccessDecision> => checkAccess(incoming, callers.isAuthEnabled);
   return new MemberCalls({ member: () => member, callers, access, environment }).respond;
 }
 
@@ -93,10 +101,14 @@ function direct(member: Exclude<PageStore, Shared>, judge: Judge, environment: P
  * Forwards calls to the process that hosts a shared data directory. Its socket grants every call full access, so the store's users cannot
  * protect the page.
  */
-function relayed(store: Shared, judge: Judge, environment: PageSession['environment']): Responder {
+function relayResponder(
+  store: SharedDirectoryStore,
+  checkAccess: AccessCheck,
+  environment: PageSession['environment'],
+): Responder {
   const relay = new Relay({ endpoints: () => [store[SOCKET_ENDPOINT] ?? []].flat(), environment });
   return async (name, exchange) => {
-    const { readOnlyReason } = await judge(exchange.incoming, false);
+    const { readOnlyReason } = await checkAccess(exchange.incoming, false);
     await relay.respond(name, exchange, readOnlyReason);
   };
 }

@@ -10,9 +10,9 @@ import type { AddressInfo } from 'node:net';
 import type { PageSession } from '@quorate/ui/protocol/session';
 import onDemand from '../common/on-demand.cjs';
 import { QUORATE_VERSION } from '../common/version.js';
-import { type AnyTable, type BareContext, read } from './common/call.js';
+import { type AnyCallTable, type BaseCallContext, read } from './common/call.js';
 import { sendText } from './http/files.js';
-import { PageHandler, withOwnCalls } from './http/handler.js';
+import { PageHandler, withLocalCalls } from './http/handler.js';
 import { Relay, type RelayOptions } from './relay.js';
 
 const HOST = '127.0.0.1';
@@ -22,7 +22,7 @@ export interface PageServerOptions extends RelayOptions {
   /** Port 0 takes a free one. */
   readonly port: number;
   /** Calls that this process handles itself instead of relaying them. */
-  readonly calls?: AnyTable<BareContext>;
+  readonly calls?: AnyCallTable<BaseCallContext>;
   /** Whether the page shows the playground. Its session needs no member. */
   readonly isPlayground?: boolean;
   /** Timeout for non-streaming calls, in milliseconds. Default: 30,000. */
@@ -41,9 +41,9 @@ export interface PageServer {
 export async function startPageServer(options: PageServerOptions): Promise<PageServer> {
   const { port, calls, isPlayground, endpoints, timeoutMs, onFault } = options;
   const relay = new Relay(options);
-  const session: AnyTable<BareContext>[string] = read({}, () => playgroundSession(endpoints()));
+  const session: AnyCallTable<BaseCallContext>[string] = read({}, () => playgroundSession(endpoints()));
   const own = isPlayground === true ? { ...calls, session } : (calls ?? {});
-  const handler = new PageHandler({ responder: withOwnCalls(own, relay.respond), timeoutMs, onFault });
+  const handler = new PageHandler({ responder: withLocalCalls(own, relay.respond), timeoutMs, onFault });
   const base = `/${randomBytes(SECRET_BYTES).toString('hex')}`;
   const expected = Buffer.from(base);
   const server = onDemand.http().createServer((incoming, outgoing) => {

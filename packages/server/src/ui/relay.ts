@@ -5,7 +5,7 @@
  */
 
 import type { IncomingMessage } from 'node:http';
-import { linked } from '@quorate/api';
+import { linkSignals } from '@quorate/api';
 import type { ErrorBody } from '@quorate/ui/protocol/common';
 import type { PageSession } from '@quorate/ui/protocol/session';
 import { socketPathIn } from '../common/shared-socket.js';
@@ -17,10 +17,10 @@ import { BODY_BYTES_MAX } from './http/handler.js';
 import { CALLS } from './tables.js';
 
 /** A member that has sent nothing for this long is probed. A paused process accepts connections, so only a probe reveals it. */
-const SILENCE_MS = 1_500;
+const PROBE_AFTER_MS = 1_500;
 const PROBE_TIMEOUT_MS = 3_000;
 /** Milliseconds for which a failed member is tried only after the others. */
-const AVOIDED_MS = 30_000;
+const FAILURE_COOLDOWN_MS = 30_000;
 const LOGIN_TIMEOUT_MS = 30_000;
 const READ_ONLY = 'this page is read-only: quorate ui was started with --read-only';
 
@@ -78,7 +78,7 @@ export class Relay {
     exchange.isWriting = kind === 'write';
     const { value, events } = await this.#call({ name, body, signal, authorization });
     if (events === undefined) exchange.respond(value);
-    else await exchange.stream((write) => passOn(events, write));
+    else await exchange.stream((write) => forwardEvents(events, write));
   };
 
   /** Asks a member for the session, and logs in first if that is needed. Rejects with a CallError. */
@@ -132,19 +132,20 @@ export class Relay {
   async #failOver(request: Request): Promise<Reply> {
     const reasons: string[] = [];
     for (const [address, atMs] of this.#failedAtMs) {
-      if (performance.now() - atMs > AVOIDED_MS) this.#failedAtMs.delete(address);
+      if (performance.now() - atMs > FAILURE_COOLDOWN_MS) this.#failedAtMs.delete(address);
     }
     const failedAt = (address: string): number => this.#failedAtMs.get(address) ?? 0;
     for (const address of this.#options.endpoints().toSorted((one, other) => failedAt(one) - failedAt(other))) {
       try {
-        return await this.#ask(address, request);
+        return await this.#sendTo(address, request);
       } catch (error) {
         const isFinal = error instanceof CallError ? error.status !== 503 : !(error instanceof RequestFailure);
         if (isFinal) throw error;
         if (!request.signal.aborted) this.#failedAtMs.set(address, performance.now());
         const reason = error instanceof CallError ? `${address}: ${error.message}` : (error as Error).message;
         const isLost = error instanceof CallError ? error.extras.outcome : (error as RequestFailure).kind === 'lost';
-        if (isLost && kindOf(request.name) === 'write') throw new CallError(504, 'outcome-unknown', reason, UNKNOWN);
+        if (isLost && kindOf(request.name) === 'write')
+          throw new CallError(504, 'outcome-unknown', reason, OUTCOME_UNKNOWN);
         reasons.push(reason);
         if (request.signal.aborted) break;
       }
@@ -152,8 +153,8 @@ export class Relay {
     throw new CallError(503, 'unavailable', reasons.join('; ') || 'no member is running');
   }
 
-  async #ask(address: string, { name, body, signal, authorization }: Request): Promise<Reply> {
-    const attempt = linked(signal);
+  async #sendTo(address: string, { name, body, signal, authorization }: Request): Promise<Reply> {
+    const attempt = linkSignals(signal);
     const giveUp = (): void => {
       this.#failedAtMs.set(address, performance.now());
       attempt.abort();
@@ -172,7 +173,7 @@ export class Relay {
     const response = await send({ ...request, signal: attempt.signal }).finally(() => {
       if (events === undefined) clearInterval(watchdog);
     });
-    return { address, events, value: events === undefined ? valueOf(response.status, response.body) : undefined };
+    return { address, events, value: events === undefined ? parseResponse(response.status, response.body) : undefined };
   }
 
   #target(address: string): Pick<ClientRequest, 'address' | 'socketPath' | 'security'> {
@@ -181,11 +182,14 @@ export class Relay {
 
   #watchdog(address: string, onSilent: () => void): NodeJS.Timeout {
     const probe = { ...this.#target(address), method: 'GET', path: '/version' };
-    return setInterval(() => void send({ ...probe, timeoutMs: PROBE_TIMEOUT_MS }).catch(onSilent), SILENCE_MS).unref();
+    return setInterval(
+      () => void send({ ...probe, timeoutMs: PROBE_TIMEOUT_MS }).catch(onSilent),
+      PROBE_AFTER_MS,
+    ).unref();
   }
 }
 
-const UNKNOWN = { outcome: 'unknown' } as const;
+const OUTCOME_UNKNOWN = { outcome: 'unknown' } as const;
 
 /** A call that this release does not know may be a write. */
 function kindOf(name: string): keyof typeof BODY_BYTES_MAX {
@@ -193,7 +197,7 @@ function kindOf(name: string): keyof typeof BODY_BYTES_MAX {
 }
 
 /** Returns a member's response, or throws its error. */
-function valueOf(status: number, body: string): unknown {
+function parseResponse(status: number, body: string): unknown {
   let value: Partial<ErrorBody> | undefined;
   try {
     value = JSON.parse(body) as Partial<ErrorBody>;
@@ -205,7 +209,8 @@ function valueOf(status: number, body: string): unknown {
     const { code, message, ...extras } = value.error;
     throw new CallError(status, code, message, extras);
   }
-  if (status !== 404) throw new CallError(503, 'unavailable', `HTTP ${status}: ${body.trim().slice(0, 200)}`, UNKNOWN);
+  if (status !== 404)
+    throw new CallError(503, 'unavailable', `HTTP ${status}: ${body.trim().slice(0, 200)}`, OUTCOME_UNKNOWN);
   throw new CallError(
     503,
     'unavailable',
@@ -214,7 +219,7 @@ function valueOf(status: number, body: string): unknown {
 }
 
 /** Writes only whole events, because the exchange sends its heartbeats in between. */
-async function passOn(events: IncomingMessage, write: (text: string) => Promise<void>): Promise<void> {
+async function forwardEvents(events: IncomingMessage, write: (text: string) => Promise<void>): Promise<void> {
   let rest = '';
   try {
     for await (const chunk of events.setEncoding('utf8')) {

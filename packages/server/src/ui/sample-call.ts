@@ -1,6 +1,6 @@
 /** The call with which `quorate dev` offers sample data. */
 import type { Member } from '@quorate/replica';
-import { ownerDoor } from '@quorate/replica/serving';
+import { privilegedDoor } from '@quorate/replica/serving';
 import type { SampleCalls } from '@quorate/ui/protocol/session';
 import { type PageCallTable, write } from './common/call.js';
 import { DoorStore } from './guards/context.js';
@@ -13,7 +13,7 @@ export function sampleCalls(member: () => Pick<Member, 'door'> | undefined): Pag
     const ended = new AbortController();
     const forget = door.onStop(() => ended.abort());
     try {
-      await startSample((name) => new DoorStore(ownerDoor(door), name, ended.signal), ended.signal);
+      await startSample((name) => new DoorStore(privilegedDoor(door), name, ended.signal), ended.signal);
     } catch (error) {
       forget();
       ended.abort();

@@ -2,14 +2,14 @@
 import type { Member } from '@quorate/replica';
 import { isLoopback } from '../config/address.js';
 import type { Config } from '../config/settings.js';
-import { auditedForeign } from '../http-api/audited.js';
+import { auditForbiddenOrigins } from '../http-api/audited.js';
 import { OwnHosts } from '../listen/own-hosts.js';
 import type { RequestHandler } from '../listen/types.js';
 import { PageHandler } from './http/handler.js';
 import { MemberCalls, type MemberCallsOptions } from './member-calls.js';
 import { sampleCalls } from './sample-call.js';
 
-export interface ServerPageParts {
+export interface ServerPageDependencies {
   readonly config: Config;
   readonly users: Pick<MemberCallsOptions, 'callers' | 'audit' | 'requestLimits'>;
   readonly member: () => Member | undefined;
@@ -20,17 +20,17 @@ export interface ServerPageParts {
   readonly onFault: (error: unknown) => void;
 }
 
-const BY_SETTING = 'this page is read-only: QUORATE_UI is read-only';
-const BY_DEFAULT =
+const READ_ONLY_BY_SETTING = 'this page is read-only: QUORATE_UI is read-only';
+const READ_ONLY_BY_DEFAULT =
   'this page is read-only, because other machines can reach it without a login: enable authentication, or set QUORATE_UI=on';
 
-export function serverPage(parts: ServerPageParts): PageHandler {
+export function serverPage(parts: ServerPageDependencies): PageHandler {
   const { config, users, member, addresses, api, offersSample, onFault } = parts;
   const { ui, uiName, uiColor } = config;
   const isLocal = addresses.every(isLoopback);
   const readOnlyReason = (): string | undefined => {
-    if (ui === 'read-only') return BY_SETTING;
-    return ui === 'on' || isLocal || users.callers.isNeeded ? undefined : BY_DEFAULT;
+    if (ui === 'read-only') return READ_ONLY_BY_SETTING;
+    return ui === 'on' || isLocal || users.callers.isAuthEnabled ? undefined : READ_ONLY_BY_DEFAULT;
   };
   const calls = new MemberCalls({
     ...users,
@@ -45,7 +45,7 @@ export function serverPage(parts: ServerPageParts): PageHandler {
     hosts: new OwnHosts(config.hosts, () => api.advertisedAddresses()),
     hostsSetting: 'QUORATE_HTTP_HOSTS',
     timeoutMs: config.requestTimeoutMs,
-    onForeign: users.audit && auditedForeign(users.audit),
+    onForeign: users.audit && auditForbiddenOrigins(users.audit),
     onFault,
   });
 }

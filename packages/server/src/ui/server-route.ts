@@ -1,18 +1,18 @@
 /** Routes the requests for the web page on a server's client ports. The page's code is loaded at the first such request. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { PageHandler } from './http/handler.js';
-import type { ServerPageParts } from './server-page.js';
+import type { ServerPageDependencies } from './server-page.js';
 
 const BASE = '/ui';
 const PAGE = /^\/ui(?:[/?]|$)/;
 const ROOT = /^\/(?:\?|$)/;
 
 export class PageRoute {
-  readonly #parts: ServerPageParts;
+  readonly #parts: ServerPageDependencies;
   #handler: Promise<PageHandler> | undefined;
   #isClosed = false;
 
-  constructor(parts: ServerPageParts) {
+  constructor(parts: ServerPageDependencies) {
     this.#parts = parts;
   }
 

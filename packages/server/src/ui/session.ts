@@ -1,59 +1,59 @@
 /** The calls that need no login: session details, login and logout. */
 import type { ServedDoor } from '@quorate/replica';
-import { settler } from '@quorate/replica/serving';
+import { promiseCallback } from '@quorate/replica/serving';
 import { ROOT } from '@quorate/store';
 import type { PageSession, SessionCalls } from '@quorate/ui/protocol/session';
-import { type Callers, nameOf } from '../auth/callers.js';
+import { type Callers, toStoredName } from '../auth/callers.js';
 import { QUORATE_VERSION } from '../common/version.js';
 import { checks } from './common/arguments.js';
 import { type PageCallContext, type PageCallTable, read } from './common/call.js';
 import { CallError, invalid } from './common/errors.js';
-import type { Trail } from './guards/trail.js';
-import type { Visitor } from './guards/visitor.js';
+import type { CallAuditor } from './guards/trail.js';
+import type { PageCaller } from './guards/visitor.js';
 
 export interface SessionContext extends PageCallContext {
-  readonly visitor: Visitor;
+  readonly pageCaller: PageCaller;
   readonly callers: Callers;
-  readonly trail: Trail | undefined;
-  readonly facts: Pick<PageSession, 'environment' | 'readOnlyReason' | 'offersSample'>;
+  readonly auditor: CallAuditor | undefined;
+  readonly sessionFields: Pick<PageSession, 'environment' | 'readOnlyReason' | 'offersSample'>;
 }
 
 const FOR_ANYBODY = { needs: 'nobody', purpose: 'status' } as const;
 
 /** An error does not repeat the value, which may be a password. */
-function secret(name: string, value: unknown): string {
+function secretArgument(name: string, value: unknown): string {
   if (typeof value === 'string') return value;
   throw invalid(`${name} is not a string`);
 }
 
 export const SESSION_CALLS: PageCallTable<SessionCalls, SessionContext> = {
   session: read({}, (_, context: SessionContext) => sessionOf(context), FOR_ANYBODY),
-  login: read({ name: checks.name, password: secret }, logIn, FOR_ANYBODY),
+  login: read({ name: checks.name, password: secretArgument }, logIn, FOR_ANYBODY),
   logout: read(
     {},
-    (_, { visitor, callers, trail }: SessionContext) => {
-      const { authorization } = visitor;
-      if (visitor.user === undefined || authorization === undefined) return {};
+    (_, { pageCaller, callers, auditor }: SessionContext) => {
+      const { authorization } = pageCaller;
+      if (pageCaller.user === undefined || authorization === undefined) return {};
       callers.logOut(authorization);
-      trail?.record('ok');
+      auditor?.record('ok');
       return {};
     },
     FOR_ANYBODY,
   ),
 };
 
-function sessionOf({ door, cluster, visitor, callers, isReadOnly, facts }: SessionContext): PageSession {
+function sessionOf({ door, cluster, pageCaller, callers, isReadOnly, sessionFields }: SessionContext): PageSession {
   const isLoginNeeded = door.refusalOf({ kind: 'user' }) !== undefined;
-  const user = isLoginNeeded ? undefined : visitor.user;
-  const loginBy = visitor.authorization === undefined ? 'certificate' : 'password';
+  const user = isLoginNeeded ? undefined : pageCaller.user;
+  const loginBy = pageCaller.authorization === undefined ? 'certificate' : 'password';
   return {
     version: QUORATE_VERSION,
-    ...facts,
-    isAuthEnabled: callers.isNeeded,
+    ...sessionFields,
+    isAuthEnabled: callers.isAuthEnabled,
     isLoginNeeded,
     ...(!isLoginNeeded && { member: cluster.status().name }),
     ...(user !== undefined && { user, loginBy }),
-    ...(visitor.isOwner && { loginBy: 'host' }),
+    ...(pageCaller.isOwner && { loginBy: 'host' }),
     isRoot: door.refusalOf({ kind: 'root' }) === undefined,
     isReadOnly,
     isPlayground: false,
@@ -61,28 +61,28 @@ function sessionOf({ door, cluster, visitor, callers, isReadOnly, facts }: Sessi
 }
 
 export function catchUp(door: Pick<ServedDoor, 'read'>): Promise<undefined> {
-  return new Promise((resolve, reject) => door.read('linearizable', settler(resolve, reject)));
+  return new Promise((resolve, reject) => door.read('linearizable', promiseCallback(resolve, reject)));
 }
 
 /** Logs a user in. As in the Auth service, only an administrator can log in without a leader, against this member's local state. */
 async function logIn(
   { name, password }: SessionCalls['login']['request'],
-  { door, visitor, callers, trail, signal }: SessionContext,
+  { door, pageCaller, callers, auditor, signal }: SessionContext,
 ): Promise<SessionCalls['login']['response']> {
-  let behind: unknown;
+  let catchUpError: unknown;
   await catchUp(door).catch((error: unknown) => {
-    const isAdministrator = door.rights().auth.users.get(nameOf(name))?.roles.includes(ROOT) === true;
+    const isAdministrator = door.rights().auth.users.get(toStoredName(name))?.roles.includes(ROOT) === true;
     if (!isAdministrator || (error as { readonly code?: string }).code !== 'no-leader') throw error;
-    behind = error;
+    catchUpError = error;
   });
-  const login = await callers.login(name, password, visitor.address, () => !signal.aborted);
+  const login = await callers.login(name, password, pageCaller.address, () => !signal.aborted);
   if (login.outcome === 'disabled') throw invalid('authentication is not enabled');
   // An unknown name is not logged, because it may be a password in the wrong field.
   const about = callers.hasUser(name) ? { name } : undefined;
   if (login.outcome === 'ok') {
     if (login.token === undefined)
       throw invalid('this member has no key to sign tokens: QUORATE_AUTH_TOKEN lacks priv-key');
-    trail?.record('ok', about);
+    auditor?.record('ok', about);
     return { token: login.token };
   }
   const error =
@@ -96,7 +96,7 @@ async function logIn(
           },
         )
       : new CallError(401, 'login-failed', 'the user name or the password is wrong');
-  trail?.record(error.message, about, true);
+  auditor?.record(error.message, about, true);
   // The password may be newer than this member's state.
-  throw behind ?? error;
+  throw catchUpError ?? error;
 }

@@ -7,8 +7,8 @@ import { type TestContext, test } from 'node:test';
 import { type MessageInit, SERVICES, type TxnRequest } from '@quorate/proto';
 import { SYSTEM } from '@quorate/store';
 import { waitUntil } from '@quorate/testkit';
-import { CHEAP_HASH, guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
-import { bytes, call, doorWith, runEtcd, Watching } from '@quorate/testkit/servers/server';
+import { CHEAP_HASH, PASSWORD, setUpAuth } from '@quorate/testkit/servers/guarded-server';
+import { bytes, call, doorWith, runEtcd, WatchCall } from '@quorate/testkit/servers/server';
 import { type AuditEntry, AuditLog } from '../../src/auth/audit.js';
 import { fieldsOf } from '../../src/auth/audit-about.js';
 
@@ -37,8 +37,8 @@ function openLog(t: TestContext): { readonly auditLog: AuditLog; readonly lines:
 test("an anonymous stream's refusals are counted once they exceed the budget, and a user's refusal keeps its line", async (t) => {
   const { auditLog, lines } = openLog(t);
   const server = await runEtcd(t, { auditLog });
-  const { outsider } = await guard(server);
-  const watching = new Watching(server);
+  const { outsider } = await setUpAuth(server);
+  const watching = new WatchCall(server);
   for (let sent = 0; sent < 300; sent++) watching.create({ key: bytes('k'.repeat(1000)) });
   for (let answered = 0; answered < 300; answered++) await watching.next();
   await assert.rejects(call(server, Put, { key: bytes('secret') }, { token: outsider }));
@@ -140,7 +140,7 @@ test('an exception in a write that has waited for capacity or for a password is 
         },
       }),
   });
-  const { root } = await guard(server);
+  const { root } = await setUpAuth(server);
   await addNewUser(server);
   isBroken = true;
   const release = (await auditLog.reserve(LONG, 0)) ?? assert.fail();
@@ -180,7 +180,7 @@ test('a write with a long line waits for capacity, is refused if too many wait, 
 test('a write whose password is not verified yet needs a reservation too, and a wrong password gets none', async (t) => {
   const { auditLog, lines } = openLog(t);
   const server = await runEtcd(t, { auditLog });
-  await guard(server);
+  await setUpAuth(server);
   const release = (await auditLog.reserve(LONG, 0)) ?? assert.fail();
   const waiting = auditLog.reserve(LONG, 65 * 1024 * 1024);
   t.after(release);
@@ -197,7 +197,7 @@ test('a write whose password is not verified yet needs a reservation too, and a 
 
 test('a call that ends the password with which it came is recorded with its user', async (t) => {
   const server = await runEtcd(t, { isAudited: true });
-  await guard(server);
+  await setUpAuth(server);
   const { UserChangePassword } = SERVICES['etcdserverpb.Auth'];
   const authorization = `Basic ${btoa(`root:${PASSWORD}`)}`;
   await call(server, UserChangePassword, { name: 'root', password: 'another password' }, { authorization });
@@ -222,7 +222,7 @@ test('a waiting candidate is recorded with its key before the wait ends', async 
 
 test('a backup that is denied is not recorded as begun', async (t) => {
   const server = await runEtcd(t, { isAudited: true });
-  const { root, outsider } = await guard(server);
+  const { root, outsider } = await setUpAuth(server);
   const before = server.entries.length;
   for (const authorization of [outsider, root]) {
     const init = { method: 'POST', body: '{}', headers: { authorization } };
@@ -240,7 +240,7 @@ test('a backup that is denied is not recorded as begun', async (t) => {
 test('each request that shares the check of a password has its own line, with its user', async (t) => {
   const { auditLog, lines } = openLog(t);
   const server = await runEtcd(t, { auditLog });
-  await guard(server);
+  await setUpAuth(server);
   await addNewUser(server);
   const authorization = `Basic ${btoa(`new:${PASSWORD}`)}`;
   await Promise.all(Array.from({ length: 8 }, () => call(server, Put, { key: bytes('a') }, { authorization })));

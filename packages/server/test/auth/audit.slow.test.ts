@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { SERVICES } from '@quorate/proto';
-import { bytes, call, postJson, type RunningEtcd, runEtcd, Watching } from '@quorate/testkit/servers/server';
+import { bytes, call, postJson, type RunningEtcd, runEtcd, WatchCall } from '@quorate/testkit/servers/server';
 import { AuditLog } from '../../src/auth/audit.js';
 
 const AUTH = SERVICES['etcdserverpb.Auth'];
@@ -61,7 +61,7 @@ test('a transaction is recorded with the branches that ran', async (t) => {
 
 test('a watch that is refused, or loses its right, is recorded with its key', async (t) => {
   const server = await runAudited(t);
-  const watching = new Watching(server);
+  const watching = new WatchCall(server);
   watching.create({ key: bytes('early') });
   await watching.next();
   await enable(server);

@@ -4,10 +4,10 @@ import { createHash } from 'node:crypto';
 import { type TestContext, test } from 'node:test';
 import { SERVICES } from '@quorate/proto';
 import { FakeMember } from '@quorate/testkit/servers/fake-member';
-import { guard } from '@quorate/testkit/servers/guarded-server';
+import { setUpAuth } from '@quorate/testkit/servers/guarded-server';
 import { bytes, call, postJson, type RunningEtcd, runEtcd } from '@quorate/testkit/servers/server';
 import { type AuditEntry, AuditLog } from '../../src/auth/audit.js';
-import { Callers, NO_RIGHTS } from '../../src/auth/callers.js';
+import { Callers, EMPTY_PERMISSIONS } from '../../src/auth/callers.js';
 import { RequestLimits } from '../../src/auth/request-limits.js';
 import { HttpApi } from '../../src/http-api/api.js';
 
@@ -64,7 +64,11 @@ test('a join and a removal are recorded with their member, and a request for not
 });
 
 test('the limit for addresses applies to joins without proof', async () => {
-  const requestLimits = new RequestLimits(new Callers(() => NO_RIGHTS), { perUser: undefined, perAddress: 1 }, () => 0);
+  const requestLimits = new RequestLimits(
+    new Callers(() => EMPTY_PERMISSIONS),
+    { perUser: undefined, perAddress: 1 },
+    () => 0,
+  );
   const api = new HttpApi(new FakeMember(), { limits: LIMITS, version: {}, requestLimits });
   const join = { method: 'POST', path: '/register-follower', headers: { accept: 'application/json' }, body: undefined };
   assert.equal((await api.handle(join)).status, 400);
@@ -114,7 +118,7 @@ test('locks, elections and leases are recorded with the keys and ids that the me
 
 test('denied reads of an election are recorded', async (t) => {
   const server = await runAudited(t);
-  const { outsider } = await guard(server);
+  const { outsider } = await setUpAuth(server);
   const before = server.entries.length;
   await assert.rejects(call(server, ELECTION.Leader, { name: bytes('vote') }, { token: outsider }));
   const init = { method: 'POST', body: JSON.stringify({ name: btoa('vote') }), headers: { authorization: outsider } };
@@ -127,7 +131,7 @@ test('denied reads of an election are recorded', async (t) => {
 
 test('a large request that changes nothing gets a short line', async (t) => {
   const server = await runAudited(t);
-  const { outsider } = await guard(server);
+  const { outsider } = await setUpAuth(server);
   const before = server.entries.length;
   const puts = Array.from({ length: 100 }, (_, index) => put(String(index).padEnd(1000, '\x01')));
   for (const metadata of [{}, { token: outsider }]) {

@@ -4,7 +4,7 @@ import { type TestContext, test } from 'node:test';
 import { Client, type ClientOptions, ClientStore, op, when } from '@quorate/client';
 import { connect as connectInBrowser } from '@quorate/client/browser';
 import { SERVICES } from '@quorate/proto';
-import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/guarded-server';
 import { LEASE } from '@quorate/testkit/servers/permission-table';
 import { type RunningEtcd, runEtcd } from '@quorate/testkit/servers/server';
 
@@ -20,7 +20,7 @@ function storeOf(
 
 test('a denial names the user and the keys, in the error and in the audit log', async (t) => {
   const server = await runEtcd(t, { isAudited: true });
-  await guard(server);
+  await setUpAuth(server);
   const store = storeOf(t, server, { auth: { user: 'outsider', password: PASSWORD } });
   const check = async (call: Promise<unknown>, keys: string, about: object): Promise<void> => {
     const message = `etcdserver: permission denied (user "outsider", ${keys})`;
@@ -47,7 +47,7 @@ test('a denial names the user and the keys, in the error and in the audit log', 
 
 test("a denied worker's audit line names its queue", async (t) => {
   const server = await runEtcd(t, { isAudited: true });
-  await guard(server);
+  await setUpAuth(server);
   const { client } = storeOf(t, server, { auth: { user: 'outsider', password: PASSWORD } });
   const stream = await client.stream(SERVICES['quoratepb.Queue'].Dispatch);
   await stream.send({ queue: 'mail' });
@@ -57,7 +57,7 @@ test("a denied worker's audit line names its queue", async (t) => {
 
 test('a password function that has never worked fails the call, with the cause', async (t) => {
   const server = await runEtcd(t);
-  await guard(server);
+  await setUpAuth(server);
   for (const [password, message] of [
     [() => 'wrong', /authentication failed/],
     [() => Promise.reject(new Error('no vault')), /auth.password\(\) has failed: no vault/],
@@ -74,7 +74,7 @@ test('a renewal, a snapshot and a browser log in once users are turned on', asyn
   const page = await connectInBrowser({ endpoints: [server.address], auth });
   t.after(() => page.close());
   await Promise.all([renewing.kv.get('a'), saving.kv.get('a')]);
-  await guard(server);
+  await setUpAuth(server);
   assert.equal(await renewing.client.leases.keepAliveOnce(LEASE), 1000);
   assert.equal((await saving.client.maintenance.snapshot().next()).done, false);
   assert.equal(String((await page.kv.get('mine'))?.value), '0');

@@ -5,7 +5,7 @@ import { Worker } from 'node:worker_threads';
 import { PasswordsBusyError } from '@quorate/io/passwords';
 import { NO_AUTH } from '@quorate/store';
 import { CHEAP_HASH, PASSWORD } from '@quorate/testkit/servers/guarded-server';
-import { Callers, NO_RIGHTS } from '../../src/auth/callers.js';
+import { Callers, EMPTY_PERMISSIONS } from '../../src/auth/callers.js';
 
 test('failed logins with long names fit into a small heap', async () => {
   const code = `
@@ -27,7 +27,7 @@ test('root logs in at once while another address fills the queue of passwords', 
     names.map((name) => [name, { name, passwordHash: CHEAP_HASH, passwordRevision: 1, roles: [] }]),
   );
   const auth = { ...NO_AUTH, isEnabled: true, tokenKey: new Uint8Array(32), users };
-  const callers = new Callers(() => ({ ...NO_RIGHTS, auth }));
+  const callers = new Callers(() => ({ ...EMPTY_PERMISSIONS, auth }));
   const outcomes: string[] = [];
   const logIn = async (name: string, password: string, address: string): Promise<void> => {
     const login = await callers.login(name, password, address).catch((error: unknown) => {

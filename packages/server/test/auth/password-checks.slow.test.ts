@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { SERVICES } from '@quorate/proto';
 import { NO_AUTH } from '@quorate/store';
-import { CHEAP_HASH, guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import { CHEAP_HASH, PASSWORD, setUpAuth } from '@quorate/testkit/servers/guarded-server';
 import { bytes, call, runEtcd } from '@quorate/testkit/servers/server';
-import { Callers, NO_RIGHTS } from '../../src/auth/callers.js';
+import { Callers, EMPTY_PERMISSIONS } from '../../src/auth/callers.js';
 import { RequestLimits } from '../../src/auth/request-limits.js';
 
 const HERE = '10.0.0.1:1';
@@ -14,7 +14,7 @@ const basic = (name: string, password: string): string => `Basic ${btoa(`${name}
 
 function annasCallers(): Callers {
   const users = new Map([['anna', { name: 'anna', passwordHash: CHEAP_HASH, passwordRevision: 1, roles: [] }]]);
-  return new Callers(() => ({ ...NO_RIGHTS, auth: { ...NO_AUTH, isEnabled: true, users } }));
+  return new Callers(() => ({ ...EMPTY_PERMISSIONS, auth: { ...NO_AUTH, isEnabled: true, users } }));
 }
 
 /** Treats a request as the gates do. */
@@ -95,7 +95,7 @@ test('every protocol limits the rate of Basic requests, and throttles the right 
   const server = await runEtcd(t, {
     limits: (callers) => new RequestLimits(callers, { perUser: 3, perAddress: undefined }, () => 0),
   });
-  await guard(server);
+  await setUpAuth(server);
   // The clock stands still, so that the throttle lasts.
   const nowMs = Date.now();
   t.mock.method(Date, 'now', () => nowMs);

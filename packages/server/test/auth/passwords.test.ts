@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { createHook } from 'node:async_hooks';
 import { test } from 'node:test';
-import { hashPassword, isPassword, PasswordsBusyError } from '@quorate/io/passwords';
+import { hashPassword, PasswordsBusyError, verifyPassword } from '@quorate/io/passwords';
 import { CHEAP_HASH, PASSWORD } from '@quorate/testkit/servers/guarded-server';
-import { CALLER_DEFAULTS, Callers, NO_RIGHTS } from '../../src/auth/callers.js';
+import { CALLER_DEFAULTS, Callers, EMPTY_PERMISSIONS } from '../../src/auth/callers.js';
 
 test('passwords are hashed one at a time, off the main thread', async (t) => {
   const running = new Set<number>();
@@ -17,21 +17,21 @@ test('passwords are hashed one at a time, off the main thread', async (t) => {
   }).enable();
   t.after(() => hook.disable());
   const [isRight, , isWrongRight] = await Promise.all([
-    isPassword(PASSWORD, CHEAP_HASH),
+    verifyPassword(PASSWORD, CHEAP_HASH),
     hashPassword(PASSWORD),
-    isPassword('wrong', CHEAP_HASH),
+    verifyPassword('wrong', CHEAP_HASH),
   ]);
   assert.deepEqual([isRight, isWrongRight, counts], [true, false, [1, 1, 1]]);
 });
 
 test('a full queue refuses further passwords until it has drained', async () => {
-  const queued = Array.from({ length: 128 }, () => isPassword(PASSWORD, CHEAP_HASH));
-  await assert.rejects(isPassword(PASSWORD, CHEAP_HASH), PasswordsBusyError);
+  const queued = Array.from({ length: 128 }, () => verifyPassword(PASSWORD, CHEAP_HASH));
+  await assert.rejects(verifyPassword(PASSWORD, CHEAP_HASH), PasswordsBusyError);
   await Promise.all(queued);
-  assert.equal(await isPassword(PASSWORD, CHEAP_HASH), true);
+  assert.equal(await verifyPassword(PASSWORD, CHEAP_HASH), true);
 });
 
 test('the minimum length of a password can be raised', async () => {
-  const callers = new Callers(() => NO_RIGHTS, { ...CALLER_DEFAULTS, passwordBytesMin: 30 });
+  const callers = new Callers(() => EMPTY_PERMISSIONS, { ...CALLER_DEFAULTS, passwordBytesMin: 30 });
   assert.deepEqual(await callers.hashOf(PASSWORD), { refusal: 'the password is too short: it needs 30 bytes' });
 });

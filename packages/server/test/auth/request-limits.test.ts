@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { SERVICES } from '@quorate/proto';
-import { guard } from '@quorate/testkit/servers/guarded-server';
+import { setUpAuth } from '@quorate/testkit/servers/guarded-server';
 import { bytes, call, runEtcd } from '@quorate/testkit/servers/server';
-import { Callers, NO_RIGHTS } from '../../src/auth/callers.js';
+import { Callers, EMPTY_PERMISSIONS } from '../../src/auth/callers.js';
 import { RequestLimits } from '../../src/auth/request-limits.js';
 import { LIMIT_ROWS } from '../../src/metrics/limits.js';
 import { metricsOf } from '../../src/metrics/scraped.js';
@@ -14,7 +14,11 @@ const NOBODY = { authorization: undefined, certificateName: undefined };
 
 test('an address may save up the requests of one second, and refused ones do not count', () => {
   let nowMs = 5000;
-  const limits = new RequestLimits(new Callers(() => NO_RIGHTS), { perUser: undefined, perAddress: 4 }, () => nowMs);
+  const limits = new RequestLimits(
+    new Callers(() => EMPTY_PERMISSIONS),
+    { perUser: undefined, perAddress: 4 },
+    () => nowMs,
+  );
   const ask = (host: string): number | undefined => limits.refuseFor(NOBODY, `${host}:1234`);
   const answers = Array.from({ length: 6 }, () => ask('10.0.0.1'));
   assert.deepEqual(answers, [undefined, undefined, undefined, undefined, 250, 250]);
@@ -30,7 +34,11 @@ test('an address may save up the requests of one second, and refused ones do not
 test('every number of requests a second is allowed in full, whatever the time', () => {
   for (const perAddress of [1, 3, 6, 7, 11, 700]) {
     for (const nowMs of [0, 1234.567, 98_765_432.1, 7_654_321.123_456]) {
-      const limits = new RequestLimits(new Callers(() => NO_RIGHTS), { perUser: undefined, perAddress }, () => nowMs);
+      const limits = new RequestLimits(
+        new Callers(() => EMPTY_PERMISSIONS),
+        { perUser: undefined, perAddress },
+        () => nowMs,
+      );
       let count = 0;
       while (limits.refuseFor(NOBODY, '10.0.0.1:1') === undefined) count += 1;
       assert.equal(count, perAddress, `at ${nowMs} ms`);
@@ -44,7 +52,7 @@ test('a user with too many requests is refused over every protocol, and others a
   const server = await runEtcd(t, {
     limits: (callers) => (limits = new RequestLimits(callers, { perUser: 2, perAddress: undefined }, () => nowMs)),
   });
-  const tokens = await guard(server);
+  const tokens = await setUpAuth(server);
   const read = (token: string): Promise<unknown> => call(server, RANGE, { key: bytes('mine') }, { token });
   for (const protocol of ['first', 'second']) assert.ok(await read(tokens.reader), protocol);
   const refused = await read(tokens.reader).catch((error: unknown) => error);

@@ -7,8 +7,8 @@ import { SERVICES } from '@quorate/proto';
 import type { Member } from '@quorate/replica';
 import { type AuthState, NO_AUTH } from '@quorate/store';
 import { quorate } from '@quorate/testkit/servers/command-line';
-import { CHEAP_HASH, guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
-import { bytes, call, refuses, runEtcd, until, Watching } from '@quorate/testkit/servers/server';
+import { CHEAP_HASH, PASSWORD, setUpAuth } from '@quorate/testkit/servers/guarded-server';
+import { assertEtcdError, bytes, call, runEtcd, until, WatchCall } from '@quorate/testkit/servers/server';
 import { Jwt, type JwtOptions } from '../../src/auth/jwt.js';
 import { SignedTokens } from '../../src/auth/signed-tokens.js';
 
@@ -51,7 +51,7 @@ describe('a token that the cluster signs', () => {
 
   it('cannot be signed with anything in a backup', async (t) => {
     const server = await runEtcd(t);
-    await guard(server);
+    await setUpAuth(server);
     const { door } = server.member;
     const backup = backupAt(door);
     const key = Buffer.from(door.rights().auth.tokenKey);
@@ -60,7 +60,7 @@ describe('a token that the cluster signs', () => {
 
   it('has the same key in two backups of one state, from which members of one cluster may be restored', async (t) => {
     const server = await runEtcd(t);
-    await guard(server);
+    await setUpAuth(server);
     assert.ok(backupAt(server.member.door).equals(backupAt(server.member.door)));
   });
 
@@ -68,8 +68,8 @@ describe('a token that the cluster signs', () => {
     const server = await runEtcd(t);
     const rotate = (...more: readonly string[]) => quorate(['auth', 'rotate-key', '-e', server.address, ...more]);
     assert.match((await rotate()).err, /authentication is disabled/u);
-    const { reader, writer } = await guard(server);
-    const watching = new Watching(server, { token: reader });
+    const { reader, writer } = await setUpAuth(server);
+    const watching = new WatchCall(server, { token: reader });
     watching.create({ key: bytes('mine') });
     await watching.next();
     const client = new Client({ endpoints: [server.address], auth: { user: 'reader', password: PASSWORD } });
@@ -82,8 +82,8 @@ describe('a token that the cluster signs', () => {
     const { user, outcome } = server.entries.at(-1) ?? assert.fail();
     assert.deepEqual([user, outcome], ['root', 'ok']);
     const put = { key: bytes('mine') };
-    await refuses(call(server, KV.Put, put, { token: writer }), 'InvalidAuthToken');
-    await refuses(call(server, KV.Put, put), 'UserEmpty');
+    await assertEtcdError(call(server, KV.Put, put, { token: writer }), 'InvalidAuthToken');
+    await assertEtcdError(call(server, KV.Put, put), 'UserEmpty');
     const { token } = await call(server, AUTH.Authenticate, { name: 'writer', password: PASSWORD });
     await call(server, KV.Put, put, { token });
     const { canceled, events } = await watching.next();

@@ -9,10 +9,10 @@ import { nodePlatform } from '@quorate/io/node';
 import { SERVICES } from '@quorate/proto';
 import { Store, SYSTEM } from '@quorate/store';
 import { quorate } from '@quorate/testkit/servers/command-line';
-import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/guarded-server';
 import { call, runEtcd, until } from '@quorate/testkit/servers/server';
 import { AuditLog } from '../../src/auth/audit.js';
-import { aboutOf, fieldsOf } from '../../src/auth/audit-about.js';
+import { describeInFull, fieldsOf } from '../../src/auth/audit-about.js';
 import { CALLER_DEFAULTS, Callers } from '../../src/auth/callers.js';
 import { FailedLogins } from '../../src/auth/failed-logins.js';
 import { Jwt } from '../../src/auth/jwt.js';
@@ -23,7 +23,7 @@ const basic = (user: string, password = PASSWORD): string =>
 
 test('the HTTP API serves each caller what it may do', async (t) => {
   const server = await runEtcd(t, { isAudited: true });
-  const tokens = await guard(server);
+  const tokens = await setUpAuth(server);
   const rows: readonly (readonly [call: string, authorization: string | undefined, status: number])[] = [
     ['GET /key/mine', undefined, 401],
     ['GET /key/mine', basic('reader', 'wrong password'), 401],
@@ -64,7 +64,7 @@ test('the HTTP API serves each caller what it may do', async (t) => {
 
 test('the history of a key says who changed it, to those who may read it', async (t) => {
   const server = await runEtcd(t);
-  const tokens = await guard(server);
+  const tokens = await setUpAuth(server);
   const ask = async (path: string, authorization = tokens.reader): Promise<readonly [number, unknown]> => {
     const response = await fetch(`http://${server.address}/key/${path}`, { headers: { authorization } });
     const text = await response.text();
@@ -93,7 +93,11 @@ test('the audit log takes only harmless fields from a request', () => {
     lease: 7n,
     name: '',
   };
-  assert.deepEqual(aboutOf(fieldsOf(request)), { key: 'a', success: [{ requestPut: { key: 'b' } }], lease: '7' });
+  assert.deepEqual(describeInFull(fieldsOf(request)), {
+    key: 'a',
+    success: [{ requestPut: { key: 'b' } }],
+    lease: '7',
+  });
   const put = { key: Buffer.from('a'), lease: 1n };
   assert.deepEqual(fieldsOf({ ...put, ignoreLease: true, change: 'ADD' }), { key: 'a', change: 'ADD' });
   assert.deepEqual(fieldsOf({ ...put, ignoreLease: false, change: 'SET' }), { key: 'a', lease: '1' });
@@ -228,17 +232,17 @@ test('failed logins make the next ones wait, for one user at one address only', 
   const waits: number[] = [];
   for (let attempt = 0; attempt < 8; attempt += 1) {
     waits.push(failures.waitMs('root', '10.0.0.1'));
-    failures.failed('root', '10.0.0.1');
+    failures.recordFailure('root', '10.0.0.1');
   }
   assert.deepEqual(waits, [0, 0, 0, 0, 0, 1000, 2000, 4000]);
   assert.equal(failures.waitMs('root', '10.0.0.2'), 0);
   assert.equal(failures.waitMs('anna', '10.0.0.1'), 0);
   nowMs += 8000;
   assert.equal(failures.waitMs('root', '10.0.0.1'), 0);
-  failures.succeeded('root', '10.0.0.1');
-  failures.failed('root', '10.0.0.1');
+  failures.recordSuccess('root', '10.0.0.1');
+  failures.recordFailure('root', '10.0.0.1');
   assert.equal(failures.waitMs('root', '10.0.0.1'), 0);
-  for (let attempt = 0; attempt < 30; attempt += 1) failures.failed(`user ${attempt}`, '10.0.0.1');
+  for (let attempt = 0; attempt < 30; attempt += 1) failures.recordFailure(`user ${attempt}`, '10.0.0.1');
   // After many failed logins from one address, the server delays further logins from that address. It does not refuse them, because
   // innocent users may share the address.
   assert.deepEqual([failures.waitMs('root', '10.0.0.1'), failures.pauseMs('10.0.0.1')], [0, 1000]);

@@ -9,10 +9,10 @@ import { type TestContext, test } from 'node:test';
 import { type AnyMethod, SERVICES } from '@quorate/proto';
 import { TestCa } from '@quorate/testkit';
 import { sendRequest } from '@quorate/testkit/processes/http-call';
-import { Doors, type TestLogin } from '@quorate/testkit/servers/entrances';
+import { ProtocolClients, type TestLogin } from '@quorate/testkit/servers/entrances';
 import { PASSWORD } from '@quorate/testkit/servers/guarded-server';
 import { PageClient, runPage } from '@quorate/testkit/servers/page-calls';
-import { bytes, turns } from '@quorate/testkit/servers/server';
+import { bytes, yieldEventLoop } from '@quorate/testkit/servers/server';
 import { type AuditEntry, AuditLog } from '../../src/auth/audit.js';
 import { Jwt } from '../../src/auth/jwt.js';
 
@@ -42,12 +42,12 @@ async function shown(asked: ReturnType<typeof sendRequest>): Promise<string> {
 
 function callsOf(t: TestContext, login: TestLogin, password: string): readonly Ask[] {
   const { address, token, tls } = login;
-  const doors = new Doors(t, login);
+  const doors = new ProtocolClients(t, login);
   const origin = `${tls ? 'https' : 'http'}://${address}`;
   const headers = token === undefined ? {} : { authorization: token };
   const etcd = (method: AnyMethod, request: object): Ask[] => [
-    [`gRPC ${method.name}`, () => doors.grpc({ method, request, may: [] })],
-    [`JSON ${method.name}`, () => doors.gateway({ method, request, may: [] })],
+    [`gRPC ${method.name}`, () => doors.grpc({ method, request, allowedCallers: [] })],
+    [`JSON ${method.name}`, () => doors.gateway({ method, request, allowedCallers: [] })],
   ];
   const http = (method: string, path: string, body?: object): Ask => [
     `HTTP ${method} ${path}`,
@@ -120,7 +120,7 @@ async function start(t: TestContext, hasUsers: boolean, envOf: (ca: TestCa) => R
         for (const [call, send] of callsAs(caller)) {
           const response = await send();
           // The page records a refusal after it has responded.
-          await turns(3);
+          await yieldEventLoop(3);
           table.push(`${call}: ${response}`, ...lines.splice(0));
         }
         table.push('');

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { type ClientHttp2Stream, connect } from 'node:http2';
 import { type TestContext, test } from 'node:test';
 import { PutRequest, RangeRequest, SERVICES } from '@quorate/proto';
-import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/guarded-server';
 import {
   base64,
   bytes,
@@ -15,7 +15,7 @@ import {
   runEtcd,
   type TestEtcdOptions,
   until,
-  Watching,
+  WatchCall,
 } from '@quorate/testkit/servers/server';
 import { RawConnection } from '@quorate/testkit/servers/sockets';
 
@@ -30,11 +30,11 @@ const frame = (type: number, length: number): Buffer =>
 
 async function scene(t: TestContext, budget: TestEtcdOptions['budget']) {
   const server = await runEtcd(t, { budget: { bytesMax: 1024 * KIB, ...budget } });
-  return { server, tokens: await guard(server) };
+  return { server, tokens: await setUpAuth(server) };
 }
 
 /** Creates watches of 50 KiB, which is twice their key, until one is refused. Returns their number and the reason. */
-async function fill(stream: Watching): Promise<{ count: number; reason: string }> {
+async function fill(stream: WatchCall): Promise<{ count: number; reason: string }> {
   for (let count = 0; count < 100; count += 1) {
     stream.create({ key: bytes(`shared${count}`.padEnd(25 * KIB, 'k')) });
     const { canceled, cancelReason } = await stream.next();
@@ -45,13 +45,13 @@ async function fill(stream: Watching): Promise<{ count: number; reason: string }
 
 test('a stream with a password gets the whole budget, and loses single watches to another user', async (t) => {
   const { server, tokens } = await scene(t, {});
-  const first = new Watching(server, { authorization: basic(PASSWORD) });
+  const first = new WatchCall(server, { authorization: basic(PASSWORD) });
   first.create({ key: bytes('shared') });
   await first.next();
   const { count, reason } = await fill(first);
   assert.ok(count >= 18 && count <= 20, `${count} watches`);
   assert.match(reason, /heap allows 1048576 bytes$/);
-  const second = new Watching(server, { token: tokens.writer });
+  const second = new WatchCall(server, { token: tokens.writer });
   const gained = (await fill(second)).count;
   assert.ok(gained >= 8, `${gained} watches`);
   const lost = await first.next();
@@ -65,7 +65,7 @@ test('a stream with a password gets the whole budget, and loses single watches t
 
 test('a name without its password spends the share of strangers', async (t) => {
   const { server, tokens } = await scene(t, {});
-  const own = new Watching(server, { token: tokens.reader });
+  const own = new WatchCall(server, { token: tokens.reader });
   own.create({ key: bytes('shared'.padEnd(150 * KIB, 'k')) });
   await own.next();
   const stranger = await RawConnection.open(server.address);
@@ -80,7 +80,7 @@ test('the budget does not tell a right password from a wrong one at full speed',
   const { server } = await scene(t, {});
   await call(server, KV.Range, { key: bytes('shared') }, { authorization: basic(PASSWORD) });
   const isStranger = (password: string, host = '127.0.0.1'): boolean =>
-    server.budget.termsOf({ host, authorization: basic(password) }).who.isStranger;
+    server.budget.reservationOptionsOf({ host, authorization: basic(password) }).identity.isUnauthenticated;
   t.mock.method(Date, 'now', () => 0);
   // The budget asks about one request many times.
   for (let count = 0; count < 10; count += 1) assert.equal(isStranger('outdated'), true);
@@ -92,7 +92,7 @@ test('the budget does not tell a right password from a wrong one at full speed',
 test('a lone client fills the budget with watches, and gets lists that are larger than the budget', async (t) => {
   const server = await runEtcd(t, { budget: { bytesMax: 4096 * KIB } });
   for (let count = 0; count < 10; count += 1) await server.member.kv.put(`pods/${count}`, Buffer.alloc(500 * KIB));
-  const stream = new Watching(server);
+  const stream = new WatchCall(server);
   for (let count = 0; count < 3800; count += 1) stream.create({ key: bytes(`pods/${count}`) });
   await stream.until(() => stream.received.length === 3800);
   const { memory, unread } = server.budget;
@@ -149,7 +149,7 @@ test('an unfinished header block is charged', async (t) => {
 
 test('events that a client leaves unread are charged, delay nobody else, and all arrive later', async (t) => {
   const { server, tokens } = await scene(t, { unreadBytesMax: 100 * KIB });
-  const slow = new Watching(server, { token: tokens.reader });
+  const slow = new WatchCall(server, { token: tokens.reader });
   slow.create({ key: bytes('shared') });
   await slow.next();
   slow.stream.pause();
@@ -225,9 +225,9 @@ test('large unread responses hold up neither the small reads nor the events of t
   const server = await runEtcd(t, { budget: { unreadBytesMax: 1000 * KIB } });
   const { unread } = server.budget;
   // The readers stand for slow ones, which are not dropped.
-  t.mock.method(unread, 'sweep', () => {});
+  t.mock.method(unread, 'dropStalled', () => {});
   await server.member.kv.put('large', Buffer.alloc(400 * KIB));
-  const watching = new Watching(server);
+  const watching = new WatchCall(server);
   watching.create({ key: bytes('small') });
   await watching.next();
   for (let count = 0; count < 8; count += 1) {
@@ -273,7 +273,7 @@ test('the ids of compacted watches are charged, and released when there is no ro
   const { memory } = server.budget;
   for (const value of ['1', '2', '3']) await server.member.kv.put('a', value);
   await call(server, KV.Compact, { revision: 3 });
-  const stream = new Watching(server);
+  const stream = new WatchCall(server);
   const retry = async (): Promise<void> => {
     stream.create({ key: bytes('a'), startRevision: 1 });
     await stream.next();
@@ -334,16 +334,16 @@ test('a write stays charged after its client has left, until it is decided', asy
 
 test('the watches of a caller leave room for its other requests', async (t) => {
   const server = await runEtcd(t, { budget: { bytesMax: 1024 * KIB } });
-  const stream = new Watching(server);
+  const stream = new WatchCall(server);
   for (let count = 0; count < 1100; count += 1) stream.create({ key: bytes('a') });
   await stream.until(() => stream.received.length === 1100);
   assert.equal(stream.received.at(-1)?.canceled, true);
   await call(server, KV.Put, { key: bytes('b'), value: Buffer.alloc(100 * KIB) });
   assert.equal(server.budget.memory.evictions, 0);
   // Streams whose watches are refused cannot take that room either.
-  const others: Watching[] = [];
+  const others: WatchCall[] = [];
   for (let count = 0; count < 70; count += 1) {
-    const other = new Watching(server);
+    const other = new WatchCall(server);
     others.push(other);
     other.create({ key: bytes('a') });
     await until(() => other.isEnded);

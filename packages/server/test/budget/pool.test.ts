@@ -1,40 +1,43 @@
 /** Tests the rules by which callers share a pool. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Budget, bytesOfHeap } from '../../src/budget/budget.js';
-import { BudgetClaim } from '../../src/budget/claim.js';
-import { type HoldState, Pool, type PoolHold, STALLED_MS, type Who } from '../../src/budget/pool.js';
-import { Unread } from '../../src/budget/unread.js';
+import { Budget, budgetForHeap } from '../../src/budget/budget.js';
+import { Reservation } from '../../src/budget/claim.js';
+import { type Allocation, type AllocationState, type CallerIdentity, Pool, STALLED_MS } from '../../src/budget/pool.js';
+import { UnreadResponses } from '../../src/budget/unread.js';
 
 /** Suffix of a name that asks for a watch. */
 const WATCH = ' watches';
-const whoIs = (name: string): Who => ({ name: name.replace(WATCH, ''), isStranger: name.startsWith('?') });
+const whoIs = (name: string): CallerIdentity => ({
+  name: name.replace(WATCH, ''),
+  isUnauthenticated: name.startsWith('?'),
+});
 
 const refusal = (limit: number): string => `allows ${limit}`;
 
 function scene(headroom = 0) {
-  const pool = new Pool(100, { headroom, strangersMax: () => 20, refusal });
-  const evicted: PoolHold[] = [];
+  const pool = new Pool(100, { headroom, unauthenticatedMax: () => 20, refusal });
+  const evicted: Allocation[] = [];
   /** Returns the hold, or the refusal. */
   const take = (
     name: string,
     amount: number,
-    state: HoldState = 'standing',
+    state: AllocationState = 'standing',
     verified = (): string => name,
-  ): PoolHold | string => {
+  ): Allocation | string => {
     const evict = (): void => {
       evicted.push(hold);
       pool.release(hold);
     };
-    const hold: PoolHold = pool.open(whoIs(name), { isShared: false, identify: () => whoIs(verified()), evict });
+    const hold: Allocation = pool.open(whoIs(name), { isShared: false, identify: () => whoIs(verified()), evict });
     if (name.endsWith(WATCH)) pool.markForWatch(hold);
     const reason = pool.resize(hold, amount);
     if (reason === undefined) hold.enter(state);
     else pool.release(hold);
     return reason ?? hold;
   };
-  const fill = (name: string, state?: HoldState): PoolHold[] => {
-    const holds: PoolHold[] = [];
+  const fill = (name: string, state?: AllocationState): Allocation[] => {
+    const holds: Allocation[] = [];
     for (let hold = take(name, 10, state); typeof hold !== 'string'; hold = take(name, 10, state)) holds.push(hold);
     return holds;
   };
@@ -43,7 +46,7 @@ function scene(headroom = 0) {
 
 test('[G1] a hold that is moved and released twice gives its room back once', () => {
   const { pool, take } = scene();
-  const hold = take('a', 30) as PoolHold;
+  const hold = take('a', 30) as Allocation;
   take('b', 10);
   pool.move(hold, whoIs('b'));
   assert.equal(pool.used, 40);
@@ -70,7 +73,7 @@ test('[G2] a small caller fits into the headroom, even if nothing can be evicted
 
 test('a stalled request gives way before the headroom is used, also to its own caller', () => {
   const { evicted, fill, take, pool } = scene(1 / 4);
-  const [first, second] = fill('anna', 'waiting') as [PoolHold, PoolHold];
+  const [first, second] = fill('anna', 'waiting') as [Allocation, Allocation];
   for (const hold of [first, second]) hold.sinceMs -= STALLED_MS;
   take('bert', 10);
   take('anna', 10);
@@ -88,10 +91,10 @@ test('strangers have a small share together, in which the oldest gives way', () 
 test('a stranger whose password has been verified is moved instead of evicted', () => {
   const { evicted, take } = scene();
   let name = '?a';
-  const stream = take('?a', 20, 'standing', () => name) as PoolHold;
+  const stream = take('?a', 20, 'standing', () => name) as Allocation;
   name = 'anna';
   take('?a', 20);
-  assert.deepEqual([evicted, stream.account?.who.name], [[], 'anna']);
+  assert.deepEqual([evicted, stream.account?.identity.name], [[], 'anna']);
 });
 
 test('a few watches outlast bursts, whoever asks for room meanwhile', () => {
@@ -125,7 +128,7 @@ test('a full budget is reported once for many refusals', () => {
     onFull: (reason) => reasons.push(reason),
   });
   const refusals = [11, 12].map((bytes) =>
-    BudgetClaim.open(budget.termsOf({ host: 'a' }), bytes, { evict: assert.fail }),
+    Reservation.open(budget.reservationOptionsOf({ host: 'a' }), bytes, { evict: assert.fail }),
   );
   assert.deepEqual(reasons, refusals.slice(1));
 });
@@ -133,7 +136,7 @@ test('a full budget is reported once for many refusals', () => {
 test('the total follows the heap', () => {
   const MIB = 1024 * 1024;
   assert.deepEqual(
-    [64, 176, 4160, Infinity].map((heap) => bytesOfHeap(heap * MIB) / MIB),
+    [64, 176, 4160, Infinity].map((heap) => budgetForHeap(heap * MIB) / MIB),
     [16, 28, 1024, 4096],
   );
 });
@@ -146,9 +149,12 @@ test('a small stranger gets in beside one whose requests cannot be evicted', () 
 });
 
 test('[G4] a request whose client has left stays charged until its handler has ended', () => {
-  const pool = new Pool(100, { headroom: 0, strangersMax: () => 0, refusal: () => 'full' });
-  const ledgers = { requests: pool, unread: new Unread(100), watchTime: () => {} };
-  const claim = BudgetClaim.empty({ ledgers, pool, who: { name: 'a', isStranger: false } }, { evict: () => {} });
+  const pool = new Pool(100, { headroom: 0, unauthenticatedMax: () => 0, refusal: () => 'full' });
+  const ledgers = { requests: pool, unread: new UnreadResponses(100), scheduleTimeoutCheck: () => {} };
+  const claim = Reservation.empty(
+    { budget: ledgers, pool, identity: { name: 'a', isUnauthenticated: false } },
+    { evict: () => {} },
+  );
   claim.keep(40);
   const endHandler = claim.pin();
   claim.release();

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { Client, type ClientOptions } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
-import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/guarded-server';
 import { type RunningEtcd, runEtcd, until } from '@quorate/testkit/servers/server';
-import { bytesOfHeap } from '../../src/budget/budget.js';
+import { budgetForHeap } from '../../src/budget/budget.js';
 
 function clientOf(t: TestContext, servers: readonly RunningEtcd[], options: Partial<ClientOptions> = {}): Client {
   const client = new Client({ endpoints: servers.map(({ address }) => address), backoffMs: 1, ...options });
@@ -47,7 +47,7 @@ test('a client leaves a member that has no connection to spare', async (t) => {
 
 test('a stream that loses its only watch ends as unavailable, which any client resumes after', async (t) => {
   const server = await runEtcd(t, { budget: { bytesMax: 100_000 } });
-  const { reader, writer } = await guard(server);
+  const { reader, writer } = await setUpAuth(server);
   const watch = async (token: string, keyBytes: number) => {
     const stream = await clientOf(t, [server]).stream(SERVICES['etcdserverpb.Watch'].Watch, { metadata: { token } });
     await stream.send({ createRequest: { key: Buffer.from('shared'.padEnd(keyBytes, 'k')) } });
@@ -62,9 +62,9 @@ test('a stream that loses its only watch ends as unavailable, which any client r
 
 test('a heap of 256 MiB has room for 3,000 connections, and for 10,000 watches of a user', async (t) => {
   // V8 adds its young generation to the heap's limit.
-  const bytesMax = bytesOfHeap((256 + 48) * 2 ** 20);
+  const bytesMax = budgetForHeap((256 + 48) * 2 ** 20);
   const server = await runEtcd(t, { budget: { bytesMax, connectionsMax: 10_000 } });
-  await guard(server);
+  await setUpAuth(server);
   const { memory, connections } = server.budget;
   const client = clientOf(t, [server], { auth: { user: 'reader', password: PASSWORD } });
   const watch = (): Promise<unknown> =>

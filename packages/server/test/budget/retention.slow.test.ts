@@ -10,18 +10,18 @@ import { Client } from '@quorate/client';
 import { TlsAcceptor, TlsCredentials } from '@quorate/io/tls';
 import { SERVICES } from '@quorate/proto';
 import { TestCa } from '@quorate/testkit';
-import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/guarded-server';
 import {
   doorWith,
   type RunningEtcd,
   runEtcd,
   type TestEtcdOptions,
   until,
-  Watching,
+  WatchCall,
 } from '@quorate/testkit/servers/server';
 import { COSTS } from '../../src/budget/budget.js';
 import { LoggedRenewals } from '../../src/etcd/common/logged-renewals.js';
-import { JudgedStream } from '../../src/etcd/guards/judged-stream.js';
+import { AuthorizedStream } from '../../src/etcd/guards/judged-stream.js';
 
 setFlagsFromString('--expose-gc');
 const collect = runInNewContext('gc') as () => void;
@@ -185,7 +185,7 @@ for (const [name, make] of Object.entries(HTTP2_CASES)) {
   for (const isSecure of name.startsWith('a full') ? [false, true] : [false]) {
     test(`the charges cover an idle HTTP/2 connection after ${name}${isSecure ? ', over TLS' : ''}`, async (t) => {
       const { server, send } = await scene(t, {}, isSecure);
-      const { root } = await guard(server);
+      const { root } = await setUpAuth(server);
       await assertCovered(server, (at) => send(http2(make(at, root))));
     });
   }
@@ -208,7 +208,7 @@ for (const [name, request] of Object.entries({
 test('the charges cover short responses that stay unread, and a caller without room gets no more', async (t) => {
   const { server, send } = await scene(t, { budget: { unreadBytesMax: 4096 * KIB } });
   const { unread } = server.budget;
-  t.mock.method(unread, 'sweep', () => {});
+  t.mock.method(unread, 'dropStalled', () => {});
   const requests = times(1000, () => message(0x08, 7));
   await assertCovered(server, () => send(http2(join(head(0, KEEP_ALIVE), frame(DATA, 0, 1, requests)), true)));
   assert.ok(unread.used < 1.25 * unread.limit, `${unread.used} bytes`);
@@ -240,7 +240,7 @@ test('each renewal in flight is charged, also after its stream has failed, and s
 test("another caller's large share does not slow a stream of renewals", async (t) => {
   const { server, send, held } = await withHeldWrites(t, 16 * 1024 * KIB);
   const { memory } = server.budget;
-  const who = { name: 'other', isStranger: false };
+  const who = { name: 'other', isUnauthenticated: false };
   const hold = memory.open(who, { isShared: false, identify: () => who, evict: () => assert.fail() });
   assert.equal(memory.resize(hold, 0.8 * memory.limit), undefined);
   await send(
@@ -268,7 +268,7 @@ test('[G4] a stream that loses its permission stays charged until its handler ha
     return () => void (pins -= 1);
   };
   const duplex = { onMessage: () => {}, onHalfClose: () => {}, end: () => {} };
-  const stream = new JudgedStream(duplex as never, { claim: { pin } } as never, undefined as never);
+  const stream = new AuthorizedStream(duplex as never, { claim: { pin } } as never, undefined as never);
   stream.begin(() => {}, undefined);
   stream.refuse({ code: 7, refusal: 'PermissionDenied', message: 'denied' });
   assert.equal(pins, 1);
@@ -312,7 +312,7 @@ test('the charges cover an HTTP/2 body in frames of one byte that nobody reads',
 test('a quiet watch keeps no old copy of the users and roles', async (t) => {
   const server = await runEtcd(t);
   const { door } = server.member;
-  const watching = new Watching(server, { token: (await guard(server)).reader });
+  const watching = new WatchCall(server, { token: (await setUpAuth(server)).reader });
   watching.create({ key: Buffer.from('shared') });
   assert.equal((await watching.next()).canceled, false);
   const old = new WeakRef(door.rights().auth);
@@ -328,7 +328,7 @@ test('a quiet watch keeps no old copy of the users and roles', async (t) => {
 
 test('callers share the records of renewals, and a stream pays for the services of its caller', async (t) => {
   const server = await runEtcd(t);
-  const tokens = await guard(server);
+  const tokens = await setUpAuth(server);
   const { mock } = t.mock.method(LoggedRenewals.prototype, 'ttlWithinSlack');
   const { LeaseKeepAlive } = SERVICES['etcdserverpb.Lease'];
   const client = new Client({ endpoints: [server.address] });

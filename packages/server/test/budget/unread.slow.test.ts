@@ -5,12 +5,12 @@ import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { runEtcd, until } from '@quorate/testkit/servers/server';
 import { STALLED_MS } from '../../src/budget/pool.js';
-import { type ResponseReader, Unread } from '../../src/budget/unread.js';
+import { type ResponseReader, UnreadResponses } from '../../src/budget/unread.js';
 
 const KIB = 1024;
 
-function respond(unread: Unread, name: string, bytes: number): void {
-  const reader: ResponseReader = { weigh: () => 'any', drop: () => unread.forget(name, reader) };
+function respond(unread: UnreadResponses, name: string, bytes: number): void {
+  const reader: ResponseReader = { nextResponseKind: () => 'any', drop: () => unread.forget(name, reader) };
   unread.set(name, reader, bytes);
 }
 
@@ -22,7 +22,7 @@ for (const [kibibytes, callers] of [
   [100, 10],
 ] as const) {
   test(`unread responses of ${kibibytes} KiB to the writes of ${callers} callers are bounded`, async () => {
-    const unread = new Unread(1024 * KIB);
+    const unread = new UnreadResponses(1024 * KIB);
     for (let count = 0; count < 2000; count += 1) respond(unread, `user ${count % callers}`, kibibytes * KIB);
     await nextTurn();
     assert.ok(unread.used >= 2 * unread.limit && unread.used <= 3 * unread.limit, `${unread.used} bytes`);
@@ -30,7 +30,7 @@ for (const [kibibytes, callers] of [
 }
 
 test('[G5] a long list costs no short response, and a pile costs no tiny one and none of another caller', async () => {
-  const unread = new Unread(1024 * KIB);
+  const unread = new UnreadResponses(1024 * KIB);
   respond(unread, 'lister', 8192 * KIB);
   for (let count = 0; count < 20; count += 1) respond(unread, 'lister', 50 * KIB);
   for (let count = 0; count < 4000; count += 1) respond(unread, 'lister', KIB);
@@ -46,8 +46,8 @@ for (const [parser, field] of [
   test(`a steady reader of a long value at /key keeps it, with ${parser}`, async (t) => {
     const server = await runEtcd(t, { budget: { unreadBytesMax: 100 * KIB } });
     const { unread } = server.budget;
-    const sweep = unread.sweep.bind(unread);
-    t.mock.method(unread, 'sweep', () => {});
+    const sweep = unread.dropStalled.bind(unread);
+    t.mock.method(unread, 'dropStalled', () => {});
     const value = '\u0001'.repeat(1400 * KIB);
     await server.member.kv.put('long', value);
     const [host, port] = server.address.split(':');
@@ -58,7 +58,7 @@ for (const [parser, field] of [
     const begunMs = performance.now();
     const set = unread.set.bind(unread);
     // Every report is followed by a sweep that drops a response which has not moved since it began.
-    const reports = t.mock.method(unread, 'set', (...given: Parameters<Unread['set']>) => {
+    const reports = t.mock.method(unread, 'set', (...given: Parameters<UnreadResponses['set']>) => {
       set(...given);
       sweep(begunMs + STALLED_MS);
     });

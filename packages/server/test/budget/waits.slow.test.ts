@@ -2,15 +2,15 @@
 import assert from 'node:assert/strict';
 import { type ClientHttp2Stream, connect } from 'node:http2';
 import { type TestContext, test } from 'node:test';
-import { inDoubt } from '@quorate/core';
+import { quarantined } from '@quorate/core';
 import { METHODS_BY_HTTP_PATH, type Method, SERVICES } from '@quorate/proto';
-import { guard } from '@quorate/testkit/servers/guarded-server';
+import { setUpAuth } from '@quorate/testkit/servers/guarded-server';
 import { bytes, call, doorWith, type RunningEtcd, runEtcd, until } from '@quorate/testkit/servers/server';
 import { RawConnection } from '@quorate/testkit/servers/sockets';
 import { Budget } from '../../src/budget/budget.js';
-import { SortedLists } from '../../src/etcd/common/sorted-lists.js';
+import { SortMemoryLimiter } from '../../src/etcd/common/sorted-lists.js';
 import { HealthChecks } from '../../src/http-api/health.js';
-import { HttpClaims } from '../../src/listen/claims.js';
+import { HttpReservations } from '../../src/listen/claims.js';
 import { PageHandler } from '../../src/ui/http/handler.js';
 import { listen } from '../ui/support.js';
 
@@ -80,7 +80,7 @@ function requestOf({ service, name }: Method<unknown, unknown>): object {
 for (const hasUsers of [false, true]) {
   test(`every method stays charged until its handler has settled, ${hasUsers ? 'with' : 'without'} users`, async (t) => {
     const { server, hold, go } = await withOutage(t);
-    if (hasUsers) await guard(server);
+    if (hasUsers) await setUpAuth(server);
     const { memory, connections } = server.budget;
     const open = connections.used;
     const paths = new Map([...METHODS_BY_HTTP_PATH].map(([path, method]) => [method.path, path]));
@@ -147,7 +147,7 @@ for (const [method, request, kibibytes] of [
 
 test('a caller that needs room ends only as many waiting locks as it needs', async (t) => {
   const server = await runEtcd(t, { budget: { bytesMax: 1024 * KIB } });
-  const tokens = await guard(server);
+  const tokens = await setUpAuth(server);
   const { memory } = server.budget;
   const name = Buffer.from('shared'.padEnd(6.5 * KIB, 'k'));
   await call(server, Lock, { name }, { token: tokens.root });
@@ -166,9 +166,9 @@ test('a sorted read stays charged after its client has left, while it waits for 
   const { memory } = server.budget;
   const held: (() => void)[] = [];
   t.mock.method(
-    SortedLists.prototype,
+    SortMemoryLimiter.prototype,
     'whenCapacity',
-    function (this: SortedLists, ...[, , then]: Parameters<SortedLists['whenCapacity']>) {
+    function (this: SortMemoryLimiter, ...[, , then]: Parameters<SortMemoryLimiter['whenCapacity']>) {
       return held.push(() => then(this.reserve(0))) > 0;
     },
   );
@@ -185,7 +185,7 @@ test('a sorted read stays charged after its client has left, while it waits for 
 test('the observers of an election wait for room, and all learn of the leader', async (t) => {
   const server = await runEtcd(t, { budget: { unreadBytesMax: 100 * KIB } });
   const { unread } = server.budget;
-  t.mock.method(unread, 'sweep', () => {});
+  t.mock.method(unread, 'dropStalled', () => {});
   const streams = Array.from({ length: 8 }, () => send(t, server, Observe, { name: bytes('a') }));
   await until(() => server.member.metrics().watchers === 8);
   await call(server, Campaign, { name: bytes('a'), value: Buffer.alloc(400 * KIB) });
@@ -197,16 +197,16 @@ test('the observers of an election wait for room, and all learn of the leader', 
 
 /** Runs a member at which the user `reader` has no room for responses until free(). */
 async function withoutRoom(t: TestContext) {
-  let refusal: typeof inDoubt | undefined;
+  let refusal: typeof quarantined | undefined;
   const server = await runEtcd(t, {
     budget: { unreadBytesMax: 100 * KIB },
     door: (door) =>
       doorWith(door, { read: (consistency, done) => (refusal ? done(refusal) : door.read(consistency, done)) }),
   });
-  const tokens = await guard(server);
+  const tokens = await setUpAuth(server);
   const { unread } = server.budget;
   await call(server, KV.Put, { key: bytes('shared'), value: LONG }, { token: tokens.root });
-  const backlog = { weigh: () => 'any' as const, drop: () => {} };
+  const backlog = { nextResponseKind: () => 'any' as const, drop: () => {} };
   unread.set('user reader', backlog, 1024 * KIB);
   const waits = t.mock.method(unread, 'wait');
   return {
@@ -215,7 +215,7 @@ async function withoutRoom(t: TestContext) {
     get: (path: string) => fetch(`http://${server.address}${path}`, { headers: { authorization: tokens.reader } }),
     waiting: (count: number) => until(() => waits.mock.callCount() >= count),
     free: () => unread.set('user reader', backlog, 0),
-    quarantine: () => void (refusal = inDoubt),
+    quarantine: () => void (refusal = quarantined),
   };
 }
 
@@ -269,7 +269,7 @@ test('the oldest probe stops waiting for the leader when too many wait', async (
 
 test('a call of the web page stays charged after its visitor has left, until it has settled', async (t) => {
   const budget = new Budget({ requestsMax: 10, connectionsMax: 10, receiveTimeoutMs: 10_000 });
-  const claims = new HttpClaims(budget);
+  const claims = new HttpReservations(budget);
   let settle: (() => void) | undefined;
   const handler = new PageHandler({
     responder: async (_name, exchange) => {

@@ -5,16 +5,16 @@ import { connect } from 'node:http2';
 import { test } from 'node:test';
 import { SERVICES } from '@quorate/proto';
 import {
+  assertEtcdError,
   base64,
   bytes,
   call,
   doorWith,
   JsonStream,
   postJson,
-  refuses,
   runEtcd,
   until,
-  Watching,
+  WatchCall,
 } from '@quorate/testkit/servers/server';
 import { Metrics } from '../../src/metrics/metrics.js';
 
@@ -27,10 +27,10 @@ test('calls of both carriers are counted by method and code, and open watch stre
   const { Put, Range } = SERVICES['etcdserverpb.KV'];
   await call(server, Put, { key: bytes('a') });
   await postJson(server, '/v3/kv/put', { key: base64('a') });
-  await refuses(call(server, Range, {}), 'EmptyKey');
+  await assertEtcdError(call(server, Range, {}), 'EmptyKey');
   await postJson(server, '/v3/kv/range', {});
   await call(server, SERVICES['etcdserverpb.Lease'].LeaseGrant, { TTL: 10 });
-  const watching = new Watching(server);
+  const watching = new WatchCall(server);
   watching.create({ key: bytes('a') });
   await watching.next();
   const json = new JsonStream(server, '/v3/watch');

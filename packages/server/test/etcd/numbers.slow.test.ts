@@ -6,15 +6,15 @@ import { type MessageInit, type RangeRequest, SERVICES, type TxnRequest } from '
 import type { MemberDoor } from '@quorate/replica';
 import { decodeCommand, encodeCommand } from '@quorate/store';
 import {
+  assertEtcdError,
   bytes,
   call,
   doorWith,
   postJson,
-  refuses,
   runEtcd,
-  turns,
   until,
-  Watching,
+  WatchCall,
+  yieldEventLoop,
 } from '@quorate/testkit/servers/server';
 
 const KV = SERVICES['etcdserverpb.KV'];
@@ -54,8 +54,8 @@ test('ranges: a limit or bound beyond every revision, alone and in a transaction
     const both = { success: [{ requestPut: { key: bytes('b') } }, { requestRange: range }] };
     // As in etcd, a range with a negative revision reads the latest data. Inside a transaction, the same range fails as compacted.
     if (revision < 0) assert.equal((await call(server, KV.Range, range)).kvs.length, 1);
-    else await refuses(call(server, KV.Range, range), 'FutureRevision');
-    await refuses(call(server, KV.Txn, both), revision < 0 ? 'Compacted' : 'FutureRevision');
+    else await assertEtcdError(call(server, KV.Range, range), 'FutureRevision');
+    await assertEtcdError(call(server, KV.Txn, both), revision < 0 ? 'Compacted' : 'FutureRevision');
   }
 });
 
@@ -84,7 +84,7 @@ test('comparisons with a number beyond all others have the right result', async 
 test('a compaction far ahead is of a future revision, and one far back has been', async (t) => {
   const server = await runEtcd(t, { door: encoding });
   for (const revision of HUGE) {
-    await refuses(call(server, KV.Compact, { revision }), revision > 0 ? 'FutureRevision' : 'Compacted');
+    await assertEtcdError(call(server, KV.Compact, { revision }), revision > 0 ? 'FutureRevision' : 'Compacted');
   }
   const { status, body } = await postJson(server, '/v3/kv/compaction', { revision: '9223372036854775807' });
   assert.deepEqual([status, body.code], [400, 11]);
@@ -92,7 +92,7 @@ test('a compaction far ahead is of a future revision, and one far back has been'
 
 test('a watch from a revision far ahead is confirmed, and silent', async (t) => {
   const server = await runEtcd(t);
-  const watching = new Watching(server);
+  const watching = new WatchCall(server);
   for (const startRevision of LARGE) {
     watching.create({ key: A, startRevision });
     const { created, canceled } = await watching.next();
@@ -101,7 +101,7 @@ test('a watch from a revision far ahead is confirmed, and silent', async (t) => 
   watching.create({ key: A, startRevision: -(2 ** 63) });
   assert.match((await watching.next()).cancelReason, /has been compacted/);
   await call(server, KV.Put, { key: A });
-  await turns();
+  await yieldEventLoop();
   assert.equal(watching.received.length, 0);
   watching.stream.cancel();
   await until(() => server.member.metrics().watchers === 0);
@@ -110,13 +110,13 @@ test('a watch from a revision far ahead is confirmed, and silent', async (t) => 
 test('leases and candidates: 64-bit ids are exact, and larger times and revisions equal none', async (t) => {
   const server = await runEtcd(t, { door: encoding });
   const ID = 2n ** 63n - 1n;
-  await refuses(call(server, Lease.LeaseGrant, { ID, TTL: 2 ** 60 }), 'LeaseTtlTooLarge');
+  await assertEtcdError(call(server, Lease.LeaseGrant, { ID, TTL: 2 ** 60 }), 'LeaseTtlTooLarge');
   assert.equal((await call(server, Lease.LeaseGrant, { ID, TTL: -(2 ** 63) })).ID, ID);
   assert.equal((await call(server, Lease.LeaseTimeToLive, { ID, keys: true })).ID, ID);
   await call(server, KV.Put, { key: A, lease: ID });
   const compare = [{ key: A, target: 'LEASE', lease: ID } as const];
   assert.equal((await call(server, KV.Txn, { compare })).succeeded, true);
   const leader = { name: bytes('n'), key: A, rev: 2 ** 60, lease: ID };
-  await refuses(call(server, Proclaim, { leader }), 'ElectionNotLeader');
+  await assertEtcdError(call(server, Proclaim, { leader }), 'ElectionNotLeader');
   await call(server, Resign, { leader });
 });

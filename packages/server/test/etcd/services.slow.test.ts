@@ -16,14 +16,14 @@ import {
 } from '@quorate/proto';
 import type { MemberDoor } from '@quorate/replica';
 import {
+  assertEtcdError,
   bytes,
-  Conversation,
   call,
+  DuplexCall,
   doorWith,
   metadataOf,
   postJson,
   type RunningEtcd,
-  refuses,
   runEtcd,
   text,
 } from '@quorate/testkit/servers/server';
@@ -87,31 +87,31 @@ test('KV: keys can be put, found and deleted, and revisions count the changes', 
   assert.equal(succeeded, true);
   assert.deepEqual(responses[1]?.responseRange?.header, { clusterId: 0n, memberId: 0n, revision: 5, raftTerm: 0 });
   await call(server, KV.Compact, { revision: 4 });
-  await refuses(call(server, KV.Range, { key: A, revision: 3 }), 'Compacted');
+  await assertEtcdError(call(server, KV.Range, { key: A, revision: 3 }), 'Compacted');
 });
 
 test("KV: every refusal has etcd's text and code", async (t) => {
   const server = await runEtcd(t, { requestBytesMax: 10_000, txnOperationsMax: 2 });
   const put = { requestPut: { key: A } };
-  await refuses(call(server, KV.Range, {}), 'EmptyKey');
-  await refuses(call(server, KV.Put, {}), 'EmptyKey');
-  await refuses(call(server, KV.DeleteRange, {}), 'EmptyKey');
-  await refuses(call(server, KV.Txn, { compare: [{}] }), 'EmptyKey');
-  await refuses(call(server, KV.Range, { key: A, sortOrder: 9 }), 'InvalidSortOption');
-  await refuses(call(server, KV.Range, { key: A, sortTarget: 9 }), 'InvalidSortOption');
-  await refuses(call(server, KV.Range, { key: A, revision: 5 }), 'FutureRevision');
-  await refuses(call(server, KV.Put, { key: A, value: A, ignoreValue: true }), 'ValueProvided');
-  await refuses(call(server, KV.Put, { key: A, lease: 1n, ignoreLease: true }), 'LeaseProvided');
-  await refuses(call(server, KV.Put, { key: A, ignoreValue: true }), 'KeyNotFound');
-  await refuses(call(server, KV.Put, { key: A, lease: 1n }), 'LeaseNotFound');
-  await refuses(call(server, KV.Put, { key: A, value: new Uint8Array(10_000) }), 'RequestTooLarge');
-  await refuses(call(server, KV.Txn, { success: [put, put, put] }), 'TooManyOps');
-  await refuses(call(server, KV.Txn, { success: [put, put] }), 'DuplicateKey');
-  await refuses(call(server, KV.Txn, { success: [{}] }), 'KeyNotFound');
-  await refuses(call(server, KV.Compact, { revision: 7 }), 'FutureRevision');
+  await assertEtcdError(call(server, KV.Range, {}), 'EmptyKey');
+  await assertEtcdError(call(server, KV.Put, {}), 'EmptyKey');
+  await assertEtcdError(call(server, KV.DeleteRange, {}), 'EmptyKey');
+  await assertEtcdError(call(server, KV.Txn, { compare: [{}] }), 'EmptyKey');
+  await assertEtcdError(call(server, KV.Range, { key: A, sortOrder: 9 }), 'InvalidSortOption');
+  await assertEtcdError(call(server, KV.Range, { key: A, sortTarget: 9 }), 'InvalidSortOption');
+  await assertEtcdError(call(server, KV.Range, { key: A, revision: 5 }), 'FutureRevision');
+  await assertEtcdError(call(server, KV.Put, { key: A, value: A, ignoreValue: true }), 'ValueProvided');
+  await assertEtcdError(call(server, KV.Put, { key: A, lease: 1n, ignoreLease: true }), 'LeaseProvided');
+  await assertEtcdError(call(server, KV.Put, { key: A, ignoreValue: true }), 'KeyNotFound');
+  await assertEtcdError(call(server, KV.Put, { key: A, lease: 1n }), 'LeaseNotFound');
+  await assertEtcdError(call(server, KV.Put, { key: A, value: new Uint8Array(10_000) }), 'RequestTooLarge');
+  await assertEtcdError(call(server, KV.Txn, { success: [put, put, put] }), 'TooManyOps');
+  await assertEtcdError(call(server, KV.Txn, { success: [put, put] }), 'DuplicateKey');
+  await assertEtcdError(call(server, KV.Txn, { success: [{}] }), 'KeyNotFound');
+  await assertEtcdError(call(server, KV.Compact, { revision: 7 }), 'FutureRevision');
   await call(server, KV.Put, { key: A });
   await call(server, KV.Compact, { revision: 2 });
-  await refuses(call(server, KV.Compact, { revision: 2 }), 'Compacted');
+  await assertEtcdError(call(server, KV.Compact, { revision: 2 }), 'Compacted');
 });
 
 test('KV: a request larger than gRPC takes is refused by gRPC', async (t) => {
@@ -159,10 +159,13 @@ test('RangeStream: the joined parts equal the response of Range', async (t) => {
   const whole = await call(server, KV.Range, request);
   const merged = RangeResponse.decode(Buffer.concat(parts.map((part) => RangeResponse.encode(part ?? {}))));
   assert.deepEqual(merged, whole);
-  await refuses(collect(server, KV.RangeStream, {}), 'EmptyKey');
-  await refuses(collect(server, KV.RangeStream, { key: A, sortOrder: 'DESCEND' }), 'RangeStreamSortUnsupported');
-  await refuses(collect(server, KV.RangeStream, { key: A, minModRevision: 1 }), 'RangeStreamFilterUnsupported');
-  await refuses(collect(server, KV.RangeStream, { key: A, revision: 99 }), 'FutureRevision');
+  await assertEtcdError(collect(server, KV.RangeStream, {}), 'EmptyKey');
+  await assertEtcdError(
+    collect(server, KV.RangeStream, { key: A, sortOrder: 'DESCEND' }),
+    'RangeStreamSortUnsupported',
+  );
+  await assertEtcdError(collect(server, KV.RangeStream, { key: A, minModRevision: 1 }), 'RangeStreamFilterUnsupported');
+  await assertEtcdError(collect(server, KV.RangeStream, { key: A, revision: 99 }), 'FutureRevision');
 });
 
 test('RangeStream: many small keys come in parts, too, and others are served between two of them', async (t) => {
@@ -207,15 +210,15 @@ test('Lease: granted, renewed, listed, asked about and revoked', async (t) => {
 test("Lease: every refusal has etcd's text and code", async (t) => {
   const server = await runEtcd(t);
   await call(server, LEASE.LeaseGrant, { ID: 7n, TTL: 10 });
-  await refuses(call(server, LEASE.LeaseGrant, { ID: 7n, TTL: 10 }), 'LeaseExists');
-  await refuses(call(server, LEASE.LeaseGrant, { TTL: 9_000_000_001 }), 'LeaseTtlTooLarge');
-  await refuses(call(server, LEASE.LeaseRevoke, { ID: 8n }), 'LeaseNotFound');
+  await assertEtcdError(call(server, LEASE.LeaseGrant, { ID: 7n, TTL: 10 }), 'LeaseExists');
+  await assertEtcdError(call(server, LEASE.LeaseGrant, { TTL: 9_000_000_001 }), 'LeaseTtlTooLarge');
+  await assertEtcdError(call(server, LEASE.LeaseRevoke, { ID: 8n }), 'LeaseNotFound');
 });
 
 test("Lease: renewals are answered in order, unknown leases with 0, and the stream ends with the client's side", async (t) => {
   const server = await runEtcd(t);
   await call(server, LEASE.LeaseGrant, { ID: 7n, TTL: 10 });
-  const renewals = new Conversation(server, LEASE.LeaseKeepAlive);
+  const renewals = new DuplexCall(server, LEASE.LeaseKeepAlive);
   for (const ID of [7n, 8n, 7n]) renewals.send({ ID });
   renewals.stream.end();
   await renewals.ended();
@@ -336,7 +339,7 @@ test('transactions nest as deep as their operations reach', async (t) => {
   let nested: MessageInit<RequestOp> = { requestPut: { key: bytes('deep') } };
   for (let depth = 1; depth < 128; depth += 1) nested = { requestTxn: { success: [nested] } };
   assert.equal((await call(server, KV.Txn, { success: [nested] })).header?.revision, 2);
-  await refuses(call(server, KV.Txn, { success: [{ requestTxn: { success: [nested] } }] }), 'TooManyOps');
+  await assertEtcdError(call(server, KV.Txn, { success: [{ requestTxn: { success: [nested] } }] }), 'TooManyOps');
 });
 
 /** Builds a transaction that puts `count` keys. */
@@ -351,7 +354,7 @@ test('a transaction may have as many operations as configured, 128 by default', 
   ] as const) {
     const server = await runEtcd(t, settings);
     assert.equal((await call(server, KV.Txn, puts(most))).responses.length, most);
-    await refuses(call(server, KV.Txn, puts(most + 1)), 'TooManyOps');
+    await assertEtcdError(call(server, KV.Txn, puts(most + 1)), 'TooManyOps');
     const { status, body } = await postJson(server, '/v3/kv/txn', KV.Txn.request.toJson(puts(most + 1)));
     assert.deepEqual([status, body.message], [400, 'etcdserver: too many operations in txn request']);
   }
@@ -377,12 +380,12 @@ test('Maintenance: status, hashes, alarms, defragmentation, downgrades', async (
   assert.equal(hashRevision, 2);
   assert.equal((await call(server, MAINTENANCE.HashKV, { revision: 2 })).hash, hash);
   assert.ok((await call(server, MAINTENANCE.Hash, {})).header);
-  await refuses(call(server, MAINTENANCE.HashKV, { revision: 9 }), 'FutureRevision');
+  await assertEtcdError(call(server, MAINTENANCE.HashKV, { revision: 9 }), 'FutureRevision');
   assert.equal((await call(server, MAINTENANCE.Defragment, {})).header, undefined);
-  await refuses(call(server, MAINTENANCE.MoveLeader, { targetID: 9n << 60n }), 'BadLeaderTransferee');
-  await refuses(call(server, MAINTENANCE.Downgrade, { action: 'CANCEL' }), 'NoInflightDowngrade');
-  await refuses(call(server, MAINTENANCE.Downgrade, { version: 'x' }), 'WrongDowngradeVersionFormat');
-  await refuses(call(server, MAINTENANCE.Downgrade, { version: '3.2.0' }), 'InvalidDowngradeTargetVersion');
+  await assertEtcdError(call(server, MAINTENANCE.MoveLeader, { targetID: 9n << 60n }), 'BadLeaderTransferee');
+  await assertEtcdError(call(server, MAINTENANCE.Downgrade, { action: 'CANCEL' }), 'NoInflightDowngrade');
+  await assertEtcdError(call(server, MAINTENANCE.Downgrade, { version: 'x' }), 'WrongDowngradeVersionFormat');
+  await assertEtcdError(call(server, MAINTENANCE.Downgrade, { version: '3.2.0' }), 'InvalidDowngradeTargetVersion');
   assert.equal((await call(server, MAINTENANCE.Downgrade, { version: '3.6.0' })).version, '3.7.0');
 });
 
@@ -409,9 +412,9 @@ test('Maintenance: the NOSPACE alarm refuses puts until it is cleared', async (t
   assert.deepEqual(raised.alarms, [alarm]);
   assert.deepEqual((await call(server, MAINTENANCE.Alarm, { action: 'GET' })).alarms, [alarm]);
   assert.deepEqual((await call(server, MAINTENANCE.Status, {})).errors, ['memberID:1 alarm:NOSPACE ']);
-  await refuses(call(server, KV.Put, { key: A }), 'NoSpace');
-  await refuses(call(server, KV.Txn, { success: [{ requestPut: { key: A } }] }), 'NoSpace');
-  await refuses(call(server, LEASE.LeaseGrant, { TTL: 10 }), 'NoSpace');
+  await assertEtcdError(call(server, KV.Put, { key: A }), 'NoSpace');
+  await assertEtcdError(call(server, KV.Txn, { success: [{ requestPut: { key: A } }] }), 'NoSpace');
+  await assertEtcdError(call(server, LEASE.LeaseGrant, { TTL: 10 }), 'NoSpace');
   await call(server, KV.DeleteRange, { key: A });
   await call(server, KV.Range, { key: A });
   await call(server, MAINTENANCE.Alarm, { action: 'DEACTIVATE', ...alarm });
@@ -421,9 +424,9 @@ test('Maintenance: the NOSPACE alarm refuses puts until it is cleared', async (t
 test('Maintenance: the CORRUPT alarm refuses all data', async (t) => {
   const server = await runEtcd(t);
   await call(server, MAINTENANCE.Alarm, { action: 'ACTIVATE', memberID: 1n, alarm: 'CORRUPT' });
-  await refuses(call(server, KV.Put, { key: A }), 'Corrupt');
-  await refuses(call(server, KV.Range, { key: A }), 'Corrupt');
-  await refuses(call(server, KV.DeleteRange, { key: A }), 'Corrupt');
+  await assertEtcdError(call(server, KV.Put, { key: A }), 'Corrupt');
+  await assertEtcdError(call(server, KV.Range, { key: A }), 'Corrupt');
+  await assertEtcdError(call(server, KV.DeleteRange, { key: A }), 'Corrupt');
 });
 
 test('Maintenance: a snapshot ends with the digest of all bytes before, and consists of whole pages', async (t) => {
@@ -446,11 +449,11 @@ test('Auth: an etcd with authentication disabled, and without users', async (t) 
   assert.equal((await call(server, AUTH.AuthDisable, {})).header?.revision, 1);
   assert.deepEqual((await call(server, AUTH.UserList, {})).users, []);
   assert.deepEqual((await call(server, AUTH.RoleList, {})).roles, []);
-  await refuses(call(server, AUTH.AuthEnable, {}), 'RootUserNotExist');
-  await refuses(call(server, AUTH.Authenticate, { name: 'a' }), 'AuthNotEnabled');
-  await refuses(call(server, AUTH.UserAdd, {}), 'UserEmpty');
-  await refuses(call(server, AUTH.RoleAdd, {}), 'RoleEmpty');
-  await refuses(call(server, AUTH.RoleGrantPermission, { name: 'a' }), 'PermissionNotGiven');
+  await assertEtcdError(call(server, AUTH.AuthEnable, {}), 'RootUserNotExist');
+  await assertEtcdError(call(server, AUTH.Authenticate, { name: 'a' }), 'AuthNotEnabled');
+  await assertEtcdError(call(server, AUTH.UserAdd, {}), 'UserEmpty');
+  await assertEtcdError(call(server, AUTH.RoleAdd, {}), 'RoleEmpty');
+  await assertEtcdError(call(server, AUTH.RoleGrantPermission, { name: 'a' }), 'PermissionNotGiven');
   for (const [method, name] of [
     [AUTH.UserGet, 'UserNotFound'],
     [AUTH.UserDelete, 'UserNotFound'],
@@ -461,7 +464,7 @@ test('Auth: an etcd with authentication disabled, and without users', async (t) 
     [AUTH.RoleDelete, 'RoleNotFound'],
     [AUTH.RoleRevokePermission, 'RoleNotFound'],
   ] as const) {
-    await refuses(call(server, method as Method<unknown, unknown, 'unary'>, {}), name);
+    await assertEtcdError(call(server, method as Method<unknown, unknown, 'unary'>, {}), name);
   }
 });
 
@@ -470,10 +473,10 @@ test('a learner serves stale reads, its status and snapshots, and nothing else',
   await call(server, KV.Range, { key: A, serializable: true });
   await call(server, MAINTENANCE.Status, {});
   await collect(server, MAINTENANCE.Snapshot, {});
-  await refuses(call(server, KV.Range, { key: A }), 'NotSupportedForLearner');
-  await refuses(call(server, KV.Put, { key: A }), 'NotSupportedForLearner');
-  await refuses(call(server, LEASE.LeaseGrant, { TTL: 5 }), 'NotSupportedForLearner');
-  await refuses(call(server, CLUSTER.MemberList, {}), 'NotSupportedForLearner');
+  await assertEtcdError(call(server, KV.Range, { key: A }), 'NotSupportedForLearner');
+  await assertEtcdError(call(server, KV.Put, { key: A }), 'NotSupportedForLearner');
+  await assertEtcdError(call(server, LEASE.LeaseGrant, { TTL: 5 }), 'NotSupportedForLearner');
+  await assertEtcdError(call(server, CLUSTER.MemberList, {}), 'NotSupportedForLearner');
 });
 
 test('a removed member says so, with a status that sends clients to another member', async (t) => {
@@ -484,7 +487,7 @@ test('a removed member says so, with a status that sends clients to another memb
 
 test('a call that insists on a leader is refused without one', async (t) => {
   const server = await runEtcd(t, { door: (door) => doorWith(door, { hasLeader: () => false }) });
-  await refuses(call(server, KV.Range, { key: A }, { hasleader: 'true' }), 'NoLeader');
+  await assertEtcdError(call(server, KV.Range, { key: A }, { hasleader: 'true' }), 'NoLeader');
   await call(server, KV.Range, { key: A });
 });
 

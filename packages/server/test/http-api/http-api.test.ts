@@ -1,7 +1,7 @@
 /** Tests the HTTP API in-process: key requests, unusual inputs, errors, cluster endpoints and health probes. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { FakeMember, type Trouble } from '@quorate/testkit/servers/fake-member';
+import { type FailureMode, FakeMember } from '@quorate/testkit/servers/fake-member';
 import * as fc from 'fast-check';
 import { HttpApi } from '../../src/http-api/api.js';
 import { ROUTES } from '../../src/http-api/routes.js';
@@ -256,7 +256,7 @@ test('reads are linearizable unless the caller says otherwise', async () => {
 });
 
 test('troubles of the member become 503 and 504, with one body each', async () => {
-  const rows: readonly (readonly [Trouble, string, string, number, string])[] = [
+  const rows: readonly (readonly [FailureMode, string, string, number, string])[] = [
     ['no-leader', 'POST', '/key', 503, 'no leader\n'],
     ['no-leader', 'DELETE', '/key/a', 503, 'no leader\n'],
     ['no-leader', 'PUT', '/key/a', 503, 'no leader\n'],
@@ -269,7 +269,7 @@ test('troubles of the member become 503 and 504, with one body each', async () =
   ];
   for (const [trouble, method, path, status, body] of rows) {
     const { api, member, faults } = setUp();
-    member.trouble = trouble;
+    member.failureMode = trouble;
     const response = await call(api, method, path, '{"key":"a","value":"b"}');
     assert.deepEqual(
       [response.status, response.body, response.contentType],
@@ -284,7 +284,7 @@ test('troubles of the member become 503 and 504, with one body each', async () =
 test('a serializable read needs no leader', async () => {
   const { api, member } = setUp();
   await call(api, 'POST', '/key', entry('a'));
-  member.trouble = 'no-leader';
+  member.failureMode = 'no-leader';
   assert.equal((await call(api, 'GET', '/key/a?consistency=serializable')).status, 200);
 });
 
@@ -306,7 +306,7 @@ test('registering again is fine; joiners that accept JSON learn who they are', a
   const refused = await call(api, 'POST', '/register-follower', taken, { accept: 'application/json' });
   assert.equal(refused.status, 409);
   assert.equal((JSON.parse(refused.body) as { error: string }).error, 'member-exists');
-  member.trouble = 'no-leader';
+  member.failureMode = 'no-leader';
   const without = await call(api, 'POST', '/register-follower', body);
   assert.deepEqual([without.status, without.body], [500, 'Registration of Follower failed\n']);
 });
@@ -347,7 +347,7 @@ test('a member is added by its URLs alone, as a voter or a learner', async () =>
       ['', 'http://b:1', false],
     ],
   );
-  member.trouble = 'no-leader';
+  member.failureMode = 'no-leader';
   assert.equal((await call(api, 'POST', '/cluster/members', '{"peerUrls":["http://c:1"]}')).status, 503);
 });
 
@@ -396,7 +396,7 @@ test("probes answer as etcd's", async () => {
     (await call(api, 'GET', '/readyz?verbose')).body,
     '[+]data_corruption ok\n[+]serializable_read ok\n[+]linearizable_read ok\n[+]non_learner ok\nok\n',
   );
-  member.trouble = 'no-leader';
+  member.failureMode = 'no-leader';
   const health = await call(api, 'GET', '/health');
   assert.deepEqual([health.status, health.body], [503, '{"health":"false","reason":"RAFT NO LEADER"}\n']);
   assert.equal((await call(api, 'GET', '/health?serializable=true')).status, 200);
@@ -407,7 +407,7 @@ test("probes answer as etcd's", async () => {
   const excluded = await call(api, 'GET', '/readyz?verbose&exclude=linearizable_read');
   assert.equal(excluded.status, 200);
   assert.match(excluded.body, /^\[\+\]linearizable_read excluded: ok$/m);
-  member.trouble = 'none';
+  member.failureMode = 'none';
   member.role = 'learner';
   assert.match((await call(api, 'GET', '/readyz')).body, /non_learner failed: this member is learner/);
 });

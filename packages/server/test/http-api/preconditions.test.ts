@@ -1,7 +1,7 @@
 /** Tests conditional requests at /key, at a real member. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { guard } from '@quorate/testkit/servers/guarded-server';
+import { setUpAuth } from '@quorate/testkit/servers/guarded-server';
 import { runEtcd } from '@quorate/testkit/servers/server';
 
 test('If-Match and If-None-Match decide reads, puts and deletions', async (t) => {
@@ -42,7 +42,7 @@ test('If-Match and If-None-Match decide reads, puts and deletions', async (t) =>
   const racing = await Promise.all([1, 2, 3, 4].map(() => send('PUT', headers)));
   assert.equal(racing.filter(({ ok }) => ok).length, 1);
 
-  const { reader, writer } = await guard(server);
+  const { reader, writer } = await setUpAuth(server);
   for (const authorization of [reader, writer])
     for (const method of ['PUT', 'DELETE'])
       assert.equal((await send(method, { authorization, 'if-match': '*' })).status, 403);

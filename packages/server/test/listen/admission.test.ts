@@ -4,7 +4,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { test } from 'node:test';
 import { run } from '@quorate/testkit/servers/http-servers';
 import { RawConnection } from '@quorate/testkit/servers/sockets';
-import { EarlyAnswers } from '../../src/listen/early-responses.js';
+import { EarlyResponses } from '../../src/listen/early-responses.js';
 import { OwnHosts } from '../../src/listen/own-hosts.js';
 
 async function statusOf(address: string, line: string, headers: readonly string[] = []): Promise<string> {
@@ -83,7 +83,7 @@ test('load balancers and proxies are answered as by etcd', async (t) => {
 const BROWSER = ['Accept-Encoding: gzip, deflate', 'Accept-Language: en'];
 
 test('a page whose host name leads here reads nothing, and programs may use any name', async (t) => {
-  const { address, member, ordinary } = await run(t);
+  const { address, member, slowPathRequests: ordinary } = await run(t);
   await member.kv.put('a', 'secret');
   const rows: readonly (readonly [host: string, fields: readonly string[], status: number])[] = [
     ['evil.example', BROWSER, 421],
@@ -120,7 +120,7 @@ test('with a list of host names, every client must use one of them', async (t) =
 });
 
 test('only a whole default port is ignored when an origin is compared with the host', () => {
-  const early = new EarlyAnswers([], new OwnHosts(['*'], () => []));
+  const early = new EarlyResponses([], new OwnHosts(['*'], () => []));
   const refusalOf = (origin: string, host: string): number | undefined =>
     early.find({ headers: { origin, host }, socket: {} } as IncomingMessage, {} as ServerResponse)?.status;
   assert.equal(refusalOf('http://10.0.0.180', '10.0.0.1:8080'), 403);

@@ -38,15 +38,15 @@ test('responses are whole: status, type, length, body', async (t) => {
 
 test('pipelined requests are carried out and answered in their order', async (t) => {
   const { address, member } = await run(t);
-  member.trouble = 'slow';
+  member.failureMode = 'slow';
   const connection = await RawConnection.open(address);
   const read = get('/key/a?consistency=serializable');
   const remove = 'DELETE /key/a HTTP/1.1\r\nHost: x\r\n\r\n';
   connection.write(post('{"key":"a","value":"b"}') + get('/hello') + read + remove + read);
-  await waitFor(() => member.waiting === 1);
+  await waitFor(() => member.delayedCalls === 1);
   assert.deepEqual([connection.received, member.lastReads], ['', []]);
   member.release();
-  await waitFor(() => member.lastReads.length === 1 && member.waiting === 1);
+  await waitFor(() => member.lastReads.length === 1 && member.delayedCalls === 1);
   member.release();
   const all = await connection.until(/key not found\n/);
   const statuses = [201, 200, 200, 200, 404].map((status) => `HTTP/1.1 ${status}`);
@@ -55,11 +55,11 @@ test('pipelined requests are carried out and answered in their order', async (t)
 
 test('requests that wait behind another are bounded: one more is refused, and the connection closed', async (t) => {
   const { address, member } = await run(t);
-  member.trouble = 'slow';
+  member.failureMode = 'slow';
   const connection = await RawConnection.open(address);
   const entered = t.mock.method(Pipelines.prototype, 'enter');
   connection.write(post('{"key":"a","value":"b"}') + get('/hello').repeat(PIPELINED_MAX + 10));
-  await waitFor(() => member.waiting === 1);
+  await waitFor(() => member.delayedCalls === 1);
   member.release();
   await connection.ended;
   const statuses = connection.received.match(/HTTP\/1\.1 \d+/g) ?? [];
@@ -72,10 +72,10 @@ test('requests that wait behind another are bounded: one more is refused, and th
 
 test('requests that wait on a connection that is gone are not carried out', async (t) => {
   const { address, member, observed } = await run(t);
-  member.trouble = 'slow';
+  member.failureMode = 'slow';
   const connection = await RawConnection.open(address);
   connection.write(post('{"key":"a","value":"b"}') + post('{"key":"c","value":"d"}'));
-  await waitFor(() => member.waiting === 1);
+  await waitFor(() => member.delayedCalls === 1);
   connection.socket.resetAndDestroy();
   await waitFor(() => observed.length === 1);
   member.release();
@@ -87,10 +87,10 @@ test('a client that has closed its side after its request is answered', async (t
   const { address, member, server } = await run(t);
   const further = formatAddress(await server.listen('localhost:0'));
   for (const [n, at] of [address, further].entries()) {
-    member.trouble = 'slow';
+    member.failureMode = 'slow';
     const connection = await RawConnection.open(at);
     connection.socket.end(post(`{"key":"a${n}","value":"b"}`));
-    await waitFor(() => member.waiting === 1);
+    await waitFor(() => member.delayedCalls === 1);
     member.release();
     await connection.ended;
     assert.match(connection.received, /^HTTP\/1\.1 201 Created\r\n/);
@@ -155,10 +155,10 @@ test('GET and DELETE do not wait for a body', async (t) => {
 test('a write that takes too long is answered with 504 that says that the outcome is unknown, a read is not', async (t) => {
   const pass = stopClock(t);
   const { address, member, observed } = await run(t, { requestTimeoutMs: 60_000, writeTimeoutMs: 20 });
-  member.trouble = 'slow';
+  member.failureMode = 'slow';
   const write = await RawConnection.open(address);
   write.write(post('{"key":"a","value":"b"}'));
-  await waitFor(() => member.waiting === 1);
+  await waitFor(() => member.delayedCalls === 1);
   pass(20);
   assert.match(
     await write.until(/\n$/),
@@ -166,10 +166,10 @@ test('a write that takes too long is answered with 504 that says that the outcom
   );
   member.release();
   const { address: quick, member: other } = await run(t, { requestTimeoutMs: 20 });
-  other.trouble = 'slow';
+  other.failureMode = 'slow';
   const read = await RawConnection.open(quick);
   read.write(get('/key/a'));
-  await waitFor(() => other.waiting === 1);
+  await waitFor(() => other.delayedCalls === 1);
   pass(20);
   assert.match(await read.until(/timed out\n$/), /^HTTP\/1\.1 504 [^]*\r\n\r\nrequest timed out\n$/);
   assert.deepEqual(observed, ['POST /key 504']);
@@ -195,7 +195,7 @@ test('a comparison of the members has no deadline, because it lasts as long as t
 
 test('a body that does not come is not waited for beyond the deadline', async (t) => {
   const pass = stopClock(t);
-  const { address, ordinary } = await run(t, { requestTimeoutMs: 20 });
+  const { address, slowPathRequests: ordinary } = await run(t, { requestTimeoutMs: 20 });
   const connection = await RawConnection.open(address);
   connection.write('POST /key HTTP/1.1\r\nHost: x\r\nContent-Length: 10\r\n\r\n{');
   await waitFor(() => ordinary.length === 1);
@@ -207,10 +207,10 @@ test('a body that does not come is not waited for beyond the deadline', async (t
 
 test('more requests for keys than may be under way are refused; probes are not', async (t) => {
   const { address, member } = await run(t, { requestsMax: 1 });
-  member.trouble = 'slow';
+  member.failureMode = 'slow';
   const first = await RawConnection.open(address);
   first.write(post('{"key":"a","value":"b"}'));
-  await waitFor(() => member.waiting === 1);
+  await waitFor(() => member.delayedCalls === 1);
   const second = await RawConnection.open(address);
   second.write(post('{"key":"c","value":"d"}'));
   const refused = await second.until(/under way: QUORATE_HTTP_REQUESTS_MAX allows 1\n$/);
@@ -220,18 +220,18 @@ test('more requests for keys than may be under way are refused; probes are not',
   await second.until(/ok\n$/);
   member.release();
   await first.until(/201 Created/);
-  member.trouble = 'none';
+  member.failureMode = 'none';
   second.write(post('{"key":"c","value":"d"}'));
   await second.until(/201 Created/);
 });
 
 test('closing finishes the requests in progress, announces the end of the connections, and accepts no new ones', async (t) => {
   const { address, member, server } = await run(t);
-  member.trouble = 'slow';
+  member.failureMode = 'slow';
   const idle = await RawConnection.open(address);
   const busy = await RawConnection.open(address);
   busy.write(post('{"key":"a","value":"b"}'));
-  await waitFor(() => member.waiting === 1);
+  await waitFor(() => member.delayedCalls === 1);
   let drained = false;
   const draining = server.drain().then(() => (drained = true));
   await idle.ended;
@@ -257,14 +257,14 @@ test('a close does not wait for heads that have not come whole', async (t) => {
 
 test('a client that is gone for sure is forgotten', async (t) => {
   const { address, member, observed } = await run(t, { requestsMax: 1 });
-  member.trouble = 'slow';
+  member.failureMode = 'slow';
   const gone = await RawConnection.open(address);
   gone.write(get('/key/a'));
   await waitFor(() => member.lastReads.length === 1);
   gone.socket.resetAndDestroy();
   await waitFor(() => observed.length === 1);
   assert.deepEqual(observed, ['GET /key/a 0']);
-  member.trouble = 'none';
+  member.failureMode = 'none';
   const next = await RawConnection.open(address);
   next.write(get('/key/a'));
   await next.until(/404/);

@@ -2,11 +2,11 @@ import assert from 'node:assert/strict';
 import { Readable } from 'node:stream';
 import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { mergePieces } from '../../src/listen/merged-pieces.js';
+import { coalesceChunks } from '../../src/listen/merged-pieces.js';
 
 test('a paused stream merges its pieces, reports a full buffer, and delivers every byte before the end', async () => {
   const stream = new Readable({ highWaterMark: 100, read: () => {} });
-  mergePieces(stream);
+  coalesceChunks(stream);
   const pieces: Buffer[] = [];
   stream.on('data', (piece: Buffer) => pieces.push(piece)).pause();
   const sent = Buffer.from(Array.from({ length: 250 }, (_, at) => at));

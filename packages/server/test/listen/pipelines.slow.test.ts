@@ -14,10 +14,10 @@ const TOO_MANY = get().repeat(PIPELINED_MAX + 1);
 
 test('a reset after a dropped request for an upgrade ends only its connection', async (t) => {
   const { address, member, observed } = await run(t);
-  member.trouble = 'slow';
+  member.failureMode = 'slow';
   const connection = await RawConnection.open(address);
   connection.write(post('a') + TOO_MANY + get('Connection: upgrade\r\nUpgrade: h2c\r\n'));
-  await waitFor(() => member.waiting === 1);
+  await waitFor(() => member.delayedCalls === 1);
   connection.socket.resetAndDestroy();
   await waitFor(() => observed.length === 1);
   member.release();
@@ -26,13 +26,13 @@ test('a reset after a dropped request for an upgrade ends only its connection', 
 
 test('a client that sends all its requests before it reads gets every response up to the refusal', async (t) => {
   const { address, member } = await run(t);
-  member.trouble = 'slow';
+  member.failureMode = 'slow';
   const { hostname, port } = new URL(`http://${address}`);
   const socket = connect({ port: Number(port), host: hostname, allowHalfOpen: true });
   t.after(() => socket.destroy());
   const body = Buffer.alloc(16 * 1024 * 1024);
   socket.write(`${post('a')}${TOO_MANY}PUT /key/c HTTP/1.1\r\nHost: x\r\nContent-Length: ${body.length}\r\n\r\n`);
-  await waitFor(() => member.waiting === 1);
+  await waitFor(() => member.delayedCalls === 1);
   member.release();
   assert.ifError(await new Promise((resolve) => socket.on('error', resolve).write(body, resolve)));
   const statuses = statusesOf((await socket.toArray()).join(''));
@@ -40,7 +40,7 @@ test('a client that sends all its requests before it reads gets every response u
 });
 
 test('a write behind a response that closes the connection is not carried out', async (t) => {
-  const { address, member, ordinary } = await run(t);
+  const { address, member, slowPathRequests: ordinary } = await run(t);
   const connection = await RawConnection.open(address);
   connection.write(`PUT /key/a HTTP/1.1\r\nHost: x\r\nContent-Length: 2049\r\n\r\n${'x'.repeat(2049)}${post('b')}`);
   await connection.ended;
@@ -53,11 +53,11 @@ for (const [status, request] of [
 ] as const) {
   test(`requests that get status ${status} count towards the limit of their connection`, async (t) => {
     const { address, member } = await run(t);
-    member.trouble = 'slow';
+    member.failureMode = 'slow';
     const entered = t.mock.method(Pipelines.prototype, 'enter');
     const connection = await RawConnection.open(address);
     connection.write(post('a') + request.repeat(2 * PIPELINED_MAX));
-    await waitFor(() => member.waiting === 1);
+    await waitFor(() => member.delayedCalls === 1);
     assert.equal(entered.mock.callCount(), PIPELINED_MAX + 2);
     member.release();
     await connection.ended;

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { describe, it, mock } from 'node:test';
-import type { FakeMember, Trouble } from '@quorate/testkit/servers/fake-member';
+import type { FailureMode, FakeMember } from '@quorate/testkit/servers/fake-member';
 import { run } from '@quorate/testkit/servers/http-servers';
 import { RawConnection, waitFor } from '@quorate/testkit/servers/sockets';
 import { parsePlainRequest } from '../../src/listen/plain-request.js';
@@ -13,7 +13,7 @@ interface Asked {
   readonly method: string;
   readonly path: string;
   readonly body?: string;
-  readonly trouble?: Trouble;
+  readonly trouble?: FailureMode;
 }
 
 function head({ method, path, body }: Asked, more = ''): string {
@@ -103,18 +103,18 @@ describe('plain requests', () => {
     const one = await RawConnection.open(plain.address);
     const other = await RawConnection.open(ordinary.address);
     for (const asked of CALLS) {
-      plain.member.trouble = asked.trouble ?? 'none';
-      ordinary.member.trouble = asked.trouble ?? 'none';
+      plain.member.failureMode = asked.trouble ?? 'none';
+      ordinary.member.failureMode = asked.trouble ?? 'none';
       const mine = await answerTo(one, text(asked));
       const theirs = await answerTo(other, text(asked, 'X-Unknown: 1\r\n'));
       assert.equal(mine, theirs, `${asked.method} ${asked.path} ${asked.body ?? ''}`);
     }
-    assert.deepEqual([plain.ordinary.length, ordinary.ordinary.length], [0, CALLS.length]);
+    assert.deepEqual([plain.slowPathRequests.length, ordinary.slowPathRequests.length], [0, CALLS.length]);
     assert.deepEqual(plain.observed, ordinary.observed);
   });
 
   it('become ordinary ones with the first that is not plain, in their order', async (t) => {
-    const { address, ordinary } = await run(t);
+    const { address, slowPathRequests: ordinary } = await run(t);
     const connection = await RawConnection.open(address);
     assert.match(await answerTo(connection, text(create('a', 'b'))), / 201 /);
     assert.match(await answerTo(connection, text(get('a'))), /\{ "a" : "b" \}$/);
@@ -127,7 +127,7 @@ describe('plain requests', () => {
   });
 
   it('are ordinary ones where they come in pieces', async (t) => {
-    const { address, member, ordinary } = await run(t);
+    const { address, member, slowPathRequests: ordinary } = await run(t);
     const whole = text(create('a', 'b'));
     for (const cut of [3, 10, head(create('a', 'b')).length, whole.length - 1]) {
       member.entries.clear();
@@ -144,15 +144,15 @@ describe('plain requests', () => {
   it('wait for the request before them, even if they arrive while it is in progress', async (t) => {
     const { address, member } = await run(t);
     const connection = await RawConnection.open(address);
-    member.trouble = 'slow';
+    member.failureMode = 'slow';
     connection.write(text(create('a', 'b')));
-    await waitFor(() => member.waiting === 1);
+    await waitFor(() => member.delayedCalls === 1);
     connection.write(text({ method: 'DELETE', path: '/key/a' }));
     connection.socket.end(text(get('a?consistency=serializable')));
     await answerTo(await RawConnection.open(address), text(get('a?consistency=serializable')));
-    assert.deepEqual([member.waiting, member.lastReads.length], [1, 1]);
+    assert.deepEqual([member.delayedCalls, member.lastReads.length], [1, 1]);
     member.release();
-    await waitFor(() => member.waiting === 1 && member.entries.size === 1);
+    await waitFor(() => member.delayedCalls === 1 && member.entries.size === 1);
     member.release();
     await connection.ended;
     const statuses = connection.received.match(/HTTP\/1\.1 \d+/g);
@@ -160,7 +160,7 @@ describe('plain requests', () => {
   });
 
   it('are not read from a client that does not read its responses', async (t) => {
-    const { address, member, ordinary } = await run(t);
+    const { address, member, slowPathRequests: ordinary } = await run(t);
     const connection = await askedWithoutReading(address, member);
     connection.write(text(get('big')));
     await answerTo(await RawConnection.open(address), text(get('nobody')));
@@ -182,10 +182,10 @@ describe('plain requests', () => {
 
   it('leave an idle connection, which is closed in time, but not one that waits for its response', async (t) => {
     const { address, member } = await run(t, { keepAliveMs: 40 });
-    member.trouble = 'slow';
+    member.failureMode = 'slow';
     const busy = await RawConnection.open(address);
     busy.write(text(create('a', 'b')));
-    await waitFor(() => member.waiting === 1);
+    await waitFor(() => member.delayedCalls === 1);
     const idle = await RawConnection.open(address);
     assert.match(await answerTo(idle, text(get('a?consistency=serializable'))), / 404 /);
     await idle.ended;

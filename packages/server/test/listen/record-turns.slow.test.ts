@@ -7,13 +7,13 @@ import { test } from 'node:test';
 import { connect as connectSecurely, createServer } from 'node:tls';
 import { TestCa } from '@quorate/testkit';
 import { waitFor } from '@quorate/testkit/servers/sockets';
-import { RecordTurns } from '../../src/listen/merged-pieces.js';
+import { TlsRecordThrottle } from '../../src/listen/merged-pieces.js';
 
 const [CLIENTS, RECORDS] = [4, 2_500];
 
 test('one turn decrypts the records of few connections', async (t) => {
   const ca = new TestCa(t);
-  const records = new RecordTurns();
+  const records = new TlsRecordThrottle();
   let [accepted, received, inTurn, most] = [0, 0, 0, 0];
   const server = createServer(ca.issue('n1', 'server'), (socket) => {
     accepted += 1;

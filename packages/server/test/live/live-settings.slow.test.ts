@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { describe, it, test } from 'node:test';
 import { type ConfigResult, parseConfig, withSettingsFile } from '../../src/config/parse.js';
 import type { Config } from '../../src/config/settings.js';
-import { DURATION_MARK } from '../../src/live/blocked-thread.js';
+import { DURATION_PLACEHOLDER } from '../../src/live/blocked-thread.js';
 import { LiveSettings } from '../../src/live/live-settings.js';
 import { createLog } from '../../src/run/log.js';
 
@@ -91,7 +91,7 @@ test('a reload is all or nothing, names what needs a restart, and does not repea
 });
 
 test('a main thread that a disk blocks is logged by another thread, which runs only while writes are frequent', async (t) => {
-  const line = `${JSON.stringify({ time: new Date(0), milliseconds: DURATION_MARK })}\n`;
+  const line = `${JSON.stringify({ time: new Date(0), milliseconds: DURATION_PLACEHOLDER })}\n`;
   const program = `
     const { logBlockedThread } = await import(${JSON.stringify(new URL('../../src/live/blocked-thread.js', import.meta.url))});
     const { beginBlockingWrite, endBlockingWrite, FREQUENT_WRITES } = await import(${JSON.stringify(import.meta.resolve('@quorate/io/node'))});

@@ -1,15 +1,15 @@
 /** Tests that a guard which is turned on also covers the streams that are open already. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { guard } from '@quorate/testkit/servers/guarded-server';
-import { bytes, runEtcd, Watching } from '@quorate/testkit/servers/server';
+import { setUpAuth } from '@quorate/testkit/servers/guarded-server';
+import { bytes, runEtcd, WatchCall } from '@quorate/testkit/servers/server';
 import type { AuditEntry } from '../../src/auth/audit.js';
 
 test('the audit log has the denial of a stream that is older than the log', async (t) => {
   const entries: AuditEntry[] = [];
   const auditLog = { isOff: true, record: (entry: AuditEntry) => void entries.push(entry) };
   const server = await runEtcd(t, { auditLog });
-  const watching = new Watching(server, { token: (await guard(server)).reader });
+  const watching = new WatchCall(server, { token: (await setUpAuth(server)).reader });
   watching.create({ key: bytes('mine') });
   await watching.next();
   auditLog.isOff = false;

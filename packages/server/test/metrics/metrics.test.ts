@@ -135,7 +135,7 @@ test('responses of /health are counted', async () => {
   metrics.addHealth(health);
   const member = new FakeMember();
   await health.health({ member, stopping: false }, '');
-  member.trouble = 'no-leader';
+  member.failureMode = 'no-leader';
   await health.health({ member, stopping: false }, '');
   const text = await metrics.render();
   assert.match(text, /^etcd_server_health_success 1$/m);

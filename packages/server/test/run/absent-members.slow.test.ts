@@ -3,13 +3,13 @@ import assert from 'node:assert/strict';
 import { mock, test } from 'node:test';
 import type { MemberMetrics } from '@quorate/replica';
 import { FakeMember, info } from '@quorate/testkit/servers/fake-member';
-import { AbsentMembers } from '../../src/run/absent-members.js';
+import { AbsentMemberRemover } from '../../src/run/absent-members.js';
 import { createLog } from '../../src/run/log.js';
 
 class Scene {
   readonly member = new FakeMember();
   readonly #received: Record<number, number> = {};
-  readonly #absent: AbsentMembers;
+  readonly #absent: AbsentMemberRemover;
   #nowMs = 0;
 
   constructor(size: number, keep = 3) {
@@ -24,7 +24,7 @@ class Scene {
       peerAcknowledgements: { ...this.#received },
     });
     const log = createLog({ level: 'silent', format: 'json', write: () => {} });
-    this.#absent = new AbsentMembers(this.member, log, { afterMs: 60_000, keep, nowMs: () => this.#nowMs });
+    this.#absent = new AbsentMemberRemover(this.member, log, { afterMs: 60_000, keep, nowMs: () => this.#nowMs });
   }
 
   /**
@@ -35,7 +35,7 @@ class Scene {
     for (let passed = 0; passed < seconds; passed += 1) {
       this.#nowMs += 1000;
       for (const id of heard) this.#received[id] = (this.#received[id] ?? 0) + 1;
-      this.#absent.look();
+      this.#absent.check();
       await new Promise(setImmediate);
     }
     return this.member.members.map(({ id }) => id);

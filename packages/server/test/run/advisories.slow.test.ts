@@ -5,9 +5,18 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type MessageInit, type RequestOp, SERVICES } from '@quorate/proto';
-import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/guarded-server';
 import { LEASE } from '@quorate/testkit/servers/permission-table';
-import { base64, bytes, call, postJson, refuses, runEtcd, text, Watching } from '@quorate/testkit/servers/server';
+import {
+  assertEtcdError,
+  base64,
+  bytes,
+  call,
+  postJson,
+  runEtcd,
+  text,
+  WatchCall,
+} from '@quorate/testkit/servers/server';
 import { authSettings } from '../../src/config/auth-settings.js';
 
 const AUTH = SERVICES['etcdserverpb.Auth'];
@@ -17,7 +26,7 @@ const MINE = bytes('mine');
 
 test('advisories of etcd', async (t) => {
   const server = await runEtcd(t, { isAudited: true });
-  const tokens = await guard(server);
+  const tokens = await setUpAuth(server);
   const [root, reader, writer] = [{ token: tokens.root }, { token: tokens.reader }, { token: tokens.writer }];
   const transact = (operation: MessageInit<RequestOp>): Promise<unknown> =>
     call(server, KV.Txn, { success: [operation] }, writer);
@@ -30,7 +39,7 @@ test('advisories of etcd', async (t) => {
           : { requestTxn: { [depth % 2 === 0 ? 'failure' : 'success']: [nested(key, depth - 1)] } };
       for (const depth of [1, 2, 5]) {
         await transact(nested('shared', depth));
-        await refuses(transact(nested('other', depth)), 'PermissionDenied');
+        await assertEtcdError(transact(nested('other', depth)), 'PermissionDenied');
       }
     }
   });
@@ -41,13 +50,13 @@ test('advisories of etcd', async (t) => {
       const { ID: lease } = await call(server, LEASES.LeaseGrant, { TTL: 1000 }, root);
       await call(server, KV.Put, { key: bytes('other'), lease }, root);
       await transact({ requestPut: { key: MINE, lease: LEASE } });
-      await refuses(transact({ requestPut: { key: MINE, lease } }), 'PermissionDenied');
-      await refuses(transact({ requestPut: { key: MINE, prevKv: true } }), 'PermissionDenied');
+      await assertEtcdError(transact({ requestPut: { key: MINE, lease } }), 'PermissionDenied');
+      await assertEtcdError(transact({ requestPut: { key: MINE, prevKv: true } }), 'PermissionDenied');
     },
   );
 
   await t.test('GHSA-xg4h-6gfc-h4m8: the reader of one key may not watch from that key to the end', async (t) => {
-    const watching = new Watching(server, reader);
+    const watching = new WatchCall(server, reader);
     t.after(() => watching.stream.cancel());
     watching.create({ key: MINE });
     assert.equal((await watching.next()).canceled, false);
@@ -58,7 +67,7 @@ test('advisories of etcd', async (t) => {
   await t.test('GHSA-3p4g-rcw5-8298: a lease shows its keys only to their readers', async () => {
     const request = { ID: LEASE, keys: true };
     assert.deepEqual((await call(server, LEASES.LeaseTimeToLive, request, reader)).keys.map(text), ['mine']);
-    await refuses(call(server, LEASES.LeaseTimeToLive, request, writer), 'PermissionDenied');
+    await assertEtcdError(call(server, LEASES.LeaseTimeToLive, request, writer), 'PermissionDenied');
     assert.deepEqual((await call(server, LEASES.LeaseTimeToLive, { ID: LEASE }, writer)).keys, []);
   });
 
@@ -66,7 +75,7 @@ test('advisories of etcd', async (t) => {
     await call(server, AUTH.UserAdd, { name: 'robot', password: PASSWORD, options: { noPassword: true } }, root);
     for (const password of ['', PASSWORD]) {
       const before = server.entries.length;
-      await refuses(call(server, AUTH.Authenticate, { name: 'robot', password }), 'AuthFailed');
+      await assertEtcdError(call(server, AUTH.Authenticate, { name: 'robot', password }), 'AuthFailed');
       assert.deepEqual(
         server.entries.slice(before).map((entry) => [entry.call, entry.about, entry.outcome]),
         [['Authenticate', { name: 'robot' }, 'etcdserver: authentication failed, invalid user ID or password']],
@@ -88,8 +97,8 @@ test('advisories of etcd', async (t) => {
     for (const serializable of [true, false]) {
       for (const range of [{ key: MINE }, { key: MINE, rangeEnd: bytes('n'), sortTarget: 'MOD' }] as const) {
         assert.equal((await call(server, KV.Range, { ...range, serializable }, root)).kvs.length, 1);
-        await refuses(call(server, KV.Range, { ...range, serializable }, writer), 'PermissionDenied');
-        await refuses(call(server, KV.Range, { ...range, serializable }), 'UserEmpty');
+        await assertEtcdError(call(server, KV.Range, { ...range, serializable }, writer), 'PermissionDenied');
+        await assertEtcdError(call(server, KV.Range, { ...range, serializable }), 'UserEmpty');
       }
     }
     for (const [authorization, status] of [

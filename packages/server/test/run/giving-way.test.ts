@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { GivingWay } from '../../src/run/giving-way.js';
+import { SplitBrainMarker } from '../../src/run/giving-way.js';
 import type { Log } from '../../src/run/log.js';
 
 const SECOND = { clusterId: 8, reason: 'n1 meets cluster 8', mustYield: true };
@@ -21,9 +21,9 @@ test('a member with a damaged record gives way until it has checked', (t) => {
   const { dir, log } = setUp(t);
   for (const text of ['', '{"clusterId":8,"rea', 'null', '{}']) {
     writeFileSync(path.join(dir, 'giving-way.json'), text);
-    const givingWay = new GivingWay(dir, log);
-    assert.equal(givingWay.to?.mustYield, true, text);
-    assert.match(givingWay.to.reason, /giving-way\.json cannot be read/);
+    const givingWay = new SplitBrainMarker(dir, log);
+    assert.equal(givingWay.otherCluster?.mustYield, true, text);
+    assert.match(givingWay.otherCluster.reason, /giving-way\.json cannot be read/);
     givingWay.record(undefined);
     assert.deepEqual(readdirSync(dir), []);
   }
@@ -32,13 +32,13 @@ test('a member with a damaged record gives way until it has checked', (t) => {
 test('a record that could not be written is written in a later round, after one warning', (t) => {
   const { dir: parent, log, warnings } = setUp(t);
   const dir = path.join(parent, 'late');
-  const givingWay = new GivingWay(dir, log);
+  const givingWay = new SplitBrainMarker(dir, log);
   givingWay.record(SECOND);
   givingWay.record(SECOND);
-  assert.deepEqual(givingWay.to, SECOND);
+  assert.deepEqual(givingWay.otherCluster, SECOND);
   assert.equal(warnings.length, 1);
   mkdirSync(dir);
   givingWay.record(SECOND);
-  assert.deepEqual(new GivingWay(dir, log).to, SECOND);
+  assert.deepEqual(new SplitBrainMarker(dir, log).otherCluster, SECOND);
   assert.deepEqual(readdirSync(dir), ['giving-way.json']);
 });

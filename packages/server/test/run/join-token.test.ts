@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { FakeMember } from '@quorate/testkit/servers/fake-member';
-import { guard } from '@quorate/testkit/servers/guarded-server';
+import { setUpAuth } from '@quorate/testkit/servers/guarded-server';
 import { postJson, runEtcd } from '@quorate/testkit/servers/server';
 import { parseConfig } from '../../src/config/parse.js';
 import type { SettingKey } from '../../src/config/settings.js';
@@ -46,7 +46,7 @@ test('a cluster without a join token refuses newcomers once authentication is en
     (await postJson(server, '/register-follower', {}, { accept: 'application/json', ...headers })).body.error;
   // Authentication is still off, so the server does not deny the join request. The request fails only because its body is empty.
   assert.equal(await join({}), 'invalid-argument');
-  const { writer } = await guard(server);
+  const { writer } = await setUpAuth(server);
   for (const headers of [
     {},
     { 'quorate-join-token': '' },

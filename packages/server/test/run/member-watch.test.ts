@@ -5,7 +5,7 @@ import type { MemberMetrics, MemberStatus } from '@quorate/replica';
 import { FakeMember, info } from '@quorate/testkit/servers/fake-member';
 import { waitFor } from '@quorate/testkit/servers/sockets';
 import { createLog } from '../../src/run/log.js';
-import { MemberWatch } from '../../src/run/member-watch.js';
+import { HealthMonitor } from '../../src/run/member-watch.js';
 
 type Line = Readonly<Record<string, unknown>>;
 
@@ -19,7 +19,7 @@ class Scene {
   unacknowledged: Record<number, number> = {};
   reached: readonly number[] = [];
   syncs = { bounds: [1], cumulative: [0, 0], sum: 0 };
-  readonly #watch: MemberWatch;
+  readonly #watch: HealthMonitor;
 
   constructor() {
     this.member.members = [
@@ -36,7 +36,7 @@ class Scene {
       walSyncSeconds: this.syncs,
     });
     const write = (line: string): void => void this.lines.push(JSON.parse(line) as Line);
-    this.#watch = new MemberWatch(this.member, createLog({ level: 'info', format: 'json', write }), {
+    this.#watch = new HealthMonitor(this.member, createLog({ level: 'info', format: 'json', write }), {
       electionMs: 500,
       peerAddress: 'a:1',
       nowMs: () => this.nowMs,
@@ -52,7 +52,7 @@ class Scene {
     for (let passed = 0; passed < seconds; passed += 3) {
       this.nowMs += 3000;
       for (const id of hears) this.received[id] = (this.received[id] ?? 0) + 1;
-      this.#watch.look();
+      this.#watch.check();
     }
   }
 
@@ -109,7 +109,7 @@ test('the leader reports a follower that does not answer, and its return', () =>
 
 /** Lets time pass without a leader until the member logs the problem. Returns the log line's message and its advice to the operator. */
 async function adviceWithout(scene: Scene, ...hears: readonly number[]): Promise<string> {
-  scene.member.trouble = 'no-leader';
+  scene.member.failureMode = 'no-leader';
   scene.member.role = 'pre-candidate';
   scene.pass(18, ...hears);
   await waitFor(() => scene.lines.length > 0);
@@ -125,7 +125,7 @@ test('a missing leader is reported with the reason and advice', async () => {
     /^no leader: .*save a snapshot .* restore it, or let that member continue alone/,
   );
   lost.said();
-  lost.member.trouble = 'none';
+  lost.member.failureMode = 'none';
   lost.pass(3, 2, 3);
   assert.deepEqual(lost.said(), ['info: there is a leader again']);
 

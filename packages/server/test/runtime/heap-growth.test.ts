@@ -9,7 +9,7 @@ function looks(flags: readonly string[], ...usedBytes: readonly number[]): reado
   const set: string[] = [];
   let used = 0;
   const growth = new HeapGrowth({ flags, usedBytes: () => used, setFlag: (flag) => set.push(flag) }, MEMORY_BYTES);
-  for (used of usedBytes) growth.look();
+  for (used of usedBytes) growth.adjust();
   return set;
 }
 
@@ -35,6 +35,6 @@ test('a flag given at the start of the process wins', () => {
 test('in a small container a heap grows by less', () => {
   const set: string[] = [];
   const engine = { flags: [], usedBytes: () => 8_000_000, setFlag: (flag: string) => void set.push(flag) };
-  new HeapGrowth(engine, 256_000_000).look();
+  new HeapGrowth(engine, 256_000_000).adjust();
   assert.deepEqual(set, ['--heap-growing-percent=300']);
 });

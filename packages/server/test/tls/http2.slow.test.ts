@@ -8,7 +8,7 @@ import { type TestContext, test } from 'node:test';
 import { connect as connectSecurely, type TLSSocket } from 'node:tls';
 import { TlsAcceptor, TlsCredentials } from '@quorate/io/tls';
 import { TestCa } from '@quorate/testkit';
-import { base64, postJson, type RunningEtcd, runEtcd, turns, until } from '@quorate/testkit/servers/server';
+import { base64, postJson, type RunningEtcd, runEtcd, until, yieldEventLoop } from '@quorate/testkit/servers/server';
 
 interface Scene {
   readonly server: RunningEtcd;
@@ -124,7 +124,7 @@ test('open requests are charged to the budget, and a reset or a lost connection 
   assert.equal(await statusOf(session.request({ ':path': '/livez' })), 200);
   server.budget.memory.limit *= 2;
   // Node.js 20's client hangs if a stream is destroyed in the turn in which another one is reset.
-  await turns();
+  await yieldEventLoop();
   first?.destroy();
   await watchers(99);
   watch(session);

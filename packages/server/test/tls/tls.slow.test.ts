@@ -8,7 +8,7 @@ import type { TlsOptions } from '@quorate/io';
 import { TlsAcceptor, type TlsAcceptorOptions, TlsCredentials } from '@quorate/io/tls';
 import { type IssuedFiles, TestCa } from '@quorate/testkit';
 import { formatAddress, parseAddress } from '../../src/config/address.js';
-import { HttpServer, type Interface } from '../../src/listen/server.js';
+import { HttpServer, type ListenerOptions } from '../../src/listen/server.js';
 import type { HttpRequest } from '../../src/listen/types.js';
 
 const TEXT = { status: 200, contentType: 'text/plain', body: 'fine' };
@@ -24,7 +24,7 @@ interface Secured {
 async function secured(
   t: TestContext,
   options: TlsOptions,
-  more: Partial<TlsAcceptorOptions> & Pick<Interface, 'servesPlainly'> = {},
+  more: Partial<TlsAcceptorOptions> & Pick<ListenerOptions, 'servesPlainly'> = {},
 ): Promise<Secured> {
   const requests: HttpRequest[] = [];
   const refusals: string[] = [];

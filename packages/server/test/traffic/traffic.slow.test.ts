@@ -25,7 +25,7 @@ const PUT: EndedRequest = {
 
 function logged(): { readonly traffic: Traffic; readonly lines: object[] } {
   const lines: object[] = [];
-  const callers = { isNeeded: true, identify: () => ({ user: 'anna', revision: undefined }) };
+  const callers = { isAuthEnabled: true, identify: () => ({ user: 'anna', revision: undefined }) };
   return {
     lines,
     traffic: new Traffic(

@@ -8,7 +8,7 @@ import { type BackupStatus, directDoor, type MemberStatus, open, type ServedDoor
 import type { MemberReport, Reports, SlowRequest } from '@quorate/replica/serving';
 import { slowRequestsOf } from '../../src/ui/cluster/operations.js';
 import { overviewOf } from '../../src/ui/cluster/overview.js';
-import type { Round } from '../../src/ui/cluster/rounds.js';
+import type { PollRound } from '../../src/ui/cluster/rounds.js';
 
 const COUNTERS = { uploadedIndex: 1, pendingMs: 0, uploads: 1, uploadedBytes: 1, errors: 0, gaps: 0 };
 const BACKUP: BackupStatus = { url: 's3://bucket/prefix', state: 'ok', ...COUNTERS };
@@ -29,7 +29,7 @@ test('the overview lists the problems of operations, and only present ones chang
   });
   await member.kv.put('leads', '');
   const reports = (directDoor(member.door) as ServedDoor).reports as Reports;
-  const roundWith = (ofStatus: Partial<MemberStatus>, ofReport: Partial<MemberReport> = {}): Round => {
+  const roundWith = (ofStatus: Partial<MemberStatus>, ofReport: Partial<MemberReport> = {}): PollRound => {
     const status = { ...reports.status(), ...ofStatus };
     const report = { ...reports.own({ run: 0, eventNumber: 0, withWatchers: false }), status, ...ofReport };
     const contact = { contact: 'answering', version: 6, report, reportAgoMs: 0, isCurrent: true } as const;

@@ -11,8 +11,14 @@ import { freePorts } from '@quorate/testkit/processes/free-ports';
 import { VERSIONS } from '@quorate/transport/wire';
 import type { MemberView, Overview, StreamMessage } from '@quorate/ui/protocol/cluster';
 import { overviewOf } from '../../src/ui/cluster/overview.js';
-import { type ReportSource, ROUND_MS, type Round, Rounds, SILENT_ROUNDS } from '../../src/ui/cluster/rounds.js';
-import { follow } from '../../src/ui/cluster/stream.js';
+import {
+  type PollRound,
+  ReportPoller,
+  type ReportSource,
+  ROUND_MS,
+  SILENT_ROUNDS,
+} from '../../src/ui/cluster/rounds.js';
+import { streamOverview } from '../../src/ui/cluster/stream.js';
 
 type Three = [MemberStore, MemberStore, MemberStore];
 
@@ -54,7 +60,7 @@ function openPage(t: TestContext, member: MemberStore) {
   const ending = new AbortController();
   const messages: StreamMessage[] = [];
   const door = new UserDoor(directDoor(member.door) as ServedDoor, undefined);
-  const ended = follow({}, { door, signal: ending.signal }, async (message) => void messages.push(message));
+  const ended = streamOverview({}, { door, signal: ending.signal }, async (message) => void messages.push(message));
   const close = (): Promise<void> => {
     ending.abort();
     return ended;
@@ -161,8 +167,8 @@ test('a member that hangs delays one round, and is called silent after a few', a
   t.mock.timers.enable({ apis: ['setTimeout'] });
   const hung = status.members.map((self) => ({ ...self, id: 7, name: 'hung' }));
   let answer: Parameters<ReportSource['onReport']>[0] | undefined;
-  const rounds: Round[] = [];
-  const stop = Rounds.of({
+  const rounds: PollRound[] = [];
+  const stop = ReportPoller.of({
     status: () => ({ ...status, members: [...status.members, ...hung] }),
     own: () => report,
     ask: () => true,
@@ -172,7 +178,7 @@ test('a member that hangs delays one round, and is called silent after a few', a
       return () => {};
     },
   }).listen({ wantsWatchers: false, round: (round) => void rounds.push(round) });
-  const latest = (): Overview => overviewOf(rounds.at(-1) as Round);
+  const latest = (): Overview => overviewOf(rounds.at(-1) as PollRound);
   t.mock.timers.tick(1);
   assert.equal(rounds.length, 0);
   t.mock.timers.tick(200);

@@ -11,14 +11,14 @@ import { PASSWORD } from '@quorate/testkit/servers/guarded-server';
 import { addUsers, type PageClient, type PageStream } from '@quorate/testkit/servers/page-calls';
 import { doorWith } from '@quorate/testkit/servers/server';
 import { bytesArgument, checks } from '../../src/ui/common/arguments.js';
-import { type AnyTable, type PageCallContext, read, stream, write } from '../../src/ui/common/call.js';
+import { type AnyCallTable, type PageCallContext, read, stream, write } from '../../src/ui/common/call.js';
 import { serveCalls } from './support.js';
 
 type Keyed = { readonly key: string };
 const KEYED = { key: checks.name };
 const ended = (signal: AbortSignal): Promise<unknown> => (signal.aborted ? Promise.resolve() : once(signal, 'abort'));
 
-const CALLS: AnyTable = {
+const CALLS: AnyCallTable = {
   'test/put': write(KEYED, ({ key }: Keyed, { store }: PageCallContext) => store.kv.put(key, 'secret value')),
   'test/get': read(KEYED, async ({ key }: Keyed, { store }: PageCallContext) =>
     String((await store.kv.get(key))?.value),

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { MemberStore } from '@quorate/replica';
-import { ownerDoor } from '@quorate/replica/serving';
+import { privilegedDoor } from '@quorate/replica/serving';
 import { putOf } from '@quorate/store';
 import { type PageClient, runPage } from '@quorate/testkit/servers/page-calls';
 import type { AnyJson } from '@quorate/testkit/servers/server';
@@ -222,7 +222,7 @@ test('a wrong argument is refused with its cause', async (t) => {
 
 test('browsing lets writes pass between its slices, and frees its view once the caller has gone', async (t) => {
   const { store } = await runPage(t);
-  const door = ownerDoor(store.door);
+  const door = privilegedDoor(store.door);
   const ending = new AbortController();
   let [slices, writes] = [0, 0];
   const endless = browse({ door, signal: ending.signal } as unknown as PageCallContext, function* () {

@@ -114,7 +114,7 @@ test('a preview ends when its time is up, since other slow calls wait for it', a
   const revision = await fill(store, 3, 'g', 1);
   await fill(store, 3, 'b', 1);
   t.mock.method(BrowseView.prototype, 'spend', function (this: BrowseView) {
-    this.isLate = true;
+    this.isPastDeadline = true;
     return false;
   });
   const { isMore, counts } = await page.call('keys/restore-preview', { prefix: 'a/', revision });

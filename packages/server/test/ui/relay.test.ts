@@ -4,7 +4,7 @@ import { type TestContext, test } from 'node:test';
 import { freePorts } from '@quorate/testkit';
 import { PASSWORD } from '@quorate/testkit/servers/guarded-server';
 import { addUsers, PageClient, runPage } from '@quorate/testkit/servers/page-calls';
-import { type BareContext, type PageCallContext, read, stream, write } from '../../src/ui/common/call.js';
+import { type BaseCallContext, type PageCallContext, read, stream, write } from '../../src/ui/common/call.js';
 import { type PageServerOptions, startPageServer } from '../../src/ui/page-server.js';
 import { listen, serveCalls } from './support.js';
 
@@ -94,7 +94,7 @@ test('a stream is passed on, up to its error', async (t) => {
 });
 
 test("the playground's session and calls need no member", async (t) => {
-  const calls = { 'test/own': read({}, (_, { signal }: BareContext) => ({ isOver: signal.aborted })) };
+  const calls = { 'test/own': read({}, (_, { signal }: BaseCallContext) => ({ isOver: signal.aborted })) };
   const page = await relayTo(t, [], { calls, isPlayground: true });
   assert.equal((await page.call('session')).isPlayground, true);
   assert.deepEqual(await page.call('test/own'), { isOver: false });

@@ -8,7 +8,7 @@ import { type Member, type MemberStore, openStandalone } from '@quorate/replica'
 import { PageClient } from '@quorate/testkit/servers/page-calls';
 import type { AuditEntry } from '../../src/auth/audit.js';
 import { CALLER_DEFAULTS, type CallerOptions, Callers } from '../../src/auth/callers.js';
-import type { AnyTable } from '../../src/ui/common/call.js';
+import type { AnyCallTable } from '../../src/ui/common/call.js';
 import { PageHandler } from '../../src/ui/http/handler.js';
 import { MemberCalls } from '../../src/ui/member-calls.js';
 
@@ -32,7 +32,7 @@ interface Options extends Partial<CallerOptions> {
   readonly faults?: unknown[];
 }
 
-export async function serveCalls(t: TestContext, calls: AnyTable, options: Options = {}) {
+export async function serveCalls(t: TestContext, calls: AnyCallTable, options: Options = {}) {
   const { timeoutMs, member = (same) => same, faults = [], ...rest } = options;
   const store = storeFor(t);
   const callers = new Callers(() => store.door.rights(), { ...CALLER_DEFAULTS, ...rest });

@@ -7,7 +7,7 @@ test('callers take turns at slow calls, and an abandoned call does not run', asy
   const ran: string[] = [];
   const left = new AbortController();
   const ask = (name: string, { signal } = new AbortController()): Promise<void> =>
-    queue.during(name.slice(0, 1), signal, async () => void ran.push(name));
+    queue.run(name.slice(0, 1), signal, async () => void ran.push(name));
   const calls = [ask('a1'), ask('a2'), ask('a3'), ask('c1', left), ask('b1'), ask('b2')];
   left.abort();
   const rejected = (await Promise.allSettled(calls)).filter(({ status }) => status === 'rejected');

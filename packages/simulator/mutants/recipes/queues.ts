@@ -16,7 +16,7 @@ export const queues: readonly Mutant[] = [
     edits: [
       inQueue(
         'attempt',
-        'claims.giveBack(this.claim, error.postponeMs, messageWithCauses(error))',
+        'claims.release(this.claim, error.postponeMs, messageWithCauses(error))',
         'this.#finish({ claim: this.claim, job: this.#job })',
       ),
     ],
@@ -31,7 +31,7 @@ export const queues: readonly Mutant[] = [
     ...liveness,
     name: 'unknown-claim-is-kept',
     planted: 'queue: a worker never runs a job whose claim has lost its response',
-    edits: [inQueue('worker', 'this.#orphans.add(id);', ';')],
+    edits: [inQueue('worker', 'this.#orphanedClaims.add(id);', ';')],
   },
   {
     ...safety,
@@ -43,7 +43,9 @@ export const queues: readonly Mutant[] = [
     ...safety,
     name: 'completion-without-claim',
     planted: 'queue: a completion commits whatever has become of its claim',
-    edits: [inQueue('claims', 'this.#excused.has(claim) ? [this.#isMine(claim)] : this.#isUntouched(claim)', '[]')],
+    edits: [
+      inQueue('claims', 'this.#excused.has(claim) ? [this.#isClaimHeld(claim)] : this.#isUntouched(claim)', '[]'),
+    ],
   },
   {
     ...safety,
@@ -88,7 +90,7 @@ export const queues: readonly Mutant[] = [
     edits: [
       inQueue(
         'dispatch/backlog-job',
-        'Math.max(this.rankRevision, this.modRevision, this.postponed?.modRevision ?? 0, this.rejoinedRevision)',
+        'Math.max(this.rankRevision, this.modRevision, this.postponed?.modRevision ?? 0, this.requeuedRevision)',
         'this.rankRevision',
       ),
     ],
@@ -97,6 +99,6 @@ export const queues: readonly Mutant[] = [
     ...liveness,
     name: 'spare-stays-with-busy-worker',
     planted: 'queue: an idle worker does not get the spare of a busy one',
-    edits: [inQueue('dispatch/dealer', 'spare.worker !== worker', 'false')],
+    edits: [inQueue('dispatch/dealer', 'prefetch.worker !== worker', 'false')],
   },
 ];

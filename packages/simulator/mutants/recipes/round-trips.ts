@@ -34,7 +34,7 @@ export const roundTrips: readonly Mutant[] = [
     name: 'later-read-fails-behind',
     planted: 'transact(): a later read fails at a member that lags',
     kind: 'liveness',
-    edits: [inApi('store/revision-reads', '.catch(unlessBehind)', '')],
+    edits: [inApi('store/revision-reads', '.catch(ignoreLagError)', '')],
     recipe: 'transact',
   },
   {
@@ -42,7 +42,7 @@ export const roundTrips: readonly Mutant[] = [
     name: 'route-overtakes',
     planted: 'client: a write takes another link while earlier writes are in flight',
     kind: 'safety',
-    edits: [inApi('store/leader-route', 'this.#inFlight > 0 && link !== this.#used', 'false')],
+    edits: [inApi('store/leader-route', 'this.#inFlight > 0 && link !== this.#activeLink', 'false')],
     ...IN_ROUTES,
   },
   {
@@ -51,7 +51,7 @@ export const roundTrips: readonly Mutant[] = [
     planted: 'client: a write that the client watches goes past its lagging home',
     kind: 'safety',
     edits: [
-      inApi('store/leader-route', 'const link = this.#linkFor(needsHome);', 'const link = this.#linkFor(false);'),
+      inApi('store/leader-route', 'const link = this.#linkFor(needsPreferred);', 'const link = this.#linkFor(false);'),
     ],
     ...IN_ROUTES,
   },
@@ -70,7 +70,7 @@ export const roundTrips: readonly Mutant[] = [
     name: 'route-waits-at-cut-off',
     planted: 'client: writes wait at a leader that is cut off from its peers',
     kind: 'liveness',
-    edits: [inApi('store/leader-route', 'owner.abandon(link);', '')],
+    edits: [inApi('store/leader-route', 'deps.abandon(link);', '')],
     ...IN_ROUTES,
   },
 ];

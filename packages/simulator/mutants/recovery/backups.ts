@@ -16,8 +16,8 @@ export const backups: readonly Mutant[] = [
     edits: [
       inBackup(
         'retention',
-        'const ids = replacedBefore(catalog, startMs);',
-        'const ids = replacedBefore(catalog, nowMs);',
+        'const ids = timelinesReplacedBefore(catalog, startMs);',
+        'const ids = timelinesReplacedBefore(catalog, nowMs);',
       ),
     ],
   },
@@ -25,7 +25,7 @@ export const backups: readonly Mutant[] = [
     ...found,
     name: 'old-copy-supersedes-backup',
     planted: 'restore: the timeline of an old copy of the disks replaces its parent, although nobody has chosen it',
-    edits: [inBackup('read/lineage', 'parent.notes.unchosen.includes(child.id)', 'false')],
+    edits: [inBackup('read/lineage', 'parent.notes.autoBranches.includes(child.id)', 'false')],
   },
   {
     bug: 'own',

@@ -18,42 +18,42 @@ export const sessions: readonly Mutant[] = [
   mutant(
     'forgotten-not-in-snapshots',
     'sessions: a snapshot lacks the latest start of the forgotten sessions',
-    inSessions('writer.varint(this.#forgottenMs);', 'writer.varint(0);'),
-    inSessions('writer.varint(forgottenMs);', 'writer.varint(0);'),
+    inSessions('writer.varint(this.#evictedStartMs);', 'writer.varint(0);'),
+    inSessions('writer.varint(evictedStartMs);', 'writer.varint(0);'),
   ),
   mutant(
     'forgotten-session-reopens',
     'sessions: an unknown session is opened, however early it started',
-    inSessions('sinceMs <= this.#forgottenOf(user) || ', ''),
+    inSessions('sinceMs <= this.#evictedStartOf(user) || ', ''),
   ),
   mutant(
     'evicted-session-reopens',
     'sessions: a session that is dropped for room does not count as forgotten',
     inSessions(
-      'this.#forget(first(this.#heaviest(session.owner).sessions.values()));',
-      '{ const owner = this.#heaviest(session.owner), { forgottenMs } = owner; this.#forget(first(owner.sessions.values())); owner.forgottenMs = forgottenMs; }',
+      'this.#evict(first(this.#largestUser(session.owner).sessions.values()));',
+      '{ const owner = this.#largestUser(session.owner), { evictedStartMs } = owner; this.#evict(first(owner.sessions.values())); owner.evictedStartMs = evictedStartMs; }',
     ),
   ),
   mutant(
     'idle-user-is-forgotten',
     'sessions: a user without sessions leaves the table, and takes the latest forgotten start along',
-    inSessions('this.#forgottenMs = Math.max(this.#forgottenMs, forgottenMs);', ''),
+    inSessions('this.#evictedStartMs = Math.max(this.#evictedStartMs, evictedStartMs);', ''),
   ),
   mutant(
     'number-below-lowest-applies',
     'sessions: a number whose result has been dropped is applied',
-    inSessions(' || ticket.number < session.lowest', ''),
+    inSessions(' || requestId.number < session.lowest', ''),
     inSessions('number < session.lowest || session.results.has(number)', 'session.results.has(number)'),
   ),
   mutant(
     'errors-not-recorded',
     'sessions: an error is marked as final, and not kept',
-    inStore('write/numbered', 'this.keep(', "if (response.kind !== 'error') this.keep("),
+    inStore('write/numbered', 'this.cacheResult(', "if (response.kind !== 'error') this.cacheResult("),
   ),
   mutant(
     'repetition-has-no-time',
     'sessions: the timestamp of a repeated lease command does not advance cluster time',
-    inStore('write/numbered', 'this.#control.advance(operation);', ';'),
+    inStore('write/numbered', 'this.#control.advanceTime(operation);', ';'),
   ),
   mutant(
     'sessions-survive-enabling',
@@ -65,38 +65,41 @@ export const sessions: readonly Mutant[] = [
     'sessions: a member at which no caller waits skips the reads of a numbered command',
     inStore(
       'write/writer',
-      'const kept = this.#demand.kept?.read(',
-      'const kept = this.#demand.resultsMax <= 0 ? undefined : this.#demand.kept?.read(',
+      'const cached = this.#output.cachedReads?.read(',
+      'const cached = this.#output.resultsMax <= 0 ? undefined : this.#output.cachedReads?.read(',
     ),
   ),
   mutant(
     'refused-repetition-is-certain',
     'numbering: the refusal of a repetition is told as a certain failure',
-    inNumbering("return this.isInDoubt ? 'unknown' : 'fail';", "return 'fail';"),
+    inNumbering("return this.isOutcomeUnknown ? 'unknown' : 'fail';", "return 'fail';"),
   ),
   mutant(
     'repeats-without-ticket',
     'numbering: a write without a ticket is repeated after a lost response',
-    inNumbering('session !== undefined && setback.isPassing', 'setback.isPassing'),
+    inNumbering('session !== undefined && failure.isTransient', 'failure.isTransient'),
   ),
   mutant(
     'renumbers-in-doubt',
     'numbering: a write that may have been applied moves to a new session',
-    inNumbering("if (this.isInDoubt)\n            return 'unknown';", ''),
+    inNumbering("if (this.isOutcomeUnknown)\n            return 'unknown';", ''),
   ),
   mutant(
     'drops-ticket-in-doubt',
     'numbering: a write that may have been applied goes without its ticket to a member that takes none',
-    inNumbering("return this.isRecognised ? 'retry' : 'unknown';", ';'),
+    inNumbering("return this.isDeduplicated ? 'retry' : 'unknown';", ';'),
   ),
   mutant(
     'lost-response-is-a-refusal',
     'retries: an attempt whose connection has closed leaves its write in no doubt',
-    inRetries("return { kind: 'unknown', isPassing: isUnfit };", "return { kind: 'refused', isPassing: isUnfit };"),
+    inRetries(
+      "return { kind: 'unknown', isTransient: tryOtherMember };",
+      "return { kind: 'refused', isTransient: tryOtherMember };",
+    ),
   ),
   mutant(
     'refusal-hides-the-doubt',
     'retries: the caller gets the refusal of a repetition in place of an unknown outcome',
-    inRetries('isWhole ? failure : inDoubtIf(write, failure)', 'failure'),
+    inRetries('isAccurate ? failure : preserveUnknownOutcome(write, failure)', 'failure'),
   ),
 ];

@@ -17,13 +17,13 @@ export const slowness: readonly Mutant[] = [
     'resigns-over-any-slow-sync',
     'leader: a sync that outlasts the election timeout makes it resign',
     IN_SLOW_RUN,
-    inRaft('leader', 'if (compareDisks(core))', 'if (core.diskHangs)'),
+    inRaft('leader', 'if (checkSlowDisk(core))', 'if (core.isDiskStalled)'),
   ),
   slow(
     'lone-leader-resigns',
     'slow disk: a leader resigns although it hears no other voter',
     IN_CORE,
-    inRaft('slow-disk', 'heard.length === 0', 'false'),
+    inRaft('slow-disk', 'responsive.length === 0', 'false'),
   ),
   slow(
     'resigns-for-equal-disks',
@@ -35,13 +35,13 @@ export const slowness: readonly Mutant[] = [
     'resigns-for-one-fast-voter',
     'slow disk: a leader resigns for any faster voter',
     IN_CORE,
-    inRaft('slow-disk', 'Math.min(...heard', 'Math.max(...heard'),
+    inRaft('slow-disk', 'Math.min(...responsive', 'Math.max(...responsive'),
   ),
   slow(
     'resigns-only-for-majority',
     'slow disk: a leader stays although all voters that it hears are faster',
     IN_CORE,
-    inRaft('slow-disk', 'Math.min(...heard', 'Math.min(0, ...heard'),
+    inRaft('slow-disk', 'Math.min(...responsive', 'Math.min(0, ...responsive'),
   ),
   slow(
     'resigns-only-for-all',
@@ -53,7 +53,7 @@ export const slowness: readonly Mutant[] = [
     'dead-disk-leads-for-ever',
     'slow disk: a write may take any time',
     IN_CORE,
-    inRaft('slow-disk', 'DEAD_ELECTIONS = 32', 'DEAD_ELECTIONS = Infinity'),
+    inRaft('slow-disk', 'DEAD_DISK_TIMEOUTS = 32', 'DEAD_DISK_TIMEOUTS = Infinity'),
   ),
   slow(
     'compares-write-without-entries',
@@ -119,13 +119,13 @@ export const slowness: readonly Mutant[] = [
     'silence-repeats-chunks',
     'snapshot sender: chunks are repeated before a marker has come back',
     IN_SLOW_RUN,
-    inCore(SENDER, ' && oldest.nextMarker <= returnedMarker', ''),
+    inCore(SENDER, ' && oldest.nextProbeId <= returnedMarker', ''),
   ),
   slow(
     'lost-chunks-stay-lost',
     'snapshot sender: no chunk is ever repeated',
     IN_TRANSFER,
-    inCore(SENDER, 'oldest.nextMarker <= returnedMarker', 'false'),
+    inCore(SENDER, 'oldest.nextProbeId <= returnedMarker', 'false'),
   ),
   slow(
     'slow-transfer-given-up',

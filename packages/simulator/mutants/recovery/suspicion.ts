@@ -53,7 +53,7 @@ export const suspicion: readonly Mutant[] = [
     'backs-every-rival',
     'suspicion: a member gives way to a worse one',
     IN_CORE,
-    inRaft('suspicion', 'best !== undefined && isBetter(best, claim)', 'false'),
+    inRaft('suspicion', 'best !== undefined && outranks(best, candidate)', 'false'),
   ),
   untimely(
     'id-before-log',
@@ -71,13 +71,17 @@ export const suspicion: readonly Mutant[] = [
     'asks-only-once',
     'suspicion: a lost request is not repeated at the next tick',
     IN_CORE,
-    inRaft('suspicion', 'suspicion.rival = undefined;\n    ask(core, suspicion);', 'suspicion.rival = undefined;'),
+    inRaft(
+      'suspicion',
+      'suspicion.rival = undefined;\n    maybeRequestPreVotes(core, suspicion);',
+      'suspicion.rival = undefined;',
+    ),
   ),
   untimely(
     'reads-hide-lack-of-lease',
     'heartbeat: a leader with pending reads sends no heartbeat without a round',
     IN_CORE,
-    inRaft('read-index', 'if (!asks)', 'if (!asks && reads.confirmed >= round)'),
+    inRaft('read-index', 'if (!needsNewRound)', 'if (!needsNewRound && reads.confirmedRound >= round)'),
   ),
   untimely(
     'low-priority-asks-first',
@@ -101,12 +105,12 @@ export const suspicion: readonly Mutant[] = [
     'timeout-is-a-sign',
     'link: a redial that times out counts as refused',
     IN_NETWORK,
-    inTransport('tcp/link', "time';\n            isVacant = false;", "time';"),
+    inTransport('tcp/link', "time';\n            hasNoListener = false;", "time';"),
   ),
   untimely(
     'gone-while-connected',
     'network: a peer counts as gone while its own connections are open',
     IN_NETWORK,
-    inTransport('tcp/network', "channel === 'control' && !this.#hearsFrom(id)", "channel === 'control'"),
+    inTransport('tcp/network', "channel === 'control' && !this.#hasInboundFrom(id)", "channel === 'control'"),
   ),
 ];

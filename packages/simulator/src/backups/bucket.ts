@@ -12,43 +12,43 @@ export interface BucketUser {
   /** False once the process has ended. Its requests in flight still arrive. */
   isAlive(): boolean;
   /** Delivers a response to the process. */
-  enter(run: () => void): void;
+  runInProcess(run: () => void): void;
 }
 
-type Surroundings = Pick<World, 'random' | 'schedule' | 'log' | 'isStorm'>;
+type BucketDependencies = Pick<World, 'random' | 'schedule' | 'log' | 'isInjectingFaults'>;
 
 export class FaultyBucket {
   readonly files: Map<string, Uint8Array> = new Map();
   /** Number of requests by outcome. A request whose response is lost counts as unknown. */
   readonly counts: { ok: number; rejected: number; unknown: number } = { ok: 0, rejected: 0, unknown: 0 };
-  readonly #world: Surroundings;
+  readonly #world: BucketDependencies;
   readonly #random: Stream;
   readonly #periodMs: number;
   readonly #failChance: number;
   readonly #lateChance: number;
   readonly #outageChance: number;
-  readonly #overwritten: (name: string) => void;
-  readonly #isLocked: boolean;
-  readonly #fullChance: number;
+  readonly #onOverwrite: (name: string) => void;
+  readonly #refusesOverwrites: boolean;
+  readonly #noSpaceChance: number;
   /** The error kind of a full bucket. Some services report a server error, others a client error. */
-  readonly #fullKind: 'unavailable' | 'denied';
+  readonly #noSpaceErrorKind: 'unavailable' | 'denied';
   #downUntilMs = 0;
   /** A temporary storage quota. While it applies, only deletions free up space. */
   #quota = { bytes: 0, untilMs: 0 };
 
   /** `periodMs` is the upload interval. All delays are proportional to it. */
-  constructor(world: Surroundings, periodMs: number, overwritten: (name: string) => void) {
+  constructor(world: BucketDependencies, periodMs: number, onOverwrite: (name: string) => void) {
     const random = world.random.stream('bucket');
     this.#world = world;
     this.#random = random;
     this.#periodMs = periodMs;
-    this.#overwritten = overwritten;
+    this.#onOverwrite = onOverwrite;
     this.#failChance = random.pick([0, 0.02, 0.15]);
     this.#lateChance = random.pick([0, 0.02, 0.1]);
     this.#outageChance = random.pick([0, 0.005, 0.02]);
-    this.#isLocked = random.chance(0.3);
-    this.#fullChance = random.pick([0, 0, 0.03]);
-    this.#fullKind = random.pick(['unavailable', 'denied'] as const);
+    this.#refusesOverwrites = random.chance(0.3);
+    this.#noSpaceChance = random.pick([0, 0, 0.03]);
+    this.#noSpaceErrorKind = random.pick(['unavailable', 'denied'] as const);
   }
 
   clientOf(user: BucketUser): MemoryBucket {
@@ -59,7 +59,7 @@ export class FaultyBucket {
         const fail = (): void => reject(new BucketError('unavailable', `${operation} ${name} failed`));
         this.#world.schedule.after(this.#drawDelayMs(), () => {
           const isFull = operation === 'put' && this.#isFull();
-          const isLocked = operation === 'put' && this.#isLocked && this.files.has(name);
+          const isLocked = operation === 'put' && this.#refusesOverwrites && this.files.has(name);
           const outcome = isFull ? 'rejected' : this.#drawOutcome();
           this.counts[outcome] += 1;
           this.#world.log.note(
@@ -73,36 +73,36 @@ export class FaultyBucket {
             if (outcome === 'ok' && result !== undefined) respond = () => resolve(result.value);
           } catch (error) {
             respond = () => reject(error);
-            this.#overwritten(name);
+            this.#onOverwrite(name);
           }
           if (isLocked) respond = () => reject(new BucketError('denied', `${name} is locked`));
-          if (isFull) respond = () => reject(new BucketError(this.#fullKind, `no space for ${name}`));
+          if (isFull) respond = () => reject(new BucketError(this.#noSpaceErrorKind, `no space for ${name}`));
           const isSilent = outcome !== 'ok' && this.#random.chance(0.3);
-          if (!isSilent) this.#world.schedule.after(this.#drawDelayMs(), () => user.enter(respond));
+          if (!isSilent) this.#world.schedule.after(this.#drawDelayMs(), () => user.runInProcess(respond));
         });
       });
     return client;
   }
 
   #isFull(): boolean {
-    const { isStorm, schedule } = this.#world;
-    if (!isStorm) return false;
+    const { isInjectingFaults, schedule } = this.#world;
+    if (!isInjectingFaults) return false;
     const usedBytes = (): number => [...this.files.values()].reduce((sum, { length }) => sum + length, 0);
-    if (schedule.nowMs >= this.#quota.untilMs && this.#random.chance(this.#fullChance))
+    if (schedule.nowMs >= this.#quota.untilMs && this.#random.chance(this.#noSpaceChance))
       this.#quota = { bytes: usedBytes(), untilMs: schedule.nowMs + this.#periodMs * this.#random.between(10, 80) };
     return schedule.nowMs < this.#quota.untilMs && usedBytes() >= this.#quota.bytes;
   }
 
   /** A late request may arrive after its retry, and after the files of the next leader. */
   #drawDelayMs(): number {
-    const isLate = this.#world.isStorm && this.#random.chance(this.#lateChance);
+    const isLate = this.#world.isInjectingFaults && this.#random.chance(this.#lateChance);
     return this.#periodMs * this.#random.between(0, isLate ? 12 : 0.1);
   }
 
   #drawOutcome(): 'ok' | 'rejected' | 'unknown' {
-    const { isStorm, schedule } = this.#world;
+    const { isInjectingFaults, schedule } = this.#world;
     const random = this.#random;
-    if (!isStorm) return 'ok';
+    if (!isInjectingFaults) return 'ok';
     if (random.chance(this.#outageChance)) this.#downUntilMs = schedule.nowMs + this.#periodMs * random.between(2, 20);
     if (schedule.nowMs < this.#downUntilMs || random.chance(this.#failChance)) return 'rejected';
     return random.chance(this.#failChance) ? 'unknown' : 'ok';

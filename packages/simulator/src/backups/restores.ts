@@ -7,18 +7,18 @@
  * - the log has a hole that no leader has reported as a gap.
  */
 import { createHash } from 'node:crypto';
-import { type Archive, ArchiveError, type Catalog, type Full, readCatalog, rebuild } from '@quorate/backup';
+import { type Archive, ArchiveError, type Catalog, type FullBackup, readCatalog, rebuild } from '@quorate/backup';
 import type { StateMachine } from '@quorate/core';
 import { rangeOf } from '@quorate/store';
-import { type ModelValue, showKeyValue, shown } from '@quorate/store/reference/model-format';
+import { type ModelValue, showKeyValue, showModelValue } from '@quorate/store/reference/model-format';
 import type { Oracle } from '../checks/oracle.js';
 import { require } from '../checks/violation.js';
 
 export const RULE = 'backup';
-const EVERYTHING = { key: '\0', rangeEnd: '\0' };
+const ALL_KEYS = { key: '\0', rangeEnd: '\0' };
 const CHUNK_BYTES = 64 * 1024;
 
-export interface Expectation {
+export interface RestoreExpectation {
   /** The index that must be restorable. */
   readonly index: number;
   /** Whether a leader has reported a gap. */
@@ -26,7 +26,7 @@ export interface Expectation {
 }
 
 /** Restores every revision that the bucket has. Returns their number. */
-export async function checkRestores(archive: Archive, oracle: Oracle, expected: Expectation): Promise<number> {
+export async function checkRestores(archive: Archive, oracle: Oracle, expected: RestoreExpectation): Promise<number> {
   const catalog = await readCatalog(archive);
   require(catalog.timelines.length <= 1, RULE, () => `one cluster has ${catalog.timelines.length} timelines`);
   const fulls = catalog.timelines[0]?.fulls.filter(({ record }) => record !== undefined) ?? [];
@@ -45,17 +45,17 @@ export async function checkRestores(archive: Archive, oracle: Oracle, expected: 
   }
   require(reached >= expected.index, RULE, () =>
     `index ${expected.index} is uploaded, but a restore reaches ${reached}`);
-  return model.compared;
+  return model.comparedRevisions;
 }
 
 /** Thrown to end a replay at the next full backup. */
-class Arrived extends Error {}
+class ReplayEndReached extends Error {}
 
 /** Rebuilds from `full` as a restore does, and compares the state after each entry. */
 async function replay(
   archive: Archive,
   catalog: Catalog,
-  full: Full,
+  full: FullBackup,
   lastIndex: number,
   model: ModelKeys,
 ): Promise<{ readonly state: StateMachine; readonly problem?: ArchiveError }> {
@@ -65,7 +65,7 @@ async function replay(
   const visit = async (state: StateMachine): Promise<void> => {
     seen.state = state;
     model.compare(state);
-    if (state.appliedIndex === lastIndex) throw new Arrived();
+    if (state.appliedIndex === lastIndex) throw new ReplayEndReached();
   };
   try {
     const options = {
@@ -78,7 +78,7 @@ async function replay(
     return await rebuild(archive, { kind: 'latest' }, options);
   } catch (error) {
     const { state } = seen;
-    if (state !== undefined && error instanceof Arrived) return { state };
+    if (state !== undefined && error instanceof ReplayEndReached) return { state };
     if (state !== undefined && error instanceof ArchiveError) return { state, problem: error };
     throw error;
   }
@@ -95,7 +95,7 @@ function hashOf(state: StateMachine): string {
 
 /** The reference model's keys, advanced revision by revision. They are built from its events, because the model compacts its history. */
 class ModelKeys {
-  compared = 0;
+  comparedRevisions = 0;
   readonly #oracle: Oracle;
   readonly #keys = new Map<string, ModelValue>();
   #revision = 0;
@@ -106,18 +106,18 @@ class ModelKeys {
 
   compare(state: StateMachine): void {
     const { store } = state;
-    this.#oracle.position(0, state);
+    this.#oracle.checkSummary(0, state);
     if (store.revision === this.#revision) return;
-    for (const { key, keyValue } of this.#oracle.history(EVERYTHING, this.#revision + 1, store.revision)) {
+    for (const { key, keyValue } of this.#oracle.history(ALL_KEYS, this.#revision + 1, store.revision)) {
       if (keyValue === undefined) this.#keys.delete(key);
       else this.#keys.set(key, keyValue);
     }
     this.#revision = store.revision;
-    this.compared += 1;
-    const response = store.range(rangeOf(EVERYTHING.key, EVERYTHING.rangeEnd));
+    this.comparedRevisions += 1;
+    const response = store.range(rangeOf(ALL_KEYS.key, ALL_KEYS.rangeEnd));
     const found = (response.kind === 'range' ? response.keyValues : []).map(showKeyValue).toSorted().join('\n');
     const expected = [...this.#keys]
-      .map(([key, value]) => shown(key, value))
+      .map(([key, value]) => showModelValue(key, value))
       .toSorted()
       .join('\n');
     require(found === expected, RULE, () =>

@@ -5,10 +5,10 @@
 import { Archive, BackupKey, ContinuousBackup, MemoryBucket, type UploadLimits } from '@quorate/backup';
 import type { EventLoop } from '@quorate/io';
 import { Violation } from '../checks/violation.js';
-import { runWithGuests } from '../recipes/run.js';
-import type { Guests } from '../swarm/clients/guests.js';
+import { runWithAsyncWorkload } from '../recipes/run.js';
+import type { AsyncWorkload } from '../swarm/clients/guests.js';
 import type { RunOptions, RunResult } from '../swarm/run.js';
-import type { Companion } from '../world/life.js';
+import type { BackupTask } from '../world/life.js';
 import { SeededRandom, type Stream } from '../world/random.js';
 import type { StartedProcess } from '../world/resident.js';
 import { drawScenario, type Scenario } from '../world/scenario.js';
@@ -35,50 +35,54 @@ export function backupScenarioOf(seed: number): Scenario {
 }
 
 export function runBackups(options: BackupRunOptions): Promise<RunResult> {
-  return runWithGuests(options, backupScenarioOf(options.seed), (world) => new Backups(world, options.plant));
+  return runWithAsyncWorkload(
+    options,
+    backupScenarioOf(options.seed),
+    (world) => new BackupWorkload(world, options.plant),
+  );
 }
 
 function drawLimits(random: Stream, { electionTicks, tickMs, stormMs }: Scenario): UploadLimits {
   const periodMs = electionTicks * tickMs * random.pick([0.3, 1, 2]);
   return {
     intervalMs: periodMs,
-    lookMs: periodMs,
+    pollMs: periodMs,
     keepMs: stormMs * random.pick([0.1, 1_000]),
     slowPeriodMs: 4 * periodMs,
     fileBytes: random.pick([256, 8_192, 1_000_000]),
     partBytes: random.pick([2_048, 65_536]),
-    fullMs: stormMs * random.pick([0.2, 1_000]),
+    fullBackupIntervalMs: stormMs * random.pick([0.2, 1_000]),
     fullLogBytesMin: random.pick([16_384, 1_000_000_000]),
     bucketCheckMs: periodMs * random.pick([5, 50]),
-    refusedMs: periodMs,
+    refusedRetryMs: periodMs,
     retryMsMax: 2 * periodMs,
     timeoutMs: 4 * periodMs,
-    listingMs: 12 * periodMs,
+    readTimeoutMs: 12 * periodMs,
     progressMs: 2 * periodMs,
   };
 }
 
-class Backups implements Guests {
-  isAwake = false;
+class BackupWorkload implements AsyncWorkload {
+  hasPendingMicrotasks = false;
   readonly counts: FaultyBucket['counts'];
   readonly #world: World;
-  readonly #plant: BackupRunOptions['plant'];
+  readonly #plantBug: BackupRunOptions['plant'];
   readonly #random: Stream;
   readonly #limits: UploadLimits;
   readonly #keys: readonly BackupKey[];
   readonly #bucket: FaultyBucket;
   /** The backups of all processes, also of those that have ended. */
-  readonly #all: ContinuousBackup[] = [];
+  readonly #backups: ContinuousBackup[] = [];
   /** The highest index that any leader has reported as uploaded and restorable. */
   #uploadedIndex = 0;
   /** The model's index when the cluster had recovered. */
   #finalIndex: number | undefined;
-  #stage: 'uploading' | 'restoring' | 'over' = 'uploading';
-  #problem: { readonly error: unknown } | undefined;
+  #phase: 'uploading' | 'restoring' | 'over' = 'uploading';
+  #failure: { readonly error: unknown } | undefined;
 
   constructor(world: World, plant: BackupRunOptions['plant']) {
     this.#world = world;
-    this.#plant = plant;
+    this.#plantBug = plant;
     this.#random = world.random.stream('backups');
     this.#limits = drawLimits(this.#random, world.scenario);
     this.#keys = this.#random.pick([[], [KEY]]);
@@ -86,7 +90,7 @@ class Backups implements Guests {
       this.#fail(new Violation(RULE, `${name} is written again with other bytes`));
     });
     this.counts = this.#bucket.counts;
-    world.accompany = (process) => this.#start(process);
+    world.startBackup = (process) => this.#start(process);
   }
 
   begin(): void {
@@ -96,41 +100,41 @@ class Backups implements Guests {
     }
   }
 
-  slept(): void {
-    this.isAwake = false;
-    if (this.#problem !== undefined) throw this.#problem.error;
-    for (const { life } of this.#world.members) {
-      if (!(life?.companion instanceof ContinuousBackup)) continue;
-      this.#uploadedIndex = Math.max(this.#uploadedIndex, life.companion.confirmedIndex);
+  afterMicrotasks(): void {
+    this.hasPendingMicrotasks = false;
+    if (this.#failure !== undefined) throw this.#failure.error;
+    for (const { incarnation } of this.#world.members) {
+      if (!(incarnation?.backup instanceof ContinuousBackup)) continue;
+      this.#uploadedIndex = Math.max(this.#uploadedIndex, incarnation.backup.confirmedIndex);
     }
   }
 
-  complaint(): string | undefined {
+  pendingReason(): string | undefined {
     const index = (this.#finalIndex ??= this.#world.oracle?.index ?? 0);
-    if (this.#stage === 'over') return undefined;
+    if (this.#phase === 'over') return undefined;
     if (this.#uploadedIndex < index) return `the backup is at index ${this.#uploadedIndex} of ${index}`;
-    if (this.#stage === 'uploading') {
-      this.#stage = 'restoring';
-      void this.#restore(index).then(() => (this.#stage = 'over'));
+    if (this.#phase === 'uploading') {
+      this.#phase = 'restoring';
+      void this.#restore(index).then(() => (this.#phase = 'over'));
     }
     return 'the last restore has not ended';
   }
 
-  judge(): void {
-    this.slept();
+  verify(): void {
+    this.afterMicrotasks();
   }
 
   #fail(error: unknown): void {
-    this.#problem ??= { error };
-    this.isAwake = true;
+    this.#failure ??= { error };
+    this.hasPendingMicrotasks = true;
   }
 
   async #restore(index: number): Promise<void> {
     const { oracle, log } = this.#world;
     if (oracle === undefined) return;
     const bucket = new MemoryBucket(new Map(this.#bucket.files));
-    const hasGaps = this.#all.some((backup) => backup.status().gaps > 0);
-    this.isAwake = true;
+    const hasGaps = this.#backups.some((backup) => backup.status().gaps > 0);
+    this.hasPendingMicrotasks = true;
     try {
       const archive = new Archive({ bucket, keys: this.#keys, isInline: true });
       const revisions = await checkRestores(archive, oracle, { index, hasGaps });
@@ -140,28 +144,28 @@ class Backups implements Guests {
     }
   }
 
-  #start({ member, life, driver, seams, ids, clusterVersionMax }: StartedProcess): Companion {
+  #start({ member, incarnation, driver, io, ids, clusterVersionMax }: StartedProcess): BackupTask {
     const awake = (run: () => void) => (): void => {
-      this.isAwake = true;
+      this.hasPendingMicrotasks = true;
       run();
     };
     const loop: EventLoop = {
-      next: (run) => seams.loop.next(awake(run)),
-      soon: (run) => seams.loop.soon(awake(run)),
-      timer: (run) => seams.loop.timer(awake(run)),
+      next: (run) => io.loop.next(awake(run)),
+      soon: (run) => io.loop.soon(awake(run)),
+      timer: (run) => io.loop.timer(awake(run)),
     };
     const bucket = this.#bucket.clientOf({
       name: member.name,
-      isAlive: () => !life.over,
-      enter: (run) => member.enter(life, awake(run)),
+      isAlive: () => !incarnation.hasEnded,
+      runInProcess: (run) => member.runInProcess(incarnation, awake(run)),
     });
     const randomBytes = (count: number): Uint8Array =>
       Uint8Array.from({ length: count }, () => this.#random.integer(256));
     const archive = new Archive({ bucket, keys: this.#keys, randomBytes, isInline: true });
-    this.#plant?.(archive);
+    this.#plantBug?.(archive);
     const options = { ...ids, clusterVersionMax, url: bucket.url, destination: bucket.url, limits: this.#limits };
-    const backup = new ContinuousBackup(options, { ...seams, loop, archive }, driver);
-    this.#all.push(backup);
+    const backup = new ContinuousBackup(options, { ...io, loop, archive }, driver);
+    this.#backups.push(backup);
     return backup;
   }
 }

@@ -9,9 +9,9 @@
 
 import { StateMachine } from '@quorate/core';
 import type { Entry } from '@quorate/raft';
-import type { Command, Platform, Response, Ticket } from '@quorate/store';
+import type { Command, Platform, RequestId, Response } from '@quorate/store';
 import { comparable } from '@quorate/store/reference/model-format';
-import { describe, type Question, tell } from './questions.js';
+import { describe, type RecordedRequest, stringify } from './questions.js';
 import { require } from './violation.js';
 
 const RULE = 'applied once';
@@ -21,7 +21,7 @@ const SESSION_MS = 600_000;
 const REFUSALS: ReadonlySet<string> = new Set(['session-lost', 'user-empty', 'auth-old', 'permission-denied']);
 
 /** The situations that runs with sessions count, to show that they occur. */
-export type Situation =
+export type SessionEvent =
   | 'lost responses'
   | 'repetitions recognised'
   | 'errors repeated'
@@ -40,64 +40,64 @@ export type Situation =
   | 'upgrades to tickets'
   | 'repetitions refused';
 
-export class AppliedOnce {
-  readonly #witness: StateMachine;
-  readonly #writes = new Map<string, Question>();
+export class AppliedOnceChecker {
+  readonly #shadow: StateMachine;
+  readonly #writes = new Map<string, RecordedRequest>();
   /** The wall-clock time, as recorded in the log, at which each write was applied. */
-  readonly #datesMs = new Map<Question, number>();
+  readonly #appliedAtMs = new Map<RecordedRequest, number>();
   /** The shadow state machine's response to the current entry. */
   #response: Response | undefined;
   /** Net number of sessions that the current entry has removed from the shadow state machine. */
-  #ended = 0;
-  readonly #opened = new Set<number>();
-  readonly counts: Partial<Record<Situation, number>> = {};
+  #endedSessions = 0;
+  readonly #openedSessions = new Set<number>();
+  readonly counts: Partial<Record<SessionEvent, number>> = {};
 
   constructor(platform: Platform) {
-    this.#witness = new StateMachine(platform);
+    this.#shadow = new StateMachine(platform);
   }
 
-  count(situation: Situation, times: number = 1): void {
+  count(situation: SessionEvent, times: number = 1): void {
     if (times > 0) this.counts[situation] = (this.counts[situation] ?? 0) + times;
   }
 
   /** Records the write that an attempt belongs to. */
-  sent(ticket: Ticket, question: Question): void {
-    this.#writes.set(nameOf(ticket), question);
+  recordAttempt(requestId: RequestId, request: RecordedRequest): void {
+    this.#writes.set(requestIdKey(requestId), request);
   }
 
   /** Call this for each entry, in log order. Configuration entries are applied without their data, which the shadow does not need. */
-  witness(entry: Entry): void {
-    const { sessions } = this.#witness.store.numbered;
+  applyToShadow(entry: Entry): void {
+    const { sessions } = this.#shadow.store.deduplicator;
     const before = sessions.count;
-    const applied = this.#witness.apply(entry.type === 'normal' ? entry : { ...entry, data: new Uint8Array(0) });
+    const applied = this.#shadow.apply(entry.type === 'normal' ? entry : { ...entry, data: new Uint8Array(0) });
     this.#response = applied?.response;
-    this.#ended = before - sessions.count;
-    if (applied === undefined) this.count('sessions expired', this.#ended);
-    else if (applied.kind === 'auth') this.count('sessions ended by authentication', this.#ended);
+    this.#endedSessions = before - sessions.count;
+    if (applied === undefined) this.count('sessions expired', this.#endedSessions);
+    else if (applied.kind === 'auth') this.count('sessions ended by authentication', this.#endedSessions);
   }
 
   /** Returns whether the model must run the command that applyToShadow() has just seen. */
-  isNew({ ticket }: Command, index: number): boolean {
+  isNew({ ticket: requestId }: Command, index: number): boolean {
     const response = this.#response;
     const code = response?.kind === 'error' ? response.code : '';
-    const question = ticket && this.#writes.get(nameOf(ticket));
-    const dateMs = this.#witness.store.dates.latestMs ?? 0;
-    if (question?.index === undefined) {
+    const request = requestId && this.#writes.get(requestIdKey(requestId));
+    const dateMs = this.#shadow.store.dates.latestMs ?? 0;
+    if (request?.index === undefined) {
       if (REFUSALS.has(code)) return false;
-      if (ticket === undefined || question === undefined) return true;
-      this.#datesMs.set(question, dateMs);
-      this.count('sessions evicted', this.#ended + (this.#opened.has(ticket.session) ? 0 : 1));
-      this.#opened.add(ticket.session);
+      if (requestId === undefined || request === undefined) return true;
+      this.#appliedAtMs.set(request, dateMs);
+      this.count('sessions evicted', this.#endedSessions + (this.#openedSessions.has(requestId.session) ? 0 : 1));
+      this.#openedSessions.add(requestId.session);
       return true;
     }
     if (code === 'session-lost') {
-      const isOld = dateMs - (this.#datesMs.get(question) ?? dateMs) >= SESSION_MS;
+      const isOld = dateMs - (this.#appliedAtMs.get(request) ?? dateMs) >= SESSION_MS;
       this.count(isOld ? 'duplicates after the session' : 'duplicates of forgotten writes');
     } else if (code === 'result-not-kept') this.count('results not kept');
     else if (!REFUSALS.has(code)) {
-      const told = tell(comparable(withoutFinal(response as Response)));
-      require(told === tell(question.expected), RULE, () => {
-        return `entry ${index} repeats ${describe(question)}; it gets ${told}, the first got ${tell(question.expected)}`;
+      const actual = stringify(comparable(withoutFinalFlag(response as Response)));
+      require(actual === stringify(request.expected), RULE, () => {
+        return `entry ${index} repeats ${describe(request)}; it gets ${actual}, the first got ${stringify(request.expected)}`;
       });
       this.count(code === '' ? 'repetitions recognised' : 'errors repeated');
     }
@@ -106,12 +106,12 @@ export class AppliedOnce {
 }
 
 /** Drops an error's `isFinal` flag, which the reference model does not have. */
-export function withoutFinal(response: Response): Response {
+export function withoutFinalFlag(response: Response): Response {
   if (response.kind !== 'error') return response;
   const { kind, code, position } = response;
   return { kind, code, ...(position !== undefined && { position }) };
 }
 
-function nameOf({ session, sinceMs, number }: Ticket): string {
+function requestIdKey({ session, sinceMs, number }: RequestId): string {
   return `${session} ${sinceMs} ${number}`;
 }

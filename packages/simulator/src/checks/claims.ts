@@ -36,7 +36,7 @@ export interface ObservedMember {
   commit: number;
   lastIndex: number;
   /** Highest index up to which the member's log is known to match the committed entries. */
-  agreed: number;
+  matchedCommitIndex: number;
   compacted: number;
   persisted: number;
   persistedId: number;
@@ -49,13 +49,13 @@ export interface ObservedMember {
   readonly matches: Map<MemberId, number>;
 }
 
-export class MemberClaims {
+export class MemberRules {
   readonly #disks: DurableLogs;
-  readonly #seen = new Map<MemberId, ObservedMember>();
+  readonly #observed = new Map<MemberId, ObservedMember>();
   /** Each member's term when its process last ended. The term on its disk may be lower. */
-  readonly #endedIn = new Map<MemberId, number>();
+  readonly #termAtExit = new Map<MemberId, number>();
   /** Term of each committed entry by index. */
-  readonly #committed: number[] = [];
+  readonly #committedTerms: number[] = [];
   #highestCommit = 0;
   /** The highest committed index at the start of each member's present process. */
   readonly #commitsAtStart = new Map<MemberId, number>();
@@ -64,7 +64,7 @@ export class MemberClaims {
    * For each member, the index of a log entry that removes or demotes a leader, and that the member has confirmed as committed. After a
    * restart, the member's commit index must be at least this index.
    */
-  readonly #farewells = new Map<MemberId, number>();
+  readonly #confirmedLeaderRemovals = new Map<MemberId, number>();
   /** Called when a leader has committed entries. */
   onCommit: (leader: MemberId, term: number) => void = () => {};
   /** Called when a member has learnt of a leader, which may be the member itself. */
@@ -85,25 +85,25 @@ export class MemberClaims {
   }
 
   /** Starts tracking a new member process. Returns the tracking state to pass to step(). */
-  watch(id: MemberId, replica: Replica): ObservedMember {
+  track(id: MemberId, replica: Replica): ObservedMember {
     const { raft } = replica;
     this.#commitsAtStart.set(id, this.#highestCommit);
-    const told = this.#farewells.get(id) ?? 0;
-    require(raft.commit >= told, 'farewell', () =>
-      `member ${id} has said that it knows ${told} to be committed, and starts with ${raft.commit}`);
+    const confirmedIndex = this.#confirmedLeaderRemovals.get(id) ?? 0;
+    require(raft.commit >= confirmedIndex, 'farewell', () =>
+      `member ${id} has said that it knows ${confirmedIndex} to be committed, and starts with ${raft.commit}`);
     // Accept the first commit index without checking for a quorum. The member that creates the cluster is its only member, so the first
     // entry needs no acknowledgements.
-    if (this.#highestCommit === 0) this.#commits(raft, 0);
+    if (this.#highestCommit === 0) this.#recordCommits(raft, 0);
     this.#checkCommit(id, raft);
     checkConfig(id, replica);
-    const seen: ObservedMember = {
+    const observed: ObservedMember = {
       replica,
       term: raft.term,
       role: raft.role,
       leader: raft.leader,
       commit: raft.commit,
       lastIndex: raft.lastIndex,
-      agreed: 0,
+      matchedCommitIndex: 0,
       compacted: raft.core.log.compactedIndex,
       persisted: raft.persistedIndex,
       persistedId: raft.core.lastPersistedId,
@@ -112,81 +112,82 @@ export class MemberClaims {
       queueLength: 0,
       matches: new Map(),
     };
-    this.#seen.set(id, seen);
-    return seen;
+    this.#observed.set(id, observed);
+    return observed;
   }
 
   forget(id: MemberId): void {
-    const seen = this.#seen.get(id);
-    if (seen !== undefined) this.#endedIn.set(id, seen.replica.raft.term);
-    this.#seen.delete(id);
+    const observed = this.#observed.get(id);
+    if (observed !== undefined) this.#termAtExit.set(id, observed.replica.raft.term);
+    this.#observed.delete(id);
   }
 
   /** Called after each step of the member. */
-  step(id: MemberId, seen: ObservedMember): void {
-    const { raft, snapshots } = seen.replica;
+  step(id: MemberId, observed: ObservedMember): void {
+    const { raft, snapshots } = observed.replica;
     const isLeader = raft.role === 'leader';
-    checkConfig(id, seen.replica);
-    if (raft.commit !== seen.commit) this.#commitMoved(id, seen, raft);
-    if (raft.role !== seen.role || raft.term !== seen.term) this.#roleChanged(id, seen, raft);
-    if (isLeader) this.#checkMatches(id, seen, raft);
-    else if (raft.lastIndex < seen.lastIndex) this.#checkMatched(id, raft);
-    const { farewellKnown } = raft.core;
-    if (farewellKnown.size > 0) for (const member of farewellKnown) this.#farewells.set(member, raft.core.configCommit);
-    this.#checkVotes(id, seen, raft);
+    checkConfig(id, observed.replica);
+    if (raft.commit !== observed.commit) this.#commitMoved(id, observed, raft);
+    if (raft.role !== observed.role || raft.term !== observed.term) this.#roleChanged(id, observed, raft);
+    if (isLeader) this.#checkMatches(id, observed, raft);
+    else if (raft.lastIndex < observed.lastIndex) this.#checkTruncation(id, raft);
+    const { removalAcks: farewellKnown } = raft.core;
+    if (farewellKnown.size > 0)
+      for (const member of farewellKnown) this.#confirmedLeaderRemovals.set(member, raft.core.configCommit);
+    this.#checkVotes(id, observed, raft);
     const { lastPersistedId } = raft.core;
-    if (raft.persistedIndex > seen.persisted && lastPersistedId <= seen.persistedId) {
+    if (raft.persistedIndex > observed.persisted && lastPersistedId <= observed.persistedId) {
       violated(
         'early durability',
-        `member ${id} takes ${raft.persistedIndex} for durable, no write has ended since it was ${seen.persisted}`,
+        `member ${id} takes ${raft.persistedIndex} for durable, no write has ended since it was ${observed.persisted}`,
       );
     }
-    seen.persisted = raft.persistedIndex;
-    seen.persistedId = lastPersistedId;
+    observed.persisted = raft.persistedIndex;
+    observed.persistedId = lastPersistedId;
     const { compactedIndex } = raft.core.log;
-    if (compactedIndex !== seen.compacted) {
-      seen.compacted = compactedIndex;
-      if (isLeader) this.#checkKept(id, raft);
+    if (compactedIndex !== observed.compacted) {
+      observed.compacted = compactedIndex;
+      if (isLeader) this.#checkLogKeptForTransfer(id, raft);
     }
-    seen.lastIndex = raft.lastIndex;
-    this.#checkAgreed(id, seen, raft);
-    if (snapshots.index < seen.snapshot) {
-      violated('newest snapshot', `member ${id} had a snapshot of ${seen.snapshot}, now of ${snapshots.index}`);
+    observed.lastIndex = raft.lastIndex;
+    this.#checkCommittedEntriesKept(id, observed, raft);
+    if (snapshots.index < observed.snapshot) {
+      violated('newest snapshot', `member ${id} had a snapshot of ${observed.snapshot}, now of ${snapshots.index}`);
     }
-    seen.snapshot = snapshots.index;
-    if (raft.leader !== seen.leader) {
-      seen.leader = raft.leader;
+    observed.snapshot = snapshots.index;
+    if (raft.leader !== observed.leader) {
+      observed.leader = raft.leader;
       if (raft.leader !== 0) this.onLeader(id);
     }
   }
 
   /** Checks that a read is not stale: the member must have applied everything that was committed when the read began. */
-  read(id: MemberId, begun: number, applied: number): void {
+  checkRead(id: MemberId, begun: number, applied: number): void {
     require(applied >= begun, 'fresh read', () =>
       `member ${id} answers a read at ${applied}; when it began, ${begun} was committed`);
   }
 
   /** Records that a client's write is committed at `index`. `fingerprint` identifies the write. */
-  decided(index: number, fingerprint: string): void {
+  recordCommittedWrite(index: number, fingerprint: string): void {
     const before = this.#writes.get(fingerprint);
     require(before === undefined, 'at most once', () =>
       `the write at ${index} was decided at ${before} already: ${JSON.stringify(fingerprint)}`);
     this.#writes.set(fingerprint, index);
   }
 
-  #commitMoved(id: MemberId, seen: ObservedMember, raft: Raft): void {
+  #commitMoved(id: MemberId, observed: ObservedMember, raft: Raft): void {
     if (raft.role === 'leader') {
-      this.#commits(raft, seen.commit);
+      this.#recordCommits(raft, observed.commit);
       this.onCommit(id, raft.term);
     } else {
       this.#checkCommit(id, raft);
     }
-    seen.commit = raft.commit;
+    observed.commit = raft.commit;
   }
 
-  #commits(raft: Raft, from: number): void {
+  #recordCommits(raft: Raft, from: number): void {
     for (let index = Math.max(from, this.#highestCommit) + 1; index <= raft.commit; index += 1) {
-      this.#committed[index] = raft.entryTerm(index) ?? 0;
+      this.#committedTerms[index] = raft.entryTerm(index) ?? 0;
     }
     this.#highestCommit = Math.max(this.#highestCommit, raft.commit);
   }
@@ -194,7 +195,7 @@ export class MemberClaims {
   #checkCommit(id: MemberId, raft: Raft): void {
     const { commit } = raft;
     const term = raft.entryTerm(commit);
-    const truth = commit === 0 ? 0 : this.#committed[commit];
+    const truth = commit === 0 ? 0 : this.#committedTerms[commit];
     if (commit <= this.#highestCommit && (term === undefined || term === truth)) return;
     violated(
       'committed index',
@@ -202,10 +203,10 @@ export class MemberClaims {
     );
   }
 
-  #roleChanged(id: MemberId, seen: ObservedMember, raft: Raft): void {
-    seen.role = raft.role;
-    seen.term = raft.term;
-    seen.matches.clear();
+  #roleChanged(id: MemberId, observed: ObservedMember, raft: Raft): void {
+    observed.role = raft.role;
+    observed.term = raft.term;
+    observed.matches.clear();
     if (raft.role !== 'pre-candidate' && raft.role !== 'candidate') return;
     const { log, hasUnappliedConfig } = raft.core;
     require(!hasUnappliedConfig, 'fit to campaign', () =>
@@ -219,8 +220,8 @@ export class MemberClaims {
    * Checks that the member has not dropped a committed entry. Comparing one index is enough: two logs that match at an index also match at
    * all earlier indexes.
    */
-  #checkAgreed(id: MemberId, seen: ObservedMember, raft: Raft): void {
-    const { agreed } = seen;
+  #checkCommittedEntriesKept(id: MemberId, observed: ObservedMember, raft: Raft): void {
+    const { matchedCommitIndex: agreed } = observed;
     if (raft.lastIndex < agreed) {
       violated(
         'committed entry',
@@ -228,7 +229,7 @@ export class MemberClaims {
       );
     }
     const index = Math.min(raft.lastIndex, this.#highestCommit);
-    if (index > agreed && raft.entryTerm(index) === this.#committed[index]) seen.agreed = index;
+    if (index > agreed && raft.entryTerm(index) === this.#committedTerms[index]) observed.matchedCommitIndex = index;
   }
 
   /**
@@ -258,8 +259,8 @@ export class MemberClaims {
   }
 
   /** Called when a follower's log has shrunk. Checks that the leader does not count the removed entries as replicated. */
-  #checkMatched(id: MemberId, raft: Raft): void {
-    const leader = this.#seen.get(raft.leader)?.replica.raft;
+  #checkTruncation(id: MemberId, raft: Raft): void {
+    const leader = this.#observed.get(raft.leader)?.replica.raft;
     if (leader === undefined || leader.role !== 'leader' || leader.term !== raft.term) return;
     const match = leader.core.progress.get(id)?.match ?? 0;
     require(match <= raft.lastIndex, 'matched log', () =>
@@ -267,14 +268,14 @@ export class MemberClaims {
   }
 
   #termOf(id: MemberId): number {
-    return this.#seen.get(id)?.replica.raft.term ?? Math.max(this.#endedIn.get(id) ?? 0, this.#disks.termOf(id));
+    return this.#observed.get(id)?.replica.raft.term ?? Math.max(this.#termAtExit.get(id) ?? 0, this.#disks.termOf(id));
   }
 
-  #checkVotes(id: MemberId, seen: ObservedMember, raft: Raft): void {
+  #checkVotes(id: MemberId, observed: ObservedMember, raft: Raft): void {
     const queue = raft.core.messagesAfterPersist;
-    const from = queue === seen.queue ? seen.queueLength : 0;
-    seen.queue = queue;
-    seen.queueLength = queue.length;
+    const from = queue === observed.queue ? observed.queueLength : 0;
+    observed.queue = queue;
+    observed.queueLength = queue.length;
     for (let i = from; i < queue.length; i += 1) {
       const message = queue[i] as Message;
       if (message.type !== 'vote-response' && message.type !== 'pre-vote-response') continue;
@@ -287,7 +288,7 @@ export class MemberClaims {
    * candidate's log does not change during its campaign.
    */
   #checkVote(id: MemberId, { core }: Raft, { type, to, term }: VoteResponseMessage): void {
-    const candidate = this.#seen.get(to)?.replica.raft;
+    const candidate = this.#observed.get(to)?.replica.raft;
     const isVote = type === 'vote-response';
     if (candidate?.role !== (isVote ? 'candidate' : 'pre-candidate')) return;
     if (candidate.term !== (isVote ? term : term - 1)) return;
@@ -299,7 +300,7 @@ export class MemberClaims {
     });
   }
 
-  #checkKept(id: MemberId, { core }: Raft): void {
+  #checkLogKeptForTransfer(id: MemberId, { core }: Raft): void {
     for (const [peer, { state, isActive, pendingSnapshot }] of core.progress) {
       const isKept = state !== 'snapshot' || !isActive || core.log.compactedIndex <= pendingSnapshot;
       require(isKept, 'kept for transfer', () => {

@@ -28,11 +28,11 @@ import {
   snapshotState,
 } from '@quorate/raft';
 import { decodeCommand, type Platform } from '@quorate/store';
-import { MemberClaims, type ObservedMember } from './claims.js';
+import { MemberRules, type ObservedMember } from './claims.js';
 import { require, violated } from './violation.js';
 
 /** A committed entry, as recorded when it was first applied by any member. */
-interface Decided {
+interface CommittedEntry {
   readonly term: number;
   readonly checksum: number;
   /** The term of the member that first applied the entry, at the time it did so. The entry was committed in this term or earlier. */
@@ -40,7 +40,7 @@ interface Decided {
 }
 
 /** The term, vote and last log entry that a member considers durable. */
-interface Promised {
+interface DurableState {
   term: number;
   vote: MemberId;
   lastIndex: number;
@@ -48,10 +48,10 @@ interface Promised {
 }
 
 /** The checker's state for a member's current process. */
-interface Watched {
+interface TrackedMember {
   readonly replica: Replica;
-  readonly promised: Promised;
-  readonly seen: ObservedMember;
+  readonly durable: DurableState;
+  readonly observed: ObservedMember;
   before: RaftSnapshot;
   applied: number;
   revision: number;
@@ -76,33 +76,33 @@ export class ClusterRules {
   readonly #platform: Platform;
   readonly #leaders = new Map<number, MemberId>();
   /** Committed entries by log index. The first entry has index 1. */
-  readonly #decided: (Decided | undefined)[] = [];
+  readonly #committed: (CommittedEntry | undefined)[] = [];
   readonly #revisions = new Map<number, number>();
-  readonly #promised = new Map<MemberId, Promised>();
-  readonly #watched = new Map<MemberId, Watched>();
+  readonly #durableStates = new Map<MemberId, DurableState>();
+  readonly #tracked = new Map<MemberId, TrackedMember>();
   /** Members that crashed in the middle of a step and have not restarted. Their durable state is unknown. */
-  readonly #unsure = new Set<MemberId>();
-  #lastDecided = 0;
+  readonly #crashedMidStep = new Set<MemberId>();
+  #lastAppliedIndex = 0;
   #lastConfig = 0;
-  readonly claims: MemberClaims;
+  readonly memberRules: MemberRules;
   /** Set by a test that has damaged a member's memory. */
-  mayDiffer = false;
+  statesMayDiffer = false;
   /** Called once per committed entry, when it is first applied by any member. Calls are usually, but not always, in log order. */
-  onDecided: (entry: Entry) => void = () => {};
+  onCommitted: (entry: Entry) => void = () => {};
   /** Called after each step that has advanced a member's state. */
-  onPosition: (id: MemberId, state: StateMachine) => void = () => {};
+  onStateAdvanced: (id: MemberId, state: StateMachine) => void = () => {};
 
   constructor(platform: Platform) {
     this.#platform = platform;
-    this.claims = new MemberClaims({
+    this.memberRules = new MemberRules({
       hasEntry: (id, index, term) => this.#hasEntry(id, index, term),
-      termOf: (id) => this.#promised.get(id)?.term ?? 0,
+      termOf: (id) => this.#durableStates.get(id)?.term ?? 0,
     });
   }
 
   /** The highest index that any member has applied. */
-  get lastDecided(): number {
-    return this.#lastDecided;
+  get lastAppliedIndex(): number {
+    return this.#lastAppliedIndex;
   }
 
   /** Log index of the latest cluster configuration that any member has applied. */
@@ -111,40 +111,40 @@ export class ClusterRules {
   }
 
   /** Called when a member starts. Checks that it has recovered everything that its previous process considered durable. */
-  recovered(id: MemberId, found: RecoveredState): void {
-    const promised = this.#promised.get(id);
+  checkRecovery(id: MemberId, found: RecoveredState): void {
+    const durable = this.#durableStates.get(id);
     const { hardState, entries, compacted, applied } = found.initial;
     const rule = 'kept promises';
-    if (promised !== undefined) {
+    if (durable !== undefined) {
       const text = (): string =>
-        `member ${id} had promised ${JSON.stringify(promised)}, its disk holds ${JSON.stringify({ hardState, applied, compacted, entries: entries.length })}`;
-      require(hardState.term >= promised.term, rule, text);
-      const sameTerm = hardState.term === promised.term;
-      require(!sameTerm || promised.vote === 0 || hardState.vote === promised.vote, rule, text);
-      if (promised.lastIndex > compacted.index) {
-        const entry = entries[promised.lastIndex - compacted.index - 1];
-        require(entry?.term === promised.lastTerm, rule, text);
+        `member ${id} had promised ${JSON.stringify(durable)}, its disk holds ${JSON.stringify({ hardState, applied, compacted, entries: entries.length })}`;
+      require(hardState.term >= durable.term, rule, text);
+      const sameTerm = hardState.term === durable.term;
+      require(!sameTerm || durable.vote === 0 || hardState.vote === durable.vote, rule, text);
+      if (durable.lastIndex > compacted.index) {
+        const entry = entries[durable.lastIndex - compacted.index - 1];
+        require(entry?.term === durable.lastTerm, rule, text);
       }
     }
     for (const entry of entries) {
       if (entry.index > applied.index) break;
       this.#compare(id, entry);
       // Record the entry as committed. The checker may have missed it if the member crashed in the step that applied the entry.
-      this.#decide(entry, hardState.term);
+      this.#recordCommitted(entry, hardState.term);
     }
   }
 
-  watch(id: MemberId, replica: Replica): void {
+  track(id: MemberId, replica: Replica): void {
     const { state, raft } = replica;
-    let promised = this.#promised.get(id);
-    if (promised === undefined) {
-      promised = { term: 0, vote: 0, lastIndex: 0, lastTerm: 0 };
-      this.#promised.set(id, promised);
+    let durable = this.#durableStates.get(id);
+    if (durable === undefined) {
+      durable = { term: 0, vote: 0, lastIndex: 0, lastTerm: 0 };
+      this.#durableStates.set(id, durable);
     }
-    this.#watched.set(id, {
+    this.#tracked.set(id, {
       replica,
-      promised,
-      seen: this.claims.watch(id, replica),
+      durable,
+      observed: this.memberRules.track(id, replica),
       before: snapshotState(raft),
       applied: state.appliedIndex,
       revision: state.store.revision,
@@ -152,58 +152,58 @@ export class ClusterRules {
       stepsUnchecked: 0,
       config: raft.core.config,
     });
-    this.#unsure.delete(id);
+    this.#crashedMidStep.delete(id);
     this.#checkPosition(id, replica);
     this.step(id);
   }
 
   /**
-   * Called when a member's process ends. `withinCall` is true if the member crashed in the middle of a simulation step. Its disk may then
+   * Called when a member's process ends. `isMidStep` is true if the member crashed in the middle of a simulation step. Its disk may then
    * hold more than the checker has recorded.
    *
    * Entries that the member applied during that step count as committed, because clients and watchers may already have seen them.
    */
-  forget(id: MemberId, withinCall: boolean): void {
-    const watched = this.#watched.get(id);
-    if (withinCall && watched !== undefined) this.#checkApplied(id, watched);
-    this.#watched.delete(id);
-    this.claims.forget(id);
-    if (withinCall) this.#unsure.add(id);
+  forget(id: MemberId, isMidStep: boolean): void {
+    const tracked = this.#tracked.get(id);
+    if (isMidStep && tracked !== undefined) this.#checkApplied(id, tracked);
+    this.#tracked.delete(id);
+    this.memberRules.forget(id);
+    if (isMidStep) this.#crashedMidStep.add(id);
   }
 
   /** Called after each step of the member. */
   step(id: MemberId): void {
-    const watched = this.#watched.get(id);
-    if (watched === undefined) return;
-    const { raft } = watched.replica;
-    this.#checkCore(watched, raft);
-    this.#checkPromises(id, raft);
-    this.#checkLeader(id, raft, watched);
-    this.#checkApplied(id, watched);
-    notePromised(watched.promised, raft);
-    this.#checkCommit(id, watched, raft);
-    watched.config = raft.core.config;
-    this.claims.step(id, watched.seen);
+    const tracked = this.#tracked.get(id);
+    if (tracked === undefined) return;
+    const { raft } = tracked.replica;
+    this.#checkCore(tracked, raft);
+    this.#checkDurableBeforeSend(id, raft);
+    this.#checkLeader(id, raft, tracked);
+    this.#checkApplied(id, tracked);
+    recordDurableState(tracked.durable, raft);
+    this.#checkCommit(id, tracked, raft);
+    tracked.config = raft.core.config;
+    this.memberRules.step(id, tracked.observed);
   }
 
-  #checkCore(watched: Watched, raft: Raft): void {
+  #checkCore(tracked: TrackedMember, raft: Raft): void {
     const { log } = raft.core;
-    watched.stepsUnchecked += 1;
-    const { before } = watched;
+    tracked.stepsUnchecked += 1;
+    const { before } = tracked;
     const after = checkTransition(before, raft);
-    const isDue = watched.stepsUnchecked * FULL_CHECK_ENTRIES >= log.lastIndex - log.compactedIndex;
+    const isDue = tracked.stepsUnchecked * FULL_CHECK_ENTRIES >= log.lastIndex - log.compactedIndex;
     if (isDue || after.role !== before.role) {
-      watched.stepsUnchecked = 0;
+      tracked.stepsUnchecked = 0;
       checkState(raft);
     }
-    watched.before = after;
+    tracked.before = after;
   }
 
   /**
    * Checks the messages that a member is about to send without waiting for a disk write. Any term, vote or log entry that such a message
    * promises must already be durable.
    */
-  #checkPromises(id: MemberId, { core }: Raft): void {
+  #checkDurableBeforeSend(id: MemberId, { core }: Raft): void {
     const { messages } = core;
     if (messages.length === 0) return;
     for (const message of messages) {
@@ -213,57 +213,57 @@ export class ClusterRules {
     }
   }
 
-  #checkLeader(id: MemberId, raft: Raft, watched: Watched): void {
+  #checkLeader(id: MemberId, raft: Raft, tracked: TrackedMember): void {
     if (raft.role !== 'leader') return;
     const known = this.#leaders.get(raft.term);
-    if (known !== id) this.#leads(id, raft, watched, known);
+    if (known !== id) this.#checkNewLeader(id, raft, tracked, known);
   }
 
-  #leads(id: MemberId, raft: Raft, watched: Watched, known: MemberId | undefined): void {
+  #checkNewLeader(id: MemberId, raft: Raft, tracked: TrackedMember, known: MemberId | undefined): void {
     require(known === undefined, 'election safety', () => `${known} and ${id} both lead term ${raft.term}`);
     this.#leaders.set(raft.term, id);
-    watched.commitSeen = raft.commit;
-    for (let index = this.#lastDecided; index > 0; index -= 1) {
-      const decided = this.#decided[index];
-      if (decided === undefined || decided.knownInTerm >= raft.term) continue;
+    tracked.commitSeen = raft.commit;
+    for (let index = this.#lastAppliedIndex; index > 0; index -= 1) {
+      const committed = this.#committed[index];
+      if (committed === undefined || committed.knownInTerm >= raft.term) continue;
       const term = raft.entryTerm(index);
-      const isThere = term === undefined ? index < raft.core.log.compactedIndex : term === decided.term;
-      require(isThere, 'leader completeness', () => {
-        return `${id} leads term ${raft.term} and has term ${term} at ${index}, where term ${decided.term} was committed`;
+      const hasEntry = term === undefined ? index < raft.core.log.compactedIndex : term === committed.term;
+      require(hasEntry, 'leader completeness', () => {
+        return `${id} leads term ${raft.term} and has term ${term} at ${index}, where term ${committed.term} was committed`;
       });
       break;
     }
   }
 
-  #checkApplied(id: MemberId, watched: Watched): void {
-    const { state, raft } = watched.replica;
+  #checkApplied(id: MemberId, tracked: TrackedMember): void {
+    const { state, raft } = tracked.replica;
     const now = state.appliedIndex;
-    if (now === watched.applied) return;
-    if (now < watched.applied) violated('monotonic', `member ${id} applied ${watched.applied}, then ${now}`);
+    if (now === tracked.applied) return;
+    if (now < tracked.applied) violated('monotonic', `member ${id} applied ${tracked.applied}, then ${now}`);
     const { log } = raft.core;
-    for (let index = Math.max(watched.applied, log.compactedIndex) + 1; index <= now; index += 1) {
+    for (let index = Math.max(tracked.applied, log.compactedIndex) + 1; index <= now; index += 1) {
       const entry = log.entry(index);
       this.#compare(id, entry);
-      this.#decide(entry, raft.term);
+      this.#recordCommitted(entry, raft.term);
     }
     const { revision } = state.store;
-    if (revision < watched.revision) {
-      violated('monotonic', `member ${id}: revision ${watched.revision}, then ${revision}`);
+    if (revision < tracked.revision) {
+      violated('monotonic', `member ${id}: revision ${tracked.revision}, then ${revision}`);
     }
-    this.#checkPosition(id, watched.replica);
-    watched.applied = now;
-    watched.revision = revision;
+    this.#checkPosition(id, tracked.replica);
+    tracked.applied = now;
+    tracked.revision = revision;
   }
 
-  #decide(entry: Entry, knownInTerm: number): void {
+  #recordCommitted(entry: Entry, knownInTerm: number): void {
     const { index, term, data, type } = entry;
-    if (this.#decided[index] !== undefined) return;
+    if (this.#committed[index] !== undefined) return;
     const checksum = this.#platform.crc32(data, 0);
-    this.#decided[index] = { term, checksum, knownInTerm };
-    this.#lastDecided = Math.max(this.#lastDecided, index);
-    this.#noteWrite(entry, checksum);
+    this.#committed[index] = { term, checksum, knownInTerm };
+    this.#lastAppliedIndex = Math.max(this.#lastAppliedIndex, index);
+    this.#checkWriteUnique(entry, checksum);
     if (type === 'config') this.#lastConfig = Math.max(this.#lastConfig, index);
-    this.onDecided(entry);
+    this.onCommitted(entry);
   }
 
   /**
@@ -271,39 +271,40 @@ export class ClusterRules {
    * compactions are not checked, because clients may send identical ones. A command with a request id may commit twice: see
    * applied-once.ts.
    */
-  #noteWrite({ index, type, data }: Entry, checksum: number): void {
+  #checkWriteUnique({ index, type, data }: Entry, checksum: number): void {
     if (type === 'config' || !containsCommand(data)) return;
-    const { operation, ticket } = decodeCommand(this.#platform, data);
+    const { operation, ticket: requestId } = decodeCommand(this.#platform, data);
     const { kind } = operation;
-    if ((kind !== 'put' && kind !== 'txn') || ticket !== undefined) return;
+    if ((kind !== 'put' && kind !== 'txn') || requestId !== undefined) return;
     const beginning = this.#platform.latin1(data, 0, Math.min(data.length, FINGERPRINT_BYTES));
-    this.claims.decided(index, `${kind} of ${data.length} bytes, ${checksum}, ${beginning}`);
+    this.memberRules.recordCommittedWrite(index, `${kind} of ${data.length} bytes, ${checksum}, ${beginning}`);
   }
 
   #checkPosition(id: MemberId, { state, snapshots }: Replica): void {
-    this.onPosition(id, state);
+    this.onStateAdvanced(id, state);
     const { position, store, directory } = state;
-    if (directory.check?.result === 'different' && !this.mayDiffer)
+    if (directory.check?.result === 'different' && !this.statesMayDiffer)
       violated('equal hashes', JSON.stringify(directory.check));
-    if (snapshots.hasFormerState && !this.mayDiffer) violated('equal hashes', `a snapshot contradicts member ${id}`);
+    if (snapshots.hasFormerState && !this.statesMayDiffer)
+      violated('equal hashes', `a snapshot contradicts member ${id}`);
     const { index, term } = position;
-    const decided = this.#decided[index];
+    const committed = this.#committed[index];
     const known = this.#revisions.get(index) ?? store.revision;
     this.#revisions.set(index, known);
-    if (known === store.revision && (decided === undefined || decided.term === term)) return;
+    if (known === store.revision && (committed === undefined || committed.term === term)) return;
     violated(
       'state machine safety',
-      `member ${id} is at revision ${store.revision} after entry ${index} of term ${term}; another was at ${known}, term ${decided?.term}`,
+      `member ${id} is at revision ${store.revision} after entry ${index} of term ${term}; another was at ${known}, term ${committed?.term}`,
     );
   }
 
   #compare(id: MemberId, entry: Entry): void {
-    const decided = this.#decided[entry.index];
-    if (decided === undefined) return;
-    if (decided.term === entry.term && decided.checksum === this.#platform.crc32(entry.data, 0)) return;
+    const committed = this.#committed[entry.index];
+    if (committed === undefined) return;
+    if (committed.term === entry.term && committed.checksum === this.#platform.crc32(entry.data, 0)) return;
     violated(
       'state machine safety',
-      `member ${id} applied another entry at ${entry.index}: term ${entry.term}, decided was term ${decided.term}`,
+      `member ${id} applied another entry at ${entry.index}: term ${entry.term}, decided was term ${committed.term}`,
     );
   }
 
@@ -311,10 +312,10 @@ export class ClusterRules {
    * Checks a leader's new commit index. The entry there must be from the leader's own term (Raft paper 5.4.2), and a majority must have it
    * on disk.
    */
-  #checkCommit(id: MemberId, watched: Watched, raft: Raft): void {
-    if (raft.role !== 'leader' || raft.commit <= watched.commitSeen) return;
+  #checkCommit(id: MemberId, tracked: TrackedMember, raft: Raft): void {
+    if (raft.role !== 'leader' || raft.commit <= tracked.commitSeen) return;
     const index = raft.commit;
-    watched.commitSeen = index;
+    tracked.commitSeen = index;
     const term = raft.entryTerm(index);
     if (term !== raft.term) {
       violated(
@@ -323,7 +324,7 @@ export class ClusterRules {
       );
     }
     const { config } = raft.core;
-    if (this.#isOnQuorum(watched.config, index, term) || this.#isOnQuorum(config, index, term)) return;
+    if (this.#isOnQuorum(tracked.config, index, term) || this.#isOnQuorum(config, index, term)) return;
     const { voters, votersOutgoing } = config;
     const durableAt = [...voters, ...votersOutgoing].filter((member) => this.#hasEntry(member, index, term));
     violated(
@@ -343,10 +344,10 @@ export class ClusterRules {
   }
 
   #hasEntry(member: MemberId, index: number, term: number | undefined): boolean {
-    if (this.#unsure.has(member)) return true;
-    const promised = this.#promised.get(member);
-    if (promised === undefined || promised.lastIndex < index) return false;
-    const raft = this.#watched.get(member)?.replica.raft;
+    if (this.#crashedMidStep.has(member)) return true;
+    const durable = this.#durableStates.get(member);
+    if (durable === undefined || durable.lastIndex < index) return false;
+    const raft = this.#tracked.get(member)?.replica.raft;
     const own = raft?.entryTerm(index);
     // A term is undefined if the entry was compacted. Only committed entries are compacted, and all logs agree on a committed entry.
     return own === undefined || term === undefined || own === term;
@@ -362,13 +363,13 @@ function isDurable(message: Message, { hardStatePersisted: durable, log }: Raft[
   return true;
 }
 
-function notePromised(promised: Promised, raft: Raft): void {
+function recordDurableState(durable: DurableState, raft: Raft): void {
   const { hardStatePersisted, log } = raft.core;
-  promised.term = hardStatePersisted.term;
-  promised.vote = hardStatePersisted.vote;
+  durable.term = hardStatePersisted.term;
+  durable.vote = hardStatePersisted.vote;
   const lastTerm = raft.entryTerm(log.persistedIndex);
   // Right after a snapshot is installed, the log may not be persisted yet. In that case use the snapshot's position as the last durable
   // entry, because the snapshot file is already on disk.
-  promised.lastIndex = lastTerm === undefined ? log.compactedIndex : log.persistedIndex;
-  promised.lastTerm = lastTerm ?? log.compactedTerm;
+  durable.lastIndex = lastTerm === undefined ? log.compactedIndex : log.persistedIndex;
+  durable.lastTerm = lastTerm ?? log.compactedTerm;
 }

@@ -39,8 +39,8 @@ export function checkRevisions(
   history: readonly Operation[],
 ): { readonly earlier: Operation; readonly later: Operation } | undefined {
   const known = history.filter(({ outcome }) => outcome === 'ok');
-  const byEnd = known.toSorted(inOrderOfEnds);
-  const byBegin = known.toSorted(inOrderOfBeginnings);
+  const byEnd = known.toSorted(byEndTime);
+  const byBegin = known.toSorted(byStartTime);
   let ended = 0;
   let highest: Operation | undefined;
   for (const later of byBegin) {
@@ -49,19 +49,19 @@ export function checkRevisions(
       ended += 1;
     }
     if (highest === undefined) continue;
-    const must = highest.revision + (isChange(later) ? 1 : 0);
-    if (later.revision < must) return { earlier: highest, later };
+    const minRevision = highest.revision + (isChange(later) ? 1 : 0);
+    if (later.revision < minRevision) return { earlier: highest, later };
   }
   return undefined;
 }
 
 type Span = Pick<Operation, 'endedMs' | 'invokedMs'>;
 
-export function inOrderOfEnds(a: Span, b: Span): number {
+export function byEndTime(a: Span, b: Span): number {
   return a.endedMs - b.endedMs;
 }
 
-export function inOrderOfBeginnings(a: Span, b: Span): number {
+export function byStartTime(a: Span, b: Span): number {
   return a.invokedMs - b.invokedMs;
 }
 
@@ -71,16 +71,21 @@ function isChange({ kind, swapped, found, existed }: Operation): boolean {
 
 export function describeOperation(operation: Operation): string {
   const { client, kind, key, value, expected, invokedMs, endedMs, outcome, found, revision, via } = operation;
-  const wanted = kind === 'swap' ? ` ${brief(expected)} -> ${brief(value)}` : kind === 'put' ? ` ${brief(value)}` : '';
-  const answer =
+  const wanted =
+    kind === 'swap'
+      ? ` ${stripPadding(expected)} -> ${stripPadding(value)}`
+      : kind === 'put'
+        ? ` ${stripPadding(value)}`
+        : '';
+  const response =
     outcome === 'ok'
-      ? `found ${brief(found)}${kind === 'swap' ? `, ${operation.swapped ? 'swapped' : 'kept'}` : ''}, revision ${revision}`
+      ? `found ${stripPadding(found)}${kind === 'swap' ? `, ${operation.swapped ? 'swapped' : 'kept'}` : ''}, revision ${revision}`
       : outcome;
   const end = Number.isFinite(endedMs) ? endedMs.toFixed(3) : '...';
-  return `c${client} ${invokedMs.toFixed(3)}-${end} via ${via}: ${kind} ${key}${wanted}: ${answer}`;
+  return `c${client} ${invokedMs.toFixed(3)}-${end} via ${via}: ${kind} ${key}${wanted}: ${response}`;
 }
 
 /** Removes the trailing "x" padding from a value, which leaves the value's unique prefix. */
-export function brief(value: string | null | undefined): string {
+export function stripPadding(value: string | null | undefined): string {
   return typeof value === 'string' ? value.replace(/x+$/, '') : String(value);
 }

@@ -11,27 +11,27 @@
  * eventually expires.
  */
 import type { Command, LeaseId } from '@quorate/store';
-import { describe, type Question } from './questions.js';
+import { describe, type RecordedRequest } from './questions.js';
 import { require } from './violation.js';
 
 /** Rounding tolerance, since timestamps are whole milliseconds. */
 const ROUNDING_MS = 1;
 /** Number of heartbeat intervals that a member must miss to count as paused (see lease-expiry.ts in @quorate/core). */
-const STANDSTILL_HEARTBEATS = 3;
-const MS = 1000;
+const PAUSE_HEARTBEATS = 3;
+const MS_PER_SECOND = 1000;
 
 export interface LeaseRulesOptions {
   readonly clockSkew: number;
   readonly tickMs: number;
   readonly heartbeatTicks: number;
   /** Milliseconds by which the wall clocks of all machines have jumped together. A leader may report them as an outage. */
-  readonly jumpedMs?: () => number;
+  readonly wallClockJumpMs?: () => number;
 }
 
 /** An applied store command, with the reference model's response. */
 export interface ModelledCommand {
   readonly command: Command;
-  readonly question: Question | undefined;
+  readonly request: RecordedRequest | undefined;
   readonly response: unknown;
   /** Term of the entry. */
   readonly term: number;
@@ -39,17 +39,17 @@ export interface ModelledCommand {
   readonly nowMs: number;
 }
 
-interface Extended {
+interface Renewal {
   /** Simulation time at which the grant or renewal was requested. */
-  readonly askedMs: number;
+  readonly requestedMs: number;
   readonly ttlSeconds: number;
 }
 
 export class LeaseRules {
   readonly #options: LeaseRulesOptions;
-  readonly #extended = new Map<LeaseId, Extended>();
+  readonly #lastRenewals = new Map<LeaseId, Renewal>();
   /** Leases that have expired. */
-  readonly #expired = new Map<LeaseId, Extended>();
+  readonly #expired = new Map<LeaseId, Renewal>();
   /**
    * The smallest lead of any command so far, in milliseconds. A command's lead is its timestamp minus the time on the fastest possible
    * clock. Here that clock is read at the moment when the command was requested.
@@ -57,11 +57,11 @@ export class LeaseRules {
    * When a later command is applied, its lead at that moment must not exceed this value. A larger lead means that timestamps advance too
    * fast.
    */
-  #leastLead = Number.POSITIVE_INFINITY;
+  #minLeadMs = Number.POSITIVE_INFINITY;
   /** Sum of the outages that leaders have reported, in milliseconds. */
   #skippedMs = 0;
   /** Like #minLeadMs, but for puts with a TTL, measured on the clock by which keys expire. */
-  #leastKeyLead = Number.POSITIVE_INFINITY;
+  #minKeyLeadMs = Number.POSITIVE_INFINITY;
 
   constructor(options: LeaseRulesOptions) {
     this.#options = options;
@@ -72,83 +72,83 @@ export class LeaseRules {
     return 1 / (1 - this.#options.clockSkew);
   }
 
-  applied(applied: ModelledCommand): void {
+  checkCommand(applied: ModelledCommand): void {
     const { operation, timeMs } = applied.command;
-    if (operation.kind === 'lease-expire') this.#expire(applied);
+    if (operation.kind === 'lease-expire') this.#checkExpiry(applied);
     if (operation.kind === 'lease-grant' || operation.kind === 'lease-renew') {
-      this.#checkStandstill(applied, operation.lease);
-      this.#extend(applied, operation.lease);
+      this.#checkRenewalDuringPause(applied, operation.lease);
+      this.#recordRenewal(applied, operation.lease);
     }
-    if ('timeMs' in operation) this.#checkStamp(applied, operation.timeMs);
-    else if (timeMs !== undefined) this.#checkStamp(applied, timeMs);
+    if ('timeMs' in operation) this.#checkTimestamp(applied, operation.timeMs);
+    else if (timeMs !== undefined) this.#checkTimestamp(applied, timeMs);
     // A member extrapolates wall-clock time with its monotonic clock, so the rule holds only if the clocks run at the right rate.
     if (this.#options.clockSkew === 0) this.#checkKeyTime(applied);
   }
 
-  #checkKeyTime({ command: { operation, timeMs }, question, nowMs }: ModelledCommand): void {
-    if (timeMs !== undefined && question !== undefined) {
-      this.#leastKeyLead = Math.min(this.#leastKeyLead, timeMs + this.#skippedMs - question.invokedMs);
+  #checkKeyTime({ command: { operation, timeMs }, request, nowMs }: ModelledCommand): void {
+    if (timeMs !== undefined && request !== undefined) {
+      this.#minKeyLeadMs = Math.min(this.#minKeyLeadMs, timeMs + this.#skippedMs - request.invokedMs);
     }
     if (operation.kind !== 'lease-expire' || operation.date === undefined) return;
     this.#skippedMs += operation.date.skippedMs;
     const excessMs =
-      operation.timeMs + this.#skippedMs - nowMs - (this.#options.jumpedMs?.() ?? 0) - this.#leastKeyLead;
+      operation.timeMs + this.#skippedMs - nowMs - (this.#options.wallClockJumpMs?.() ?? 0) - this.#minKeyLeadMs;
     require(excessMs <= ROUNDING_MS, 'key time', () => {
       return `an outage that is reported at ${nowMs.toFixed(3)} ends keys ${excessMs.toFixed(3)} ms early`;
     });
   }
 
-  #extend({ response, question }: ModelledCommand, lease: LeaseId): void {
+  #recordRenewal({ response, request }: ModelledCommand, lease: LeaseId): void {
     const { kind, ttlSeconds } = response as { readonly kind: string; readonly ttlSeconds: number };
-    if (kind === 'lease' && question !== undefined) {
-      this.#extended.set(lease, { askedMs: question.invokedMs, ttlSeconds });
+    if (kind === 'lease' && request !== undefined) {
+      this.#lastRenewals.set(lease, { requestedMs: request.invokedMs, ttlSeconds });
       this.#expired.delete(lease);
     }
   }
 
-  #expire({ response, nowMs }: ModelledCommand): void {
+  #checkExpiry({ response, nowMs }: ModelledCommand): void {
     const { ended = [] } = response as { readonly ended?: readonly LeaseId[] };
     for (const lease of ended) {
-      const extended = this.#extended.get(lease);
-      if (extended === undefined) continue;
-      this.#expired.set(lease, extended);
-      const { askedMs, ttlSeconds } = extended;
-      require(nowMs >= this.#deadlineMs(extended) - ROUNDING_MS, 'lease too early', () => {
+      const renewal = this.#lastRenewals.get(lease);
+      if (renewal === undefined) continue;
+      this.#expired.set(lease, renewal);
+      const { requestedMs: askedMs, ttlSeconds } = renewal;
+      require(nowMs >= this.#deadlineMs(renewal) - ROUNDING_MS, 'lease too early', () => {
         return `lease ${lease} of ${ttlSeconds} s, last asked for at ${askedMs.toFixed(3)}, ends at ${nowMs.toFixed(3)}`;
       });
     }
   }
 
   /** Simulation time before which the lease must not expire. */
-  #deadlineMs({ askedMs, ttlSeconds }: Extended): number {
-    return askedMs + (ttlSeconds * MS) / this.#rateMax;
+  #deadlineMs({ requestedMs: askedMs, ttlSeconds }: Renewal): number {
+    return askedMs + (ttlSeconds * MS_PER_SECOND) / this.#rateMax;
   }
 
   /**
    * Checks that the timestamps in commands advance no faster than the fastest member clock. See inequality (1) in core's cluster-time.ts.
    */
-  #checkStamp({ question, nowMs, command }: ModelledCommand, stampMs: number): void {
+  #checkTimestamp({ request, nowMs, command }: ModelledCommand, stampMs: number): void {
     const leadMs = stampMs - nowMs * this.#rateMax;
-    require(leadMs <= this.#leastLead + ROUNDING_MS, 'cluster time', () => {
-      return `${command.operation.kind} is stamped ${stampMs} and applied at ${nowMs.toFixed(3)}: ${(leadMs - this.#leastLead).toFixed(3)} ms more have passed than can have`;
+    require(leadMs <= this.#minLeadMs + ROUNDING_MS, 'cluster time', () => {
+      return `${command.operation.kind} is stamped ${stampMs} and applied at ${nowMs.toFixed(3)}: ${(leadMs - this.#minLeadMs).toFixed(3)} ms more have passed than can have`;
     });
-    if (question !== undefined) {
-      this.#leastLead = Math.min(this.#leastLead, stampMs - question.invokedMs * this.#rateMax);
+    if (request !== undefined) {
+      this.#minLeadMs = Math.min(this.#minLeadMs, stampMs - request.invokedMs * this.#rateMax);
     }
   }
 
-  #checkStandstill({ question, response, term, nowMs }: ModelledCommand, lease: LeaseId): void {
-    const arrival = question?.arrival;
+  #checkRenewalDuringPause({ request, response, term, nowMs }: ModelledCommand, lease: LeaseId): void {
+    const arrival = request?.arrival;
     const expired = this.#expired.get(lease);
     const { code } = response as { readonly code?: string };
-    if (question === undefined || arrival?.resumedMs === undefined || expired === undefined) return;
+    if (request === undefined || arrival?.resumedMs === undefined || expired === undefined) return;
     const { clockSkew, tickMs, heartbeatTicks } = this.#options;
-    const standstillMs = (STANDSTILL_HEARTBEATS * heartbeatTicks + 1) * tickMs * (1 + clockSkew);
-    const stoodStill = arrival.resumedMs - arrival.pausedMs > standstillMs;
+    const standstillMs = (PAUSE_HEARTBEATS * heartbeatTicks + 1) * tickMs * (1 + clockSkew);
+    const wasPaused = arrival.resumedMs - arrival.pausedMs > standstillMs;
     const isItsOwn = arrival.term === term && code === 'lease-not-found';
-    if (!stoodStill || !isItsOwn || arrival.arrivedMs >= this.#deadlineMs(expired)) return;
+    if (!wasPaused || !isItsOwn || arrival.arrivedMs >= this.#deadlineMs(expired)) return;
     require(false, 'lease standstill', () => {
-      return `lease ${lease} has ended at ${nowMs.toFixed(3)}, though its leader had this, in time, while it stood still: ${describe(question)}`;
+      return `lease ${lease} has ended at ${nowMs.toFixed(3)}, though its leader had this, in time, while it stood still: ${describe(request)}`;
     });
   }
 }

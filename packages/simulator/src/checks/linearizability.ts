@@ -32,32 +32,32 @@ export type KeyVerdict =
 /** The search represents each value of a key as a number. This special number means that the key does not exist. */
 const ABSENT = 0;
 /** A special value for the field SearchStep.valueAfter, meaning that the operation does not change the key. */
-const KEEPS = -1;
+const UNCHANGED = -1;
 /**
  * A sentinel that matches no value of the key. If an operation's response contradicts itself, the operation gets this sentinel as its
  * required value. The linearizability check then fails.
  */
-const NOTHING = -2;
+const IMPOSSIBLE_VALUE = -2;
 
 /** A client operation, converted for the linearizability search. */
-interface Step {
+interface SearchStep {
   readonly operation: Operation;
   readonly isKnown: boolean;
   /**
    * The value that the key must have before the operation. Undefined if no particular value is required; `excludedValue` may then still
    * rule out one value.
    */
-  readonly finds: number | undefined;
-  readonly findsNot: number | undefined;
+  readonly requiredValue: number | undefined;
+  readonly excludedValue: number | undefined;
   /** The value after the operation. */
-  readonly leaves: number;
+  readonly valueAfter: number;
   /**
    * A label for writes of unknown outcome that can substitute for each other: the search tries only one write per label. Undefined for all
    * other operations.
    *
    * All deletes share one label. Writes whose values no operation saw share a label if their `requiredValue` is the same.
    */
-  readonly alike: string | undefined;
+  readonly equivalenceLabel: string | undefined;
 }
 
 /**
@@ -76,7 +76,7 @@ export function checkKey(history: readonly Operation[]): KeyVerdict {
   return search.verdict();
 }
 
-interface Moment {
+interface SearchEvent {
   readonly atMs: number;
   /**
    * Sort order for events that happen at the same time:
@@ -89,37 +89,37 @@ interface Moment {
   readonly position: number;
 }
 
-function inTime(a: Moment, b: Moment): number {
+function byTime(a: SearchEvent, b: SearchEvent): number {
   return a.atMs - b.atMs || a.order - b.order || a.position - b.position;
 }
 
 class Search {
-  readonly #steps: readonly Step[];
-  readonly #moments: readonly Moment[];
+  readonly #steps: readonly SearchStep[];
+  readonly #events: readonly SearchEvent[];
   /** The client operations in progress, ordered by start time. Each is an index into #steps. */
-  readonly #known: number[] = [];
-  readonly #unknown: number[] = [];
+  readonly #pendingKnown: number[] = [];
+  readonly #pendingUnknown: number[] = [];
   #configurations: readonly Configuration[] = [{ value: ABSENT, known: [], unknown: [] }];
 
   constructor(history: readonly Operation[]) {
     const steps = stepsOf(history);
     const needed = neededUntil(steps);
-    const moments: Moment[] = [];
+    const events: SearchEvent[] = [];
     for (const [position, step] of steps.entries()) {
       const { invokedMs, endedMs } = step.operation;
       const untilMs = step.isKnown ? endedMs : needed(step);
       if (untilMs < invokedMs) continue;
-      moments.push({ atMs: invokedMs, order: 0, position });
-      moments.push({ atMs: untilMs, order: step.isKnown ? 1 : 2, position });
+      events.push({ atMs: invokedMs, order: 0, position });
+      events.push({ atMs: untilMs, order: step.isKnown ? 1 : 2, position });
     }
     this.#steps = steps;
-    this.#moments = moments.toSorted(inTime);
+    this.#events = events.toSorted(byTime);
   }
 
   verdict(): KeyVerdict {
-    for (const { order, position } of this.#moments) {
+    for (const { order, position } of this.#events) {
       const { isKnown, operation } = this.#step(position);
-      const open = isKnown ? this.#known : this.#unknown;
+      const open = isKnown ? this.#pendingKnown : this.#pendingUnknown;
       if (order === 0) {
         open.push(position);
         continue;
@@ -135,8 +135,8 @@ class Search {
     return { kind: 'linearizable' };
   }
 
-  #step(position: number): Step {
-    return this.#steps[position] as Step;
+  #step(position: number): SearchStep {
+    return this.#steps[position] as SearchStep;
   }
 
   /**
@@ -144,9 +144,9 @@ class Search {
    * many states to explore.
    */
   #finish(ending: number): readonly Configuration[] | undefined {
-    const seen = new Antichains();
-    const survivors = new Antichains();
-    const work = this.#configurations.map((configuration) => this.#withFittingReads(configuration));
+    const seen = new PrunedStateSet();
+    const survivors = new PrunedStateSet();
+    const work = this.#configurations.map((configuration) => this.#withMatchingReads(configuration));
     for (let current = work.pop(); current !== undefined; current = work.pop()) {
       if (current.known.includes(ending)) {
         survivors.add({ ...current, known: current.known.filter((position) => position !== ending) });
@@ -163,7 +163,7 @@ class Search {
   /** Removes a write of unknown outcome from all search states. Called once all operations that could have seen its value have ended. */
   #forget(position: number): void {
     if (!this.#configurations.some(({ unknown }) => unknown.includes(position))) return;
-    const left = new Antichains();
+    const left = new PrunedStateSet();
     for (const configuration of this.#configurations) {
       left.add({ ...configuration, unknown: configuration.unknown.filter((other) => other !== position) });
     }
@@ -171,13 +171,13 @@ class Search {
   }
 
   /** Applies every pending read-only operation whose response is consistent with the key's current value. */
-  #withFittingReads(configuration: Configuration): Configuration {
+  #withMatchingReads(configuration: Configuration): Configuration {
     const { value, known } = configuration;
     let advanced = known;
-    for (const position of this.#known) {
+    for (const position of this.#pendingKnown) {
       const step = this.#step(position);
-      if (changesNothing(step) && fits(step, value) && !advanced.includes(position))
-        advanced = inserted(advanced, position);
+      if (changesNothing(step) && acceptsValue(step, value) && !advanced.includes(position))
+        advanced = insertSorted(advanced, position);
     }
     return advanced === known ? configuration : { ...configuration, known: advanced };
   }
@@ -190,13 +190,13 @@ class Search {
    */
   #continuations(current: Configuration): readonly Configuration[] {
     const next: Configuration[] = [];
-    for (const position of this.#known) {
+    for (const position of this.#pendingKnown) {
       if (current.known.includes(position)) continue;
       const step = this.#step(position);
-      const before = fits(step, current.value) ? [current] : this.#provided(current, step);
+      const before = acceptsValue(step, current.value) ? [current] : this.#applyUnknownWrites(current, step);
       for (const { value, known, unknown } of before) {
-        const left = step.leaves === KEEPS ? value : step.leaves;
-        next.push(this.#withFittingReads({ value: left, known: inserted(known, position), unknown }));
+        const left = step.valueAfter === UNCHANGED ? value : step.valueAfter;
+        next.push(this.#withMatchingReads({ value: left, known: insertSorted(known, position), unknown }));
       }
     }
     return next;
@@ -206,28 +206,33 @@ class Search {
    * Finds the ways in which writes of unknown outcome can give the key a value that satisfies `wanted`. Returns the resulting search
    * states.
    */
-  #provided(from: Configuration, wanted: Pick<Step, 'finds' | 'findsNot'>): readonly Configuration[] {
+  #applyUnknownWrites(
+    from: Configuration,
+    wanted: Pick<SearchStep, 'requiredValue' | 'excludedValue'>,
+  ): readonly Configuration[] {
     const found: Configuration[] = [];
     const tried = new Set<string>();
-    for (const position of this.#unknown) {
+    for (const position of this.#pendingUnknown) {
       const step = this.#step(position);
-      if (!fits(wanted, step.leaves) || from.unknown.includes(position)) continue;
-      if (step.alike !== undefined) {
-        if (tried.has(step.alike)) continue;
-        tried.add(step.alike);
+      if (!acceptsValue(wanted, step.valueAfter) || from.unknown.includes(position)) continue;
+      if (step.equivalenceLabel !== undefined) {
+        if (tried.has(step.equivalenceLabel)) continue;
+        tried.add(step.equivalenceLabel);
       }
-      const unknown = inserted(from.unknown, position);
+      const unknown = insertSorted(from.unknown, position);
       // This write may itself be a compare-and-swap whose expected value must come from another write of unknown outcome. Recurse to find
       // that other write. Each write is used at most once.
-      const before = fits(step, from.value) ? [{ ...from, unknown }] : this.#provided({ ...from, unknown }, step);
-      for (const configuration of before) found.push({ ...configuration, value: step.leaves });
+      const before = acceptsValue(step, from.value)
+        ? [{ ...from, unknown }]
+        : this.#applyUnknownWrites({ ...from, unknown }, step);
+      for (const configuration of before) found.push({ ...configuration, value: step.valueAfter });
     }
     return found;
   }
 }
 
-/** A set of search states that keeps only the useful ones. A state is dropped if another state makes it redundant (see canDoAll()). */
-class Antichains {
+/** A set of search states that keeps only the useful ones. A state is dropped if another state makes it redundant (see subsumes()). */
+class PrunedStateSet {
   /** The search states, grouped by hash. The hash covers the key's value and the applied operations whose outcome is known. */
   readonly #byHash = new Map<number, Configuration[]>();
   added = 0;
@@ -241,8 +246,8 @@ class Antichains {
       this.#byHash.set(hash, [configuration]);
       return true;
     }
-    if (others.some((other) => canDoAll(other, configuration))) return false;
-    const left = others.filter((other) => !canDoAll(configuration, other));
+    if (others.some((other) => subsumes(other, configuration))) return false;
+    const left = others.filter((other) => !subsumes(configuration, other));
     left.push(configuration);
     this.#byHash.set(hash, left);
     return true;
@@ -267,22 +272,27 @@ function hashOf({ value, known }: Configuration): number {
  *
  * Any operation that `other` can still apply is then available to `one` too.
  */
-function canDoAll(one: Configuration, other: Configuration): boolean {
+function subsumes(one: Configuration, other: Configuration): boolean {
   if (one.value !== other.value || one.known.length !== other.known.length) return false;
   if (one.known.some((position, i) => position !== other.known[i])) return false;
   return isSubset(one.unknown, other.unknown);
 }
 
-function fits({ finds, findsNot }: Pick<Step, 'finds' | 'findsNot'>, value: number): boolean {
-  return (finds === undefined || finds === value) && (findsNot === undefined || findsNot !== value);
+function acceptsValue(
+  { requiredValue, excludedValue }: Pick<SearchStep, 'requiredValue' | 'excludedValue'>,
+  value: number,
+): boolean {
+  return (
+    (requiredValue === undefined || requiredValue === value) && (excludedValue === undefined || excludedValue !== value)
+  );
 }
 
 /** True if the operation never changes the key's value. */
-function changesNothing({ finds, leaves }: Step): boolean {
-  return leaves === KEEPS || leaves === finds;
+function changesNothing({ requiredValue, valueAfter }: SearchStep): boolean {
+  return valueAfter === UNCHANGED || valueAfter === requiredValue;
 }
 
-function stepsOf(history: readonly Operation[]): readonly Step[] {
+function stepsOf(history: readonly Operation[]): readonly SearchStep[] {
   const numbers = new Map<string | null, number>([[null, ABSENT]]);
   const numberOf = (value: string | null): number => {
     const known = numbers.get(value);
@@ -296,7 +306,7 @@ function stepsOf(history: readonly Operation[]): readonly Step[] {
     if (operation.outcome === 'ok') found.add(operation.found);
     if (operation.kind === 'swap' && operation.outcome !== 'rejected') found.add(operation.expected);
   }
-  const steps: Step[] = [];
+  const steps: SearchStep[] = [];
   for (const operation of history) {
     if (operation.outcome === 'ok') steps.push(knownStep(operation, numberOf));
     else if (operation.outcome !== 'rejected' && operation.kind !== 'get') {
@@ -306,66 +316,68 @@ function stepsOf(history: readonly Operation[]): readonly Step[] {
   return steps;
 }
 
-function unknownStep(operation: Operation, numberOf: (value: string | null) => number, isFound: boolean): Step {
+function unknownStep(operation: Operation, numberOf: (value: string | null) => number, isFound: boolean): SearchStep {
   const { kind, value, expected } = operation;
-  const leaves = kind === 'delete' ? ABSENT : numberOf(value);
-  const finds = kind === 'swap' ? numberOf(expected) : undefined;
-  const alike = kind === 'delete' ? 'delete' : isFound ? undefined : `found by nobody, after ${finds}`;
-  return { operation, isKnown: false, finds, findsNot: undefined, leaves, alike };
+  const valueAfter = kind === 'delete' ? ABSENT : numberOf(value);
+  const requiredValue = kind === 'swap' ? numberOf(expected) : undefined;
+  const equivalenceLabel =
+    kind === 'delete' ? 'delete' : isFound ? undefined : `found by nobody, after ${requiredValue}`;
+  return { operation, isKnown: false, requiredValue, excludedValue: undefined, valueAfter, equivalenceLabel };
 }
 
-function knownStep(operation: Operation, numberOf: (value: string | null) => number): Step {
+function knownStep(operation: Operation, numberOf: (value: string | null) => number): SearchStep {
   const { kind, value, expected, found, existed, swapped } = operation;
-  let finds = found === undefined ? undefined : numberOf(found);
-  let findsNot: number | undefined;
-  let leaves = KEEPS;
+  let requiredValue = found === undefined ? undefined : numberOf(found);
+  let excludedValue: number | undefined;
+  let valueAfter = UNCHANGED;
   switch (kind) {
     case 'get':
       break;
     case 'put':
     case 'delete':
-      leaves = kind === 'put' ? numberOf(value) : ABSENT;
-      if (existed === true) findsNot = ABSENT;
-      else if (existed === false) finds = finds === undefined || finds === ABSENT ? ABSENT : NOTHING;
+      valueAfter = kind === 'put' ? numberOf(value) : ABSENT;
+      if (existed === true) excludedValue = ABSENT;
+      else if (existed === false)
+        requiredValue = requiredValue === undefined || requiredValue === ABSENT ? ABSENT : IMPOSSIBLE_VALUE;
       break;
     case 'swap':
       if (swapped) {
-        leaves = numberOf(value);
-        finds = finds === undefined || found === expected ? numberOf(expected) : NOTHING;
-      } else findsNot = numberOf(expected);
+        valueAfter = numberOf(value);
+        requiredValue = requiredValue === undefined || found === expected ? numberOf(expected) : IMPOSSIBLE_VALUE;
+      } else excludedValue = numberOf(expected);
       break;
   }
-  return { operation, isKnown: true, finds, findsNot, leaves, alike: undefined };
+  return { operation, isKnown: true, requiredValue, excludedValue, valueAfter, equivalenceLabel: undefined };
 }
 
 /**
  * Returns a function that tells how long the search must keep a write of unknown outcome. The write is needed until the end of the last
  * operation that may have seen its value.
  */
-function neededUntil(steps: readonly Step[]): (step: Step) => number {
+function neededUntil(steps: readonly SearchStep[]): (step: SearchStep) => number {
   let anyMs = Number.NEGATIVE_INFINITY;
   const byValue = new Map<number, number>();
   const untilMs = (value: number): number => Math.max(anyMs, byValue.get(value) ?? Number.NEGATIVE_INFINITY);
-  for (const { isKnown, finds, findsNot, operation } of steps) {
+  for (const { isKnown, requiredValue, excludedValue, operation } of steps) {
     if (!isKnown) continue;
-    if (finds !== undefined) byValue.set(finds, Math.max(operation.endedMs, untilMs(finds)));
-    else if (findsNot !== undefined) anyMs = Math.max(anyMs, operation.endedMs);
+    if (requiredValue !== undefined) byValue.set(requiredValue, Math.max(operation.endedMs, untilMs(requiredValue)));
+    else if (excludedValue !== undefined) anyMs = Math.max(anyMs, operation.endedMs);
   }
   // Suppose a compare-and-swap from A to B has an unknown outcome. If an operation sees B, the explanation may be a write of A followed by
   // that swap. The search must therefore keep writes of A for as long as any operation may see B.
-  const swaps = steps.filter(({ isKnown, finds }) => !isKnown && finds !== undefined);
+  const swaps = steps.filter(({ isKnown, requiredValue }) => !isKnown && requiredValue !== undefined);
   for (let isNew = true; isNew; ) {
     isNew = false;
-    for (const { finds = ABSENT, leaves } of swaps) {
-      if (untilMs(finds) >= untilMs(leaves)) continue;
-      byValue.set(finds, untilMs(leaves));
+    for (const { requiredValue = ABSENT, valueAfter } of swaps) {
+      if (untilMs(requiredValue) >= untilMs(valueAfter)) continue;
+      byValue.set(requiredValue, untilMs(valueAfter));
       isNew = true;
     }
   }
-  return ({ leaves }) => untilMs(leaves);
+  return ({ valueAfter }) => untilMs(valueAfter);
 }
 
-function inserted(positions: readonly number[], position: number): readonly number[] {
+function insertSorted(positions: readonly number[], position: number): readonly number[] {
   let i = positions.length;
   while (i > 0 && (positions[i - 1] as number) > position) i -= 1;
   return positions.toSpliced(i, 0, position);

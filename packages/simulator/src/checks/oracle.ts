@@ -9,7 +9,7 @@
  * Lease timing is checked separately, in leases.ts. In runs with sessions, applied-once.ts says which entries the model runs.
  */
 
-import { containsCommand, raisedTo, type StateMachine } from '@quorate/core';
+import { containsCommand, decodeVersionEntry, type StateMachine } from '@quorate/core';
 import type { Entry, MemberId } from '@quorate/raft';
 import {
   type Command,
@@ -25,10 +25,10 @@ import {
 } from '@quorate/store';
 import { comparable, type ModelEvent } from '@quorate/store/reference/model-format';
 import { StoreModel } from '@quorate/store/reference/store-model';
-import { AppliedOnce } from './applied-once.js';
-import { inOrderOfBeginnings, inOrderOfEnds } from './history.js';
+import { AppliedOnceChecker } from './applied-once.js';
+import { byEndTime, byStartTime } from './history.js';
 import { LeaseRules, type LeaseRulesOptions } from './leases.js';
-import { describe, type Question, Questions, tell } from './questions.js';
+import { describe, type RecordedRequest, RequestRegistry, stringify } from './questions.js';
 import { require } from './violation.js';
 
 const RULE = 'model';
@@ -52,7 +52,7 @@ export interface RangeRead {
   readonly index: number;
   readonly revision: number;
   readonly compactRevision: number;
-  readonly answer: unknown;
+  readonly response: unknown;
 }
 
 export interface OracleOptions extends LeaseRulesOptions {
@@ -63,16 +63,16 @@ export interface OracleOptions extends LeaseRulesOptions {
 
 export class Oracle {
   readonly model: StoreModel = new StoreModel(TXN_OPERATIONS_MAX);
-  readonly questions: Questions = new Questions();
+  readonly requests: RequestRegistry = new RequestRegistry();
   /** Undefined in runs without sessions. */
-  readonly once: AppliedOnce | undefined;
+  readonly appliedOnce: AppliedOnceChecker | undefined;
   readonly #options: OracleOptions;
   readonly #leases: LeaseRules;
   /** All watch events that the model has produced, in order. */
   readonly #events: ModelEvent[] = [];
   /** Summaries of the model's state, keyed by log index (starting at 1). */
-  readonly #marks: (StoreAtIndex | undefined)[] = [];
-  readonly #waiting = new Map<number, Entry>();
+  readonly #summaries: (StoreAtIndex | undefined)[] = [];
+  readonly #outOfOrderEntries = new Map<number, Entry>();
   readonly #reads: RangeRead[] = [];
   readonly #firstIndexes = new WeakMap<Store, number>();
   #index = 0;
@@ -80,7 +80,7 @@ export class Oracle {
   constructor(options: OracleOptions) {
     this.#options = options;
     this.#leases = new LeaseRules(options);
-    this.once = options.hasSessions === true ? new AppliedOnce(options.platform) : undefined;
+    this.appliedOnce = options.hasSessions === true ? new AppliedOnceChecker(options.platform) : undefined;
   }
 
   /** Log index of the last entry that the model has applied. */
@@ -88,40 +88,40 @@ export class Oracle {
     return this.#index;
   }
 
-  decided(entry: Entry): void {
-    this.#waiting.set(entry.index, entry);
-    for (let next = this.#waiting.get(this.#index + 1); next !== undefined; ) {
-      this.#waiting.delete(next.index);
+  applyCommitted(entry: Entry): void {
+    this.#outOfOrderEntries.set(entry.index, entry);
+    for (let next = this.#outOfOrderEntries.get(this.#index + 1); next !== undefined; ) {
+      this.#outOfOrderEntries.delete(next.index);
       this.#index = next.index;
       this.#apply(next);
-      next = this.#waiting.get(this.#index + 1);
+      next = this.#outOfOrderEntries.get(this.#index + 1);
     }
   }
 
   #apply(entry: Entry): void {
     const { index, type, data } = entry;
-    this.model.clusterVersion = (type === 'normal' && raisedTo(data)) || this.model.clusterVersion;
-    this.once?.witness(entry);
+    this.model.clusterVersion = (type === 'normal' && decodeVersionEntry(data)) || this.model.clusterVersion;
+    this.appliedOnce?.applyToShadow(entry);
     if (type === 'normal' && containsCommand(data)) this.#run(decodeCommand(this.#options.platform, data), entry);
     const { revision, compactRevision, timeMs, leases } = this.model;
-    this.#marks[index] = { revision, compactRevision, timeMs, leases: leases.size };
+    this.#summaries[index] = { revision, compactRevision, timeMs, leases: leases.size };
   }
 
   #run(command: Command, { index, term }: Entry): void {
     const { model } = this;
     const { operation, timeMs = 0 } = command;
-    if (operation.kind === 'auth' || this.once?.isNew(command, index) === false) {
+    if (operation.kind === 'auth' || this.appliedOnce?.isNew(command, index) === false) {
       model.timeMs = Math.max(model.timeMs, 'timeMs' in operation ? operation.timeMs : timeMs);
       return;
     }
-    const question = this.questions.find(command, index);
+    const request = this.requests.find(command, index);
     const { response, events } = model.apply(command);
     for (const event of events) this.#events.push(event);
-    if (question !== undefined) {
-      question.index = index;
-      question.expected = response;
+    if (request !== undefined) {
+      request.index = index;
+      request.expected = response;
     }
-    this.#leases.applied({ command, question, response, term, nowMs: this.#options.nowMs() });
+    this.#leases.checkCommand({ command, request, response, term, nowMs: this.#options.nowMs() });
   }
 
   /** The index at which a member's store was first seen, in a run with sessions. */
@@ -130,35 +130,35 @@ export class Oracle {
   }
 
   /** Compares a member's state summary with the model's summary at the same log index. */
-  position(id: MemberId, { position, store }: StateMachine): void {
-    if (this.once !== undefined && !this.#firstIndexes.has(store)) this.#firstIndexes.set(store, position.index);
-    const mark = this.#marks[position.index];
-    if (mark === undefined) return;
+  checkSummary(id: MemberId, { position, store }: StateMachine): void {
+    if (this.appliedOnce !== undefined && !this.#firstIndexes.has(store)) this.#firstIndexes.set(store, position.index);
+    const summary = this.#summaries[position.index];
+    if (summary === undefined) return;
     const { revision, compactRevision, timeMs, leaseCount: leases } = store;
     const isSame =
-      revision === mark.revision &&
-      compactRevision === mark.compactRevision &&
-      timeMs === mark.timeMs &&
-      leases === mark.leases;
+      revision === summary.revision &&
+      compactRevision === summary.compactRevision &&
+      timeMs === summary.timeMs &&
+      leases === summary.leases;
     require(isSame, RULE, () => {
       const found: StoreAtIndex = { revision, compactRevision, timeMs, leases };
-      return `member ${id} is at ${tell(found)} after entry ${position.index}, the model at ${tell(mark)}`;
+      return `member ${id} is at ${stringify(found)} after entry ${position.index}, the model at ${stringify(summary)}`;
     });
   }
 
   /** Compares a member's entire current state with the model. */
-  state(name: string, { position, store }: StateMachine): void {
+  checkState(name: string, { position, store }: StateMachine): void {
     if (position.index !== this.#index) return;
     const { model } = this;
     const everything = { key: '\0', rangeEnd: '\0' };
-    const operation = { ...RANGE, ...everything };
+    const operation = { ...RANGE_DEFAULTS, ...everything };
     const [found, expected] = [store.range(operation), model.range(operation)];
-    require(tell(comparable(found)) === tell(expected), RULE, () => {
-      return `${name} holds ${tell(comparable(found))}, the model ${tell(expected)}`;
+    require(stringify(comparable(found)) === stringify(expected), RULE, () => {
+      return `${name} holds ${stringify(comparable(found))}, the model ${stringify(expected)}`;
     });
     const ids = [...model.leases.keys()].toSorted((a, b) => (a < b ? -1 : 1));
-    const kept = tell(ids.map((lease) => [...fieldsOf(model.leases.get(lease)), model.leaseKeys(lease)]));
-    const stored = tell(ids.map((lease) => [...fieldsOf(store.lease(lease)), store.leaseKeys(lease)]));
+    const kept = stringify(ids.map((lease) => [...fieldsOf(model.leases.get(lease)), model.leaseKeys(lease)]));
+    const stored = stringify(ids.map((lease) => [...fieldsOf(store.lease(lease)), store.leaseKeys(lease)]));
     require(stored === kept, RULE, () => `${name} has the leases ${stored}, the model ${kept}`);
   }
 
@@ -194,20 +194,21 @@ export class Oracle {
    * Checks a read against the reference model. The model may lag behind a member during a simulation step, so call this only after the step
    * that served the read has ended.
    */
-  read(read: RangeRead): void {
+  checkRead(read: RangeRead): void {
     this.#reads.push(read);
-    const mark = this.#marks[read.index];
-    if (mark !== undefined) {
-      const isRight = mark.revision === read.revision && mark.compactRevision === read.compactRevision;
-      require(isRight, RULE, () => `${describeRead(read)}; the model is at ${tell(mark)}`);
+    const summary = this.#summaries[read.index];
+    if (summary !== undefined) {
+      const isRight = summary.revision === read.revision && summary.compactRevision === read.compactRevision;
+      require(isRight, RULE, () => `${describeRead(read)}; the model is at ${stringify(summary)}`);
     }
-    const expected = this.#expected(read);
+    const expected = this.#expectedResponse(read);
     if (expected === undefined) return;
-    require(tell(read.answer) === tell(expected), RULE, () => `${describeRead(read)}; the model: ${tell(expected)}`);
+    require(stringify(read.response) === stringify(expected), RULE, () =>
+      `${describeRead(read)}; the model: ${stringify(expected)}`);
   }
 
   /** Returns the expected response, or undefined if the model does not have the requested revision. */
-  #expected({ operation, revision, compactRevision }: RangeRead): unknown {
+  #expectedResponse({ operation, revision, compactRevision }: RangeRead): unknown {
     const at = operation.revision > 0 ? operation.revision : revision;
     if (at > revision) return { kind: 'error', code: 'future-revision' };
     if (at < compactRevision) return { kind: 'error', code: 'compacted' };
@@ -218,34 +219,35 @@ export class Oracle {
 
   // ---- at the end ------------------------------------------------------------------------------------------------
 
-  judge(): void {
-    for (const question of this.questions.all) this.#judgeAnswer(question);
-    this.#judgeOrder();
+  verify(): void {
+    for (const request of this.requests.all) this.#checkResponse(request);
+    this.#checkOrder();
   }
 
-  #judgeAnswer(question: Question): void {
-    const { outcome, index, answer, expected } = question;
+  #checkResponse(request: RecordedRequest): void {
+    const { outcome, index, response, expected } = request;
     if (outcome === 'rejected') {
-      require(index === undefined, RULE, () => `refused, and carried out: ${describe(question)}`);
+      require(index === undefined, RULE, () => `refused, and carried out: ${describe(request)}`);
     } else if (outcome === 'ok') {
-      require(index !== undefined, RULE, () => `answered, and not in the log: ${describe(question)}`);
-      require(tell(answer) === tell(expected), RULE, () => `${describe(question)}; the model: ${tell(expected)}`);
+      require(index !== undefined, RULE, () => `answered, and not in the log: ${describe(request)}`);
+      require(stringify(response) === stringify(expected), RULE, () =>
+        `${describe(request)}; the model: ${stringify(expected)}`);
     }
   }
 
   /** Checks that log order respects real time: a request that ended before another began must come first. */
-  #judgeOrder(): void {
-    const written = this.questions.all.flatMap((question) => {
-      const { index, outcome, invokedMs, endedMs } = question;
+  #checkOrder(): void {
+    const written = this.requests.all.flatMap((request) => {
+      const { index, outcome, invokedMs, endedMs } = request;
       const isKnown = index !== undefined && outcome === 'ok';
-      return isKnown ? [{ index, invokedMs, endedMs, step: 1, text: () => describe(question) }] : [];
+      return isKnown ? [{ index, invokedMs, endedMs, step: 1, text: () => describe(request) }] : [];
     });
     const read = this.#reads.map((item) => ({ ...item, step: 0, text: () => describeRead(item) }));
     const all = [...written, ...read];
-    const byEnd = all.toSorted(inOrderOfEnds);
+    const byEnd = all.toSorted(byEndTime);
     let ended = 0;
     let highest: (typeof all)[number] | undefined;
-    for (const later of all.toSorted(inOrderOfBeginnings)) {
+    for (const later of all.toSorted(byStartTime)) {
       for (let next = byEnd[ended]; next !== undefined && next.endedMs < later.invokedMs; next = byEnd[ended]) {
         if (highest === undefined || next.index > highest.index) highest = next;
         ended += 1;
@@ -258,7 +260,7 @@ export class Oracle {
   }
 }
 
-const RANGE: Omit<RangeOperation, 'key' | 'rangeEnd'> = {
+const RANGE_DEFAULTS: Omit<RangeOperation, 'key' | 'rangeEnd'> = {
   kind: 'range',
   limit: 0,
   revision: 0,
@@ -276,8 +278,8 @@ function isInRange(key: string, { key: from, rangeEnd }: KeyRange): boolean {
   return rangeEnd === undefined ? key === from : key >= from && (rangeEnd === '\0' || key < rangeEnd);
 }
 
-function describeRead({ client, via, operation, invokedMs, endedMs, index, revision, answer }: RangeRead): string {
-  return `s${client} ${invokedMs.toFixed(3)}-${endedMs.toFixed(3)} via ${via}: ${tell(operation)}: at entry ${index}, revision ${revision}: ${tell(answer)}`;
+function describeRead({ client, via, operation, invokedMs, endedMs, index, revision, response }: RangeRead): string {
+  return `s${client} ${invokedMs.toFixed(3)}-${endedMs.toFixed(3)} via ${via}: ${stringify(operation)}: at entry ${index}, revision ${revision}: ${stringify(response)}`;
 }
 
 export type { Command, Response };

@@ -6,32 +6,32 @@
  * - Repeated reads from one member never go back in time.
  */
 import type { KeyValue, RangeResponse, Store, StoreErrorCode } from '@quorate/store';
-import { brief, type Operation } from './history.js';
-import type { Values } from './values.js';
+import { type Operation, stripPadding } from './history.js';
+import type { ValueGenerator } from './values.js';
 import { require, violated } from './violation.js';
 
 const RULE = 'past read';
 
 /** A key's state at one revision. `value` is undefined if the key did not exist. */
-interface View {
+interface KeyState {
   readonly value: string | undefined;
   readonly modRevision: number;
 }
 
 /** The observed history of one key: its writes and the results of its reads. */
-interface Known {
+interface KeyHistory {
   /** Written values, by modification revision. */
   readonly changes: Map<number, string>;
   /** Results of reads, keyed by the requested revision. */
-  readonly views: Map<number, View>;
+  readonly views: Map<number, KeyState>;
 }
 
 export class PastReads {
-  readonly #values: Values;
-  readonly #keys = new Map<string, Known>();
-  readonly #seen = new Set<string>();
+  readonly #values: ValueGenerator;
+  readonly #keys = new Map<string, KeyHistory>();
+  readonly #seenValues = new Set<string>();
 
-  constructor(values: Values) {
+  constructor(values: ValueGenerator) {
     this.#values = values;
   }
 
@@ -39,46 +39,46 @@ export class PastReads {
    * Records a client's read of a key from a member's current state. `before` is the last revision that the client saw from this member
    * since the member last started.
    */
-  present(who: string, key: string, store: Store, before: number): void {
+  recordCurrentRead(who: string, key: string, store: Store, before: number): void {
     const { revision } = store;
     require(revision >= before, RULE, () => `${who} shows revision ${revision} after ${before}`);
-    this.#note(who, key, revision, store.get(key));
+    this.#record(who, key, revision, store.get(key));
   }
 
   /**
    * Records a member's response to a read at a given revision (`at`). The fourth argument holds the member's current and compacted
    * revisions.
    */
-  view(
+  recordHistoricalRead(
     who: string,
     key: string,
     at: number,
     { revision, compactRevision }: Pick<Store, 'compactRevision' | 'revision'>,
-    answer: RangeResponse | { readonly kind: 'error'; readonly code: StoreErrorCode },
+    response: RangeResponse | { readonly kind: 'error'; readonly code: StoreErrorCode },
   ): void {
-    const tell = (): string =>
+    const describeRead = (): string =>
       `${who}, at revision ${revision}, compacted at ${compactRevision}, is asked for ${key} at ${at}`;
-    if (answer.kind === 'error') {
+    if (response.kind === 'error') {
       const isRight =
-        answer.code === 'compacted' ? at < compactRevision : answer.code === 'future-revision' && at > revision;
-      require(isRight, RULE, () => `${tell()}: ${answer.code}`);
+        response.code === 'compacted' ? at < compactRevision : response.code === 'future-revision' && at > revision;
+      require(isRight, RULE, () => `${describeRead()}: ${response.code}`);
       return;
     }
-    require(at <= revision && at >= compactRevision, RULE, () => `${tell()}, and answers`);
-    this.#note(who, key, at, answer.keyValues[0]);
+    require(at <= revision && at >= compactRevision, RULE, () => `${describeRead()}, and answers`);
+    this.#record(who, key, at, response.keyValues[0]);
   }
 
   /** Checks that reads returned only values that some client wrote. */
-  judge(history: readonly Operation[]): void {
+  verify(history: readonly Operation[]): void {
     const written = new Set<string>();
     for (const { outcome, value } of history) if (outcome !== 'rejected' && value !== null) written.add(value);
-    for (const value of this.#seen) {
-      if (!written.has(value)) violated(RULE, `nobody has written ${brief(value)}`);
+    for (const value of this.#seenValues) {
+      if (!written.has(value)) violated(RULE, `nobody has written ${stripPadding(value)}`);
     }
   }
 
-  #note(who: string, key: string, at: number, found: KeyValue | undefined): void {
-    const { views, changes } = this.#known(key);
+  #record(who: string, key: string, at: number, found: KeyValue | undefined): void {
+    const { views, changes } = this.#historyOf(key);
     const value = found === undefined ? undefined : this.#values.textOf(found.value);
     const modRevision = found?.modRevision ?? 0;
     const before = views.get(at);
@@ -93,20 +93,23 @@ export class PastReads {
     if (changed === undefined) changes.set(modRevision, value);
     else if (changed !== value) {
       const change = `${key}@${modRevision}`;
-      violated(RULE, `${who} shows ${brief(value)} as ${change}; ${brief(changed)} was seen there before`);
+      violated(
+        RULE,
+        `${who} shows ${stripPadding(value)} as ${change}; ${stripPadding(changed)} was seen there before`,
+      );
     }
-    this.#seen.add(value);
+    this.#seenValues.add(value);
   }
 
-  #known(key: string): Known {
+  #historyOf(key: string): KeyHistory {
     const present = this.#keys.get(key);
     if (present !== undefined) return present;
-    const known: Known = { changes: new Map(), views: new Map() };
+    const known: KeyHistory = { changes: new Map(), views: new Map() };
     this.#keys.set(key, known);
     return known;
   }
 }
 
-function describeView({ value, modRevision }: View): string {
-  return value === undefined ? 'nothing' : `${brief(value)} of revision ${modRevision}`;
+function describeView({ value, modRevision }: KeyState): string {
+  return value === undefined ? 'nothing' : `${stripPadding(value)} of revision ${modRevision}`;
 }

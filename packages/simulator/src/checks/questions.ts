@@ -13,30 +13,30 @@
 import type { Command, LeaseId, WriteLimits } from '@quorate/store';
 import { Violation } from './violation.js';
 
-export type QuestionOutcome = 'ok' | 'pending' | 'rejected' | 'unknown';
+export type RequestOutcome = 'ok' | 'pending' | 'rejected' | 'unknown';
 
-export interface Question {
+export interface RecordedRequest {
   readonly client: number;
   /** The member that the request was sent to. */
   readonly via: string;
   readonly operation: Command['operation'];
   readonly invokedMs: number;
   endedMs: number;
-  outcome: QuestionOutcome;
+  outcome: RequestOutcome;
   /** The response, converted to the model's format. */
-  answer: unknown;
+  response: unknown;
   /** Index of the command in the log. */
   index: number | undefined;
   /** The response that the model expects. */
   expected: unknown;
   /** Set if the request reached a paused leader: see leases.ts. */
-  arrival?: Arrival;
+  arrival?: ArrivalDuringPause;
   /** True if the client also records the request in its history (history.ts). */
-  readonly isCopy?: boolean;
+  readonly isInHistory?: boolean;
 }
 
 /** The arrival of a request at a paused member. */
-export interface Arrival {
+export interface ArrivalDuringPause {
   /** The member's term if it was the leader, otherwise 0. */
   readonly term: number;
   readonly arrivedMs: number;
@@ -48,60 +48,60 @@ export interface Arrival {
 /** A limit that no key, value or store reaches during a run. */
 const NO_LIMIT = 2 ** 30;
 
-type Timed = Extract<Command['operation'], { readonly lease: LeaseId; readonly kind: `lease-${string}` }>;
+type LeaseOperation = Extract<Command['operation'], { readonly lease: LeaseId; readonly kind: `lease-${string}` }>;
 
-export class Questions {
-  readonly #byNumber = new Map<number, Question>();
+export class RequestRegistry {
+  readonly #byNumber = new Map<number, RecordedRequest>();
   /** Lease requests that are not yet matched to a log entry, grouped by request kind and lease id. */
-  readonly #byLease = new Map<string, Question[]>();
-  readonly all: Question[] = [];
+  readonly #byLease = new Map<string, RecordedRequest[]>();
+  readonly all: RecordedRequest[] = [];
 
   /** Records a request and returns the command to send for it. */
-  add(question: Question): Command {
-    const { operation } = question;
-    this.all.push(question);
-    if (isOfLease(operation)) {
+  add(request: RecordedRequest): Command {
+    const { operation } = request;
+    this.all.push(request);
+    if (isLeaseOperation(operation)) {
       const key = leaseKey(operation);
-      this.#byLease.set(key, [...(this.#byLease.get(key) ?? []), question]);
+      this.#byLease.set(key, [...(this.#byLease.get(key) ?? []), request]);
       return { operation, limits: undefined };
     }
     const number = NO_LIMIT + this.all.length;
-    this.#byNumber.set(number, question);
+    this.#byNumber.set(number, request);
     const limits: WriteLimits = { keyBytesMax: NO_LIMIT, valueBytesMax: NO_LIMIT, keysMax: number };
     return { operation, limits };
   }
 
   /** Records that the request was refused, so its command must never appear in the log. */
-  refused(question: Question): void {
-    const { operation } = question;
-    if (!isOfLease(operation)) return;
+  recordRefusal(request: RecordedRequest): void {
+    const { operation } = request;
+    if (!isLeaseOperation(operation)) return;
     const key = leaseKey(operation);
-    const left = (this.#byLease.get(key) ?? []).filter((other) => other !== question);
+    const left = (this.#byLease.get(key) ?? []).filter((other) => other !== request);
     this.#byLease.set(key, left);
   }
 
   /** Returns the request that produced a command, or undefined if the command did not come from a StoreClient. */
-  find({ operation, limits }: Command, index: number): Question | undefined {
-    if (isOfLease(operation)) {
-      const question = this.#byLease.get(leaseKey(operation))?.shift();
-      if (question === undefined) {
+  find({ operation, limits }: Command, index: number): RecordedRequest | undefined {
+    if (isLeaseOperation(operation)) {
+      const request = this.#byLease.get(leaseKey(operation))?.shift();
+      if (request === undefined) {
         throw new Violation('asked once', `entry ${index} is a ${leaseKey(operation)} that nobody asked for`);
       }
-      return question;
+      return request;
     }
-    const question = limits === undefined ? undefined : this.#byNumber.get(limits.keysMax);
-    if (question?.index !== undefined) {
-      throw new Violation('asked once', `${describe(question)} is entry ${index} as well`);
+    const request = limits === undefined ? undefined : this.#byNumber.get(limits.keysMax);
+    if (request?.index !== undefined) {
+      throw new Violation('asked once', `${describe(request)} is entry ${index} as well`);
     }
-    return question;
+    return request;
   }
 }
 
-function isOfLease(operation: Command['operation']): operation is Timed {
+function isLeaseOperation(operation: Command['operation']): operation is LeaseOperation {
   return operation.kind === 'lease-grant' || operation.kind === 'lease-renew' || operation.kind === 'lease-revoke';
 }
 
-function leaseKey({ kind, lease }: Timed): string {
+function leaseKey({ kind, lease }: LeaseOperation): string {
   return `${kind} of ${lease}`;
 }
 
@@ -111,13 +111,22 @@ function replace(_key: string, item: unknown): unknown {
   return item instanceof Uint8Array ? new TextDecoder().decode(item) : item;
 }
 
-export function tell(value: unknown): string {
+export function stringify(value: unknown): string {
   return JSON.stringify(value, replace) ?? 'nothing';
 }
 
-export function describe({ client, via, operation, invokedMs, endedMs, outcome, answer, index }: Question): string {
+export function describe({
+  client,
+  via,
+  operation,
+  invokedMs,
+  endedMs,
+  outcome,
+  response,
+  index,
+}: RecordedRequest): string {
   const end = Number.isFinite(endedMs) ? endedMs.toFixed(3) : '...';
-  const told = outcome === 'ok' ? tell(answer) : outcome;
+  const result = outcome === 'ok' ? stringify(response) : outcome;
   const at = index === undefined ? '' : ` (entry ${index})`;
-  return `s${client} ${invokedMs.toFixed(3)}-${end} via ${via}: ${tell(operation)}${at}: ${told}`;
+  return `s${client} ${invokedMs.toFixed(3)}-${end} via ${via}: ${stringify(operation)}${at}: ${result}`;
 }

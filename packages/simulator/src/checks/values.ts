@@ -5,7 +5,7 @@
  */
 
 import { nodePlatform } from '@quorate/io/node';
-import { isAt } from '@quorate/io/virtual';
+import { matchesAt } from '@quorate/io/virtual';
 
 const POINT = '.'.charCodeAt(0);
 const PADDING = 'x'.charCodeAt(0);
@@ -13,16 +13,16 @@ const ZERO = '0'.charCodeAt(0);
 const DIGITS_MAX = 6;
 const NUMBERS_MAX = 10 ** DIGITS_MAX;
 
-interface Known {
+interface GeneratedValue {
   readonly text: string;
   readonly length: number;
   /** The full value, computed lazily by bytesOf(). */
   bytes: Uint8Array | undefined;
 }
 
-export class Values {
-  readonly #byName = new Map<number, Known>();
-  readonly #byText = new Map<string, Known>();
+export class ValueGenerator {
+  readonly #byPrefix = new Map<number, GeneratedValue>();
+  readonly #byText = new Map<string, GeneratedValue>();
 
   /**
    * Creates a unique value, padded with "x" to at least `length` bytes. Example: `3.17.xxxx` for client 3 and number 17. Returns the
@@ -33,7 +33,7 @@ export class Values {
     const padding = length - beginning.length;
     const text = padding > 0 ? `${beginning}(${padding})` : beginning;
     const known = { text, length: Math.max(length, beginning.length), bytes: undefined };
-    this.#byName.set(client * NUMBERS_MAX + number, known);
+    this.#byPrefix.set(client * NUMBERS_MAX + number, known);
     this.#byText.set(text, known);
     return text;
   }
@@ -48,9 +48,9 @@ export class Values {
 
   /** Returns the abbreviated form of a value that a client wrote. Any other value, such as a corrupt one, is returned as its full text. */
   textOf(value: Uint8Array): string {
-    const known = this.#byName.get(nameOf(value));
+    const known = this.#byPrefix.get(packPrefix(value));
     const bytes = known?.bytes;
-    const isKnown = bytes !== undefined && bytes.length === value.length && isAt(value, bytes, 0);
+    const isKnown = bytes !== undefined && bytes.length === value.length && matchesAt(value, bytes, 0);
     return known !== undefined && isKnown ? known.text : nodePlatform.latin1(value, 0, value.length);
   }
 }
@@ -62,7 +62,7 @@ function bytesOf(beginning: string, length: number): Uint8Array {
 }
 
 /** Packs a value's `client.number.` prefix into one number. Returns -1 if there is no such prefix. */
-function nameOf(value: Uint8Array): number {
+function packPrefix(value: Uint8Array): number {
   const point = digitsEnd(value, 0);
   const end = digitsEnd(value, point + 1);
   if (value[point] !== POINT || value[end] !== POINT) return -1;

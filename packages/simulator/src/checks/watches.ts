@@ -11,7 +11,7 @@ import { require } from './violation.js';
 const RULE = 'watch';
 
 /** One batch of events delivered to the watcher. */
-interface Told {
+interface EventBatch {
   readonly events: readonly { readonly revision: number; readonly text: string }[];
   /** Revision up to which the member has sent all events. */
   readonly revision: number;
@@ -20,74 +20,74 @@ interface Told {
   readonly via: string;
 }
 
-export class WatchRecord {
+export class WatchChecker {
   readonly options: WatchOptions;
   readonly #name: string;
   readonly #oracle: Oracle;
   /** Revision up to which all events were received. Initially the start revision minus 1. */
-  #through: number;
+  #receivedRevision: number;
   /** Revision up to which events have been checked. */
-  #checked: number;
-  readonly #told: Told[] = [];
+  #checkedRevision: number;
+  readonly #uncheckedBatches: EventBatch[] = [];
 
   /** `options.startRevision` is the first revision that the watcher expects. */
   constructor(name: string, oracle: Oracle, options: WatchOptions) {
     this.#name = name;
     this.#oracle = oracle;
     this.options = options;
-    this.#through = options.startRevision - 1;
-    this.#checked = this.#through;
+    this.#receivedRevision = options.startRevision - 1;
+    this.#checkedRevision = this.#receivedRevision;
   }
 
   /** The next revision that the watcher expects. After a reconnect, the watch resumes from this revision. */
   get next(): number {
-    return this.#through + 1;
+    return this.#receivedRevision + 1;
   }
 
   /**
    * Stores events for check() to verify later. They cannot be verified yet, because the reference model may lag during a member's step.
    */
-  told(via: string, events: readonly StoreEvent[], revision: number, compactRevision: number): void {
+  recordEvents(via: string, events: readonly StoreEvent[], revision: number, compactRevision: number): void {
     const shown = events.map((event) => ({ revision: event.keyValue.modRevision, text: showEvent(event) }));
-    this.#told.push({ events: shown, revision, compactRevision, via });
-    this.#through = Math.max(this.#through, revision);
+    this.#uncheckedBatches.push({ events: shown, revision, compactRevision, via });
+    this.#receivedRevision = Math.max(this.#receivedRevision, revision);
   }
 
   /** Checks the recorded events against the reference model. Call it between simulation steps. */
   check(): void {
-    for (const told of this.#told.splice(0)) this.#check(told);
+    for (const batch of this.#uncheckedBatches.splice(0)) this.#check(batch);
   }
 
   /** Checks a progress notification: the watcher must have received all events up to `revision`. Call it between simulation steps. */
-  promised(via: string, revision: number): void {
+  checkProgress(via: string, revision: number): void {
     this.check();
-    if (revision <= this.#through) return;
-    const missed = this.#expected(this.next, revision);
+    if (revision <= this.#receivedRevision) return;
+    const missed = this.#expectedEvents(this.next, revision);
     require(missed.length === 0, RULE, () => {
       return `${this.#name}: ${via} promises to have told everything up to ${revision}, and has not told ${missed.map(showModelEvent).join('; ')}`;
     });
-    this.#through = revision;
-    this.#checked = revision;
+    this.#receivedRevision = revision;
+    this.#checkedRevision = revision;
   }
 
   /** Checks that a "compacted" error is justified: the next revision that the watcher needs must really have been compacted. */
-  compacted(via: string, compactRevision: number): void {
+  checkCompacted(via: string, compactRevision: number): void {
     require(this.next < compactRevision, RULE, () => {
       return `${this.#name} needs ${this.next} next, and is told by ${via} that it is compacted at ${compactRevision}`;
     });
   }
 
-  #check({ events, revision, compactRevision, via }: Told): void {
-    const from = this.#checked + 1;
-    this.#checked = Math.max(this.#checked, revision);
-    const tell = (what: string): string => {
+  #check({ events, revision, compactRevision, via }: EventBatch): void {
+    const from = this.#checkedRevision + 1;
+    this.#checkedRevision = Math.max(this.#checkedRevision, revision);
+    const describeBatch = (what: string): string => {
       const shown = events.map(({ text }) => text).join('; ');
       return `${this.#name}, who has seen everything before ${from}, is told by ${via}, up to ${revision}: ${shown}: ${what}`;
     };
     const first = events[0]?.revision ?? from;
-    require(first >= from, RULE, () => tell('that is not new'));
-    require((events.at(-1)?.revision ?? from) <= revision, RULE, () => tell('that is later than it claims'));
-    const expected = this.#expected(from, revision);
+    require(first >= from, RULE, () => describeBatch('that is not new'));
+    require((events.at(-1)?.revision ?? from) <= revision, RULE, () => describeBatch('that is later than it claims'));
+    const expected = this.#expectedEvents(from, revision);
     let matched = 0;
     expected.forEach((event, i) => {
       const found = events[matched]?.text;
@@ -99,9 +99,10 @@ export class WatchRecord {
       const isSuperseded = expected.some(
         (other, j) => j > i && other.key === event.key && other.revision === event.revision,
       );
-      require(isSuperseded && event.revision <= compactRevision, RULE, () => tell(`missing ${showModelEvent(event)}`));
+      require(isSuperseded && event.revision <= compactRevision, RULE, () =>
+        describeBatch(`missing ${showModelEvent(event)}`));
     });
-    require(matched === events.length, RULE, () => tell(`too much: ${events[matched]?.text}`));
+    require(matched === events.length, RULE, () => describeBatch(`too much: ${events[matched]?.text}`));
   }
 
   #isShownAs(event: ModelEvent, found: string, compactRevision: number): boolean {
@@ -110,7 +111,7 @@ export class WatchRecord {
     return mayBeWithout && found === showModelEvent({ ...event, previous: undefined });
   }
 
-  #expected(from: number, to: number): readonly ModelEvent[] {
+  #expectedEvents(from: number, to: number): readonly ModelEvent[] {
     const { noPut, noDelete } = this.options;
     return this.#oracle.history(this.options, from, to).filter(({ type }) => !(type === 'put' ? noPut : noDelete));
   }

@@ -12,7 +12,7 @@ import { RECIPE_NAMES, type RecipeName, recipeScenarioOf, runRecipe } from '../r
 import { type RunOptions, type RunResult, run, scenarioOf, withoutFaultsOf } from '../swarm/run.js';
 import { type Shrunk, simplerRuns } from '../swarm/shrink.js';
 import { FAULT_NAMES, type Scenario } from '../world/scenario.js';
-import { checkParts, contradictionIn } from '../world/scenario-parts.js';
+import { contradictionIn, validateOverrides } from '../world/scenario-parts.js';
 import { tuneEngine } from './engine.js';
 import { describeBytes, describeDetails, describeSummary, Totals } from './totals.js';
 
@@ -99,11 +99,11 @@ export async function main(args: readonly string[], io: SimulateIo): Promise<num
     : await checkHistory(values.checkHistory, values.json, io);
 }
 
-async function simulate(values: Values, io: SimulateIo): Promise<number> {
+async function simulate(values: ParsedArguments, io: SimulateIo): Promise<number> {
   tuneEngine();
   const totals = new Totals();
-  let toldMs = 0;
-  for (let seed = values.seed; isDue(values, totals); seed += 1) {
+  let reportedMs = 0;
+  for (let seed = values.seed; shouldContinue(values, totals); seed += 1) {
     const recipe = values.recipes[seed % values.recipes.length];
     const drawn =
       recipe === undefined
@@ -121,12 +121,12 @@ async function simulate(values: Values, io: SimulateIo): Promise<number> {
     totals.count(result);
     if (values.json) io.out(`${JSON.stringify({ ...result, lines: undefined })}\n`);
     if (result.failure !== undefined) {
-      await tellFailure(result, recipe, change, values, io);
+      await reportFailure(result, recipe, change, values, io);
       if (!values['keep-going']) break;
     }
     const { realMs } = totals;
-    if (realMs - toldMs < Math.max(PROGRESS_MS, realMs * PROGRESS_SHARE)) continue;
-    toldMs = realMs;
+    if (realMs - reportedMs < Math.max(PROGRESS_MS, realMs * PROGRESS_SHARE)) continue;
+    reportedMs = realMs;
     const summary = totals.summary();
     io.err(`${describeSummary(summary)}, ${describeBytes(summary.residentBytes)}, next seed ${seed + 1}\n`);
   }
@@ -166,7 +166,7 @@ async function checkHistory(file: string, asJson: boolean, io: SimulateIo): Prom
   return violations.length === 0 ? 0 : 1;
 }
 
-interface Values {
+interface ParsedArguments {
   readonly seed: number;
   readonly runs: number;
   readonly minutes: number | undefined;
@@ -182,7 +182,7 @@ interface Values {
   readonly help: boolean;
 }
 
-function parse(args: readonly string[]): Values {
+function parse(args: readonly string[]): ParsedArguments {
   const { values } = parseArgs({ args: [...args], options: OPTIONS });
   const without = values.without.split(',').filter((name) => name !== '');
   const unknown = without.find((name) => !(FAULT_NAMES as readonly string[]).includes(name));
@@ -198,7 +198,7 @@ function parse(args: readonly string[]): Values {
     minutes: values.minutes === undefined ? undefined : positive('minutes', values.minutes),
     without,
     recipes: values.backups ? ['backups'] : recipesOf(values.recipe),
-    change: scenarioParts(values.set),
+    change: parseOverrides(values.set),
     lines: wholeNumber('lines', values.lines, 0),
     checkHistory: values['check-history'],
   };
@@ -211,10 +211,10 @@ function recipesOf(name: string | undefined): readonly RecipeName[] {
   throw new RangeError(`--recipe: there is no recipe "${name}"; allowed: ${RECIPE_NAMES.join(', ')}, all`);
 }
 
-function scenarioParts(text: string): Partial<Scenario> {
+function parseOverrides(text: string): Partial<Scenario> {
   try {
     const parts: unknown = JSON.parse(text);
-    checkParts(parts);
+    validateOverrides(parts);
     return parts;
   } catch (error) {
     throw new RangeError(`--set: ${messageOf(error)}`, { cause: error });
@@ -233,11 +233,15 @@ function positive(name: string, text: string): number {
   throw new RangeError(`--${name}: "${text}" is not a positive number`);
 }
 
-function isDue({ runs, minutes }: Values, totals: Totals): boolean {
+function shouldContinue({ runs, minutes }: ParsedArguments, totals: Totals): boolean {
   return minutes === undefined ? totals.runs < runs : totals.realMs < minutes * MINUTE_MS;
 }
 
-async function smaller(failed: RunResult, recipe: Workload | undefined, given: Partial<Scenario>): Promise<Shrunk> {
+async function shrinkFailure(
+  failed: RunResult,
+  recipe: Workload | undefined,
+  given: Partial<Scenario>,
+): Promise<Shrunk> {
   const search = simplerRuns(failed, given);
   for (let step = search.next(); ; ) {
     if (step.done === true) return step.value;
@@ -245,15 +249,17 @@ async function smaller(failed: RunResult, recipe: Workload | undefined, given: P
   }
 }
 
-async function tellFailure(
+async function reportFailure(
   failed: RunResult,
   recipe: Workload | undefined,
   change: Partial<Scenario>,
-  values: Values,
+  values: ParsedArguments,
   io: SimulateIo,
 ): Promise<void> {
   const write = (text: string): void => (values.json ? io.err(`${text}\n`) : io.out(`${text}\n`));
-  const shrunk = values['no-shrink'] ? { change, result: failed, tries: 0 } : await smaller(failed, recipe, change);
+  const shrunk = values['no-shrink']
+    ? { change, result: failed, tries: 0 }
+    : await shrinkFailure(failed, recipe, change);
   const again = await runOne(recipe, { seed: failed.seed, change: shrunk.change, linesMax: values.lines });
   write(`seed ${failed.seed} FAILED ${failed.failure?.message}`);
   for (const line of again.lines) write(line);

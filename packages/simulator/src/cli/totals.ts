@@ -4,7 +4,7 @@ import type { RunResult } from '../swarm/run.js';
 const MEBIBYTE = 1024 * 1024;
 const KIBIBYTE = 1024;
 /** Maximum number of failures listed individually. */
-const NAMED_MAX = 20;
+const LISTED_FAILURES_MAX = 20;
 
 export interface Summary {
   readonly runs: number;
@@ -60,7 +60,7 @@ export class Totals {
     add(this.#sessions, sessions);
     if (failure === undefined) return;
     this.#failures += 1;
-    if (this.#failed.length < NAMED_MAX) this.#failed.push({ seed, rule: failure.rule });
+    if (this.#failed.length < LISTED_FAILURES_MAX) this.#failed.push({ seed, rule: failure.rule });
   }
 
   summary(): Summary {
@@ -93,7 +93,7 @@ function sorted(sums: ReadonlyMap<string, number>): Counts {
   return Object.fromEntries([...sums].toSorted(([a], [b]) => (a < b ? -1 : 1)));
 }
 
-function listed(counts: Counts): string {
+function formatCounts(counts: Counts): string {
   return Object.entries(counts)
     .map(([name, count]) => `${count} ${name}`)
     .join(', ');
@@ -102,11 +102,11 @@ function listed(counts: Counts): string {
 /** Formats the summary as one line. */
 export function describeSummary(summary: Summary): string {
   const { runs, failures, virtualMs, realMs, speed, operations, faults, crashes, events } = summary;
-  const asked = operations.ok + operations.rejected + operations.unknown;
-  const broken = Object.values(faults).reduce((sum, times) => sum + times, 0);
+  const operationCount = operations.ok + operations.rejected + operations.unknown;
+  const faultCount = Object.values(faults).reduce((sum, times) => sum + times, 0);
   return (
     `${runs} runs, ${failures} failed; ${(virtualMs / 1000).toFixed(0)} s of virtual time in ${(realMs / 1000).toFixed(1)} s ` +
-    `(${speed.toFixed(0)} times real time); ${asked} operations, ${broken} faults, ${crashes} crashes, ${events} events`
+    `(${speed.toFixed(0)} times real time); ${operationCount} operations, ${faultCount} faults, ${crashes} crashes, ${events} events`
   );
 }
 
@@ -116,8 +116,8 @@ export function describeDetails(summary: Summary): string {
   const { ok, rejected, unknown } = operations;
   const lines = [
     `operations: ${ok} answered, ${rejected} refused, ${unknown} of unknown outcome`,
-    `faults: ${listed(faults) || 'none'}`,
-    ...(Object.keys(sessions).length === 0 ? [] : [`sessions: ${listed(sessions)}`]),
+    `faults: ${formatCounts(faults) || 'none'}`,
+    ...(Object.keys(sessions).length === 0 ? [] : [`sessions: ${formatCounts(sessions)}`]),
     `memory: ${describeBytes(residentBytesMax)} at most`,
   ];
   if (failures > 0) {

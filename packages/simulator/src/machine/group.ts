@@ -10,13 +10,13 @@ import { require } from '../checks/violation.js';
 import { EventLog } from '../world/event-log.js';
 import type { SeededRandom, Stream } from '../world/random.js';
 import { EventQueue } from '../world/schedule.js';
-import { type HostOwner, MachineHost } from './host.js';
+import { type HostDependencies, MachineHost } from './host.js';
 import type { Call, MachineUnderTest } from './machine.js';
 import type { MachineScenario } from './machine-scenario.js';
 
-export class Group implements HostOwner {
+export class MachineCluster implements HostDependencies {
   readonly scenario: MachineScenario;
-  readonly tested: MachineUnderTest;
+  readonly underTest: MachineUnderTest;
   readonly random: SeededRandom;
   readonly schedule: EventQueue = new EventQueue();
   readonly log: EventLog;
@@ -24,11 +24,11 @@ export class Group implements HostOwner {
   readonly hosts: readonly MachineHost[];
   readonly calls: Call[] = [];
   /** The one-way network links that currently drop all frames, each written as "from>to". */
-  readonly cuts: Set<string> = new Set<string>();
+  readonly cutLinks: Set<string> = new Set<string>();
   /** Additional latency of frames in milliseconds. */
-  slowMs = 0;
+  extraLatencyMs = 0;
   /** True while faults are being injected. This phase of a run is called the storm. */
-  isStorm = true;
+  isInjectingFaults = true;
   crashes = 0;
   /** Maps each snapshot object of the Raft test harness to the serialized state of the user's state machine. */
   readonly #snapshots = new WeakMap<MachineState, Uint8Array>();
@@ -36,9 +36,9 @@ export class Group implements HostOwner {
   readonly #responses = new Map<number, Uint8Array>();
   readonly #network: Stream;
 
-  constructor(scenario: MachineScenario, tested: MachineUnderTest, random: SeededRandom, linesMax: number) {
+  constructor(scenario: MachineScenario, underTest: MachineUnderTest, random: SeededRandom, linesMax: number) {
     this.scenario = scenario;
-    this.tested = tested;
+    this.underTest = underTest;
     this.random = random;
     this.#network = random.stream('network');
     this.log = new EventLog({ linesMax, nowMs: () => this.schedule.nowMs });
@@ -63,13 +63,13 @@ export class Group implements HostOwner {
     this.hosts = voters.map((id) => new MachineHost(this, this.cluster.member(id)));
   }
 
-  get up(): readonly MachineHost[] {
+  get upHosts(): readonly MachineHost[] {
     return this.hosts.filter((host) => host.isUp);
   }
 
   /** The leader with the highest term, if any. */
   get leader(): MachineHost | undefined {
-    return this.up
+    return this.upHosts
       .filter(({ member }) => member.raft.role === 'leader')
       .toSorted((a, b) => b.member.raft.term - a.member.raft.term)[0];
   }
@@ -83,41 +83,42 @@ export class Group implements HostOwner {
     if (sent.length === 0) return;
     cluster.network = [];
     for (const envelope of sent) {
-      if (envelope.state !== undefined) this.keep(envelope.state, host.machine.snapshot());
+      if (envelope.state !== undefined) this.saveSnapshot(envelope.state, host.machine.snapshot());
       this.#transmit(envelope);
-      const isDoubled = envelope.state === undefined && this.isStorm;
+      const isDoubled = envelope.state === undefined && this.isInjectingFaults;
       if (isDoubled && this.#network.chance(this.scenario.duplicateChance)) this.#transmit(envelope);
     }
   }
 
   #transmit(envelope: Envelope): void {
     const { from, to } = envelope.message;
-    const isLost = this.cuts.has(`${from}>${to}`) || (this.isStorm && this.#network.chance(this.scenario.dropChance));
+    const isLost =
+      this.cutLinks.has(`${from}>${to}`) || (this.isInjectingFaults && this.#network.chance(this.scenario.dropChance));
     this.schedule.after(this.latencyMs(this.#network), () => this.#arrive(envelope, isLost));
   }
 
   latencyMs(random: Stream): number {
     const { latencyMinMs, latencyMaxMs } = this.scenario;
-    return this.isStorm ? random.between(latencyMinMs, latencyMaxMs + this.slowMs) : latencyMinMs;
+    return this.isInjectingFaults ? random.between(latencyMinMs, latencyMaxMs + this.extraLatencyMs) : latencyMinMs;
   }
 
   /** Delivers a message unless it is lost or its receiver is down. For a snapshot, also reports the outcome to the sender. */
   #arrive({ message, state }: Envelope, isLost: boolean): void {
     const receiver = this.hosts[message.to - 1];
-    const isThere = !isLost && receiver?.isRunning === true;
-    if (isThere) {
+    const isReachable = !isLost && receiver?.isRunning === true;
+    if (isReachable) {
       this.log.record('frame', receiver.name, message.term * 32 + message.type.length, () => describeMessage(message));
-      receiver.enter(() => receiver.member.receive(message, state));
+      receiver.runInProcess(() => receiver.member.receive(message, state));
     }
     if (state === undefined) return;
     const sender = this.hosts[message.from - 1];
-    const outcome = isThere ? 'finished' : 'failed';
-    sender?.enter(() => sender.member.run((raft) => raft.reportSnapshot(message.to, outcome)));
+    const outcome = isReachable ? 'finished' : 'failed';
+    sender?.runInProcess(() => sender.member.run((raft) => raft.reportSnapshot(message.to, outcome)));
   }
 
   // ---- machines --------------------------------------------------------------------------------------------------
 
-  keep(state: MachineState, snapshot: Uint8Array): void {
+  saveSnapshot(state: MachineState, snapshot: Uint8Array): void {
     this.#snapshots.set(state, snapshot.slice());
   }
 
@@ -127,7 +128,7 @@ export class Group implements HostOwner {
   }
 
   /** Checks that the entry at `index` produces the same response on every member, including after restarts. */
-  responded(host: MachineHost, index: number, response: Uint8Array): void {
+  checkResponse(host: MachineHost, index: number, response: Uint8Array): void {
     const known = this.#responses.get(index);
     if (known === undefined) this.#responses.set(index, response.slice());
     else {

@@ -14,63 +14,63 @@ import type { EventQueue } from '../world/schedule.js';
 import type { Machine, MachineUnderTest } from './machine.js';
 import type { MachineScenario } from './machine-scenario.js';
 
-export type Answer =
+export type ProposalResult =
   | { readonly kind: 'response'; readonly response: Uint8Array }
   /** The command was not executed. `leader` is the current leader, as far as the refusing member knows. */
   | { readonly kind: 'refused'; readonly leader: MemberId };
 
-interface Pending {
+interface PendingProposal {
   readonly term: number;
-  readonly done: (answer: Answer) => void;
+  readonly done: (result: ProposalResult) => void;
 }
 
 /**
  * The state and services that a MachineHost, one simulated member, needs from the simulated cluster. MachineCluster (group.ts) implements
  * this interface.
  */
-export interface HostOwner {
+export interface HostDependencies {
   readonly scenario: MachineScenario;
-  readonly tested: MachineUnderTest;
+  readonly underTest: MachineUnderTest;
   readonly random: SeededRandom;
   readonly schedule: EventQueue;
   readonly log: EventLog;
   readonly cluster: RaftCluster;
-  readonly isStorm: boolean;
+  readonly isInjectingFaults: boolean;
   crashes: number;
   /** Sends the messages that the host's core has produced. Snapshot messages carry the machine's current state. */
   flush(host: MachineHost): void;
-  keep(state: MachineState, snapshot: Uint8Array): void;
+  saveSnapshot(state: MachineState, snapshot: Uint8Array): void;
   /** Returns a snapshot's bytes. Returns undefined if `state` is the initial state, for which no snapshot was taken. */
   snapshotOf(state: MachineState): Uint8Array | undefined;
   /** Checks that the entry at `index` produces the same response on every member, including after restarts. */
-  responded(host: MachineHost, index: number, response: Uint8Array): void;
+  checkResponse(host: MachineHost, index: number, response: Uint8Array): void;
 }
 
 export class MachineHost {
   readonly name: string;
   readonly member: TestMember;
-  readonly #owner: HostOwner;
+  readonly #deps: HostDependencies;
   readonly #random: Stream;
   readonly #tickMs: number;
   #machine: Machine;
-  #life = 1;
+  #incarnation = 1;
   #isPaused = false;
   #backlog: (() => void)[] = [];
   #turnRequested = false;
   /** Time until which the disk hangs. */
   #hangsUntilMs = 0;
   /** Pending client requests, by log index. */
-  readonly #pending = new Map<number, Pending>();
+  readonly #pending = new Map<number, PendingProposal>();
 
-  constructor(owner: HostOwner, member: TestMember) {
+  constructor(deps: HostDependencies, member: TestMember) {
     this.name = `n${member.id}`;
     this.member = member;
-    this.#owner = owner;
-    this.#random = owner.random.stream(this.name);
-    const { tickMs, clockSkew } = owner.scenario;
+    this.#deps = deps;
+    this.#random = deps.random.stream(this.name);
+    const { tickMs, clockSkew } = deps.scenario;
     this.#tickMs = tickMs * this.#random.between(1 - clockSkew, 1 + clockSkew);
-    this.#machine = owner.tested.machine();
-    this.#tickLater(this.#life);
+    this.#machine = deps.underTest.machine();
+    this.#tickLater(this.#incarnation);
   }
 
   get machine(): Machine {
@@ -89,24 +89,24 @@ export class MachineHost {
 
   crash(): void {
     if (!this.isRunning) return;
-    this.#life += 1;
+    this.#incarnation += 1;
     this.#isPaused = false;
     this.#backlog = [];
     this.#turnRequested = false;
     this.#pending.clear();
     this.member.crash();
-    this.#owner.crashes += 1;
-    this.#owner.log.note('member', this.name, 'crashes');
+    this.#deps.crashes += 1;
+    this.#deps.log.note('member', this.name, 'crashes');
   }
 
   /** Starts the member with the data on its disk. */
   start(): void {
     if (this.isRunning) return;
-    this.#restore(this.#owner.snapshotOf(this.member.disk.snapshot));
+    this.#restore(this.#deps.snapshotOf(this.member.disk.snapshot));
     this.member.start();
-    this.#owner.log.note('member', this.name, `is up, at ${this.member.appliedIndex}`);
-    this.#tickLater(this.#life);
-    this.enter(() => {});
+    this.#deps.log.note('member', this.name, `is up, at ${this.member.appliedIndex}`);
+    this.#tickLater(this.#incarnation);
+    this.runInProcess(() => {});
   }
 
   pause(): void {
@@ -119,12 +119,12 @@ export class MachineHost {
     for (const run of this.#backlog.splice(0)) run();
   }
 
-  hang(untilMs: number): void {
+  hangDisk(untilMs: number): void {
     this.#hangsUntilMs = untilMs;
   }
 
   #restore(snapshot: Uint8Array | undefined): void {
-    this.#machine = this.#owner.tested.machine();
+    this.#machine = this.#deps.underTest.machine();
     if (snapshot !== undefined) this.#machine.restore(snapshot);
   }
 
@@ -135,21 +135,21 @@ export class MachineHost {
    *
    * `incarnation` identifies one run of the process, from start to crash. If that run has ended, the callback is dropped.
    */
-  enter(run: () => void, life: number = this.#life): void {
-    if (life !== this.#life || !this.isRunning) return;
+  runInProcess(run: () => void, incarnation: number = this.#incarnation): void {
+    if (incarnation !== this.#incarnation || !this.isRunning) return;
     if (this.#isPaused) {
-      this.#backlog.push(() => this.enter(run, life));
+      this.#backlog.push(() => this.runInProcess(run, incarnation));
       return;
     }
     run();
-    this.#owner.flush(this);
+    this.#deps.flush(this);
     if (this.member.raft.hasReady()) this.#requestTurn();
   }
 
   /** Proposes a command, or returns false if the member is down. `done` is called at most once. */
-  propose(command: Uint8Array, done: (answer: Answer) => void): boolean {
+  propose(command: Uint8Array, done: (result: ProposalResult) => void): boolean {
     if (!this.isRunning) return false;
-    this.enter(() => {
+    this.runInProcess(() => {
       const result = this.member.run((raft) => raft.propose(command));
       if (!result.accepted) {
         done({ kind: 'refused', leader: this.member.raft.leader });
@@ -163,53 +163,53 @@ export class MachineHost {
   }
 
   transfer(to: MemberId): void {
-    this.enter(() => this.member.run((raft) => raft.transferLeadership(to)));
+    this.runInProcess(() => this.member.run((raft) => raft.transferLeadership(to)));
   }
 
-  #tickLater(life: number): void {
-    this.#owner.schedule.after(this.#tickMs, () => {
-      if (life !== this.#life) return;
-      this.#tickLater(life);
-      if (!this.#isPaused) this.enter(() => this.member.run((raft) => raft.tick()));
+  #tickLater(incarnation: number): void {
+    this.#deps.schedule.after(this.#tickMs, () => {
+      if (incarnation !== this.#incarnation) return;
+      this.#tickLater(incarnation);
+      if (!this.#isPaused) this.runInProcess(() => this.member.run((raft) => raft.tick()));
     });
   }
 
   // ---- main loop -------------------------------------------------------------------------------------------------
 
-  #later(delayMs: number, run: () => void): void {
-    const life = this.#life;
-    this.#owner.schedule.after(delayMs, () => this.enter(run, life));
+  #runAfter(delayMs: number, run: () => void): void {
+    const incarnation = this.#incarnation;
+    this.#deps.schedule.after(delayMs, () => this.runInProcess(run, incarnation));
   }
 
   #requestTurn(): void {
     if (this.#turnRequested) return;
     this.#turnRequested = true;
-    this.#later(this.#delayMs(), () => this.#turn());
+    this.#runAfter(this.#delayMs(), () => this.#turn());
   }
 
   #delayMs(): number {
-    return this.#random.between(0, this.#owner.scenario.turnDelayMs);
+    return this.#random.between(0, this.#deps.scenario.turnDelayMs);
   }
 
   #turn(): void {
     this.#turnRequested = false;
-    const { schedule, cluster, scenario, isStorm } = this.#owner;
+    const { schedule, cluster, scenario, isInjectingFaults } = this.#deps;
     const ready = cluster.take(this.member.id);
     // Send the outgoing messages first, because a snapshot message must capture the machine's state before further entries are applied.
-    this.#owner.flush(this);
+    this.#deps.flush(this);
     const received = this.member.writing.at(-1)?.state;
     if (received !== undefined) {
-      this.#restore(this.#owner.snapshotOf(received));
+      this.#restore(this.#deps.snapshotOf(received));
       for (const index of this.#pending.keys()) if (index <= received.metadata.index) this.#pending.delete(index);
     }
     const { diskLatencyMinMs, diskLatencyMaxMs } = scenario;
-    const latencyMs = this.#random.between(diskLatencyMinMs, isStorm ? diskLatencyMaxMs : diskLatencyMinMs);
-    this.#later(Math.max(latencyMs, this.#hangsUntilMs - schedule.nowMs), () => this.#write());
-    if (ready.committedEntries.length > 0) this.#later(this.#delayMs(), () => this.#apply());
+    const latencyMs = this.#random.between(diskLatencyMinMs, isInjectingFaults ? diskLatencyMaxMs : diskLatencyMinMs);
+    this.#runAfter(Math.max(latencyMs, this.#hangsUntilMs - schedule.nowMs), () => this.#write());
+    if (ready.committedEntries.length > 0) this.#runAfter(this.#delayMs(), () => this.#apply());
   }
 
   #write(): void {
-    const { log, cluster } = this.#owner;
+    const { log, cluster } = this.#deps;
     const { entries } = cluster.write(this.member.id);
     log.record('disk', this.name, entries.length, () => {
       return entries.length === 0 ? 'wrote the hard state' : `wrote ${describeEntries(entries)}`;
@@ -225,7 +225,7 @@ export class MachineHost {
         continue;
       }
       const response = this.#machine.apply(data.slice());
-      this.#owner.responded(this, index, response);
+      this.#deps.checkResponse(this, index, response);
       const pending = this.#pending.get(index);
       if (pending?.term !== term) {
         this.#refuse(index);
@@ -240,14 +240,14 @@ export class MachineHost {
   /** Takes a snapshot if enough new entries have been applied (`snapshotEntries`) and no write is in progress. */
   #compactIfDue(): void {
     const { member } = this;
-    const { log, scenario } = this.#owner;
+    const { log, scenario } = this.#deps;
     const isDue = member.appliedIndex - member.disk.snapshot.metadata.index >= scenario.snapshotEntries;
     if (!isDue || member.writing.length > 0) return;
     const before = member.disk.snapshot;
     member.compact(member.appliedIndex);
     const { snapshot } = member.disk;
     if (snapshot === before) return;
-    this.#owner.keep(snapshot, this.#machine.snapshot());
+    this.#deps.saveSnapshot(snapshot, this.#machine.snapshot());
     log.note('trace', this.name, `snapshot at ${snapshot.metadata.index}`);
   }
 

@@ -3,7 +3,7 @@
  * store.
  */
 import type { SeededRandom } from '../world/random.js';
-import { drawChanceScenario, type FaultName, type Scenario } from '../world/scenario.js';
+import { drawUnscriptedScenario, type FaultName, type Scenario } from '../world/scenario.js';
 
 export type MachineFault = Extract<
   FaultName,
@@ -49,7 +49,7 @@ export interface MachineScenario
 }
 
 export function drawMachineScenario(random: SeededRandom): MachineScenario {
-  const drawn = drawChanceScenario(random.stream('scenario'));
+  const drawn = drawUnscriptedScenario(random.stream('scenario'));
   const faults = Object.entries(drawn.faults).filter(([name]) => (MACHINE_FAULTS as readonly string[]).includes(name));
   const { members, stormMs, faultIntervalMs, faultDurationMs, tickMs, heartbeatTicks, electionTicks } = drawn;
   const { clockSkew, turnDelayMs, latencyMinMs, latencyMaxMs, dropChance, duplicateChance } = drawn;

@@ -1,17 +1,17 @@
 /** Injects temporary faults into the members that replicate a user's state machine. */
 import type { Stream } from '../world/random.js';
-import type { Group } from './group.js';
+import type { MachineCluster } from './group.js';
 import type { MachineHost } from './host.js';
 import { MACHINE_FAULTS, type MachineFault } from './machine-scenario.js';
 
-export class MachineStorm {
-  readonly #group: Group;
+export class MachineFaultInjector {
+  readonly #group: MachineCluster;
   readonly #random: Stream;
   /** One cleanup function per active fault. Calling the function ends the fault. */
-  readonly #ends = new Set<() => void>();
+  readonly #faultCleanups = new Set<() => void>();
   readonly counts: Map<MachineFault, number> = new Map<MachineFault, number>();
 
-  constructor(group: Group) {
+  constructor(group: MachineCluster) {
     this.#group = group;
     this.#random = group.random.stream('storm');
   }
@@ -19,9 +19,9 @@ export class MachineStorm {
   start(): void {
     const { schedule, scenario } = this.#group;
     schedule.after(this.#random.between(0, 2 * scenario.faultIntervalMs), () => {
-      if (!this.#group.isStorm) return;
+      if (!this.#group.isInjectingFaults) return;
       const fault = this.#draw();
-      const { up } = this.#group;
+      const { upHosts: up } = this.#group;
       if (fault !== undefined && up.length > 0) this.#perform(fault, up);
       this.start();
     });
@@ -29,8 +29,8 @@ export class MachineStorm {
 
   /** Ends all active faults and stops injecting new ones. */
   heal(): void {
-    this.#group.isStorm = false;
-    for (const end of this.#ends) end();
+    this.#group.isInjectingFaults = false;
+    for (const end of this.#faultCleanups) end();
   }
 
   #draw(): MachineFault | undefined {
@@ -46,11 +46,11 @@ export class MachineStorm {
   }
 
   /** Schedules the end of a fault. `end` is called after a random duration, or earlier if fault injection stops. */
-  #during(end: () => void): void {
+  #scheduleFaultEnd(end: () => void): void {
     const once = (): void => {
-      if (this.#ends.delete(once)) end();
+      if (this.#faultCleanups.delete(once)) end();
     };
-    this.#ends.add(once);
+    this.#faultCleanups.add(once);
     this.#group.schedule.after(this.#durationMs(), once);
   }
 
@@ -65,7 +65,7 @@ export class MachineStorm {
         break;
       case 'pause':
         victim.pause();
-        this.#during(() => victim.resume());
+        this.#scheduleFaultEnd(() => victim.resume());
         break;
       case 'partition': {
         const side = hosts.map(() => this.#random.integer(2));
@@ -78,10 +78,10 @@ export class MachineStorm {
         break;
       }
       case 'slow-network':
-        this.#slow();
+        this.#slowNetwork();
         break;
       case 'disk-hang':
-        victim.hang(schedule.nowMs + this.#durationMs());
+        victim.hangDisk(schedule.nowMs + this.#durationMs());
         break;
       case 'transfer':
         victim.transfer(this.#random.pick(hosts).member.id);
@@ -91,26 +91,26 @@ export class MachineStorm {
 
   /** Crashes the given member or, one time in ten, all running members. */
   #crash(victim: MachineHost): void {
-    const crashed = this.#random.chance(0.1) ? this.#group.up : [victim];
+    const crashed = this.#random.chance(0.1) ? this.#group.upHosts : [victim];
     for (const host of crashed) {
       host.crash();
-      this.#during(() => host.start());
+      this.#scheduleFaultEnd(() => host.start());
     }
   }
 
   #cut(links: readonly string[]): void {
-    const { cuts } = this.#group;
+    const { cutLinks: cuts } = this.#group;
     for (const link of links) cuts.add(link);
-    this.#during(() => {
+    this.#scheduleFaultEnd(() => {
       for (const link of links) cuts.delete(link);
     });
   }
 
-  #slow(): void {
+  #slowNetwork(): void {
     const { electionTicks, tickMs } = this.#group.scenario;
-    this.#group.slowMs = this.#random.between(0, electionTicks * tickMs);
-    this.#during(() => {
-      this.#group.slowMs = 0;
+    this.#group.extraLatencyMs = this.#random.between(0, electionTicks * tickMs);
+    this.#scheduleFaultEnd(() => {
+      this.#group.extraLatencyMs = 0;
     });
   }
 }

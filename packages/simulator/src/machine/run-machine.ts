@@ -8,11 +8,11 @@ import { messageOf } from '@quorate/api/common';
 import { require, Violation } from '../checks/violation.js';
 import { failureOf, type RunResult } from '../swarm/run.js';
 import { SeededRandom } from '../world/random.js';
-import { Group, isEqual, show } from './group.js';
+import { isEqual, MachineCluster, show } from './group.js';
 import type { Call, Machine, MachineUnderTest } from './machine.js';
 import { MachineClient } from './machine-client.js';
 import { drawMachineScenario, type MachineScenario } from './machine-scenario.js';
-import { MachineStorm } from './machine-storm.js';
+import { MachineFaultInjector } from './machine-storm.js';
 
 export interface MachineRunOptions<M extends Machine = Machine> extends MachineUnderTest<M> {
   readonly seed: number;
@@ -29,7 +29,7 @@ export interface MachineRun extends Omit<RunResult, 'scenario' | 'sessions'> {
 /** Time limit for recovery after faults stop, in election timeouts. */
 const RECOVERY_ELECTIONS = 200;
 /** Number of calls that each client must complete after faults stop. */
-const SERVED_MIN = 2;
+const COMPLETED_CALLS_MIN = 2;
 /** Maximum number of events per run, to catch infinite loops. */
 const EVENTS_MAX = 5_000_000;
 
@@ -40,14 +40,14 @@ export function runMachine<M extends Machine>(options: MachineRunOptions<M>): Ma
 
 class Run {
   readonly #options: MachineRunOptions;
-  readonly #group: Group;
-  readonly #storm: MachineStorm;
+  readonly #group: MachineCluster;
+  readonly #faultInjector: MachineFaultInjector;
   readonly #clients: readonly MachineClient[];
 
   constructor(options: MachineRunOptions, scenario: MachineScenario, random: SeededRandom) {
     this.#options = options;
-    this.#group = new Group(scenario, options, random, options.linesMax ?? 0);
-    this.#storm = new MachineStorm(this.#group);
+    this.#group = new MachineCluster(scenario, options, random, options.linesMax ?? 0);
+    this.#faultInjector = new MachineFaultInjector(this.#group);
     this.#clients = Array.from({ length: scenario.clients }, (_, i) => new MachineClient(this.#group, i + 1));
   }
 
@@ -55,10 +55,10 @@ class Run {
     let failure: RunResult['failure'];
     try {
       for (const client of this.#clients) client.start();
-      this.#storm.start();
-      this.#until(this.#group.scenario.stormMs, () => false);
-      this.#calm();
-      this.#judge();
+      this.#faultInjector.start();
+      this.#runUntil(this.#group.scenario.stormMs, () => false);
+      this.#healAndRecover();
+      this.#verify();
     } catch (error) {
       failure = failureOf(error);
     }
@@ -70,40 +70,42 @@ class Run {
       failure,
       hash: log.hash,
       virtualMs: schedule.nowMs,
-      events: schedule.happened,
+      events: schedule.executedCount,
       crashes,
-      faults: Object.fromEntries(this.#storm.counts),
+      faults: Object.fromEntries(this.#faultInjector.counts),
       operations: { ok: count('ok'), rejected: count('rejected'), unknown: count('unknown') + count('pending') },
       lines: log.lines(),
     };
   }
 
-  #calm(): void {
+  #healAndRecover(): void {
     const { log, hosts } = this.#group;
     log.note('check', '', 'the storm is over');
-    this.#storm.heal();
+    this.#faultInjector.heal();
     for (const host of hosts) {
       host.resume();
       host.start();
     }
-    for (const client of this.#clients) client.served = 0;
-    this.#require('the clients are not served', () => this.#clients.every(({ served }) => served >= SERVED_MIN));
+    for (const client of this.#clients) client.completedCalls = 0;
+    this.#requireEventually('the clients are not served', () =>
+      this.#clients.every(({ completedCalls: served }) => served >= COMPLETED_CALLS_MIN),
+    );
     for (const client of this.#clients) client.stop();
-    this.#require('the members do not agree', () => {
+    this.#requireEventually('the members do not agree', () => {
       const commit = this.#group.leader?.member.raft.lastIndex;
       return this.#clients.every(({ isIdle }) => isIdle) && hosts.every(({ member }) => member.appliedIndex === commit);
     });
     log.note('check', '', 'all agree');
   }
 
-  #require(complaint: string, isWell: () => boolean): void {
+  #requireEventually(pendingReason: string, condition: () => boolean): void {
     const { schedule, scenario } = this.#group;
     const boundMs = RECOVERY_ELECTIONS * scenario.electionTicks * scenario.tickMs;
-    this.#until(schedule.nowMs + boundMs, isWell);
-    require(isWell(), 'liveness', () => `${complaint} after ${boundMs.toFixed(0)} ms without faults`);
+    this.#runUntil(schedule.nowMs + boundMs, condition);
+    require(condition(), 'liveness', () => `${pendingReason} after ${boundMs.toFixed(0)} ms without faults`);
   }
 
-  #judge(): void {
+  #verify(): void {
     const { hosts, calls, log } = this.#group;
     let first: Uint8Array | undefined;
     for (const { name, machine } of hosts) {
@@ -124,12 +126,12 @@ class Run {
   }
 
   /** Runs events until the clock reaches `untilMs` or `isDone()` returns true. */
-  #until(untilMs: number, isEnough: () => boolean): void {
+  #runUntil(untilMs: number, isDone: () => boolean): void {
     const { schedule, scenario } = this.#group;
-    while (schedule.nowMs < untilMs && !isEnough()) {
+    while (schedule.nowMs < untilMs && !isDone()) {
       const stepEndMs = Math.min(untilMs, schedule.nowMs + scenario.tickMs);
       while (schedule.next(stepEndMs)) {
-        require(schedule.happened < EVENTS_MAX, 'simulator', () => `more than ${EVENTS_MAX} events`);
+        require(schedule.executedCount < EVENTS_MAX, 'simulator', () => `more than ${EVENTS_MAX} events`);
       }
     }
   }

@@ -1,6 +1,6 @@
 /** Replays the committed log in a store of its own. A checker thus sees every change, whatever the members have compacted or lost. */
 
-import { containsCommand, raisedTo } from '@quorate/core';
+import { containsCommand, decodeVersionEntry } from '@quorate/core';
 import type { Entry } from '@quorate/raft';
 import { decodeCommand, Store, type StoreEvent } from '@quorate/store';
 import type { World } from '../world/world.js';
@@ -15,15 +15,15 @@ export function followCommits({ rules, platform }: World, listener: CommitListen
   let outagesMs = 0;
   const apply = ({ type, data }: Entry): void => {
     if (type !== 'normal') return;
-    state.raiseClusterVersion(raisedTo(data) ?? 0);
+    state.raiseClusterVersion(decodeVersionEntry(data) ?? 0);
     if (!containsCommand(data)) return;
     const command = decodeCommand(platform, data);
     if (command.operation.kind === 'lease-expire') outagesMs += command.operation.date?.skippedMs ?? 0;
     const { events } = state.apply(command);
     if (events.length > 0) listener(events, state.timeMs + outagesMs);
   };
-  const { onDecided } = rules;
-  rules.onDecided = (decided) => {
+  const { onCommitted: onDecided } = rules;
+  rules.onCommitted = (decided) => {
     onDecided(decided);
     waiting.set(decided.index, decided);
     for (let entry = waiting.get(next); entry !== undefined; entry = waiting.get(next)) {

@@ -18,41 +18,41 @@ import {
   type WatchOptions,
   type WatchSink,
 } from '@quorate/store';
-import { tell } from '../checks/questions.js';
+import { stringify } from '../checks/questions.js';
 import type { SimulatedMember } from '../world/member.js';
 import type { Stream } from '../world/random.js';
 import type { World } from '../world/world.js';
 import { RoamingWatcher } from './roaming-watcher.js';
 
 /** Milliseconds between checks that the member is still alive. */
-const LOOK_MS = 50;
+const POLL_INTERVAL_MS = 50;
 /** Longest wait for a response, in milliseconds. */
-const PATIENCE_MS = 5_000;
+const TIMEOUT_MS = 5_000;
 /** A limit that no key, value or store reaches during a run. */
 const NO_LIMIT = 2 ** 30;
 /** Probability that a call switches to a different member. */
-const MOVE_CHANCE = 0.02;
+const SWITCH_MEMBER_CHANCE = 0.02;
 /** Probability that a serializable read is silently routed to another member, as behind a proxy. */
-const STRAY_CHANCE = 0.3;
+const REROUTE_CHANCE = 0.3;
 
 const REFUSED: Failure = { ok: false, code: 'no-leader', outcome: 'rejected', message: 'the member is down' };
 const LOST_READ: Failure = { ok: false, code: 'timeout', outcome: 'rejected', message: 'the member was lost' };
 const LOST_WRITE: Failure = { ...LOST_READ, code: 'outcome-unknown', outcome: 'unknown' };
 
 /** The clusters of these runs have no users. */
-const NO_RIGHTS: StoreRights = { auth: NO_AUTH, refusalOf: () => undefined };
+const NO_PERMISSION_CHECKS: StoreRights = { auth: NO_AUTH, refusalOf: () => undefined };
 
-type Answer<Value> = (result: Result<Value>) => void;
+type ResultCallback<Value> = (result: Result<Value>) => void;
 
-export interface DoorConnectionOwner {
+export interface DoorConnectionDependencies {
   /** Name of the process. */
   readonly name: string;
   /** See RecipeWorkload.readsLocally. */
   readonly readsLocally: boolean;
   /** Called whenever a response or watch event arrives. */
-  woken(): void;
+  onActivity(): void;
   /** Returns a number that identifies one write and is unique across all processes. */
-  nextNumber(): number;
+  nextWriteId(): number;
   /** Number of calls by outcome. */
   readonly counts: { ok: number; rejected: number; unknown: number };
 }
@@ -63,19 +63,19 @@ export class DoorConnection
   readonly canWatch = true;
   readonly #world: World;
   readonly #random: Stream;
-  readonly #owner: DoorConnectionOwner;
+  readonly #deps: DoorConnectionDependencies;
   #member: SimulatedMember | undefined;
   /** The member that served the last read. */
-  #read: Replica | undefined;
+  #lastReadReplica: Replica | undefined;
 
-  constructor(world: World, random: Stream, owner: DoorConnectionOwner) {
+  constructor(world: World, random: Stream, deps: DoorConnectionDependencies) {
     this.#world = world;
     this.#random = random;
-    this.#owner = owner;
+    this.#deps = deps;
   }
 
   rights(): StoreRights {
-    return NO_RIGHTS;
+    return NO_PERMISSION_CHECKS;
   }
 
   put(command: Uint8Array, waiter: PutWaiter): void {
@@ -83,35 +83,37 @@ export class DoorConnection
     const isWrite = operation.kind === 'put' || operation.kind === 'txn';
     // Make each write's bytes unique, so that the simulator can detect a write that enters the log twice. A unique number is added to the
     // `keysMax` limit for this purpose. The limit is far too high to have any other effect.
-    const limits = { keyBytesMax: NO_LIMIT, valueBytesMax: NO_LIMIT, keysMax: NO_LIMIT + this.#owner.nextNumber() };
+    const limits = { keyBytesMax: NO_LIMIT, valueBytesMax: NO_LIMIT, keysMax: NO_LIMIT + this.#deps.nextWriteId() };
     const data = encodeCommand(this.#world.platform, { operation, limits: isWrite ? limits : undefined });
-    this.#ask<Response>(
-      () => tell(operation),
+    this.#sendRequest<Response>(
+      () => stringify(operation),
       LOST_WRITE,
       (result) => waiter.done(result),
-      (member, answer) => member.execute(data, answer),
+      (member, respond) => member.execute(data, respond),
     );
   }
 
-  read(consistency: unknown, done: Answer<undefined>): void {
-    if (consistency === 'serializable' && this.#owner.readsLocally) {
-      const { replica } = this.#random.chance(STRAY_CHANCE) ? this.#random.pick(this.#world.members) : this.#choose();
+  read(consistency: unknown, done: ResultCallback<undefined>): void {
+    if (consistency === 'serializable' && this.#deps.readsLocally) {
+      const { replica } = this.#random.chance(REROUTE_CHANCE)
+        ? this.#random.pick(this.#world.members)
+        : this.#chooseMember();
       // The read gets an event of its own, because its caller uses store() only in a later promise callback.
       this.#world.schedule.after(0, () => {
-        this.#read = replica ?? this.#read;
+        this.#lastReadReplica = replica ?? this.#lastReadReplica;
         done(replica === undefined ? REFUSED : { ok: true, value: undefined });
-        this.#owner.woken();
+        this.#deps.onActivity();
       });
       return;
     }
-    this.#ask(
+    this.#sendRequest(
       () => 'read',
       LOST_READ,
       done,
-      (member, answer) =>
+      (member, respond) =>
         member.read((result, replica) => {
-          if (result.ok) this.#read = replica;
-          answer(result);
+          if (result.ok) this.#lastReadReplica = replica;
+          respond(result);
         }),
     );
   }
@@ -128,11 +130,11 @@ export class DoorConnection
   watch(options: WatchOptions, sink: WatchSink): Watcher {
     return new RoamingWatcher(this.#world, this.#random, options, {
       events: (events, revision) => {
-        this.#owner.woken();
+        this.#deps.onActivity();
         return sink.events(events, revision);
       },
       compacted: (revision) => {
-        this.#owner.woken();
+        this.#deps.onActivity();
         sink.compacted(revision);
       },
     });
@@ -144,46 +146,47 @@ export class DoorConnection
   }
 
   get #lastRead(): Replica {
-    if (this.#read === undefined) throw new Error('assertion failed: the state is used before the first read');
-    return this.#read;
+    if (this.#lastReadReplica === undefined)
+      throw new Error('assertion failed: the state is used before the first read');
+    return this.#lastReadReplica;
   }
 
-  #ask<Value>(
+  #sendRequest<Value>(
     what: () => string,
     lost: Failure,
-    done: Answer<Value>,
-    begin: (member: SimulatedMember, answer: Answer<Value>) => boolean,
+    done: ResultCallback<Value>,
+    begin: (member: SimulatedMember, respond: ResultCallback<Value>) => boolean,
   ): void {
     const { schedule, log } = this.#world;
-    const member = this.#choose();
-    const { life } = member;
+    const member = this.#chooseMember();
+    const { incarnation } = member;
     const begunMs = schedule.nowMs;
-    const endMs = begunMs + PATIENCE_MS;
+    const endMs = begunMs + TIMEOUT_MS;
     let isOver = false;
-    const answer = (result: Result<Value>): void => {
+    const respond = (result: Result<Value>): void => {
       if (isOver) return;
       isOver = true;
       const outcome = result.ok || result.outcome === 'invalid' ? 'ok' : result.outcome;
-      this.#owner.counts[outcome] += 1;
-      log.record('client', this.#owner.name, outcome.length, () => {
-        const answered = result.ok ? tell(result.value) : `${result.code}, ${result.outcome}`;
+      this.#deps.counts[outcome] += 1;
+      log.record('client', this.#deps.name, outcome.length, () => {
+        const answered = result.ok ? stringify(result.value) : `${result.code}, ${result.outcome}`;
         return `${begunMs.toFixed(3)} via ${member.name}: ${what()}: ${answered}`;
       });
       if (!result.ok && result.outcome !== 'invalid') this.#member = undefined;
       done(result);
-      this.#owner.woken();
+      this.#deps.onActivity();
     };
-    const look = (): void => {
+    const poll = (): void => {
       if (isOver) return;
-      if (member.life !== life || schedule.nowMs >= endMs) answer(lost);
-      else schedule.after(LOOK_MS, look);
+      if (member.incarnation !== incarnation || schedule.nowMs >= endMs) respond(lost);
+      else schedule.after(POLL_INTERVAL_MS, poll);
     };
-    if (begin(member, answer)) schedule.after(LOOK_MS, look);
-    else answer(REFUSED);
+    if (begin(member, respond)) schedule.after(POLL_INTERVAL_MS, poll);
+    else respond(REFUSED);
   }
 
-  #choose(): SimulatedMember {
-    if (this.#member === undefined || this.#random.chance(MOVE_CHANCE)) {
+  #chooseMember(): SimulatedMember {
+    if (this.#member === undefined || this.#random.chance(SWITCH_MEMBER_CHANCE)) {
       this.#member = this.#random.pick(this.#world.members);
     }
     return this.#member;

@@ -7,7 +7,7 @@ import { type Store, StoreError } from '@quorate/api';
 import type { MemberDoor } from '@quorate/replica';
 import { TestStore } from '@quorate/replica/test-store';
 import type { Store as StoreState } from '@quorate/store';
-import type { Guests } from '../swarm/clients/guests.js';
+import type { AsyncWorkload } from '../swarm/clients/guests.js';
 import type { Stream } from '../world/random.js';
 import type { World } from '../world/world.js';
 import { type CommitListener, followCommits } from './commits.js';
@@ -34,30 +34,30 @@ export interface ProgramEnvironment {
    * Whether all clocks run at nearly the same speed. If not, a lock holder may notice too late that its lease has expired, and only fencing
    * stops the holder's writes.
    */
-  readonly areClocksRight: boolean;
+  readonly areClocksAccurate: boolean;
   /** Starts a process that runs no program, and that the simulator neither pauses nor kills. */
   spawn(): TestStore;
   /** Kills a program's process, and starts another. */
   kill(store: Store): void;
   /** Reports every revision that the cluster commits. Call it before the run begins. */
-  follow(listener: CommitListener): void;
+  onCommit(listener: CommitListener): void;
 }
 
 /**
  * A program that each client process runs in a loop. After faults stop, the program must complete once without a StoreError. If it closes
  * its store, a new process takes its place, as in a deploy.
  */
-export type Program = (store: Store, setting: ProgramEnvironment) => Promise<void>;
+export type Program = (store: Store, env: ProgramEnvironment) => Promise<void>;
 
-export interface FaultPace {
+export interface FaultTiming {
   /** Mean milliseconds between faults injected into client processes. */
-  readonly faultMs: number;
+  readonly faultIntervalMs: number;
   readonly pauseMsMax: number;
   /** Upper bounds on a call's one-way delay, in milliseconds. Each run picks one. */
   readonly delaysMs: readonly number[];
 }
 
-export interface Crew {
+export interface RecipeWorkload {
   readonly processes: number;
   readonly program: Program;
   /**
@@ -68,101 +68,110 @@ export interface Crew {
   /** Called when a process is paused for `forMs`, which is Infinity for a kill. */
   onFault?(store: Store, forMs: number): void;
   /** Checks the run's result, given the store's final state. Throws a Violation if the result is wrong. */
-  judge?(state: StoreState): void;
+  verify?(state: StoreState): void;
 }
 
 /**
  * Maximum clock drift that leases tolerate, as a fraction. Up to this drift, a lock holder notices that it has lost its lease before
  * another process can get the lock.
  */
-export const RIGHT_CLOCK = 0.004;
-const PACE: FaultPace = { faultMs: 3_000, pauseMsMax: 8_000, delaysMs: [1, 20, 200] };
+export const TOLERATED_CLOCK_DRIFT = 0.004;
+const DEFAULT_FAULT_TIMING: FaultTiming = { faultIntervalMs: 3_000, pauseMsMax: 8_000, delaysMs: [1, 20, 200] };
 const KILL_CHANCE = 0.3;
 /** Maximum offset of a process's wall clock, in milliseconds. */
-const DATE_MS = 2_000;
+const WALL_CLOCK_OFFSET_MS_MAX = 2_000;
 /** Milliseconds before a program retries after a store error. */
-const AGAIN_MS = 100;
+const RETRY_DELAY_MS = 100;
 
-export class Processes implements Guests {
+export class ClientProcesses implements AsyncWorkload {
   readonly #world: World;
   readonly #random: Stream;
-  readonly #crew: Crew;
-  readonly #pace: FaultPace;
-  readonly #setting: ProgramEnvironment;
+  readonly #workload: RecipeWorkload;
+  readonly #faultTiming: FaultTiming;
+  readonly #env: ProgramEnvironment;
   readonly #running = new Set<TestStore>();
   readonly #network: { readonly delayMs: number; readonly losses: number };
   readonly #readsLocally: boolean = false;
-  #started = 0;
+  #startedCount = 0;
   #writes = 0;
-  #problem: { readonly error: unknown } | undefined;
-  isAwake = false;
+  #failure: { readonly error: unknown } | undefined;
+  hasPendingMicrotasks = false;
   /** Number of calls by outcome, summed over all processes. */
   readonly counts = { ok: 0, rejected: 0, unknown: 0 };
 
-  constructor(world: World, makeCrew: (setting: ProgramEnvironment) => Crew, pace: FaultPace = PACE) {
-    this.#pace = pace;
+  constructor(
+    world: World,
+    makeWorkload: (env: ProgramEnvironment) => RecipeWorkload,
+    faultTiming: FaultTiming = DEFAULT_FAULT_TIMING,
+  ) {
+    this.#faultTiming = faultTiming;
     this.#world = world;
     const random = world.random.stream('processes');
     this.#random = random;
-    this.#network = { delayMs: random.pick(pace.delaysMs), losses: random.pick([0, 0.01, 0.05]) };
-    this.#setting = {
+    this.#network = { delayMs: random.pick(faultTiming.delaysMs), losses: random.pick([0, 0.01, 0.05]) };
+    this.#env = {
       random: () => random.fraction(),
       pick: (choices) => random.pick(choices),
       nowMs: () => world.schedule.nowMs,
       sleep: (store, delayMs) => new Promise<void>((resolve) => void store.clock.after(delayMs, resolve)),
       fail: (error) => {
-        this.#problem ??= { error };
+        this.#failure ??= { error };
       },
       get isOver() {
-        return !world.isStorm;
+        return !world.isInjectingFaults;
       },
-      areClocksRight: world.scenario.clockSkew <= RIGHT_CLOCK,
+      areClocksAccurate: world.scenario.clockSkew <= TOLERATED_CLOCK_DRIFT,
       spawn: () => this.#spawn(),
       kill: (store) => this.#kill(store as TestStore),
-      follow: (listener) => followCommits(world, listener),
+      onCommit: (listener) => followCommits(world, listener),
     };
-    this.#crew = makeCrew(this.#setting);
-    this.#readsLocally = this.#crew.readsLocally === true;
+    this.#workload = makeWorkload(this.#env);
+    this.#readsLocally = this.#workload.readsLocally === true;
   }
 
   begin(): void {
-    for (let i = 0; i < this.#crew.processes; i += 1) this.#start();
-    this.#faultLater();
+    for (let i = 0; i < this.#workload.processes; i += 1) this.#start();
+    this.#scheduleFault();
   }
 
-  slept(): void {
-    this.isAwake = false;
-    if (this.#problem !== undefined) throw this.#problem.error;
+  afterMicrotasks(): void {
+    this.hasPendingMicrotasks = false;
+    if (this.#failure !== undefined) throw this.#failure.error;
   }
 
-  complaint(): string | undefined {
+  pendingReason(): string | undefined {
     return this.#running.size === 0 ? undefined : `${this.#running.size} programs have not ended`;
   }
 
-  judge(state: StoreState): void {
-    this.#crew.judge?.(state);
+  verify(state: StoreState): void {
+    this.#workload.verify?.(state);
   }
 
   #spawn(): TestStore {
     const { schedule, scenario } = this.#world;
     const random = this.#random;
     const wake = (): void => {
-      this.isAwake = true;
+      this.hasPendingMicrotasks = true;
     };
     wake();
-    const skew = Math.min(scenario.clockSkew, RIGHT_CLOCK);
-    const clock = new ProcessClock(schedule, random.between(1 - skew, 1 + skew), random.between(0, DATE_MS), wake);
+    const skew = Math.min(scenario.clockSkew, TOLERATED_CLOCK_DRIFT);
+    const clock = new ProcessClock(
+      schedule,
+      random.between(1 - skew, 1 + skew),
+      random.between(0, WALL_CLOCK_OFFSET_MS_MAX),
+      wake,
+    );
     // The cast is safe: a store uses only the parts of MemberDoor that DoorConnection implements.
     const door = new DoorConnection(this.#world, random, {
-      name: `process-${this.#started + 1}`,
+      name: `process-${this.#startedCount + 1}`,
       readsLocally: this.#readsLocally,
-      woken: wake,
-      nextNumber: () => (this.#writes += 1),
+      onActivity: wake,
+      nextWriteId: () => (this.#writes += 1),
       counts: this.counts,
     }) as Partial<MemberDoor> as MemberDoor;
-    const shared = { member: { door }, clock, random: () => random.fraction(), processes: this.#started };
+    const shared = { member: { door }, clock, random: () => random.fraction(), processes: this.#startedCount };
     const store = new TestStore({ ...shared, network: this.#network }, this.#network);
-    this.#started += 1;
+    this.#startedCount += 1;
     return store;
   }
 
@@ -173,7 +182,7 @@ export class Processes implements Guests {
     log.note('client', store.processName, 'starts');
     this.#run(store)
       .catch((error: unknown) => {
-        this.#problem ??= { error };
+        this.#failure ??= { error };
       })
       .finally(() => {
         log.note('client', store.processName, 'has ended');
@@ -184,15 +193,15 @@ export class Processes implements Guests {
   async #run(store: TestStore): Promise<void> {
     for (let isDone = false; !isDone; ) {
       try {
-        await this.#crew.program(store, this.#setting);
+        await this.#workload.program(store, this.#env);
         if (store.closed.aborted) return this.#replace(store);
-        isDone = this.#setting.isOver;
+        isDone = this.#env.isOver;
       } catch (error) {
         // After a store error, log it and retry, as a real program would. Two kinds of error are rethrown instead: invalid requests, and
         // errors that do not come from the store.
         if (!(error instanceof StoreError) || error.kind === 'invalid') throw error;
         this.#world.log.note('client', store.processName, `${error.code}: ${error.message}`);
-        await this.#setting.sleep(store, AGAIN_MS);
+        await this.#env.sleep(store, RETRY_DELAY_MS);
       }
     }
     await store.close();
@@ -201,7 +210,7 @@ export class Processes implements Guests {
   #kill(store: TestStore): void {
     if (!this.#running.has(store)) return;
     this.#world.log.note('fault', store.processName, 'is killed');
-    this.#crew.onFault?.(store, Number.POSITIVE_INFINITY);
+    this.#workload.onFault?.(store, Number.POSITIVE_INFINITY);
     this.#replace(store);
   }
 
@@ -211,23 +220,23 @@ export class Processes implements Guests {
     this.#start();
   }
 
-  #faultLater(): void {
+  #scheduleFault(): void {
     const { schedule, log } = this.#world;
-    schedule.after(this.#random.between(0, 2 * this.#pace.faultMs), () => {
-      if (this.#setting.isOver || this.#running.size === 0) return;
+    schedule.after(this.#random.between(0, 2 * this.#faultTiming.faultIntervalMs), () => {
+      if (this.#env.isOver || this.#running.size === 0) return;
       const store = this.#random.pick([...this.#running]);
       if (this.#random.chance(KILL_CHANCE)) this.#kill(store);
       else {
         log.note('fault', store.processName, 'pauses');
         store.pause();
-        const pauseMs = this.#random.between(0, this.#pace.pauseMsMax);
-        this.#crew.onFault?.(store, pauseMs);
+        const pauseMs = this.#random.between(0, this.#faultTiming.pauseMsMax);
+        this.#workload.onFault?.(store, pauseMs);
         schedule.after(pauseMs, () => {
-          this.isAwake = true;
+          this.hasPendingMicrotasks = true;
           store.resume();
         });
       }
-      this.#faultLater();
+      this.#scheduleFault();
     });
   }
 }

@@ -1,7 +1,7 @@
 /** Workloads for the recipes that change and read data: counter, update, idempotent write, rate limit and cache. */
 import { op, type Store, StoreError } from '@quorate/api';
 import { require } from '../checks/violation.js';
-import type { Crew, ProgramEnvironment } from './crew.js';
+import type { ProgramEnvironment, RecipeWorkload } from './crew.js';
 import { entriesOf } from './judges.js';
 
 /** Number of seats that each show sells. */
@@ -10,8 +10,8 @@ const SEATS = 3;
 const BUYERS = 5;
 
 /** Sells seats with bounded increments. Each seat must have its order, and a refusal must mean that the show is sold out. */
-function sale(): { buy(store: Store): Promise<void>; judge: NonNullable<Crew['judge']> } {
-  const endings = new Map<string, 'sold' | 'refused'>();
+function seatSale(): { buy(store: Store): Promise<void>; verify: NonNullable<RecipeWorkload['verify']> } {
+  const outcomes = new Map<string, 'sold' | 'refused'>();
   let buyers = 0;
   return {
     async buy(store) {
@@ -20,23 +20,23 @@ function sale(): { buy(store: Store): Promise<void>; judge: NonNullable<Crew['ju
       const selling = store.txn().do(op.put(order, ''), op.increment(`seats/${show}/`, 1, { max: SEATS }));
       try {
         await selling.commit();
-        endings.set(order, 'sold');
+        outcomes.set(order, 'sold');
       } catch (error) {
         if (!(error instanceof StoreError) || error.code !== 'out-of-bounds') throw error;
         require(error.key === `seats/${show}/`, 'counter', () => `${order} was refused for ${error.key}`);
-        endings.set(order, 'refused');
+        outcomes.set(order, 'refused');
       }
     },
-    judge(state) {
+    verify(state) {
       for (let show = 0; show * BUYERS < buyers; show++) {
         const orders = entriesOf(state, `orders/${show}/`).map(({ name }) => `orders/${show}/${name}`);
         const seats = Number(entriesOf(state, `seats/${show}/`)[0]?.text ?? 0);
         const evidence = (): string => `show ${show} has sold ${seats} of ${SEATS} seats, to ${orders.join()}`;
         require(seats === orders.length && seats <= SEATS, 'counter', evidence);
-        for (const [order, ending] of endings) {
+        for (const [order, outcome] of outcomes) {
           if (!order.startsWith(`orders/${show}/`)) continue;
-          const isRight = ending === 'sold' ? orders.includes(order) : !orders.includes(order) && seats === SEATS;
-          require(isRight, 'counter', () => `${order} was ${ending}, but ${evidence()}`);
+          const isRight = outcome === 'sold' ? orders.includes(order) : !orders.includes(order) && seats === SEATS;
+          require(isRight, 'counter', () => `${order} was ${outcome}, but ${evidence()}`);
         }
       }
     },
@@ -47,47 +47,47 @@ function sale(): { buy(store: Store): Promise<void>; judge: NonNullable<Crew['ju
  * Checks that each acknowledged increment is applied exactly once, that each unacknowledged increment is applied at most once, and that
  * no increment passes its bound.
  */
-export function counter(setting: ProgramEnvironment): Crew {
-  let [sure, unsure] = [0, 0];
-  const seats = sale();
+export function counter(env: ProgramEnvironment): RecipeWorkload {
+  let [acknowledged, unacknowledged] = [0, 0];
+  const seats = seatSale();
   return {
     processes: 4,
     program: async (store) => {
-      await setting.sleep(store, setting.random() * 500);
-      const by = 1 + Math.floor(setting.random() * 5);
-      unsure += by;
+      await env.sleep(store, env.random() * 500);
+      const by = 1 + Math.floor(env.random() * 5);
+      unacknowledged += by;
       await store.kv.increment('n', { by });
-      unsure -= by;
-      sure += by;
+      unacknowledged -= by;
+      acknowledged += by;
       await seats.buy(store);
     },
-    judge: (state) => {
-      seats.judge(state);
+    verify: (state) => {
+      seats.verify(state);
       const total = Number(entriesOf(state, 'n')[0]?.text ?? 0);
-      const isRight = total >= sure && total <= sure + unsure;
-      require(isRight, 'counter', () => `${total}, and ${sure} to ${sure + unsure} were added`);
+      const isRight = total >= acknowledged && total <= acknowledged + unacknowledged;
+      require(isRight, 'counter', () => `${total}, and ${acknowledged} to ${acknowledged + unacknowledged} were added`);
     },
   };
 }
 
 /** Checks that each acknowledged update is applied exactly once, and that each unacknowledged update is applied at most once. */
-export function update(setting: ProgramEnvironment): Crew {
-  const sure: number[] = [];
+export function update(env: ProgramEnvironment): RecipeWorkload {
+  const acknowledged: number[] = [];
   let last = 0;
   return {
     processes: 4,
     program: async (store) => {
-      await setting.sleep(store, setting.random() * 1_000);
+      await env.sleep(store, env.random() * 1_000);
       last += 1;
       const own = last;
       const list = store.value('list').json<readonly number[]>({ initial: [] });
       await list.update((old) => [...old, own]);
-      sure.push(own);
+      acknowledged.push(own);
     },
-    judge: (state) => {
+    verify: (state) => {
       const list = JSON.parse(entriesOf(state, 'list')[0]?.text ?? '[]') as readonly number[];
       require(new Set(list).size === list.length, 'update', () => `an update is there twice: ${list.join()}`);
-      const lost = sure.filter((own) => !list.includes(own));
+      const lost = acknowledged.filter((own) => !list.includes(own));
       require(lost.length === 0, 'update', () => `${lost.join()} are missing in ${list.join()}`);
     },
   };
@@ -106,7 +106,7 @@ async function writeOnce(store: Store, name: string, kind: number): Promise<void
 }
 
 /** Checks that a write with an idempotency id (the `once` option) is applied only once, however often it is sent. */
-export function once(setting: ProgramEnvironment): Crew {
+export function once(env: ProgramEnvironment): RecipeWorkload {
   let names = 0;
   return {
     processes: 4,
@@ -117,16 +117,16 @@ export function once(setting: ProgramEnvironment): Crew {
       for (let isDone = false; !isDone; ) {
         isDone = await writeOnce(store, name, kind).then(
           // Sometimes resend the write even though it was acknowledged.
-          () => setting.random() < 0.7,
+          () => env.random() < 0.7,
           (error: unknown) => {
             if (!(error instanceof StoreError) || error.kind === 'invalid') throw error;
             return false;
           },
         );
-        await setting.sleep(store, setting.random() * 500);
+        await env.sleep(store, env.random() * 500);
       }
     },
-    judge: (state) => {
+    verify: (state) => {
       for (const { name, version } of entriesOf(state, 'once/')) {
         require(version === 1, 'once', () => `write ${name} was carried out ${version} times`);
       }
@@ -135,26 +135,26 @@ export function once(setting: ProgramEnvironment): Crew {
 }
 
 /** Checks that no time window exceeds either kind of rate limit. A call counts toward a window only if it both began and ended in that window. */
-export function rateLimit(setting: ProgramEnvironment): Crew {
+export function rateLimit(env: ProgramEnvironment): RecipeWorkload {
   const [count, perMs] = [5, 4_000];
   const allowed: { readonly beginMs: number; readonly endMs: number }[] = [];
   const tokens: typeof allowed = [];
   return {
     processes: 4,
     program: async (store) => {
-      await setting.sleep(store, setting.random() * 500);
+      await env.sleep(store, env.random() * 500);
       for (const algorithm of ['sliding-window', 'token-bucket'] as const) {
         // A second limit with the same name but another period shares the keys, and must not loosen the first limit.
-        if (setting.random() < 0.5) await store.rateLimit('calls', { count: 2 * count, perMs: 200, algorithm });
-        const beginMs = setting.nowMs();
+        if (env.random() < 0.5) await store.rateLimit('calls', { count: 2 * count, perMs: 200, algorithm });
+        const beginMs = env.nowMs();
         const result = await store.rateLimit('calls', { count, perMs, algorithm });
-        if (result.allowed) (algorithm === 'token-bucket' ? tokens : allowed).push({ beginMs, endMs: setting.nowMs() });
+        if (result.allowed) (algorithm === 'token-bucket' ? tokens : allowed).push({ beginMs, endMs: env.nowMs() });
       }
     },
-    judge: () => {
+    verify: () => {
       // Skip this check if clocks drift too much. The rate limit is measured on the leader's clock, and a fast clock would allow extra
       // calls.
-      if (!setting.areClocksRight) return;
+      if (!env.areClocksAccurate) return;
       const windowMs = perMs * 0.99;
       for (const { beginMs } of allowed) {
         const inside = allowed.filter((one) => one.beginMs >= beginMs && one.endMs < beginMs + windowMs);
@@ -175,7 +175,7 @@ export function rateLimit(setting: ProgramEnvironment): Crew {
  * Checks the cache recipe. When the cache's current() method returns, the cache must contain every write that was acknowledged before the
  * call.
  */
-export function cache(setting: ProgramEnvironment): Crew {
+export function cache(env: ProgramEnvironment): RecipeWorkload {
   let runs = 0;
   return {
     processes: 3,
@@ -184,15 +184,15 @@ export function cache(setting: ProgramEnvironment): Crew {
       const run = `${runs}/`;
       await using copy = await store.cache({ prefix: 'c/' });
       const own = new Map<string, string>();
-      for (let turn = 0; turn < 20; turn += 1) {
-        await setting.sleep(store, setting.random() * 100);
-        const name = `${run}${Math.floor(setting.random() * 5)}`;
-        if (setting.random() < 0.4) {
+      for (let round = 0; round < 20; round += 1) {
+        await env.sleep(store, env.random() * 100);
+        const name = `${run}${Math.floor(env.random() * 5)}`;
+        if (env.random() < 0.4) {
           await store.kv.delete(`c/${name}`);
           own.delete(name);
         } else {
-          await store.kv.put(`c/${name}`, String(turn));
-          own.set(name, String(turn));
+          await store.kv.put(`c/${name}`, String(round));
+          own.set(name, String(round));
         }
         await copy.current();
         const found = [...copy]

@@ -2,7 +2,7 @@
 import { type KeyValue, rangeOf, type Store as StoreState } from '@quorate/store';
 import { require } from '../checks/violation.js';
 
-interface Held {
+interface HeldLock {
   readonly signal: AbortSignal;
 }
 
@@ -10,17 +10,17 @@ interface Held {
  * Checks that at most `holdersMax` processes hold a lock or semaphore at once. A process no longer counts as a holder once its abort signal
  * fires.
  */
-export class Holders {
+export class HolderLimitChecker {
   readonly #rule: string;
   readonly #holdersMax: number;
-  readonly #held = new Set<Held>();
+  readonly #held = new Set<HeldLock>();
 
   constructor(rule: string, holdersMax: number) {
     this.#rule = rule;
     this.#holdersMax = holdersMax;
   }
 
-  async during(held: Held, work: () => Promise<void>): Promise<void> {
+  async whileHolding(held: HeldLock, work: () => Promise<void>): Promise<void> {
     // A process stops counting as a holder when its abort signal fires. A killed process keeps counting until its lease expires.
     for (const one of this.#held) if (one.signal.aborted) this.#held.delete(one);
     if (held.signal.aborted) return;
@@ -36,14 +36,14 @@ export class Holders {
   }
 }
 
-export interface JudgedKey extends Pick<KeyValue, 'createRevision' | 'version'> {
+export interface StoredEntry extends Pick<KeyValue, 'createRevision' | 'version'> {
   /** The key without the prefix. */
   readonly name: string;
   readonly text: string;
 }
 
 /** Returns the keys that begin with `prefix`, in the order of their creation. */
-export function entriesOf(state: StoreState, prefix: string): readonly JudgedKey[] {
+export function entriesOf(state: StoreState, prefix: string): readonly StoredEntry[] {
   const end = prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1);
   const found = state.range(rangeOf(prefix, end));
   if (found.kind !== 'range') throw new Error(`assertion failed: a read was answered with ${found.kind}`);

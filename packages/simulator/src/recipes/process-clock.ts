@@ -2,7 +2,7 @@
 import type { MovableClock } from '@quorate/replica/test-store';
 import type { EventQueue } from '../world/schedule.js';
 
-const START_DATE_MS = Date.UTC(2030, 0, 1);
+const WALL_CLOCK_START_MS = Date.UTC(2030, 0, 1);
 /** Added to each delay so that rounding errors cannot make a timer fire early. */
 const ROUNDING_MS = 0.001;
 
@@ -13,11 +13,11 @@ export class ProcessClock implements MovableClock {
   readonly noteActivity: () => void;
 
   /** `rate` is the clock's speed relative to virtual time. `aheadMs` is its wall-clock offset. */
-  constructor(schedule: EventQueue, rate: number, aheadMs: number, woken: () => void) {
+  constructor(schedule: EventQueue, rate: number, aheadMs: number, onActivity: () => void) {
     this.#schedule = schedule;
     this.#rate = rate;
     this.#aheadMs = aheadMs;
-    this.noteActivity = woken;
+    this.noteActivity = onActivity;
   }
 
   nowMs(): number {
@@ -25,7 +25,7 @@ export class ProcessClock implements MovableClock {
   }
 
   dateMs(): number {
-    return START_DATE_MS + this.#aheadMs + this.nowMs();
+    return WALL_CLOCK_START_MS + this.#aheadMs + this.nowMs();
   }
 
   after(delayMs: number, callback: () => void): () => void {

@@ -1,18 +1,18 @@
 /** A watch that moves to another member when its current member dies. It also moves at random from time to time. */
 import type { Watcher, WatchOptions, WatchSink } from '@quorate/store';
-import type { Life } from '../world/life.js';
+import type { Incarnation } from '../world/life.js';
 import type { SimulatedMember } from '../world/member.js';
 import type { Stream } from '../world/random.js';
 import type { World } from '../world/world.js';
 
 /** Milliseconds between checks that the member is still alive. */
-const LOOK_MS = 100;
+const POLL_INTERVAL_MS = 100;
 /** Probability that the watch moves to another member. The choice is made every POLL_INTERVAL_MS. */
-const MOVE_CHANCE = 0.02;
+const SWITCH_MEMBER_CHANCE = 0.02;
 
-interface Open {
+interface OpenWatch {
   readonly member: SimulatedMember;
-  readonly life: Life;
+  readonly incarnation: Incarnation;
   watcher: Watcher | undefined;
 }
 
@@ -23,8 +23,8 @@ export class RoamingWatcher implements Watcher {
   readonly #random: Stream;
   readonly #options: WatchOptions;
   readonly #sink: WatchSink;
-  #next: number;
-  #open: Open | undefined;
+  #nextRevision: number;
+  #openWatch: OpenWatch | undefined;
   #isClosed = false;
 
   constructor(world: World, random: Stream, options: WatchOptions, sink: WatchSink) {
@@ -35,57 +35,57 @@ export class RoamingWatcher implements Watcher {
     this.#random = random;
     this.#options = options;
     this.#sink = sink;
-    this.#next = options.startRevision;
-    this.#look();
+    this.#nextRevision = options.startRevision;
+    this.#poll();
   }
 
   get revision(): number {
-    return this.#next - 1;
+    return this.#nextRevision - 1;
   }
 
   resume(): void {
-    const open = this.#open;
-    open?.member.enter(open.life, () => open.watcher?.resume());
+    const open = this.#openWatch;
+    open?.member.runInProcess(open.incarnation, () => open.watcher?.resume());
   }
 
   close(): void {
     this.#isClosed = true;
-    this.#leave();
+    this.#disconnect();
   }
 
-  #look(): void {
+  #poll(): void {
     if (this.#isClosed) return;
-    if (this.#open?.life.over === true || this.#random.chance(MOVE_CHANCE)) this.#leave();
-    if (this.#open === undefined) this.#begin();
-    this.#world.schedule.after(LOOK_MS, () => this.#look());
+    if (this.#openWatch?.incarnation.hasEnded === true || this.#random.chance(SWITCH_MEMBER_CHANCE)) this.#disconnect();
+    if (this.#openWatch === undefined) this.#connect();
+    this.#world.schedule.after(POLL_INTERVAL_MS, () => this.#poll());
   }
 
-  #leave(): void {
-    const open = this.#open;
-    this.#open = undefined;
-    open?.member.enter(open.life, () => open.watcher?.close());
+  #disconnect(): void {
+    const open = this.#openWatch;
+    this.#openWatch = undefined;
+    open?.member.runInProcess(open.incarnation, () => open.watcher?.close());
   }
 
-  #begin(): void {
+  #connect(): void {
     const { upMembers } = this.#world;
     if (upMembers.length === 0) return;
     const member = this.#random.pick(upMembers);
-    const { life, replica } = member;
-    if (life === undefined || replica === undefined || replica.watches.isFull) return;
-    const open: Open = { member, life, watcher: undefined };
-    this.#open = open;
-    member.enter(life, () => {
+    const { incarnation, replica } = member;
+    if (incarnation === undefined || replica === undefined || replica.watches.isFull) return;
+    const open: OpenWatch = { member, incarnation, watcher: undefined };
+    this.#openWatch = open;
+    member.runInProcess(incarnation, () => {
       open.watcher = replica.watches.watch(
-        { ...this.#options, startRevision: this.#next },
+        { ...this.#options, startRevision: this.#nextRevision },
         {
           events: (events, revision) => {
-            if (open !== this.#open || life.over) return true;
-            this.#next = revision + 1;
+            if (open !== this.#openWatch || incarnation.hasEnded) return true;
+            this.#nextRevision = revision + 1;
             return this.#sink.events(events, revision);
           },
           compacted: (revision) => {
-            if (open !== this.#open || life.over) return;
-            this.#open = undefined;
+            if (open !== this.#openWatch || incarnation.hasEnded) return;
+            this.#openWatch = undefined;
             this.#isClosed = true;
             this.#sink.compacted(revision);
           },

@@ -10,12 +10,18 @@
 import { slicedWork } from '@quorate/replica/internal';
 import { type RunOptions, type RunResult, runInSteps } from '../swarm/run.js';
 import { SeededRandom, type Stream } from '../world/random.js';
-import { drawChanceScenario, type Scenario, withPlan } from '../world/scenario.js';
-import { type Crew, type FaultPace, Processes, type ProgramEnvironment, RIGHT_CLOCK } from './crew.js';
+import { drawUnscriptedScenario, type Scenario, withPlan } from '../world/scenario.js';
+import {
+  ClientProcesses,
+  type FaultTiming,
+  type ProgramEnvironment,
+  type RecipeWorkload,
+  TOLERATED_CLOCK_DRIFT,
+} from './crew.js';
 import { cache, counter, once, rateLimit, update } from './data.js';
 import { barrier, election, lock, semaphore } from './holds.js';
 import { queue } from './queue/fleet.js';
-import { FLEET_PACE, forFleet, withPagesOf } from './queue/scenario.js';
+import { QUEUE_FAULT_TIMING, queueScenario, withRandomPageSize } from './queue/scenario.js';
 import { schedule } from './schedule.js';
 import { transact } from './transactions.js';
 
@@ -33,7 +39,7 @@ export type RecipeName =
   | 'transact'
   | 'update';
 
-const CREWS: Readonly<Record<RecipeName, (setting: ProgramEnvironment) => Crew>> = {
+const WORKLOADS: Readonly<Record<RecipeName, (env: ProgramEnvironment) => RecipeWorkload>> = {
   lock,
   semaphore,
   election,
@@ -48,7 +54,7 @@ const CREWS: Readonly<Record<RecipeName, (setting: ProgramEnvironment) => Crew>>
   schedule,
 };
 
-export const RECIPE_NAMES = Object.keys(CREWS) as readonly RecipeName[];
+export const RECIPE_NAMES = Object.keys(WORKLOADS) as readonly RecipeName[];
 
 /**
  * Minimum election timeout in milliseconds. A run must last many lease TTLs. A shorter timeout would mean shorter ticks, and so too many
@@ -59,20 +65,20 @@ const PLAN_CHANCE = 0.5;
 /** Fraction of runs in which clocks may drift more than leases tolerate. */
 const WRONG_CLOCKS_CHANCE = 0.25;
 /** Fraction of the usual duration that transaction runs take. They can be shorter, because they wait for no lease to expire. */
-const SHORT_STORM_SHARE = 0.2;
+const TRANSACT_DURATION_FRACTION = 0.2;
 const SECOND_MS = 1_000;
 
 /** Generates the scenario for a recipe run from the seed. */
 export function recipeScenarioOf(seed: number, name?: RecipeName): Scenario {
   const random = new SeededRandom(seed).stream('recipe scenario');
   const scenario = drawRecipeScenario(random);
-  if (name === 'queue') return forFleet(random, scenario);
-  return name === 'transact' ? { ...scenario, stormMs: SHORT_STORM_SHARE * scenario.stormMs } : scenario;
+  if (name === 'queue') return queueScenario(random, scenario);
+  return name === 'transact' ? { ...scenario, stormMs: TRANSACT_DURATION_FRACTION * scenario.stormMs } : scenario;
 }
 
 function drawRecipeScenario(random: Stream): Scenario {
-  let drawn = drawChanceScenario(random);
-  while (drawn.electionTicks * drawn.tickMs < ELECTION_MS_MIN) drawn = drawChanceScenario(random);
+  let drawn = drawUnscriptedScenario(random);
+  while (drawn.electionTicks * drawn.tickMs < ELECTION_MS_MIN) drawn = drawUnscriptedScenario(random);
   const planned = random.chance(PLAN_CHANCE) ? withPlan(random, drawn) : drawn;
   const { reads, clockSkew, electionTicks, tickMs } = planned;
   const electionMs = electionTicks * tickMs;
@@ -80,7 +86,7 @@ function drawRecipeScenario(random: Stream): Scenario {
   return {
     ...planned,
     stormMs: random.between(15, 45) * SECOND_MS,
-    clockSkew: reads === 'lease' ? 0 : isWrong ? clockSkew : random.pick([0, RIGHT_CLOCK]),
+    clockSkew: reads === 'lease' ? 0 : isWrong ? clockSkew : random.pick([0, TOLERATED_CLOCK_DRIFT]),
     // Leave enough time between faults. Client recipes, such as locks and queues, need many consecutive calls to make progress.
     faultIntervalMs: Math.max(planned.faultIntervalMs, random.between(1, 10) * electionMs),
     crashPointChance: 1 / random.magnitude(4_096, 5),
@@ -93,7 +99,7 @@ function drawRecipeScenario(random: Stream): Scenario {
  * Yields to the event loop until every program is waiting for a simulated event. One yield may not be enough, because the store spreads a
  * large read over several event loop iterations.
  */
-async function rest(): Promise<void> {
+async function yieldUntilIdle(): Promise<void> {
   do await new Promise((resolve) => void setImmediate(resolve));
   while (!slicedWork.isIdle);
 }
@@ -101,27 +107,31 @@ async function rest(): Promise<void> {
 /** Runs one simulation with the given recipe's workload. */
 export function runRecipe(name: RecipeName, options: RunOptions): Promise<RunResult> {
   const scenario = recipeScenarioOf(options.seed, name);
-  if (name !== 'queue') return runCrew(CREWS[name], options, scenario);
-  return withPagesOf(options.seed, () => runCrew(queue, options, scenario, FLEET_PACE));
+  if (name !== 'queue') return runWorkload(WORKLOADS[name], options, scenario);
+  return withRandomPageSize(options.seed, () => runWorkload(queue, options, scenario, QUEUE_FAULT_TIMING));
 }
 
-export async function runCrew(
-  makeCrew: (setting: ProgramEnvironment) => Crew,
+export async function runWorkload(
+  makeWorkload: (env: ProgramEnvironment) => RecipeWorkload,
   options: RunOptions,
   scenario: Scenario = recipeScenarioOf(options.seed),
-  pace?: FaultPace,
+  faultTiming?: FaultTiming,
 ): Promise<RunResult> {
   // Preload the module that the schedule recipe imports lazily. An import during the run would take real time.
   await import('@quorate/api/cron');
-  return await runWithGuests(options, scenario, (world) => new Processes(world, makeCrew, pace));
+  return await runWithAsyncWorkload(
+    options,
+    scenario,
+    (world) => new ClientProcesses(world, makeWorkload, faultTiming),
+  );
 }
 
 /** Runs one simulation, and lets the promise callbacks of its async workload run between events. */
-export async function runWithGuests(...given: Parameters<typeof runInSteps>): Promise<RunResult> {
+export async function runWithAsyncWorkload(...given: Parameters<typeof runInSteps>): Promise<RunResult> {
   const steps = runInSteps(...given);
   for (;;) {
     const step = steps.next();
     if (step.done === true) return step.value;
-    await rest();
+    await yieldUntilIdle();
   }
 }

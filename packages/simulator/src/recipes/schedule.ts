@@ -1,13 +1,13 @@
 /** The workload for schedule(). */
 import { require } from '../checks/violation.js';
-import type { Crew, ProgramEnvironment } from './crew.js';
-import { Holders } from './judges.js';
+import type { ProgramEnvironment, RecipeWorkload } from './crew.js';
+import { HolderLimitChecker } from './judges.js';
 
 const TTL_MS = 3_000;
 
 /** Checks that scheduled runs never overlap, that a begun run is finished before the next begins, and that runs continue after faults stop. */
-export function schedule(setting: ProgramEnvironment): Crew {
-  const holders = new Holders('schedule', 1);
+export function schedule(env: ProgramEnvironment): RecipeWorkload {
+  const holders = new HolderLimitChecker('schedule', 1);
   /** Number of scheduled runs completed since fault injection ended. */
   const later = { runs: 0 };
   /** Planned times of the run that began last, and of the runs that have finished. */
@@ -27,18 +27,18 @@ export function schedule(setting: ProgramEnvironment): Crew {
         'often',
         '*/5 * * * * *',
         async (run) => {
-          const work = (): Promise<void> => setting.sleep(store, 1_000);
+          const work = (): Promise<void> => env.sleep(store, 1_000);
           const checked = async (): Promise<void> => {
             begin(run.plannedAt.getTime());
-            await holders.during(run, work);
+            await holders.whileHolding(run, work);
           };
-          await (setting.areClocksRight ? checked().catch(setting.fail) : work());
+          await (env.areClocksAccurate ? checked().catch(env.fail) : work());
           finished.add(run.plannedAt.getTime());
-          if (setting.isOver && !run.signal.aborted) later.runs += 1;
+          if (env.isOver && !run.signal.aborted) later.runs += 1;
         },
         { ttlMs: TTL_MS, attempts: 1_000, catchUp: true, signal: stopping.signal },
       );
-      while (!setting.isOver || later.runs === 0) await setting.sleep(store, 1_000);
+      while (!env.isOver || later.runs === 0) await env.sleep(store, 1_000);
       stopping.abort();
       await scheduled;
     },

@@ -8,10 +8,10 @@
  * that lags or is cut off.
  */
 import type { KeyValue, Store, Tx } from '@quorate/api';
-import { muteSlips } from '@quorate/api/internal';
+import { muteTransactionWarnings } from '@quorate/api/internal';
 import type { Store as StoreState } from '@quorate/store';
 import { require } from '../checks/violation.js';
-import type { Crew, ProgramEnvironment } from './crew.js';
+import type { ProgramEnvironment, RecipeWorkload } from './crew.js';
 import { entriesOf } from './judges.js';
 
 const KEYS = 8;
@@ -35,92 +35,98 @@ interface Call {
   readonly steps: readonly Step[];
   readonly isReadOnly: boolean;
   /** The ids of the calls that had returned before this one began. */
-  readonly earlier: readonly number[];
+  readonly earlierCallIds: readonly number[];
   /** The values read by each run of the transaction's function. */
   readonly runs: string[];
   /** The runs whose results were returned to the caller. There are several if the call was repeated with the `once` option. */
-  readonly returned: number[];
+  readonly returnedRuns: number[];
 }
 
-export function transact(setting: ProgramEnvironment): Crew {
+export function transact(env: ProgramEnvironment): RecipeWorkload {
   const calls: Call[] = [];
-  const below = (bound: number): number => Math.floor(setting.random() * bound);
+  const randomBelow = (bound: number): number => Math.floor(env.random() * bound);
   const callOnce = async (store: Store): Promise<void> => {
-    await setting.sleep(store, below(100));
+    await env.sleep(store, randomBelow(100));
     const id = calls.length;
-    const steps = Array.from({ length: 1 + below(5) }, (_, at) => drawStep(below, `${id}.${at}`));
+    const steps = Array.from({ length: 1 + randomBelow(5) }, (_, at) => drawStep(randomBelow, `${id}.${at}`));
     const isReadOnly = steps.every(({ kind }) => kind === 'get' || kind === 'range');
-    const earlier = calls.flatMap(({ returned }, at) => (returned.length > 0 ? [at] : []));
-    const call: Call = { steps, isReadOnly, earlier, runs: [], returned: [] };
+    const earlier = calls.flatMap(({ returnedRuns: returned }, at) => (returned.length > 0 ? [at] : []));
+    const call: Call = { steps, isReadOnly, earlierCallIds: earlier, runs: [], returnedRuns: [] };
     calls.push(call);
     const work = async (tx: Tx): Promise<number> => {
       // Most steps are not awaited one by one, so first reads are concurrent, and a read must not see a later write.
       const reads: Promise<string>[] = [];
       for (const step of steps) {
         reads.push(perform(store, tx, step));
-        if (step.kind === 'update' || below(3) === 0) await Promise.all(reads);
+        if (step.kind === 'update' || randomBelow(3) === 0) await Promise.all(reads);
         // Sometimes start the next read while one is in flight, so that it goes out as a separate request.
-        else if (below(2) === 0) await Promise.race([Promise.all(reads), setting.sleep(store, below(20))]);
+        else if (randomBelow(2) === 0) await Promise.race([Promise.all(reads), env.sleep(store, randomBelow(20))]);
       }
       const run = call.runs.push((await Promise.all(reads)).join(SEPARATOR)) - 1;
-      await setting.sleep(store, below(20));
+      await env.sleep(store, randomBelow(20));
       if (!isReadOnly) tx.put(`receipts/${id} ${run}`, '');
       return run;
     };
-    const options = below(4) === 0 ? [{ once: `call ${id}` }, { once: `call ${id}` }] : [{}];
-    await all(options.map(async (one) => call.returned.push(await store.transact(work, one))));
+    const options = randomBelow(4) === 0 ? [{ once: `call ${id}` }, { once: `call ${id}` }] : [{}];
+    await settleAll(options.map(async (one) => call.returnedRuns.push(await store.transact(work, one))));
   };
   return {
     processes: 3,
     readsLocally: true,
     program: async (store) => {
       // Silence transact()'s warnings about usage mistakes, which random steps would trigger.
-      muteSlips(store);
-      await all([callOnce(store), callOnce(store)]);
-      if (below(4) === 0) await store.kv.compact((await store.kv.range({ countOnly: true })).revision);
+      muteTransactionWarnings(store);
+      await settleAll([callOnce(store), callOnce(store)]);
+      if (randomBelow(4) === 0) await store.kv.compact((await store.kv.range({ countOnly: true })).revision);
     },
-    judge: (state) => judge(calls, state),
+    verify: (state) => checkSerializable(calls, state),
   };
 }
 
 /** Like Promise.all(), but waits for all promises to settle before it rejects. */
-async function all(calls: readonly Promise<unknown>[]): Promise<void> {
+async function settleAll(calls: readonly Promise<unknown>[]): Promise<void> {
   await Promise.allSettled(calls);
   await Promise.all(calls);
 }
 
-function drawStep(below: (bound: number) => number, value: string): Step {
-  const key = (): string => `t/${below(KEYS)}`;
-  const [twice, guard] = [key(), below(4) > 0];
+function drawStep(randomBelow: (bound: number) => number, value: string): Step {
+  const key = (): string => `t/${randomBelow(KEYS)}`;
+  const [twice, guard] = [key(), randomBelow(4) > 0];
   const steps: readonly Step[] = [
-    { kind: 'update', keys: [twice, key(), twice].slice(below(3)), value },
+    { kind: 'update', keys: [twice, key(), twice].slice(randomBelow(3)), value },
     { kind: 'put', key: key(), value },
     { kind: 'delete', key: key() },
-    { kind: 'get', keys: [key(), key()].slice(below(2)), guard },
-    { kind: 'range', after: below(2) === 0 ? '' : key(), limit: below(3), descending: below(2) === 0, guard },
+    { kind: 'get', keys: [key(), key()].slice(randomBelow(2)), guard },
+    {
+      kind: 'range',
+      after: randomBelow(2) === 0 ? '' : key(),
+      limit: randomBelow(3),
+      descending: randomBelow(2) === 0,
+      guard,
+    },
   ];
-  return steps[below(steps.length)] as Step;
+  return steps[randomBelow(steps.length)] as Step;
 }
 
-function shown(found: KeyValue | undefined): string {
+function formatValue(found: KeyValue | undefined): string {
   return found === undefined ? '-' : String(found.value);
 }
 
 /** Derives a new value that includes the end of the old one, so that its length stays bounded. */
-function updated(old: string, value: string): string {
+function nextValue(old: string, value: string): string {
   return `${old.slice(-16)}+${value}`;
 }
 
 async function perform(store: Store, tx: Tx, step: Step): Promise<string> {
   if (step.kind === 'update') {
     const values = step.keys.map((key) => store.value(key).text({ initial: '' }));
-    return (await Promise.all(values.map((value) => tx.update(value, (old) => updated(old, step.value))))).join();
+    return (await Promise.all(values.map((value) => tx.update(value, (old) => nextValue(old, step.value))))).join();
   }
-  if (step.kind === 'get') return (await tx.getMany(step.keys, { guard: step.guard })).map(shown).join();
+  if (step.kind === 'get') return (await tx.getMany(step.keys, { guard: step.guard })).map(formatValue).join();
   if (step.kind === 'range') {
     const { after, limit, descending } = step;
     const { keyValues, more } = await tx.range({ prefix: 't/', after, limit, descending, guard: step.guard });
-    return `${keyValues.map(shown).join()} ${more}`;
+    return `${keyValues.map(formatValue).join()} ${more}`;
   }
   if (step.kind === 'put') tx.put(step.key, step.value);
   else tx.delete(step.key);
@@ -129,7 +135,7 @@ async function perform(store: Store, tx: Tx, step: Step): Promise<string> {
 
 function replay(model: Map<string, string>, step: Step): string {
   if (step.kind === 'update')
-    return step.keys.map((key) => model.set(key, updated(model.get(key) ?? '', step.value)).get(key)).join();
+    return step.keys.map((key) => model.set(key, nextValue(model.get(key) ?? '', step.value)).get(key)).join();
   if (step.kind === 'get') return step.keys.map((key) => model.get(key) ?? '-').join();
   if (step.kind === 'range') {
     const { after, limit, descending } = step;
@@ -146,12 +152,12 @@ function readsOf(model: Map<string, string>, { steps }: Call): string {
   return steps.map((step) => replay(model, step)).join(SEPARATOR);
 }
 
-function guardedIn(reads: string, { steps }: Call): string {
+function guardedReads(reads: string, { steps }: Call): string {
   const parts = reads.split(SEPARATOR);
   return steps.map((step, at) => ('guard' in step && !step.guard ? '' : parts[at])).join(SEPARATOR);
 }
 
-function judge(calls: readonly Call[], state: StoreState): void {
+function checkSerializable(calls: readonly Call[], state: StoreState): void {
   const model = new Map<string, string>();
   const states = [new Map(model)];
   const committed = new Map<number, number>();
@@ -161,7 +167,7 @@ function judge(calls: readonly Call[], state: StoreState): void {
     require(!committed.has(id), RULE, () => `call ${id} was committed twice`);
     committed.set(id, run);
     const reads = readsOf(model, call);
-    const isSame = guardedIn(reads, call) === guardedIn(call.runs[run] ?? '', call);
+    const isSame = guardedReads(reads, call) === guardedReads(call.runs[run] ?? '', call);
     require(isSame, RULE, () => `call ${id} has read ${call.runs[run]}, and its replay ${reads}`);
     states.push(new Map(model));
   }
@@ -169,10 +175,10 @@ function judge(calls: readonly Call[], state: StoreState): void {
   const isEqual = stored.length === model.size && stored.every(({ name, text }) => model.get(`t/${name}`) === text);
   require(isEqual, RULE, () => `the store has ${JSON.stringify(stored)}, and the replay ${[...model].join(' ')}`);
   for (const [id, call] of calls.entries()) {
-    const isKept = call.isReadOnly || call.returned.every((run) => run === committed.get(id));
+    const isKept = call.isReadOnly || call.returnedRuns.every((run) => run === committed.get(id));
     require(isKept, RULE, () => `call ${id} has returned the result of a run that was not committed`);
     // A run that commits nothing must still have seen one state.
-    const oldest = [...committed.keys()].findLastIndex((one) => call.earlier.includes(one)) + 1;
+    const oldest = [...committed.keys()].findLastIndex((one) => call.earlierCallIds.includes(one)) + 1;
     const possible = new Set(states.slice(oldest).map((one) => readsOf(new Map(one), call)));
     for (const reads of call.runs)
       require(possible.has(reads), RULE, () => `call ${id} has read ${reads}, which no state since its start gives`);

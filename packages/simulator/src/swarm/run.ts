@@ -15,11 +15,11 @@ import { drawScenario, type Scenario, withSessionsByChance } from '../world/scen
 import type { Tamper } from '../world/tamper.js';
 import { World } from '../world/world.js';
 import { SimulatedClient } from './clients/client.js';
-import type { Guests } from './clients/guests.js';
+import type { AsyncWorkload } from './clients/guests.js';
 import { Lister } from './clients/lister.js';
-import { Prober } from './clients/prober.js';
-import { SessionWork } from './clients/session-work.js';
-import { StoreWork } from './clients/store-work.js';
+import { StaleReadProber } from './clients/prober.js';
+import { SessionWorkload } from './clients/session-work.js';
+import { StoreWorkload } from './clients/store-work.js';
 import { Nemesis } from './faults/nemesis.js';
 import { oneWayRemovalByChance } from './faults/one-way-removal.js';
 
@@ -52,13 +52,13 @@ export interface RunResult {
 /** Time limit for recovery after faults stop, in election timeouts. */
 const RECOVERY_ELECTIONS = 200;
 /** The recovery time limit allows for this many snapshot transfers per member. */
-const SNAPSHOTS_EACH = 4;
+const SNAPSHOTS_PER_MEMBER = 4;
 /** Number of operations that each member must serve after faults stop. */
-const SERVED_MIN = 4;
+const COMPLETED_CALLS_MIN = 4;
 /** Maximum number of events per run, to catch infinite loops. */
 const EVENTS_MAX = 20_000_000;
 /** Time limit for async client programs (guests.ts) to finish after fault injection ends, in virtual milliseconds. */
-const GUESTS_LEAVE_MS = 600_000;
+const ASYNC_WORKLOAD_TIMEOUT_MS = 600_000;
 
 /**
  * The most recent runs, kept in memory only to speed up later runs. V8 discards a function's optimised code when its last closure is
@@ -82,9 +82,9 @@ export function run(options: RunOptions): RunResult {
 export function runInSteps(
   options: RunOptions,
   drawn: Scenario,
-  invite?: (world: World) => Guests,
+  makeWorkload?: (world: World) => AsyncWorkload,
 ): Generator<void, RunResult, void> {
-  const one = new Run(options, { ...drawn, ...options.change }, invite);
+  const one = new Run(options, { ...drawn, ...options.change }, makeWorkload);
   lastRuns.push(one);
   if (lastRuns.length > LAST_RUNS_MAX) lastRuns.shift();
   return one.result();
@@ -120,7 +120,7 @@ export function withoutFaultsOf(
   return { ...change, faults: Object.fromEntries(left) };
 }
 
-type Steps = Generator<void, void, void>;
+type RunPhase = Generator<void, void, void>;
 
 class Run {
   readonly #seed: number;
@@ -129,12 +129,12 @@ class Run {
   readonly #nemesis: Nemesis;
   readonly #history: Operation[] = [];
   readonly #clients: SimulatedClient[] = [];
-  readonly #past: PastReads;
-  readonly #work: StoreWork | undefined;
-  readonly #sessions: SessionWork | undefined;
-  readonly #guests: Guests | undefined;
+  readonly #pastReads: PastReads;
+  readonly #storeWorkload: StoreWorkload | undefined;
+  readonly #sessions: SessionWorkload | undefined;
+  readonly #asyncWorkload: AsyncWorkload | undefined;
 
-  constructor(options: RunOptions, scenario: Scenario, invite?: (world: World) => Guests) {
+  constructor(options: RunOptions, scenario: Scenario, makeWorkload?: (world: World) => AsyncWorkload) {
     this.#seed = options.seed;
     this.#scenario = scenario;
     this.#world = new World({
@@ -143,21 +143,22 @@ class Run {
       linesMax: options.linesMax ?? 0,
       tamper: options.tamper ?? {},
     });
-    this.#past = new PastReads(this.#world.values);
+    this.#pastReads = new PastReads(this.#world.values);
     this.#nemesis = new Nemesis(this.#world);
     const { oracle } = this.#world;
-    this.#sessions = oracle?.once && new SessionWork(this.#world, oracle.once);
-    this.#work = oracle && scenario.storeClients > 0 ? new StoreWork(this.#world, oracle, this.#sessions) : undefined;
+    this.#sessions = oracle?.appliedOnce && new SessionWorkload(this.#world, oracle.appliedOnce);
+    this.#storeWorkload =
+      oracle && scenario.storeClients > 0 ? new StoreWorkload(this.#world, oracle, this.#sessions) : undefined;
     this.#world.onEnd = (member) => this.#nemesis.restartLater(member);
-    this.#guests = invite?.(this.#world);
+    this.#asyncWorkload = makeWorkload?.(this.#world);
   }
 
   *result(): Generator<void, RunResult, void> {
     let failure: RunResult['failure'];
     try {
-      yield* this.#storm();
-      yield* this.#calm();
-      this.#judge();
+      yield* this.#runWithFaults();
+      yield* this.#healAndRecover();
+      this.#verify();
     } catch (error) {
       failure = failureOf(error);
     }
@@ -170,10 +171,10 @@ class Run {
       failure,
       hash: log.hash,
       virtualMs: schedule.nowMs,
-      events: schedule.happened,
+      events: schedule.executedCount,
       crashes,
       faults: this.#nemesis.counts,
-      sessions: { ...this.#world.oracle?.once?.counts },
+      sessions: { ...this.#world.oracle?.appliedOnce?.counts },
       operations: {
         ok: this.#count('ok'),
         rejected: this.#count('rejected'),
@@ -184,8 +185,8 @@ class Run {
   }
 
   #count(wanted: Operation['outcome']): number {
-    let count = this.#work?.count(wanted) ?? 0;
-    if (wanted !== 'pending') count += this.#guests?.counts[wanted] ?? 0;
+    let count = this.#storeWorkload?.count(wanted) ?? 0;
+    if (wanted !== 'pending') count += this.#asyncWorkload?.counts[wanted] ?? 0;
     for (const { outcome } of this.#history) if (outcome === wanted) count += 1;
     return count;
   }
@@ -201,7 +202,7 @@ class Run {
   get #recoveryMs(): number {
     const { historyBytesMax, keys, valueBytesMax, snapshotBytesPerSecondMax } = this.#scenario;
     const snapshotMs = (1000 * (historyBytesMax + keys * valueBytesMax)) / snapshotBytesPerSecondMax;
-    return RECOVERY_ELECTIONS * this.#electionMs + SNAPSHOTS_EACH * this.#members.length * snapshotMs;
+    return RECOVERY_ELECTIONS * this.#electionMs + SNAPSHOTS_PER_MEMBER * this.#members.length * snapshotMs;
   }
 
   /** The current members, including any added during the run. */
@@ -209,48 +210,48 @@ class Run {
     return this.#world.members.filter((member) => !member.removed);
   }
 
-  *#storm(): Steps {
+  *#runWithFaults(): RunPhase {
     const world = this.#world;
     world.begin();
     for (let i = 1; i <= this.#scenario.clients; i += 1) {
-      const client = new SimulatedClient(world, i, this.#history, this.#past, this.#sessions?.draw());
+      const client = new SimulatedClient(world, i, this.#history, this.#pastReads, this.#sessions?.drawCaller());
       this.#clients.push(client);
       client.start();
     }
-    this.#work?.start();
+    this.#storeWorkload?.start();
     this.#sessions?.start();
     this.#nemesis.start();
-    new Prober(world).start();
+    new StaleReadProber(world).start();
     new Lister(world).start();
-    this.#guests?.begin();
-    yield* this.#until(this.#scenario.stormMs, () => false);
+    this.#asyncWorkload?.begin();
+    yield* this.#runUntil(this.#scenario.stormMs, () => false);
     for (const client of this.#clients) client.stop();
-    this.#work?.stop();
-    world.isStorm = false;
+    this.#storeWorkload?.stop();
+    world.isInjectingFaults = false;
   }
 
   /** Ends all faults and waits for the cluster to recover. */
-  *#calm(): Steps {
+  *#healAndRecover(): RunPhase {
     const world = this.#world;
     world.log.note('check', '', 'the storm is over');
     world.setNetworkFaults(false);
     this.#nemesis.heal();
     const untilMs = world.schedule.nowMs + this.#recoveryMs;
-    let complaint = this.#complaint();
-    yield* this.#until(untilMs, () => {
-      complaint = this.#complaint();
-      return complaint === undefined;
+    let pendingReason = this.#unhealthyReason();
+    yield* this.#runUntil(untilMs, () => {
+      pendingReason = this.#unhealthyReason();
+      return pendingReason === undefined;
     });
-    require(complaint === undefined, 'liveness', () =>
-      `${complaint} after ${this.#recoveryMs.toFixed(0)} ms without faults`);
-    yield* this.#serve(world.schedule.nowMs + this.#recoveryMs);
-    yield* this.#endGuests();
-    yield* this.#endLeases();
-    this.#converge();
+    require(pendingReason === undefined, 'liveness', () =>
+      `${pendingReason} after ${this.#recoveryMs.toFixed(0)} ms without faults`);
+    yield* this.#checkAllServe(world.schedule.nowMs + this.#recoveryMs);
+    yield* this.#awaitAsyncWorkload();
+    yield* this.#checkLeaseExpiry();
+    this.#checkConverged();
   }
 
   /** Returns the reason why the cluster is not healthy yet, or undefined if it is healthy. */
-  #complaint(): string | undefined {
+  #unhealthyReason(): string | undefined {
     const world = this.#world;
     const { leader, config } = world;
     if (leader === undefined || config === undefined) return 'no leader';
@@ -272,69 +273,78 @@ class Run {
     return config.votersOutgoing.length > 0 ? 'the configuration is joint' : undefined;
   }
 
-  /** Checks that every member serves at least SERVED_MIN client operations. */
-  *#serve(untilMs: number): Steps {
+  /** Checks that every member serves at least COMPLETED_CALLS_MIN client operations. */
+  *#checkAllServe(untilMs: number): RunPhase {
     const world = this.#world;
     const members = this.#members;
     // Give the clients a long timeout. Their retries would otherwise overload a slow network that replicates one entry at a time.
     const timeoutMs = this.#recoveryMs;
     const clients = members.map(
       (member, i) =>
-        new SimulatedClient(world, 100 + i, this.#history, this.#past, this.#sessions?.plain, { member, timeoutMs }),
+        new SimulatedClient(world, 100 + i, this.#history, this.#pastReads, this.#sessions?.plainCaller, {
+          member,
+          timeoutMs,
+        }),
     );
     for (const client of clients) client.start();
     // Ignore removed members. A removal that was requested during fault injection may take effect only now.
     const idle = (): readonly string[] =>
-      members.filter((member, i) => !member.removed && (clients[i]?.served ?? 0) < SERVED_MIN).map(({ name }) => name);
+      members
+        .filter((member, i) => !member.removed && (clients[i]?.completedCalls ?? 0) < COMPLETED_CALLS_MIN)
+        .map(({ name }) => name);
     const served = (): boolean => {
       // A client abandons its pending operation if its member has restarted. Fault injection is over, but a member that began a graceful
       // stop during fault injection may restart only now.
-      for (const client of clients) client.look();
+      for (const client of clients) client.failIfMemberRestarted();
       return idle().length === 0;
     };
-    yield* this.#until(untilMs, served);
+    yield* this.#runUntil(untilMs, served);
     for (const client of clients) client.stop();
     require(served(), 'liveness', () => `${idle().join()} did not serve without faults`);
-    yield* this.#awaitQuiet(() => (clients.every((client) => client.isIdle) ? undefined : 'requests wait'));
+    yield* this.#awaitHealthy(() => (clients.every((client) => client.isIdle) ? undefined : 'requests wait'));
   }
 
   /** Waits until the cluster is healthy and the additional check `other` passes. */
-  *#awaitQuiet(other: () => string | undefined): Steps {
-    const complaint = (): string | undefined => this.#complaint() ?? this.#work?.complaint() ?? other();
-    yield* this.#until(this.#world.schedule.nowMs + this.#recoveryMs, () => complaint() === undefined);
-    const left = complaint();
+  *#awaitHealthy(other: () => string | undefined): RunPhase {
+    const pendingReason = (): string | undefined =>
+      this.#unhealthyReason() ?? this.#storeWorkload?.pendingReason() ?? other();
+    yield* this.#runUntil(this.#world.schedule.nowMs + this.#recoveryMs, () => pendingReason() === undefined);
+    const left = pendingReason();
     require(left === undefined, 'liveness', () => `${left} at the end`);
   }
 
   /** Checks that leases expire on time despite leader changes. One lease is kept alive and must not expire. */
-  *#endLeases(): Steps {
-    const finale = this.#work?.endLeases();
-    if (finale === undefined) return;
-    yield* this.#until(finale.untilMs, () => finale.complaint() === undefined);
-    const left = finale.complaint();
+  *#checkLeaseExpiry(): RunPhase {
+    const check = this.#storeWorkload?.startLeaseExpiryCheck();
+    if (check === undefined) return;
+    yield* this.#runUntil(check.untilMs, () => check.pendingReason() === undefined);
+    const left = check.pendingReason();
     require(left === undefined, 'lease too late', () => `${left} at ${this.#world.schedule.nowMs.toFixed(3)}`);
-    finale.stop();
-    yield* this.#awaitQuiet(() => undefined);
+    check.stop();
+    yield* this.#awaitHealthy(() => undefined);
   }
 
   /** Checks that all async client programs (guests.ts) finish in time. */
-  *#endGuests(): Steps {
-    const guests = this.#guests;
-    if (guests === undefined) return;
-    yield* this.#until(this.#world.schedule.nowMs + GUESTS_LEAVE_MS, () => guests.complaint() === undefined);
-    const left = guests.complaint();
-    require(left === undefined, 'liveness', () => `${left} after ${GUESTS_LEAVE_MS} ms without faults`);
-    yield* this.#awaitQuiet(() => undefined);
+  *#awaitAsyncWorkload(): RunPhase {
+    const asyncWorkload = this.#asyncWorkload;
+    if (asyncWorkload === undefined) return;
+    yield* this.#runUntil(
+      this.#world.schedule.nowMs + ASYNC_WORKLOAD_TIMEOUT_MS,
+      () => asyncWorkload.pendingReason() === undefined,
+    );
+    const left = asyncWorkload.pendingReason();
+    require(left === undefined, 'liveness', () => `${left} after ${ASYNC_WORKLOAD_TIMEOUT_MS} ms without faults`);
+    yield* this.#awaitHealthy(() => undefined);
   }
 
   /** Checks that all members have converged to the same state. */
-  #converge(): void {
+  #checkConverged(): void {
     let first: { readonly name: string; readonly text: string } | undefined;
     for (const { name, replica, removed } of this.#world.members) {
       if (removed || replica === undefined) continue;
       const { store, directory, position } = replica.state;
       store.checkInvariants();
-      this.#world.oracle?.state(name, replica.state);
+      this.#world.oracle?.checkState(name, replica.state);
       const text = JSON.stringify([position, store.stateHash(), directory.list()]);
       require(first === undefined || first.text === text, 'equal state', () => {
         return `${first?.name}: ${first?.text}\n${name}: ${text}`;
@@ -344,7 +354,7 @@ class Run {
     this.#world.log.note('check', '', first?.text ?? '');
   }
 
-  #judge(): void {
+  #verify(): void {
     const histories = new Map<string, Operation[]>();
     for (const operation of this.#history) {
       const history = histories.get(operation.key);
@@ -365,9 +375,9 @@ class Run {
       );
     }
     const { replica } = this.#world.leader ?? {};
-    if (replica !== undefined) this.#guests?.judge(replica.state.store);
-    this.#world.oracle?.judge();
-    this.#past.judge(this.#history);
+    if (replica !== undefined) this.#asyncWorkload?.verify(replica.state.store);
+    this.#world.oracle?.verify();
+    this.#pastReads.verify(this.#history);
     const stale = checkRevisions(this.#history);
     require(stale === undefined, 'stale revision', () => {
       return stale === undefined
@@ -377,17 +387,17 @@ class Run {
   }
 
   /** Runs events until `untilMs`, or until `isDone` returns true. */
-  *#until(untilMs: number, isEnough: () => boolean): Steps {
+  *#runUntil(untilMs: number, isDone: () => boolean): RunPhase {
     const { schedule } = this.#world;
-    const guests = this.#guests;
+    const asyncWorkload = this.#asyncWorkload;
     const stepMs = this.#scenario.tickMs;
-    while (schedule.nowMs < untilMs && !isEnough()) {
+    while (schedule.nowMs < untilMs && !isDone()) {
       const stepEndMs = Math.min(untilMs, schedule.nowMs + stepMs);
       while (schedule.next(stepEndMs)) {
-        if (schedule.happened > EVENTS_MAX) throw new Violation('simulator', `more than ${EVENTS_MAX} events`);
-        if (guests?.isAwake !== true) continue;
+        if (schedule.executedCount > EVENTS_MAX) throw new Violation('simulator', `more than ${EVENTS_MAX} events`);
+        if (asyncWorkload?.hasPendingMicrotasks !== true) continue;
         yield;
-        guests.slept();
+        asyncWorkload.afterMicrotasks();
       }
     }
   }

@@ -1,6 +1,6 @@
 /** Records a run's events. A running hash shows whether two runs were identical; readable log lines are formatted only on demand. */
-const OFFSET = 0x811c9dc5;
-const PRIME = 0x01000193;
+const FNV_OFFSET = 0x811c9dc5;
+const FNV_PRIME = 0x01000193;
 
 /** Event kinds, and the code that represents each kind in the hash. */
 const KIND_NUMBERS = { frame: 0, disk: 1, trace: 2, fault: 3, client: 4, member: 5, check: 6 } as const;
@@ -14,8 +14,8 @@ export interface EventLogOptions {
 
 export class EventLog {
   readonly #options: EventLogOptions;
-  #hash = OFFSET;
-  #hashHigh = PRIME;
+  #hash = FNV_OFFSET;
+  #hashHigh = FNV_PRIME;
   #lines: string[] = [];
   #total = 0;
 
@@ -36,7 +36,7 @@ export class EventLog {
    * Records an event and adds it to the run's hash. The callback `format` formats the log line, and is called only if log lines are kept.
    * The line is not hashed.
    */
-  record(kind: EventKind, where: string, what: number, tell: () => string): void {
+  record(kind: EventKind, where: string, what: number, format: () => string): void {
     const nowMs = this.#options.nowMs();
     this.#total += 1;
     this.#mix(Math.floor(nowMs * 1000) % 2 ** 31);
@@ -44,7 +44,7 @@ export class EventLog {
     this.#mixText(where);
     this.#mix(what);
     if (this.#options.linesMax === 0) return;
-    this.#lines.push(`${nowMs.toFixed(3).padStart(12)} ${where.padEnd(8)} ${kind.padEnd(6)} ${tell()}`);
+    this.#lines.push(`${nowMs.toFixed(3).padStart(12)} ${where.padEnd(8)} ${kind.padEnd(6)} ${format()}`);
     if (this.#lines.length > 2 * this.#options.linesMax) this.#lines = this.#lines.slice(-this.#options.linesMax);
   }
 
@@ -59,7 +59,7 @@ export class EventLog {
   }
 
   #mix(value: number): void {
-    this.#hash = Math.imul(this.#hash ^ value, PRIME);
+    this.#hash = Math.imul(this.#hash ^ value, FNV_PRIME);
     this.#hashHigh = Math.imul(this.#hashHigh ^ (value + 0x9e3779b9) ^ (this.#hash >>> 13), 0x85ebca6b);
   }
 

@@ -15,13 +15,13 @@ interface Frame {
 export type Deliver = (from: MemberId, channel: Channel, bytes: Uint8Array) => void;
 
 /** Maximum number of frames recorded for replay. */
-const REMEMBERED_MAX = 256;
+const RECORDED_FRAMES_MAX = 256;
 
 export class FrameInbox {
   readonly #deliver: Deliver;
   #isDelayed: ((from: MemberId, channel: Channel) => boolean) | undefined;
   readonly #delayed: Frame[] = [];
-  #remembered: Frame[] | undefined;
+  #recordedFrames: Frame[] | undefined;
 
   constructor(deliver: Deliver) {
     this.#deliver = deliver;
@@ -29,8 +29,8 @@ export class FrameInbox {
 
   /** Handles an incoming frame. `bytes` is valid only during this call. */
   frame(from: MemberId, channel: Channel, bytes: Uint8Array): void {
-    if (this.#remembered !== undefined && this.#remembered.length < REMEMBERED_MAX) {
-      this.#remembered.push({ from, channel, bytes: bytes.slice() });
+    if (this.#recordedFrames !== undefined && this.#recordedFrames.length < RECORDED_FRAMES_MAX) {
+      this.#recordedFrames.push({ from, channel, bytes: bytes.slice() });
     }
     if (this.#isDelayed?.(from, channel) === true) this.#delayed.push({ from, channel, bytes: bytes.slice() });
     else this.#deliver(from, channel, bytes);
@@ -48,14 +48,14 @@ export class FrameInbox {
   }
 
   /** Records frames from now on. */
-  remember(): void {
-    this.#remembered ??= [];
+  startRecording(): void {
+    this.#recordedFrames ??= [];
   }
 
   /** Delivers the recorded frames again, in their order, and forgets them. */
-  repeat(): void {
-    const remembered = this.#remembered ?? [];
-    this.#remembered = undefined;
+  replay(): void {
+    const remembered = this.#recordedFrames ?? [];
+    this.#recordedFrames = undefined;
     for (const { from, channel, bytes } of remembered) this.#deliver(from, channel, bytes);
   }
 }

@@ -6,7 +6,7 @@ import type { MemoryEndpoint } from '@quorate/transport/virtual';
 import type { FrameInbox } from './inbox.js';
 
 /** A part of a member's process that runs beside its replica: the backup. */
-export interface Companion {
+export interface BackupTask {
   leaderChanged(leader: MemberId): void;
   /** Handles a frame that bypasses the replica. */
   receive(from: MemberId, frame: Uint8Array): void;
@@ -15,17 +15,17 @@ export interface Companion {
   stop(): void;
 }
 
-export class Life {
+export class Incarnation {
   readonly number: number;
   memberId: MemberId = 0;
   driver: Driver | undefined;
-  companion: Companion | undefined;
+  backup: BackupTask | undefined;
   endpoint: MemoryEndpoint | undefined;
   inbox: FrameInbox | undefined;
   /** True once the process has ended. Its frames, disk operations and responses are then dropped. */
-  over = false;
+  hasEnded = false;
   /** True while the member's code is executing. */
-  entered = false;
+  isExecuting = false;
   closing = false;
   /** True while the process is paused. */
   isPaused = false;
@@ -34,7 +34,7 @@ export class Life {
   /** Timers that expired while the process was paused. */
   dueTimers: (() => void)[] = [];
   /** True if another process has taken over the data directory. The old process may keep running, but must not give wrong responses. */
-  isFormer = false;
+  isSuperseded = false;
   /** Number of disk and network operations left before an injected crash; undefined if no crash is planned. */
   operationsLeft: number | undefined;
 
@@ -48,7 +48,7 @@ export class Life {
 
   /** Hands over the leadership, and finishes requests and uploads. */
   drain(drained: () => void): void {
-    const { companion, replica } = this;
+    const { backup: companion, replica } = this;
     companion?.beginStop();
     replica?.drain(companion === undefined ? drained : () => companion.finish(drained));
   }

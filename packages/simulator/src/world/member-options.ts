@@ -8,12 +8,17 @@ import type { Scenario } from './scenario.js';
 const HISTORY_RETENTION_MS = 5_000;
 
 /** Election timeouts between comparisons of the members' states. Each run has several, and none may find a difference. */
-const CHECK_ELECTIONS = 8;
+const HASH_CHECK_ELECTIONS = 8;
 
-type Same = 'clientAddress' | 'priority' | 'historyMode' | 'historyRetentionMs' | 'historyRetentionRevisions';
+type FixedOptionName =
+  | 'clientAddress'
+  | 'priority'
+  | 'historyMode'
+  | 'historyRetentionMs'
+  | 'historyRetentionRevisions';
 
 /** Options that are the same in every scenario. */
-const MEMBER_OPTIONS: Pick<ReplicaOptions, Same> = {
+const MEMBER_OPTIONS: Pick<ReplicaOptions, FixedOptionName> = {
   clientAddress: '',
   priority: 100,
   historyMode: 'periodic',
@@ -21,17 +26,17 @@ const MEMBER_OPTIONS: Pick<ReplicaOptions, Same> = {
   historyRetentionRevisions: 0,
 };
 
-export interface Peering extends Pick<ReplicaOptions, 'initialPeers' | 'peerAddress' | 'versions'> {
+export interface PeerOptions extends Pick<ReplicaOptions, 'initialPeers' | 'peerAddress' | 'versions'> {
   /** True if the member's id comes from the initial member list. Such an id is older than the member's data directory. */
   readonly isIdGiven: boolean;
 }
 
-export function replicaOptions(scenario: Scenario, identity: Identity, peering: Peering): ReplicaOptions {
+export function replicaOptions(scenario: Scenario, identity: Identity, peering: PeerOptions): ReplicaOptions {
   const { isIdGiven, ...addresses } = peering;
   // No storage quota by default: only the scenarios of test/runs/swarm/memory-run.ts set one.
   return {
     quotaBytes: -1,
-    checkIntervalMs: CHECK_ELECTIONS * scenario.electionTicks * scenario.tickMs,
+    checkIntervalMs: HASH_CHECK_ELECTIONS * scenario.electionTicks * scenario.tickMs,
     ...scenario,
     ...MEMBER_OPTIONS,
     reads: scenario.isLeaseAlone === true && identity.name === 'n1' ? 'lease' : scenario.reads,

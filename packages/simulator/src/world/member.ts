@@ -11,9 +11,9 @@
  */
 
 import {
-  type AdminAnswer,
   type AdminOperation,
-  type Booted,
+  type AdminResponse,
+  type BootResult,
   type Driver,
   EscapedError,
   type HaltReason,
@@ -34,16 +34,16 @@ import { type Damage, type DamageKind, damageDisk } from './devices/damage.js';
 import { gatedNetwork } from './devices/gated-network.js';
 import { SharedDirectory } from './devices/shared-directory.js';
 import { SkewedClock } from './devices/skewed-clock.js';
-import { Stall } from './devices/stall.js';
-import { wrongCalendar } from './devices/wrong-calendar.js';
+import { FileStall } from './devices/stall.js';
+import { faultyWallClock } from './devices/wrong-calendar.js';
 import { FrameInbox } from './inbox.js';
-import { Life } from './life.js';
+import { Incarnation } from './life.js';
 import { MemberLoop } from './member-loop.js';
 import { replicaOptions } from './member-options.js';
 import type { SeededRandom, Stream } from './random.js';
-import type { CrashKind, Resident, Surroundings } from './resident.js';
-import { Start } from './start.js';
-import { findMoved } from './whereabouts.js';
+import type { CrashKind, MemberEnvironment, MemberHandle } from './resident.js';
+import { MemberStartup } from './start.js';
+import { schedulePeerDiscovery } from './whereabouts.js';
 
 /** Simulated process startup time in milliseconds. */
 const START_MS = 5;
@@ -54,23 +54,23 @@ const STOP_TICKS = 100;
 class DirectoryRefused extends Error {}
 
 /** The injected dependencies of one member process, except the network. */
-type LifeSeams = Omit<ConstructorParameters<typeof Driver>[1], 'network'>;
+type ProcessIo = Omit<ConstructorParameters<typeof Driver>[1], 'network'>;
 
-export class SimulatedMember implements Resident {
+export class SimulatedMember implements MemberHandle {
   readonly name: string;
-  readonly #world: Surroundings;
+  readonly #world: MemberEnvironment;
   readonly #random: SeededRandom;
   readonly #faults: Stream;
   readonly #crashPoints: CrashPoints;
   #disk: MemoryDisk;
-  #life: Life | undefined;
-  #lives = 0;
+  #incarnation: Incarnation | undefined;
+  #startCount = 0;
   #wipes = 0;
-  #moves = 0;
-  readonly #folder: SharedDirectory | undefined;
+  #addressChanges = 0;
+  readonly #sharedDirectory: SharedDirectory | undefined;
   /** This member's earlier processes that lost the data directory to a newer process. */
-  readonly #formerLives: Life[] = [];
-  readonly stall: Stall;
+  readonly #supersededProcesses: Incarnation[] = [];
+  readonly stall: FileStall;
   /** Called with each trace event. */
   onTrace: TraceListener | undefined;
   /** Called before each disk operation. Returns the kind of crash to inject, or undefined for no crash. */
@@ -87,55 +87,55 @@ export class SimulatedMember implements Resident {
    * True if the member is waiting for a simulated operator to replace its data directory. This happens when the member has rejected the
    * directory, or has stopped after forming a separate cluster.
    */
-  refused = false;
+  needsNewDisk = false;
   /**
    * True if the member has formed a separate cluster, either by bootstrapping again [M6] or through `forceNewCluster`. The cluster-wide
    * checks skip such a member.
    */
-  #isStray = false;
+  #isInSeparateCluster = false;
   /** Whether the member starts with `forceNewCluster`, as a single-member cluster. */
-  #isForced = false;
+  #forcesNewCluster = false;
   /** While true, the member is prevented from starting. */
-  #isDown = false;
+  #isKeptDown = false;
 
-  constructor(world: Surroundings, name: string) {
+  constructor(world: MemberEnvironment, name: string) {
     this.#world = world;
     this.name = name;
     this.#random = world.random.within(name);
     this.#faults = this.#random.stream('crash points');
     this.#crashPoints = new CrashPoints(world, this, this.#faults);
     this.#disk = world.newDisk(this.#random.within('disk 0'), this);
-    this.stall = new Stall(world.schedule);
+    this.stall = new FileStall(world.schedule);
     const isShared = world.scenario.plan === 'second-machine';
-    this.#folder = isShared ? new SharedDirectory(world.schedule, world.scenario) : undefined;
+    this.#sharedDirectory = isShared ? new SharedDirectory(world.schedule, world.scenario) : undefined;
   }
 
   get address(): string {
-    return `${this.name}:${1 + this.#moves}`;
+    return `${this.name}:${1 + this.#addressChanges}`;
   }
 
   get disk(): MemoryDisk {
     return this.#disk;
   }
 
-  get life(): Life | undefined {
-    return this.#life;
+  get incarnation(): Incarnation | undefined {
+    return this.#incarnation;
   }
 
   get replica(): Replica | undefined {
-    return this.#isStray ? undefined : this.#life?.replica;
+    return this.#isInSeparateCluster ? undefined : this.#incarnation?.replica;
   }
 
   get inbox(): FrameInbox | undefined {
-    return this.#life?.inbox;
+    return this.#incarnation?.inbox;
   }
 
   get memberId(): number {
-    return this.#isStray ? 0 : (this.#life?.memberId ?? 0);
+    return this.#isInSeparateCluster ? 0 : (this.#incarnation?.memberId ?? 0);
   }
 
   get isRunning(): boolean {
-    return this.#life !== undefined;
+    return this.#incarnation !== undefined;
   }
 
   get isUp(): boolean {
@@ -143,7 +143,7 @@ export class SimulatedMember implements Resident {
   }
 
   get isPaused(): boolean {
-    return this.#life?.isPaused === true;
+    return this.#incarnation?.isPaused === true;
   }
 
   /** Time of the last pause. */
@@ -152,25 +152,25 @@ export class SimulatedMember implements Resident {
   // ---- lifecycle -------------------------------------------------------------------------------------------------
 
   start(): void {
-    if (this.#life !== undefined || this.removed || this.#isDown) return;
-    this.#lives += 1;
-    const life = new Life(this.#lives);
-    this.#life = life;
-    life.operationsLeft = this.#crashPoints.draw();
-    this.#world.log.note('member', this.name, `starts, life ${life.number}`);
-    this.#world.schedule.after(START_MS, () => this.enter(life, () => this.#begin(life)));
+    if (this.#incarnation !== undefined || this.removed || this.#isKeptDown) return;
+    this.#startCount += 1;
+    const incarnation = new Incarnation(this.#startCount);
+    this.#incarnation = incarnation;
+    incarnation.operationsLeft = this.#crashPoints.draw();
+    this.#world.log.note('member', this.name, `starts, life ${incarnation.number}`);
+    this.#world.schedule.after(START_MS, () => this.runInProcess(incarnation, () => this.#begin(incarnation)));
   }
 
   crash(kind: CrashKind, why: string): void {
-    const life = this.#life;
-    if (life === undefined) return;
-    life.over = true;
-    this.#life = undefined;
-    life.endpoint?.close();
-    if (!this.#isStray) this.#world.rules.forget(life.memberId, life.entered);
+    const incarnation = this.#incarnation;
+    if (incarnation === undefined) return;
+    incarnation.hasEnded = true;
+    this.#incarnation = undefined;
+    incarnation.endpoint?.close();
+    if (!this.#isInSeparateCluster) this.#world.rules.forget(incarnation.memberId, incarnation.isExecuting);
     this.#disk = kind === 'kill' ? this.#disk.kill() : this.#disk.crash(kind === 'torn');
     this.#world.log.note('member', this.name, `${kind === 'kill' ? 'is killed' : 'loses power'}: ${why}`);
-    this.#world.ended(this, life.memberId);
+    this.#world.onProcessEnded(this, incarnation.memberId);
   }
 
   /** Replaces the disk with an empty one. The process then restarts as a new member with the same name. */
@@ -178,9 +178,9 @@ export class SimulatedMember implements Resident {
     this.crash('power', 'loses its disk');
     this.#wipes += 1;
     this.removed = false;
-    this.refused = false;
-    this.#isStray = false;
-    this.#isForced = false;
+    this.needsNewDisk = false;
+    this.#isInSeparateCluster = false;
+    this.#forcesNewCluster = false;
     this.#damage = undefined;
     this.#disk = this.#world.newDisk(this.#random.within(`disk ${this.#wipes}`), this);
     this.#world.log.note('member', this.name, 'has an empty disk');
@@ -189,17 +189,17 @@ export class SimulatedMember implements Resident {
   /** keepDown(true) kills the process and prevents restarts until keepDown(false). */
   keepDown(isDown: boolean): void {
     if (isDown) this.crash('kill', 'is kept down');
-    this.#isDown = isDown;
+    this.#isKeptDown = isDown;
   }
 
   /**
    * Restarts the member with `forceNewCluster`, so that it forms a separate single-member cluster. The member stays separate until its disk
    * is replaced.
    */
-  force(): void {
+  forceNewCluster(): void {
     this.crash('kill', 'is made a cluster of its own');
-    this.#isStray = true;
-    this.#isForced = true;
+    this.#isInSeparateCluster = true;
+    this.#forcesNewCluster = true;
     this.start();
   }
 
@@ -209,33 +209,33 @@ export class SimulatedMember implements Resident {
     const damage = damageDisk(this.#disk, kind, this.#faults);
     if (damage === undefined) return false;
     this.#damage = damage;
-    this.#world.log.note('member', this.name, `has a damaged disk: ${damage.what}`);
+    this.#world.log.note('member', this.name, `has a damaged disk: ${damage.description}`);
     return true;
   }
 
   /** Kills the process and assigns a new address for its restart. */
-  move(): void {
+  changeAddress(): void {
     this.crash('kill', 'moves');
-    this.#moves += 1;
+    this.#addressChanges += 1;
     this.#world.log.note('member', this.name, `has the address ${this.address}`);
   }
 
   pause(): void {
-    const life = this.#life;
-    if (life === undefined || !this.isUp) return;
-    life.isPaused = true;
+    const incarnation = this.#incarnation;
+    if (incarnation === undefined || !this.isUp) return;
+    incarnation.isPaused = true;
     this.pausedMs = this.#world.schedule.nowMs;
     this.#world.log.note('member', this.name, 'pauses');
   }
 
-  resume(life: Life | undefined = this.#life): void {
-    if (life === undefined || !life.isPaused) return;
-    life.isPaused = false;
-    this.#world.log.note('member', this.name, `resumes, with ${life.backlog.length} inputs waiting`);
-    for (const run of life.backlog.splice(0)) run();
+  resume(incarnation: Incarnation | undefined = this.#incarnation): void {
+    if (incarnation === undefined || !incarnation.isPaused) return;
+    incarnation.isPaused = false;
+    this.#world.log.note('member', this.name, `resumes, with ${incarnation.backlog.length} inputs waiting`);
+    for (const run of incarnation.backlog.splice(0)) run();
     // Run overdue timers last, to match a real event loop. After being blocked, a real loop first handles pending input and the work that
     // this input triggers.
-    const timers = life.dueTimers.splice(0);
+    const timers = incarnation.dueTimers.splice(0);
     if (timers.length === 0) return;
     this.#world.schedule.after(this.#world.scenario.turnDelayMs, () => {
       for (const run of timers) run();
@@ -246,25 +246,25 @@ export class SimulatedMember implements Resident {
    * Starts a second process for this member, on another machine that shares the data directory. The second process takes over the directory
    * if the first stops renewing its directory lock for long enough. `done` reports whether the takeover succeeded.
    */
-  startElsewhere(done: (hasFolder: boolean) => void): void {
-    const life = this.#life;
-    if (life === undefined || this.#folder === undefined) return done(false);
+  startElsewhere(done: (hasDirectory: boolean) => void): void {
+    const incarnation = this.#incarnation;
+    if (incarnation === undefined || this.#sharedDirectory === undefined) return done(false);
     this.#world.log.note('member', this.name, 'is started on another machine, too');
-    const isOver = (): boolean => life.over || life !== this.#life;
-    this.#folder.take(isOver, (isTaken) => {
-      if (isTaken) this.#goOnElsewhere(life);
+    const isOver = (): boolean => incarnation.hasEnded || incarnation !== this.#incarnation;
+    this.#sharedDirectory.takeOver(isOver, (isTaken) => {
+      if (isTaken) this.#completeTakeover(incarnation);
       done(isTaken);
     });
   }
 
-  #goOnElsewhere(life: Life): void {
-    life.isFormer = true;
-    life.operationsLeft = undefined;
-    this.#formerLives.push(life);
-    this.#life = undefined;
-    this.#world.rules.forget(life.memberId, false);
+  #completeTakeover(incarnation: Incarnation): void {
+    incarnation.isSuperseded = true;
+    incarnation.operationsLeft = undefined;
+    this.#supersededProcesses.push(incarnation);
+    this.#incarnation = undefined;
+    this.#world.rules.forget(incarnation.memberId, false);
     this.#disk = this.#disk.copy();
-    this.#moves += 1;
+    this.#addressChanges += 1;
     this.#world.log.note('member', this.name, `has lost its directory to a process at ${this.address}`);
     this.start();
   }
@@ -272,15 +272,15 @@ export class SimulatedMember implements Resident {
   /**
    * Resumes each paused process whose data directory was taken over. Then reads from the process, to check that it returns no stale data.
    */
-  resumeFormer(): void {
-    const { claims } = this.#world.rules;
-    for (const life of this.#formerLives.splice(0)) {
+  resumeSuperseded(): void {
+    const { memberRules: claims } = this.#world.rules;
+    for (const incarnation of this.#supersededProcesses.splice(0)) {
       const begun = claims.highestCommit;
-      this.resume(life);
-      this.enter(life, () => {
-        const { replica } = life;
+      this.resume(incarnation);
+      this.runInProcess(incarnation, () => {
+        const { replica } = incarnation;
         replica?.read((result) => {
-          if (result.ok) claims.read(life.memberId, begun, replica.state.appliedIndex);
+          if (result.ok) claims.checkRead(incarnation.memberId, begun, replica.state.appliedIndex);
         });
       });
     }
@@ -288,167 +288,179 @@ export class SimulatedMember implements Resident {
 
   /** Stops the member gracefully: it hands over leadership, finishes requests, and closes the log. */
   stop(): void {
-    const life = this.#life;
-    if (life?.replica === undefined) return;
+    const incarnation = this.#incarnation;
+    if (incarnation?.replica === undefined) return;
     this.#world.log.note('member', this.name, 'is asked to stop');
-    this.enter(life, () => life.drain(() => this.#close(life)));
-    this.#killLater(life, 'could not stop in time');
+    this.runInProcess(incarnation, () => incarnation.drain(() => this.#close(incarnation)));
+    this.#killLater(incarnation, 'could not stop in time');
   }
 
   // ---- inputs ----------------------------------------------------------------------------------------------------
 
-  enter(life: Life, run: () => void): void {
-    if (life.over) return;
-    if (life.isPaused) {
-      life.backlog.push(() => this.enter(life, run));
+  runInProcess(incarnation: Incarnation, run: () => void): void {
+    if (incarnation.hasEnded) return;
+    if (incarnation.isPaused) {
+      incarnation.backlog.push(() => this.runInProcess(incarnation, run));
       return;
     }
-    this.#begins(life);
+    this.#beginStep(incarnation);
     try {
       run();
     } catch (error) {
-      this.#failed(life, error);
+      this.#onStepError(incarnation, error);
     }
-    this.#ended(life);
+    this.#endStep(incarnation);
   }
 
   /** Like runInProcess(), but specialised for network frames, which make up most of the input. Avoids allocating a closure per frame. */
-  #enterFrame(life: Life, input: NetworkInput, from: MemberId, channel: Channel, frame: Uint8Array): void {
-    if (life.isPaused) {
+  #deliverFrame(
+    incarnation: Incarnation,
+    input: NetworkInput,
+    from: MemberId,
+    channel: Channel,
+    frame: Uint8Array,
+  ): void {
+    if (incarnation.isPaused) {
       const kept = frame.slice();
-      this.enter(life, () => input.frame(from, channel, kept));
+      this.runInProcess(incarnation, () => input.frame(from, channel, kept));
       return;
     }
-    this.#begins(life);
+    this.#beginStep(incarnation);
     try {
       input.frame(from, channel, frame);
     } catch (error) {
-      this.#failed(life, error);
+      this.#onStepError(incarnation, error);
     }
-    this.#ended(life);
+    this.#endStep(incarnation);
   }
 
-  #begins(life: Life): void {
-    if (life.entered) throw new Violation('simulator', `${this.name} is entered twice`);
-    life.entered = true;
+  #beginStep(incarnation: Incarnation): void {
+    if (incarnation.isExecuting) throw new Violation('simulator', `${this.name} is entered twice`);
+    incarnation.isExecuting = true;
   }
 
   /** Handles an error that the member threw while handling an input. The error is ignored if the process has already crashed. */
-  #failed(life: Life, error: unknown): void {
-    if (!life.over && !(error instanceof DirectoryRefused)) throw error;
-    life.entered = false;
-    if (!life.over) this.#endRefused(error as DirectoryRefused);
+  #onStepError(incarnation: Incarnation, error: unknown): void {
+    if (!incarnation.hasEnded && !(error instanceof DirectoryRefused)) throw error;
+    incarnation.isExecuting = false;
+    if (!incarnation.hasEnded) this.#exitAfterRefusal(error as DirectoryRefused);
   }
 
-  #ended(life: Life): void {
-    life.entered = false;
-    if (life.over || life.isFormer || life.replica === undefined) return;
-    if (this.#isStray) {
-      const { leader } = life.replica.raft;
-      const isAlone = leader === NO_MEMBER || leader === life.memberId;
+  #endStep(incarnation: Incarnation): void {
+    incarnation.isExecuting = false;
+    if (incarnation.hasEnded || incarnation.isSuperseded || incarnation.replica === undefined) return;
+    if (this.#isInSeparateCluster) {
+      const { leader } = incarnation.replica.raft;
+      const isAlone = leader === NO_MEMBER || leader === incarnation.memberId;
       require(isAlone, 'stray', () => `${this.name} follows ${leader} with a directory that has forgotten everything`);
       return;
     }
-    this.#world.rules.step(life.memberId);
+    this.#world.rules.step(incarnation.memberId);
     this.onStep?.();
   }
 
   execute(data: Uint8Array, done: (result: Result<Response>) => void): boolean {
-    return this.#ask((life, replica) => replica.execute(data, this.#answer(life, done)));
+    return this.#withReplica((incarnation, replica) => replica.execute(data, this.#unlessEnded(incarnation, done)));
   }
 
   read(done: (result: Result<undefined>, replica: Replica) => void): boolean {
-    const { claims } = this.#world.rules;
+    const { memberRules: claims } = this.#world.rules;
     const begun = claims.highestCommit;
-    return this.#ask((life, replica) =>
+    return this.#withReplica((incarnation, replica) =>
       replica.read(
-        this.#answer(life, (result) => {
-          if (result.ok) claims.read(life.memberId, begun, replica.state.appliedIndex);
+        this.#unlessEnded(incarnation, (result) => {
+          if (result.ok) claims.checkRead(incarnation.memberId, begun, replica.state.appliedIndex);
           done(result, replica);
         }),
       ),
     );
   }
 
-  administer(operation: AdminOperation, done: (result: Result<AdminAnswer>) => void): boolean {
-    return this.#ask((life, replica) => replica.administer(operation, this.#answer(life, done)));
+  administer(operation: AdminOperation, done: (result: Result<AdminResponse>) => void): boolean {
+    return this.#withReplica((incarnation, replica) =>
+      replica.administer(operation, this.#unlessEnded(incarnation, done)),
+    );
   }
 
   /** Makes the member campaign now. */
   campaign(): void {
-    this.#ask((life, replica) => {
+    this.#withReplica((incarnation, replica) => {
       replica.raft.campaign();
-      life.driver?.requestTurn();
+      incarnation.driver?.requestTurn();
     });
   }
 
   /** Proposes a raw configuration change, bypassing the admin API. Returns its log index, or undefined if it was not accepted. */
   reconfigure(change: ConfigChange): number | undefined {
     let index: number | undefined;
-    this.#ask((life, replica) => {
+    this.#withReplica((incarnation, replica) => {
       const result = replica.raft.proposeConfigChange(change);
       if (result.accepted) ({ index } = result);
-      life.driver?.requestTurn();
+      incarnation.driver?.requestTurn();
     });
     return index;
   }
 
   /** Runs the callback in the member's process. Returns false if the member is down. */
-  #ask(question: (life: Life, replica: Replica) => void): boolean {
-    const life = this.#life;
+  #withReplica(action: (incarnation: Incarnation, replica: Replica) => void): boolean {
+    const incarnation = this.#incarnation;
     const { replica } = this;
-    if (life === undefined || replica === undefined) return false;
-    this.enter(life, () => question(life, replica));
+    if (incarnation === undefined || replica === undefined) return false;
+    this.runInProcess(incarnation, () => action(incarnation, replica));
     return true;
   }
 
   /** Wraps the callback `done`, so that it is not called once the member's process has ended. */
-  #answer<T>(life: Life, done: (result: T) => void): (result: T) => void {
+  #unlessEnded<T>(incarnation: Incarnation, done: (result: T) => void): (result: T) => void {
     return (result) => {
-      if (!life.over) done(result);
+      if (!incarnation.hasEnded) done(result);
     };
   }
 
   // ---- startup ---------------------------------------------------------------------------------------------------
 
-  #begin(life: Life): void {
-    const { beginning, isAgain = false } = this.#world.founding.begin(this);
-    this.#isStray ||= isAgain;
-    const seams = this.#seams(life);
-    const start = new Start(this.#world, {
+  #begin(incarnation: Incarnation): void {
+    const { beginning, isSecondBootstrap = false } = this.#world.bootstrap.begin(this);
+    this.#isInSeparateCluster ||= isSecondBootstrap;
+    const io = this.#createIo(incarnation);
+    const start = new MemberStartup(this.#world, {
       member: this,
-      life,
-      seams,
+      incarnation,
+      io,
       random: this.#random,
-      isForced: this.#isForced,
-      halted: (error) => this.#halted(life, error),
+      forceNewCluster: this.#forcesNewCluster,
+      onHalted: (error) => this.#onHalted(incarnation, error),
       refuse: (error) => this.#refuse(error),
-      // This member is joining the existing cluster, so it is not part of a separate one. #isStray may still be true if an earlier process
+      // This member is joining the existing cluster, so it is not part of a separate one. #isInSeparateCluster may still be true if an earlier process
       // of this member set out to form a separate cluster, but crashed first.
-      joining: () => {
-        this.#isStray = false;
+      onJoining: () => {
+        this.#isInSeparateCluster = false;
       },
-      booted: (booted) => this.#booted(life, seams, booted),
+      onBooted: (booted) => this.#onBooted(incarnation, io, booted),
     });
     start.begin(beginning);
   }
 
-  #seams(life: Life): LifeSeams {
+  #createIo(incarnation: Incarnation): ProcessIo {
     const { platform, schedule, scenario } = this.#world;
     const tickMs =
       scenario.tickMs * this.#random.stream('clock').between(1 - scenario.clockSkew, 1 + scenario.clockSkew);
     return {
       clock: new SkewedClock(schedule, scenario.tickMs, tickMs),
-      calendar: wrongCalendar(this.#world, this.name, () => life.driver?.replica.raft.config.voters.length ?? 0),
-      disk: this.#crashPoints.gatedDisk(life),
-      loop: this.#loop(life, tickMs / scenario.tickMs),
-      random: this.#random.within(`life ${life.number}`),
-      trace: this.#crashPoints.tracer(life),
+      calendar: faultyWallClock(
+        this.#world,
+        this.name,
+        () => incarnation.driver?.replica.raft.config.voters.length ?? 0,
+      ),
+      disk: this.#crashPoints.gatedDisk(incarnation),
+      loop: this.#loop(incarnation, tickMs / scenario.tickMs),
+      random: this.#random.within(`life ${incarnation.number}`),
+      trace: this.#crashPoints.tracer(incarnation),
       platform,
-      ownership: this.#folder?.claim({
-        loop: this.#loop(life, 1),
-        enter: (run) => this.enter(life, run),
-        lost: (error) => this.#halted(life, error),
+      ownership: this.#sharedDirectory?.lock({
+        loop: this.#loop(incarnation, 1),
+        runInProcess: (run) => this.runInProcess(incarnation, run),
+        lost: (error) => this.#onHalted(incarnation, error),
       }),
     };
   }
@@ -463,120 +475,126 @@ export class SimulatedMember implements Resident {
     throw new DirectoryRefused(error.message);
   }
 
-  #booted(life: Life, seams: LifeSeams, { identity, peers, recovered, isListed }: Booted): void {
-    const { scenario, rules, founding, network, log, releases } = this.#world;
+  #onBooted(incarnation: Incarnation, io: ProcessIo, { identity, peers, recovered, isListed }: BootResult): void {
+    const { scenario, rules, bootstrap: founding, network, log, releases } = this.#world;
     const versions = releases.versionsOf(this);
     const { clusterId, memberId } = identity;
     if (isListed) log.note('member', this.name, `bootstraps itself as ${memberId}`);
-    const { what = '', mustBeRefused = false } = this.#damage ?? {};
+    const { description: what = '', mustBeRefused = false } = this.#damage ?? {};
     require(!mustBeRefused, 'damage', () => `${this.name} starts though it has a damaged disk: ${what}`);
-    life.memberId = memberId;
-    this.#world.belongs(this, clusterId);
-    if (!this.#isStray) rules.recovered(memberId, recovered);
+    incarnation.memberId = memberId;
+    this.#world.recordClusterId(this, clusterId);
+    if (!this.#isInSeparateCluster) rules.checkRecovery(memberId, recovered);
     const endpoint = network.endpoint(memberId, {
       address: this.address,
       clusterId,
       ...peerChecks((): Driver => driver),
       versions,
-      isBesideFormer: this.#formerLives.length > 0,
+      isBesideFormer: this.#supersededProcesses.length > 0,
     });
-    life.endpoint = endpoint;
-    const peering = { peerAddress: this.address, initialPeers: peers, isIdGiven: founding.lists(this), versions };
-    const allSeams = {
-      ...seams,
-      network: gatedNetwork(life, endpoint, () => this.#crashPoints.isReached(life, 'a send')),
+    incarnation.endpoint = endpoint;
+    const peering = {
+      peerAddress: this.address,
+      initialPeers: peers,
+      isIdGiven: founding.isInitialMember(this),
+      versions,
     };
-    const { driver, input: direct } = wireDriver(replicaOptions(scenario, identity, peering), allSeams, recovered, {
-      halted: (reason) => this.#halted(life, reason),
-      backup: () => life.companion,
+    const allIo = {
+      ...io,
+      network: gatedNetwork(incarnation, endpoint, () => this.#crashPoints.crashIfDue(incarnation, 'a send')),
+    };
+    const { driver, input: direct } = wireDriver(replicaOptions(scenario, identity, peering), allIo, recovered, {
+      halted: (reason) => this.#onHalted(incarnation, reason),
+      backup: () => incarnation.backup,
       faulted: (error) => {
         throw error;
       },
     });
-    life.driver = driver;
-    if (life.over) return;
-    const process = { member: this, life, driver, seams: allSeams, ids: { clusterId, memberId } };
-    if (!this.#isStray) life.companion = this.#world.accompany?.({ ...process, clusterVersionMax: versions.highest });
-    const input = this.#input(life, direct);
+    incarnation.driver = driver;
+    if (incarnation.hasEnded) return;
+    const process = { member: this, incarnation, driver, io: allIo, ids: { clusterId, memberId } };
+    if (!this.#isInSeparateCluster)
+      incarnation.backup = this.#world.startBackup?.({ ...process, clusterVersionMax: versions.highest });
+    const input = this.#input(incarnation, direct);
     endpoint.start(this.#world.tamper.input?.(input, memberId, this.#faults) ?? input);
-    if (!this.#isStray) rules.watch(memberId, life.driver.replica);
-    findMoved(this.#world, this, life);
+    if (!this.#isInSeparateCluster) rules.track(memberId, incarnation.driver.replica);
+    schedulePeerDiscovery(this.#world, this, incarnation);
     log.note('member', this.name, `is up as ${memberId} at ${recovered.state.appliedIndex}`);
   }
 
-  #endRefused(error: DirectoryRefused): void {
-    this.refused = true;
+  #exitAfterRefusal(error: DirectoryRefused): void {
+    this.needsNewDisk = true;
     this.crash('kill', `refuses to start: ${error.message}`);
   }
 
   // ---- driving the replica ---------------------------------------------------------------------------------------
 
-  #input(life: Life, direct: Required<NetworkInput>): NetworkInput {
+  #input(incarnation: Incarnation, direct: Required<NetworkInput>): NetworkInput {
     const { log } = this.#world;
     const inbox = new FrameInbox((from, channel, frame) => {
-      if (life.over) return;
-      log.record('frame', this.name, frame.length, () => this.#world.describeFrame(from, life.memberId, frame));
-      this.#enterFrame(life, direct, from, channel, frame);
+      if (incarnation.hasEnded) return;
+      log.record('frame', this.name, frame.length, () => this.#world.describeFrame(from, incarnation.memberId, frame));
+      this.#deliverFrame(incarnation, direct, from, channel, frame);
     });
-    life.inbox = inbox;
+    incarnation.inbox = inbox;
     if (this.delaysAppends) inbox.delay((_from, channel) => channel === 'append');
-    return { ...gatedInput(direct, (run) => this.enter(life, run)), frame: inbox.frame.bind(inbox) };
+    return { ...gatedInput(direct, (run) => this.runInProcess(incarnation, run)), frame: inbox.frame.bind(inbox) };
   }
 
-  #loop(life: Life, rate: number): MemberLoop {
+  #loop(incarnation: Incarnation, rate: number): MemberLoop {
     const { scenario, schedule } = this.#world;
-    const owner = {
-      enter: (run: () => void) => this.enter(life, run),
-      wake: (run: () => void) => this.#wake(life, run),
+    const deps = {
+      runInProcess: (run: () => void) => this.runInProcess(incarnation, run),
+      wake: (run: () => void) => this.#runTimer(incarnation, run),
       drawTurnDelayMs: () => this.#faults.between(0, scenario.turnDelayMs),
     };
-    return new MemberLoop(schedule, owner, rate);
+    return new MemberLoop(schedule, deps, rate);
   }
 
-  #wake(life: Life, run: () => void): void {
-    if (life.over) return;
-    if (life.isPaused) life.dueTimers.push(() => this.#wake(life, run));
-    else this.enter(life, run);
+  #runTimer(incarnation: Incarnation, run: () => void): void {
+    if (incarnation.hasEnded) return;
+    if (incarnation.isPaused) incarnation.dueTimers.push(() => this.#runTimer(incarnation, run));
+    else this.runInProcess(incarnation, run);
   }
 
   // ---- shutdown --------------------------------------------------------------------------------------------------
 
-  #halted(life: Life, reason: HaltReason): void {
-    if (life.over) return;
+  #onHalted(incarnation: Incarnation, reason: HaltReason): void {
+    if (incarnation.hasEnded) return;
     // In production this error would halt the member. Rethrow it to fail the run, because it indicates a bug.
     if (reason instanceof EscapedError) throw reason.cause;
-    if (life.isFormer) {
+    if (incarnation.isSuperseded) {
       this.#world.log.note('member', this.name, `ends where it was before: ${reason.message}`);
-      life.over = true;
-      life.endpoint?.close();
+      incarnation.hasEnded = true;
+      incarnation.endpoint?.close();
       return;
     }
     const isRemoval = 'code' in reason && reason.code === 'removed';
     this.#world.log.note('member', this.name, `halts: ${reason.message}`);
     if (isRemoval) this.removed = true;
-    this.refused ||= this.#isStray;
-    this.#world.schedule.after(0, () => this.#close(life));
-    this.#killLater(life, 'could not halt in time');
+    this.needsNewDisk ||= this.#isInSeparateCluster;
+    this.#world.schedule.after(0, () => this.#close(incarnation));
+    this.#killLater(incarnation, 'could not halt in time');
   }
 
-  #close(life: Life): void {
-    if (life.over || life.closing) return;
-    life.closing = true;
-    life.companion?.stop();
+  #close(incarnation: Incarnation): void {
+    if (incarnation.hasEnded || incarnation.closing) return;
+    incarnation.closing = true;
+    incarnation.backup?.stop();
     const { schedule } = this.#world;
-    const end = (): void => schedule.after(0, () => this.#endIf(life, 'has stopped'));
+    const end = (): void => schedule.after(0, () => this.#killIfRunning(incarnation, 'has stopped'));
     schedule.after(0, () => {
-      if (life.replica === undefined) end();
-      else this.enter(life, () => life.driver?.stop(end));
+      if (incarnation.replica === undefined) end();
+      else this.runInProcess(incarnation, () => incarnation.driver?.stop(end));
     });
   }
 
-  #killLater(life: Life, why: string): void {
+  #killLater(incarnation: Incarnation, why: string): void {
     const { schedule, scenario } = this.#world;
-    schedule.after(STOP_TICKS * scenario.tickMs, () => this.#endIf(life, why));
+    schedule.after(STOP_TICKS * scenario.tickMs, () => this.#killIfRunning(incarnation, why));
   }
 
-  #endIf(life: Life, why: string): void {
-    if (!life.over && !life.isFormer) this.crash('kill', why);
+  #killIfRunning(incarnation: Incarnation, why: string): void {
+    if (!incarnation.hasEnded && !incarnation.isSuperseded) this.crash('kill', why);
   }
 }

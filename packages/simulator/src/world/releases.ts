@@ -3,7 +3,7 @@ import { FIRST_VERSION, VERSIONS, type VersionRange } from '@quorate/transport/w
 
 /** The version ranges that three releases support: 0.1.0, the current release and a hypothetical future release. */
 const RELEASES = [FIRST_VERSION, VERSIONS, { lowest: VERSIONS.highest, highest: VERSIONS.highest + 1 }] as const;
-const PRESENT = 1;
+const CURRENT_RELEASE = 1;
 export const NEWEST_RELEASE: number = RELEASES.length - 1;
 
 interface Named {
@@ -11,19 +11,19 @@ interface Named {
 }
 
 export class Releases {
-  readonly #first: number;
+  readonly #initialRelease: number;
   readonly #oldest: VersionRange;
-  readonly #changed = new Map<string, number>();
+  readonly #releaseByMember = new Map<string, number>();
 
   /** If `isUpgraded` is true, members start on the oldest release so that the run can upgrade them. `oldestVersion` replaces 0.1.0 by a later release. */
   constructor(isUpgraded: boolean, oldestVersion: number = FIRST_VERSION.highest) {
     this.#oldest = { ...FIRST_VERSION, highest: oldestVersion };
-    this.#first = isUpgraded ? 0 : PRESENT;
+    this.#initialRelease = isUpgraded ? 0 : CURRENT_RELEASE;
   }
 
   /** Number of the member's release; later releases have higher numbers. */
   of({ name }: Named): number {
-    return this.#changed.get(name) ?? this.#first;
+    return this.#releaseByMember.get(name) ?? this.#initialRelease;
   }
 
   versionsOf(member: Named): VersionRange {
@@ -32,6 +32,6 @@ export class Releases {
   }
 
   change({ name }: Named, release: number): void {
-    this.#changed.set(name, release);
+    this.#releaseByMember.set(name, release);
   }
 }

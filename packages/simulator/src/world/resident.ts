@@ -1,13 +1,13 @@
 /** Interfaces between the simulation (World) and its members, one for each direction. */
 import type {
   AddRequest,
-  AdminAnswer,
-  Beginning,
-  BootAnswer,
-  CallingPeer,
+  AdminResponse,
+  AsyncBootStep,
+  BootStepResult,
+  BootstrapMode,
+  ConnectingPeer,
   Driver,
   Replica,
-  WaitingStep,
 } from '@quorate/core';
 import type { PeerAddress } from '@quorate/io';
 import type { MemoryDisk } from '@quorate/io/virtual';
@@ -15,7 +15,7 @@ import type { Platform } from '@quorate/store';
 import type { MemoryNetwork } from '@quorate/transport/virtual';
 import type { ClusterRules } from '../checks/cluster-rules.js';
 import type { EventLog } from './event-log.js';
-import type { Companion, Life } from './life.js';
+import type { BackupTask, Incarnation } from './life.js';
 import type { SeededRandom, Stream } from './random.js';
 import type { Releases } from './releases.js';
 import type { FaultName, Scenario } from './scenario.js';
@@ -26,53 +26,58 @@ import type { Tamper } from './tamper.js';
 export type CrashKind = 'power' | 'kill' | 'torn';
 
 /** The parts of a member that the simulation uses. */
-export interface Resident {
+export interface MemberHandle {
   readonly name: string;
   readonly address: string;
   /** Id of the member; 0 before it has one. */
   readonly memberId: number;
   readonly isPaused: boolean;
-  readonly life: Life | undefined;
+  readonly incarnation: Incarnation | undefined;
   readonly replica: Replica | undefined;
   /** Runs a callback in the given process of the member. The callback waits if that process is paused, and is dropped if it has ended. */
-  enter(life: Life, run: () => void): void;
+  runInProcess(incarnation: Incarnation, run: () => void): void;
   crash(kind: CrashKind, why: string): void;
 }
 
 /** A process whose replica has just started. */
 export interface StartedProcess {
-  readonly member: Resident;
-  readonly life: Life;
+  readonly member: MemberHandle;
+  readonly incarnation: Incarnation;
   readonly driver: Driver;
-  readonly seams: ConstructorParameters<typeof Driver>[1];
+  readonly io: ConstructorParameters<typeof Driver>[1];
   readonly ids: { readonly clusterId: number; readonly memberId: number };
   readonly clusterVersionMax: number;
 }
 
-export type Consultation = Extract<WaitingStep, { readonly kind: 'consult' }>;
+export type PeerQueryStep = Extract<AsyncBootStep, { readonly kind: 'consult' }>;
 
 /** A strategy for bootstrapping the cluster. */
 export interface BootstrapStrategy {
   /** Whether this member's id and address come from the initial member list. */
-  lists(member: Resident): boolean;
+  isInitialMember(member: MemberHandle): boolean;
   /**
    * Decides how a member with an empty data directory starts. In the result, `isSecondBootstrap` is true if the member is about to create
    * the cluster for a second time.
    */
-  begin(member: Resident): { readonly beginning: Beginning; readonly isAgain?: boolean };
+  begin(member: MemberHandle): { readonly beginning: BootstrapMode; readonly isSecondBootstrap?: boolean };
   /** Whether this member may create the cluster instead of joining. Always false if a cluster already exists. */
-  mayFound(member: Resident): boolean;
+  mayBootstrap(member: MemberHandle): boolean;
   /**
    * Asks the other members for their status during bootstrap. The result is 'give up' if this member has waited too long. A simulated
    * operator then adds the member to the running cluster.
    */
-  consult(member: Resident, life: Life, step: Consultation, done: (answer: BootAnswer | 'give up') => void): void;
+  queryPeers(
+    member: MemberHandle,
+    incarnation: Incarnation,
+    step: PeerQueryStep,
+    done: (response: BootStepResult | 'give up') => void,
+  ): void;
   /** Stops the given process from responding to the status queries that members send each other while they bootstrap the cluster. */
-  leave(life: Life): void;
+  stopResponding(incarnation: Incarnation): void;
 }
 
 /** The parts of the simulation that a member uses. */
-export interface Surroundings {
+export interface MemberEnvironment {
   readonly scenario: Scenario;
   readonly tamper: Tamper;
   readonly schedule: EventQueue;
@@ -81,32 +86,32 @@ export interface Surroundings {
   readonly network: MemoryNetwork;
   readonly rules: ClusterRules;
   readonly platform: Platform;
-  readonly founding: BootstrapStrategy;
+  readonly bootstrap: BootstrapStrategy;
   readonly releases: Releases;
   /** True while faults are being injected. This phase of a run is called the storm. */
-  readonly isStorm: boolean;
+  readonly isInjectingFaults: boolean;
   /** Milliseconds by which the wall clocks of all machines have jumped. */
-  readonly jumpedMs?: number;
+  readonly wallClockJumpMs?: number;
   /** Starts the continuous backup in a member's process. Undefined in runs without backups. */
-  readonly accompany: ((process: StartedProcess) => Companion) | undefined;
-  isOn(fault: FaultName): boolean;
+  readonly startBackup: ((process: StartedProcess) => BackupTask) | undefined;
+  isFaultEnabled(fault: FaultName): boolean;
   drawCrashKind(random: Stream): CrashKind;
-  newDisk(random: SeededRandom, owner: Resident): MemoryDisk;
-  belongs(member: Resident, clusterId: number): void;
-  ended(member: Resident, id: number): void;
+  newDisk(random: SeededRandom, member: MemberHandle): MemoryDisk;
+  recordClusterId(member: MemberHandle, clusterId: number): void;
+  onProcessEnded(member: MemberHandle, id: number): void;
   /**
    * Returns the peer addresses that the peers in `reached` know. Also includes the addresses known to one more running member, which
    * simulates a contact address supplied by an operator.
    */
-  addressesFor(asking: Resident, reached: readonly PeerAddress[]): readonly PeerAddress[];
+  addressesFor(requester: MemberHandle, reached: readonly PeerAddress[]): readonly PeerAddress[];
   /** Sends a join request to one member, or to two at once. `done` gets undefined on a timeout or refusal. */
-  askToJoin(asking: Resident, request: AddRequest, done: (answer: AdminAnswer | undefined) => void): void;
+  askToJoin(requester: MemberHandle, request: AddRequest, done: (response: AdminResponse | undefined) => void): void;
   /**
    * Decides whether the response to the member's join request is lost. Without the response, the member learns about the cluster only when
    * a peer connects to it.
    */
-  losesAnswer(member: Resident): boolean;
+  losesJoinResponse(member: MemberHandle): boolean;
   /** Returns a peer that is trying to connect to `member`, if any. */
-  callerOf(member: Resident): CallingPeer | undefined;
+  connectingPeerOf(member: MemberHandle): ConnectingPeer | undefined;
   describeFrame(from: number, to: number, frame: Uint8Array): string;
 }

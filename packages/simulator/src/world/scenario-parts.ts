@@ -1,9 +1,9 @@
 /** Validates user-supplied scenario settings. Otherwise a mistyped name would be ignored, and an invalid value would fail every run. */
 import { REPLICA_LIMITS } from '@quorate/core';
 import { VERSIONS } from '@quorate/transport/wire';
-import { FAULT_NAMES, PLAN_NAMES, type Scenario, STORE_ASKS } from './scenario.js';
+import { FAULT_NAMES, PLAN_NAMES, type Scenario, STORE_REQUEST_KINDS } from './scenario.js';
 
-interface Kind {
+interface Validator {
   readonly allowed: string;
   accepts(value: unknown): boolean;
 }
@@ -11,41 +11,41 @@ interface Kind {
 const MEBIBYTE = 1024 * 1024;
 const DAY_MS = 86_400_000;
 
-function number(min: number, max: number): Kind {
+function number(min: number, max: number): Validator {
   return {
     allowed: `a number from ${min} to ${max}`,
     accepts: (value) => typeof value === 'number' && value >= min && value <= max,
   };
 }
 
-function integer(min: number, max: number): Kind {
+function integer(min: number, max: number): Validator {
   return {
     allowed: `a whole number from ${min} to ${max}`,
     accepts: (value) => Number.isSafeInteger(value) && (value as number) >= min && (value as number) <= max,
   };
 }
 
-function oneOf(...names: readonly string[]): Kind {
+function oneOf(...names: readonly string[]): Validator {
   return { allowed: names.join(', '), accepts: (value) => names.includes(value as string) };
 }
 
-function someOf(names: readonly string[], kind: Kind): Kind {
+function someOf(names: readonly string[], validator: Validator): Validator {
   return {
-    allowed: `an object with any of ${names.join(', ')}, each ${kind.allowed}`,
+    allowed: `an object with any of ${names.join(', ')}, each ${validator.allowed}`,
     accepts: (value) =>
-      isObject(value) && Object.entries(value).every(([name, one]) => names.includes(name) && kind.accepts(one)),
+      isObject(value) && Object.entries(value).every(([name, one]) => names.includes(name) && validator.accepts(one)),
   };
 }
 
-function allOf(names: readonly string[], kind: Kind): Kind {
-  const some = someOf(names, kind);
+function allOf(names: readonly string[], validator: Validator): Validator {
+  const some = someOf(names, validator);
   return {
-    allowed: `an object with ${names.join(', ')}, each ${kind.allowed}`,
+    allowed: `an object with ${names.join(', ')}, each ${validator.allowed}`,
     accepts: (value) => some.accepts(value) && names.every((name) => Object.hasOwn(value as object, name)),
   };
 }
 
-const BOOLEAN: Kind = { allowed: 'true or false', accepts: (value) => typeof value === 'boolean' };
+const BOOLEAN: Validator = { allowed: 'true or false', accepts: (value) => typeof value === 'boolean' };
 const CHANCE = number(0, 1);
 const DURATION_MS = number(0, DAY_MS);
 /** Validator for intervals, which must be positive. */
@@ -54,7 +54,7 @@ const TICKS = integer(1, 1_000_000);
 const WEIGHT = integer(0, 1_000_000);
 const COUNT_MAX = 1_000;
 
-const PARTS: { readonly [K in keyof Scenario]-?: Kind } = {
+const VALIDATORS: { readonly [K in keyof Scenario]-?: Validator } = {
   members: integer(1, 15),
   founding: oneOf('alone', 'listed', 'together', 'restored'),
   stormMs: DURATION_MS,
@@ -100,7 +100,7 @@ const PARTS: { readonly [K in keyof Scenario]-?: Kind } = {
   storeClients: integer(0, COUNT_MAX),
   storeKeys: integer(0, COUNT_MAX),
   storeThinkMs: DURATION_MS,
-  storeMix: allOf(STORE_ASKS, number(0, 1_000_000)),
+  storeMix: allOf(STORE_REQUEST_KINDS, number(0, 1_000_000)),
   leaseSecondsMax: integer(0, 86_400),
   watchers: integer(0, COUNT_MAX),
   slowWatching: CHANCE,
@@ -115,14 +115,16 @@ const PARTS: { readonly [K in keyof Scenario]-?: Kind } = {
 };
 
 /** Throws a RangeError that names the invalid setting and its allowed values. */
-export function checkParts(parts: unknown): asserts parts is Partial<Scenario> {
-  if (!isObject(parts)) throw new RangeError(`${JSON.stringify(parts)} is not an object with parts of a scenario`);
-  for (const [name, value] of Object.entries(parts)) {
-    const kind = Object.hasOwn(PARTS, name) ? PARTS[name as keyof Scenario] : undefined;
-    if (kind === undefined) {
-      throw new RangeError(`a scenario has no "${name}"; allowed: ${Object.keys(PARTS).join(', ')}`);
+export function validateOverrides(overrides: unknown): asserts overrides is Partial<Scenario> {
+  if (!isObject(overrides))
+    throw new RangeError(`${JSON.stringify(overrides)} is not an object with parts of a scenario`);
+  for (const [name, value] of Object.entries(overrides)) {
+    const validator = Object.hasOwn(VALIDATORS, name) ? VALIDATORS[name as keyof Scenario] : undefined;
+    if (validator === undefined) {
+      throw new RangeError(`a scenario has no "${name}"; allowed: ${Object.keys(VALIDATORS).join(', ')}`);
     }
-    if (!kind.accepts(value)) throw new RangeError(`${name} is ${JSON.stringify(value)}; allowed: ${kind.allowed}`);
+    if (!validator.accepts(value))
+      throw new RangeError(`${name} is ${JSON.stringify(value)}; allowed: ${validator.allowed}`);
   }
 }
 

@@ -144,7 +144,7 @@ export const PLAN_NAMES: readonly PlanName[] = [
 /** Fault plans that simulate operator actions, mostly from swarm/faults/operators.ts. */
 const OPERATORS_PLANS = ['forced-member', 'lost-volume', 'moving-day', 'two-joins', 'rolling-upgrade'] as const;
 /** Fault plans that work with any scenario. Other plans need a dedicated scenario. */
-const PLANS_BY_CHANCE = PLAN_NAMES.filter(
+const GENERAL_PLANS = PLAN_NAMES.filter(
   (name) =>
     ![
       'forgotten-founder',
@@ -241,7 +241,7 @@ export interface Scenario {
   readonly storeKeys: number;
   readonly storeThinkMs: number;
   /** Relative weights of the store clients' request kinds. */
-  readonly storeMix: Readonly<Record<StoreAsk, number>>;
+  readonly storeMix: Readonly<Record<StoreRequestKind, number>>;
   /** Longest lease in seconds; leases last whole seconds. */
   readonly leaseSecondsMax: number;
   readonly watchers: number;
@@ -269,21 +269,21 @@ export interface Scenario {
   readonly upgradeFrom?: number;
 }
 
-export const STORE_ASKS = ['put', 'delete', 'txn', 'range', 'lease', 'compact'] as const;
-export type StoreAsk = (typeof STORE_ASKS)[number];
+export const STORE_REQUEST_KINDS = ['put', 'delete', 'txn', 'range', 'lease', 'compact'] as const;
+export type StoreRequestKind = (typeof STORE_REQUEST_KINDS)[number];
 
 /** Share of runs in which all members bootstrap the cluster together. */
-const TOGETHER_CHANCE = 0.25;
+const JOINT_BOOTSTRAP_CHANCE = 0.25;
 /**
  * Probability of the fault plan `forgotten-founder`, in which one of the bootstrap members loses its disk. Applies only to runs in which
  * all members create the cluster together.
  */
-const FORGOTTEN_CHANCE = 0.15;
+const WIPE_INITIAL_MEMBER_CHANCE = 0.15;
 /**
  * Probability of the fault plan `forgetful-founder`, in which the cluster's creator loses its disk. Applies only to runs in which one
  * member creates the cluster.
  */
-const FORGETFUL_CHANCE = 0.04;
+const BOOTSTRAP_TWICE_CHANCE = 0.04;
 
 /** Share of runs that simulate operator actions, such as a rolling upgrade. */
 const OPERATORS_CHANCE = 0.1;
@@ -291,26 +291,26 @@ const OPERATORS_CHANCE = 0.1;
  * Probability that a run uses the fault plan `torn-write`, which cuts the power during a long log write. The plan is slow, because that
  * write must span several log frames. Applies only to runs without operator actions.
  */
-const TORN_CHANCE = 0.05;
+const TORN_WRITE_CHANCE = 0.05;
 /**
  * Probability that a run simulates data directories shared between machines. Applies only to runs that have neither operator actions nor
  * the fault plan `torn-write`.
  */
-const SHARED_CHANCE = 0.04;
+const SHARED_DIRECTORY_CHANCE = 0.04;
 /**
  * Probability that a run starts from a cluster restored from a backup. Applies only to runs without operator actions, shared data
  * directories or the fault plan `torn-write`.
  */
 const RESTORED_CHANCE = 0.04;
 /** Fraction of runs that use the fault plan `false-signs`: false hints that the leader has died. */
-const FALSE_SIGNS_CHANCE = 0.06;
+const FALSE_HINTS_CHANCE = 0.06;
 /** Share of runs in which clients have sessions. */
 const SESSIONS_CHANCE = 0.3;
 /**
  * Probabilities for runs with sessions and no fault plan: of an upgrade to the first version with request ids, and of a session flood,
  * which is slow to simulate.
  */
-const TICKETS_UPGRADE_CHANCE = 0.3;
+const REQUEST_IDS_UPGRADE_CHANCE = 0.3;
 const FLOOD_CHANCE = 0.15;
 
 const KiB = 1024;
@@ -335,15 +335,16 @@ const NO_STORE_WORK = {
 } as const;
 
 export function drawScenario(random: Stream): Scenario {
-  const scenario = drawScenarioWithoutSigns(random);
-  const signs = { signChance: random.pick([0, 0.7, 1, 1]), falseSignChance: random.pick([0, 0, 0.5, 1]) };
-  return random.chance(FALSE_SIGNS_CHANCE) ? withFalseSigns(random) : { ...scenario, ...signs };
+  const scenario = drawScenarioWithoutHints(random);
+  const hints = { signChance: random.pick([0, 0.7, 1, 1]), falseSignChance: random.pick([0, 0, 0.5, 1]) };
+  return random.chance(FALSE_HINTS_CHANCE) ? withFalseHints(random) : { ...scenario, ...hints };
 }
 
 /** Enables client sessions in a random fraction of the scenarios. Skips restored clusters, which the reference model does not support. */
 export function withSessionsByChance(random: Stream, drawn: Scenario): Scenario {
   if (!random.chance(SESSIONS_CHANCE) || drawn.founding === 'restored' || drawn.plan === 'torn-write') return drawn;
-  const isUpgraded = drawn.plan === 'none' ? random.chance(TICKETS_UPGRADE_CHANCE) : drawn.plan === 'rolling-upgrade';
+  const isUpgraded =
+    drawn.plan === 'none' ? random.chance(REQUEST_IDS_UPGRADE_CHANCE) : drawn.plan === 'rolling-upgrade';
   const planned = isUpgraded ? { ...withOperators(random, drawn, 'rolling-upgrade'), upgradeFrom: 6 } : drawn;
   const scenario = {
     ...planned,
@@ -359,8 +360,8 @@ export function withSessionsByChance(random: Stream, drawn: Scenario): Scenario 
 }
 
 /** Sets up the plan `false-signs`. Nothing else may disturb the leader, because the plan checks that the term does not change. */
-function withFalseSigns(random: Stream): Scenario {
-  const planned = withPlan(random, drawChanceScenario(random), 'false-signs');
+function withFalseHints(random: Stream): Scenario {
+  const planned = withPlan(random, drawUnscriptedScenario(random), 'false-signs');
   const reads = random.pick(['safe', 'safe', 'lease'] as const);
   return {
     ...planned,
@@ -372,23 +373,25 @@ function withFalseSigns(random: Stream): Scenario {
   };
 }
 
-function drawScenarioWithoutSigns(random: Stream): Scenario {
+function drawScenarioWithoutHints(random: Stream): Scenario {
   const scenario = drawOrdinaryScenario(random);
   if (random.chance(OPERATORS_CHANCE)) return withOperators(random, scenario);
-  if (random.chance(TORN_CHANCE)) return withLongWrites(random, scenario);
-  if (random.chance(SHARED_CHANCE)) return withSharedDirectories(random, scenario);
+  if (random.chance(TORN_WRITE_CHANCE)) return withLongWrites(random, scenario);
+  if (random.chance(SHARED_DIRECTORY_CHANCE)) return withSharedDirectories(random, scenario);
   return random.chance(RESTORED_CHANCE) ? { ...scenario, ...NO_STORE_WORK, founding: 'restored' } : scenario;
 }
 
 function drawOrdinaryScenario(random: Stream): Scenario {
-  const scenario = drawChanceScenario(random);
+  const scenario = drawUnscriptedScenario(random);
   const planned = random.chance(PLAN_CHANCE) ? withPlan(random, scenario) : scenario;
   const whole = random.chance(STORE_CHANCE) ? withStoreWork(random, planned) : planned;
-  if (random.chance(TOGETHER_CHANCE)) {
-    const isPlanned = random.chance(FORGOTTEN_CHANCE);
-    return isPlanned ? withLossOfFounder(random, whole, 'together') : { ...whole, founding: 'together' };
+  if (random.chance(JOINT_BOOTSTRAP_CHANCE)) {
+    const isPlanned = random.chance(WIPE_INITIAL_MEMBER_CHANCE);
+    return isPlanned ? withInitialMemberWiped(random, whole, 'together') : { ...whole, founding: 'together' };
   }
-  return random.chance(FORGETFUL_CHANCE) ? withLossOfFounder(random, whole, 'listed') : { ...whole, founding: 'alone' };
+  return random.chance(BOOTSTRAP_TWICE_CHANCE)
+    ? withInitialMemberWiped(random, whole, 'listed')
+    : { ...whole, founding: 'alone' };
 }
 
 /**
@@ -440,7 +443,7 @@ function withSharedDirectories(random: Stream, scenario: Scenario): Scenario {
   return { ...planned, founding: 'alone', members: random.pick([1, 3, 3, 5]), crashPointChance: 0 };
 }
 
-function withLossOfFounder(random: Stream, scenario: Scenario, founding: 'listed' | 'together'): Scenario {
+function withInitialMemberWiped(random: Stream, scenario: Scenario, founding: 'listed' | 'together'): Scenario {
   const electionMs = scenario.electionTicks * scenario.tickMs;
   return {
     ...scenario,
@@ -454,7 +457,7 @@ function withLossOfFounder(random: Stream, scenario: Scenario, founding: 'listed
 }
 
 /** Generates a random scenario that has only random faults and no scripted fault plan. */
-export function drawChanceScenario(random: Stream): Scenario {
+export function drawUnscriptedScenario(random: Stream): Scenario {
   const tickMs = random.pick([5, 10, 20, 20]);
   const heartbeatTicks = random.pick([1, 3, 5]);
   const electionTicks = heartbeatTicks * random.pick([5, 5, 10]);
@@ -514,7 +517,7 @@ function withStoreWork(random: Stream, scenario: Scenario): Scenario {
  * Returns a copy of `scenario` that runs `plan`, a scripted sequence of faults (swarm/faults/plans.ts). The copy has enough time, members and
  * requests for the plan, and few random faults that could disturb the plan.
  */
-export function withPlan(random: Stream, scenario: Scenario, plan: PlanName = random.pick(PLANS_BY_CHANCE)): Scenario {
+export function withPlan(random: Stream, scenario: Scenario, plan: PlanName = random.pick(GENERAL_PLANS)): Scenario {
   const { electionTicks, tickMs } = scenario;
   const electionMs = electionTicks * tickMs;
   const needsTrimming = plan === 'laggard' || plan === 'frozen-leader' || plan === 'bare-header';

@@ -1,14 +1,14 @@
 /** Virtual time: a queue of events, ordered by their time and then by the order of scheduling. */
 import { Heap, type HeapItem } from '@quorate/common/heap';
 
-interface Scheduled extends HeapItem {
+interface ScheduledEvent extends HeapItem {
   readonly atMs: number;
   readonly sequence: number;
   readonly run: () => void;
 }
 
 export class EventQueue {
-  readonly #heap = new Heap<Scheduled>(isBefore);
+  readonly #heap = new Heap<ScheduledEvent>(isBefore);
   #nowMs = 0;
   #sequence = 0;
 
@@ -17,7 +17,7 @@ export class EventQueue {
   }
 
   /** Number of events executed so far. */
-  happened = 0;
+  executedCount = 0;
 
   get pending(): number {
     return this.#heap.size;
@@ -40,12 +40,12 @@ export class EventQueue {
     }
     this.#heap.remove(first);
     this.#nowMs = first.atMs;
-    this.happened += 1;
+    this.executedCount += 1;
     first.run();
     return true;
   }
 }
 
-function isBefore(a: Scheduled, b: Scheduled): boolean {
+function isBefore(a: ScheduledEvent, b: ScheduledEvent): boolean {
   return a.atMs < b.atMs || (a.atMs === b.atMs && a.sequence < b.sequence);
 }

@@ -2,55 +2,55 @@
  * Runs a member's startup sequence, like member/start/start.ts of @quorate/replica, and simulates the operator's response if startup is refused.
  */
 import {
-  type Beginning,
-  type BootAnswer,
-  type Booted,
+  type AsyncBootStep,
+  type BootResult,
+  type BootStepResult,
+  type BootstrapMode,
   boot,
   type HaltReason,
-  type JoinAnswer,
   type JoiningMember,
+  type JoinStepResult,
+  runBoot,
   StartRefused,
-  type WaitingStep,
-  walkBoot,
 } from '@quorate/core';
 import { WalError } from '@quorate/wal';
 import { BOOTSTRAP_TIMES } from './bootstrap.js';
-import type { Life } from './life.js';
+import type { Incarnation } from './life.js';
 import type { SeededRandom } from './random.js';
-import type { Resident, Surroundings } from './resident.js';
+import type { MemberEnvironment, MemberHandle } from './resident.js';
 
 /** Delay in ticks before a member retries an unanswered join request. */
 const JOIN_RETRY_TICKS = 20;
 
-export interface StartOwner {
-  readonly member: Resident;
-  readonly life: Life;
-  readonly seams: Parameters<typeof boot>[1];
+export interface StartupDependencies {
+  readonly member: MemberHandle;
+  readonly incarnation: Incarnation;
+  readonly io: Parameters<typeof boot>[1];
   readonly random: SeededRandom;
   /** Whether the member starts with `forceNewCluster`, as a single-member cluster. */
-  readonly isForced: boolean;
-  readonly halted: (error: HaltReason) => void;
+  readonly forceNewCluster: boolean;
+  readonly onHalted: (error: HaltReason) => void;
   readonly refuse: (error: WalError) => never;
   /** Called when a member with an empty directory asks to join. */
-  readonly joining: () => void;
-  readonly booted: (result: Booted) => void;
+  readonly onJoining: () => void;
+  readonly onBooted: (result: BootResult) => void;
 }
 
-export class Start {
-  readonly #world: Surroundings;
-  readonly #owner: StartOwner;
-  #beginning: Beginning = { kind: 'ask' };
+export class MemberStartup {
+  readonly #world: MemberEnvironment;
+  readonly #deps: StartupDependencies;
+  #startMode: BootstrapMode = { kind: 'ask' };
 
-  constructor(world: Surroundings, owner: StartOwner) {
+  constructor(world: MemberEnvironment, deps: StartupDependencies) {
     this.#world = world;
-    this.#owner = owner;
+    this.#deps = deps;
   }
 
   /** Starts the boot sequence. Must be called inside member.runInProcess(). */
-  begin(beginning: Beginning): void {
+  begin(beginning: BootstrapMode): void {
     const { scenario, releases } = this.#world;
-    const { member, seams, isForced, booted } = this.#owner;
-    this.#beginning = beginning;
+    const { member, io, forceNewCluster: isForced, onBooted: booted } = this.#deps;
+    this.#startMode = beginning;
     const about = {
       versions: releases.versionsOf(member),
       name: member.name,
@@ -58,19 +58,19 @@ export class Start {
       clientAddress: '',
       segmentBytes: scenario.segmentBytes,
     };
-    const booting = boot({ ...about, beginning, forceNewCluster: isForced, times: BOOTSTRAP_TIMES }, seams);
-    const carryOut = (step: WaitingStep, next: (answer?: BootAnswer) => void): void =>
-      this.#carryOut(step, (answer) => this.#try(() => next(answer)));
-    this.#try(() => walkBoot(booting, carryOut, booted));
+    const booting = boot({ ...about, bootstrapMode: beginning, forceNewCluster: isForced, times: BOOTSTRAP_TIMES }, io);
+    const executeStep = (step: AsyncBootStep, next: (response?: BootStepResult) => void): void =>
+      this.#executeStep(step, (response) => this.#try(() => next(response)));
+    this.#try(() => runBoot(booting, executeStep, booted));
   }
 
-  #carryOut(step: WaitingStep, next: (answer?: BootAnswer) => void): void {
-    const { founding, schedule } = this.#world;
-    const { member, life, halted, joining } = this.#owner;
-    const enter = (answer?: BootAnswer): void => member.enter(life, () => next(answer));
+  #executeStep(step: AsyncBootStep, next: (response?: BootStepResult) => void): void {
+    const { bootstrap: founding, schedule } = this.#world;
+    const { member, incarnation, onHalted: halted, onJoining: joining } = this.#deps;
+    const enter = (response?: BootStepResult): void => member.runInProcess(incarnation, () => next(response));
     switch (step.kind) {
       case 'write':
-        founding.leave(life);
+        founding.stopResponding(incarnation);
         step.begin((error) => {
           if (error === undefined) next();
           else halted(error);
@@ -78,66 +78,69 @@ export class Start {
         break;
       case 'join':
         joining();
-        if (founding.mayFound(member)) schedule.after(0, () => enter({ kind: 'found' }));
+        if (founding.mayBootstrap(member)) schedule.after(0, () => enter({ kind: 'found' }));
         else this.#join(step.request, enter);
         break;
       case 'await-caller': {
-        const caller = this.#world.callerOf(member);
+        const caller = this.#world.connectingPeerOf(member);
         schedule.after(step.forMs, () => enter(caller));
         break;
       }
       case 'consult':
-        founding.consult(member, life, step, (answer) => {
-          if (answer === 'give up') member.enter(life, () => this.#askInstead('too few others are there'));
-          else enter(answer);
+        founding.queryPeers(member, incarnation, step, (response) => {
+          if (response === 'give up')
+            member.runInProcess(incarnation, () => this.#joinInstead('too few others are there'));
+          else enter(response);
         });
         break;
     }
   }
 
-  #join(joining: JoiningMember, done: (answer: JoinAnswer) => void): void {
+  #join(joining: JoiningMember, done: (response: JoinStepResult) => void): void {
     const { scenario, schedule } = this.#world;
-    const { member, life, random } = this.#owner;
+    const { member, incarnation, random } = this.#deps;
     const again = (): void =>
-      schedule.after(JOIN_RETRY_TICKS * scenario.tickMs, () => member.enter(life, () => this.#join(joining, done)));
+      schedule.after(JOIN_RETRY_TICKS * scenario.tickMs, () =>
+        member.runInProcess(incarnation, () => this.#join(joining, done)),
+      );
     const request = {
       ...joining,
       // If this is false, the member stays a learner until the fault injector (Nemesis) promotes it.
-      promoteWhenCaughtUp: !this.#world.isOn('promote') || random.stream('join').chance(0.5),
+      promoteWhenCaughtUp: !this.#world.isFaultEnabled('promote') || random.stream('join').chance(0.5),
     };
-    this.#world.askToJoin(member, request, (answer) => {
-      if (answer === undefined) {
+    this.#world.askToJoin(member, request, (response) => {
+      if (response === undefined) {
         again();
         return;
       }
-      if (this.#world.losesAnswer(member)) {
+      if (this.#world.losesJoinResponse(member)) {
         done({ kind: 'nothing' });
         return;
       }
-      const { clusterId, memberId } = answer;
-      const members = answer.members.map(({ id, peerAddress }) => ({ id, address: peerAddress }));
+      const { clusterId, memberId } = response;
+      const members = response.members.map(({ id, peerAddress }) => ({ id, address: peerAddress }));
       done({ kind: 'joined', clusterId, memberId, members });
     });
   }
 
   /** Simulates an operator who makes the member join the existing cluster instead of bootstrapping it. */
-  #askInstead(why: string): void {
-    const { member, life } = this.#owner;
+  #joinInstead(why: string): void {
+    const { member, incarnation } = this.#deps;
     this.#world.log.note('member', member.name, `is added anew: ${why}`);
-    this.#world.founding.leave(life);
+    this.#world.bootstrap.stopResponding(incarnation);
     this.begin({ kind: 'ask' });
   }
 
   #try(step: () => void): void {
-    const { member, refuse } = this.#owner;
+    const { member, refuse } = this.#deps;
     try {
       step();
     } catch (error) {
       if (error instanceof WalError) refuse(error);
       if (!(error instanceof StartRefused)) throw error;
-      if (this.#beginning.kind === 'listed') {
+      if (this.#startMode.kind === 'listed') {
         this.#world.log.note('member', member.name, `must not bootstrap itself: ${error.message}`);
-        this.#askInstead('the others know it from before');
+        this.#joinInstead('the others know it from before');
       } else {
         member.crash('kill', `bootstraps no second cluster: ${error.message}`);
       }

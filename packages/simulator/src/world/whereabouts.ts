@@ -1,20 +1,25 @@
 /** Simulates how a member looks up its peers' addresses when it hears from no leader, like member/peer-finder.ts of @quorate/replica. */
-import type { Life } from './life.js';
-import type { Resident, Surroundings } from './resident.js';
+import type { Incarnation } from './life.js';
+import type { MemberEnvironment, MemberHandle } from './resident.js';
 
 /** Interval between peer searches, in election timeouts. */
-const ROUND_ELECTIONS = 2;
+const DISCOVERY_INTERVAL_ELECTIONS = 2;
 
-export function findMoved(world: Surroundings, member: Resident, life: Life, wasLost: boolean = false): void {
+export function schedulePeerDiscovery(
+  world: MemberEnvironment,
+  member: MemberHandle,
+  incarnation: Incarnation,
+  wasLost: boolean = false,
+): void {
   const { schedule, scenario } = world;
-  schedule.after(ROUND_ELECTIONS * scenario.electionTicks * scenario.tickMs, () => {
-    if (life.over) return;
-    const { replica } = life;
-    const isLost = replica?.isLost === true;
+  schedule.after(DISCOVERY_INTERVAL_ELECTIONS * scenario.electionTicks * scenario.tickMs, () => {
+    if (incarnation.hasEnded) return;
+    const { replica } = incarnation;
+    const isLost = replica?.hasLostLeader === true;
     if (isLost && wasLost) {
       const addresses = world.addressesFor(member, replica.peers);
-      member.enter(life, () => life.driver?.located(addresses));
+      member.runInProcess(incarnation, () => incarnation.driver?.learnAddresses(addresses));
     }
-    findMoved(world, member, life, isLost);
+    schedulePeerDiscovery(world, member, incarnation, isLost);
   });
 }

@@ -1,6 +1,6 @@
 /** The environment that all simulated members share: the clock, the network, the event log and the cluster-wide checks. */
 
-import type { AddRequest, AdminAnswer, CallingPeer } from '@quorate/core';
+import type { AddRequest, AdminResponse, ConnectingPeer } from '@quorate/core';
 import type { PeerAddress } from '@quorate/io';
 import { nodePlatform } from '@quorate/io/node';
 import { Arena, MemoryDisk } from '@quorate/io/virtual';
@@ -10,15 +10,15 @@ import { MemoryNetwork } from '@quorate/transport/virtual';
 import { decodePeerMessage, reportFrameKind } from '@quorate/transport/wire';
 import { ClusterRules } from '../checks/cluster-rules.js';
 import { Oracle } from '../checks/oracle.js';
-import { Values } from '../checks/values.js';
+import { ValueGenerator } from '../checks/values.js';
 import { require } from '../checks/violation.js';
-import { CommonBootstrap, ListedBootstrap, LoneBootstrap } from './bootstrap.js';
-import { NarrowLinks } from './devices/narrow-links.js';
+import { JointBootstrap, ListedBootstrap, SingleMemberBootstrap } from './bootstrap.js';
+import { ThrottledLinks } from './devices/narrow-links.js';
 import { EventLog } from './event-log.js';
 import { SimulatedMember } from './member.js';
 import { SeededRandom, type Stream } from './random.js';
 import { Releases } from './releases.js';
-import type { BootstrapStrategy, CrashKind, Resident, Surroundings } from './resident.js';
+import type { BootstrapStrategy, CrashKind, MemberEnvironment, MemberHandle } from './resident.js';
 import { restoreMembers } from './restoring.js';
 import type { FaultName, Scenario } from './scenario.js';
 import { EventQueue } from './schedule.js';
@@ -33,46 +33,46 @@ export interface WorldOptions {
   readonly tamper: Tamper;
 }
 
-const LOST_ANSWER_CHANCE = 0.3;
+const LOST_JOIN_RESPONSE_CHANCE = 0.3;
 /** Fraction by which a sync of a slow disk may differ from the mean. */
 const SYNC_JITTER = 0.1;
 
-export class World implements Surroundings {
+export class World implements MemberEnvironment {
   readonly scenario: Scenario;
   readonly tamper: Tamper;
   readonly schedule: EventQueue = new EventQueue();
   readonly random: SeededRandom;
   readonly log: EventLog;
   readonly network: MemoryNetwork;
-  readonly links: NarrowLinks = new NarrowLinks(this.schedule);
+  readonly links: ThrottledLinks = new ThrottledLinks(this.schedule);
   /** Mean milliseconds of a sync, for each member whose disk is slow. */
-  readonly syncMs: Map<Resident, number> = new Map();
+  readonly syncMs: Map<MemberHandle, number> = new Map();
   readonly rules: ClusterRules;
   /** Reference model of the store; undefined in runs without store clients or sessions. */
   readonly oracle: Oracle | undefined;
   readonly platform: Platform = nodePlatform;
-  readonly values: Values = new Values();
+  readonly values: ValueGenerator = new ValueGenerator();
   readonly members: SimulatedMember[] = [];
-  readonly founding: BootstrapStrategy;
+  readonly bootstrap: BootstrapStrategy;
   readonly releases: Releases;
   /** The random stream for failure hints (swarm/faults/signs.ts). */
-  readonly signs: Stream;
+  readonly hintRandom: Stream;
   readonly #arena: Arena = new Arena();
   readonly #latency: Stream;
   readonly #choices: Stream;
   /** True while faults are being injected. This phase of a run is called the storm. */
-  isStorm = true;
+  isInjectingFaults = true;
   /** While true, clients send only reads. */
-  isQuiet = false;
+  areWritesSuspended = false;
   crashes = 0;
-  jumpedMs = 0;
+  wallClockJumpMs = 0;
   /** Called when a member's process ends. */
   onEnd: (member: SimulatedMember) => void = () => {};
   /** Called after onEnd, with the id that the process had. */
   onGone: (member: SimulatedMember, id: number) => void = () => {};
   /** Called when a member learns its id, which may differ from its id before the restart. */
   onIdentified: () => void = () => {};
-  accompany: Surroundings['accompany'];
+  startBackup: MemberEnvironment['startBackup'];
   #clusterId = 0;
 
   constructor(options: WorldOptions) {
@@ -82,7 +82,7 @@ export class World implements Surroundings {
     this.log = new EventLog({ linesMax: options.linesMax, nowMs: () => this.schedule.nowMs });
     this.#latency = this.random.stream('disk latency');
     this.#choices = this.random.stream('world');
-    this.signs = this.random.stream('signs');
+    this.hintRandom = this.random.stream('signs');
     this.rules = new ClusterRules(this.platform);
     this.oracle = this.#makeOracle();
     this.network = new MemoryNetwork({
@@ -93,28 +93,28 @@ export class World implements Surroundings {
     this.setNetworkFaults(true);
     this.releases = new Releases(this.scenario.plan === 'rolling-upgrade', this.scenario.upgradeFrom);
     for (let i = 1; i <= this.scenario.members; i += 1) this.addMember();
-    this.founding = this.#makeFounding();
+    this.bootstrap = this.#makeBootstrap();
   }
 
-  #makeFounding(): BootstrapStrategy {
+  #makeBootstrap(): BootstrapStrategy {
     const { founding, members } = this.scenario;
     if (founding === 'listed') return new ListedBootstrap(this, this.members[0] as SimulatedMember);
-    // A one-member cluster uses LoneBootstrap even if the scenario asks for CommonBootstrap. CommonBootstrap needs peers: only they can
+    // A one-member cluster uses SingleMemberBootstrap even if the scenario asks for JointBootstrap. JointBootstrap needs peers: only they can
     // tell a member that has lost its disk that the cluster already exists (docs/internals/decisions/0010). The fault plan
     // `forgetful-founder` tests the case of a sole bootstrap member that loses its disk.
     return founding === 'alone' || founding === 'restored' || members === 1
-      ? new LoneBootstrap(this)
-      : new CommonBootstrap(this, this.members);
+      ? new SingleMemberBootstrap(this)
+      : new JointBootstrap(this, this.members);
   }
 
   #makeOracle(): Oracle | undefined {
     const { scenario, platform, schedule, rules } = this;
     const hasSessions = (scenario.numbering ?? 0) > 0;
     if (scenario.storeClients === 0 && !hasSessions) return undefined;
-    const times = { nowMs: () => schedule.nowMs, jumpedMs: () => this.jumpedMs };
+    const times = { nowMs: () => schedule.nowMs, wallClockJumpMs: () => this.wallClockJumpMs };
     const oracle = new Oracle({ ...scenario, ...times, platform, hasSessions });
-    rules.onDecided = (entry) => oracle.decided(entry);
-    rules.onPosition = (id, state) => oracle.position(id, state);
+    rules.onCommitted = (entry) => oracle.applyCommitted(entry);
+    rules.onStateAdvanced = (id, state) => oracle.checkSummary(id, state);
     return oracle;
   }
 
@@ -125,7 +125,7 @@ export class World implements Surroundings {
     else for (const member of this.members) member.start();
   }
 
-  isOn(fault: FaultName): boolean {
+  isFaultEnabled(fault: FaultName): boolean {
     return this.scenario.faults[fault] !== undefined;
   }
 
@@ -141,16 +141,16 @@ export class World implements Surroundings {
     this.network.setLatency(latencyMinMs, areOn ? latencyMaxMs : latencyMinMs);
   }
 
-  newDisk(random: SeededRandom, owner: Resident): MemoryDisk {
+  newDisk(random: SeededRandom, member: MemberHandle): MemoryDisk {
     const { diskLatencyMinMs, diskLatencyMaxMs } = this.scenario;
     return new MemoryDisk({
       schedule: this.schedule.after,
       random: random.stream('losses'),
       allocate: this.#arena.allocate,
       latencyMs: (operation) => {
-        const syncMs = operation === 'sync' || operation === 'sync directory' ? this.syncMs.get(owner) : undefined;
+        const syncMs = operation === 'sync' || operation === 'sync directory' ? this.syncMs.get(member) : undefined;
         if (syncMs !== undefined) return syncMs * this.#latency.between(1 - SYNC_JITTER, 1 + SYNC_JITTER);
-        return this.isStorm ? this.#latency.between(diskLatencyMinMs, diskLatencyMaxMs) : diskLatencyMinMs;
+        return this.isInjectingFaults ? this.#latency.between(diskLatencyMinMs, diskLatencyMaxMs) : diskLatencyMinMs;
       },
     });
   }
@@ -172,14 +172,14 @@ export class World implements Surroundings {
     return this.#clusterId !== 0;
   }
 
-  belongs(member: Resident, clusterId: number): void {
+  recordClusterId(member: MemberHandle, clusterId: number): void {
     const isSame = this.#clusterId === 0 || this.#clusterId === clusterId;
     require(isSame, 'one cluster', () => `${member.name} belongs to ${clusterId}, others to ${this.#clusterId}`);
     this.#clusterId = clusterId;
     this.onIdentified();
   }
 
-  ended(member: Resident, id: number): void {
+  onProcessEnded(member: MemberHandle, id: number): void {
     this.crashes += 1;
     const ended = this.members.find((one) => one === member);
     if (ended === undefined) return;
@@ -187,8 +187,8 @@ export class World implements Surroundings {
     this.onGone(ended, id);
   }
 
-  addressesFor(asking: Resident, reached: readonly PeerAddress[]): readonly PeerAddress[] {
-    const members = this.members.filter((member) => member !== asking && member.isUp);
+  addressesFor(requester: MemberHandle, reached: readonly PeerAddress[]): readonly PeerAddress[] {
+    const members = this.members.filter((member) => member !== requester && member.isUp);
     const asked = members.filter(({ address }) => reached.some((peer) => peer.address === address));
     const [known] = members;
     if (known !== undefined) asked.push(known);
@@ -197,55 +197,55 @@ export class World implements Surroundings {
     );
   }
 
-  askToJoin(asking: Resident, request: AddRequest, done: (answer: AdminAnswer | undefined) => void): void {
-    const others = this.members.filter((member) => member !== asking && member.isUp);
+  askToJoin(requester: MemberHandle, request: AddRequest, done: (respond: AdminResponse | undefined) => void): void {
+    const others = this.members.filter((member) => member !== requester && member.isUp);
     if (others.length === 0) {
       this.schedule.after(1, () => done(undefined));
       return;
     }
-    let answered = false;
-    const answer = (result: AdminAnswer | undefined): void => {
-      if (answered) return;
-      answered = true;
+    let hasResponded = false;
+    const respond = (result: AdminResponse | undefined): void => {
+      if (hasResponded) return;
+      hasResponded = true;
       this.schedule.after(1, () => done(result));
     };
     const { requestTimeoutTicks, tickMs } = this.scenario;
-    this.schedule.after(2 * requestTimeoutTicks * tickMs, () => answer(undefined));
+    this.schedule.after(2 * requestTimeoutTicks * tickMs, () => respond(undefined));
     const asked = [this.#choices.pick(others)];
     if (this.scenario.plan === 'two-joins') asked.push(this.#choices.pick(others));
-    let given: AdminAnswer | undefined;
+    let given: AdminResponse | undefined;
     this.schedule.after(1, () => {
       for (const other of asked) {
-        this.#askOne(other, asking, request, (result) => {
+        this.#sendJoinRequest(other, requester, request, (result) => {
           const isSame = given === undefined || result === undefined || given.memberId === result.memberId;
-          require(isSame, 'one identity', () => `${asking.name} is ${given?.memberId} and ${result?.memberId}`);
+          require(isSame, 'one identity', () => `${requester.name} is ${given?.memberId} and ${result?.memberId}`);
           given ??= result;
-          answer(result);
+          respond(result);
         });
       }
     });
   }
 
-  #askOne(
+  #sendJoinRequest(
     asked: SimulatedMember,
-    asking: Resident,
+    requester: MemberHandle,
     request: AddRequest,
-    answer: (result: AdminAnswer | undefined) => void,
+    respond: (result: AdminResponse | undefined) => void,
   ): void {
-    const isThere = asked.administer({ kind: 'add', request }, (result) => {
+    const isReachable = asked.administer({ kind: 'add', request }, (result) => {
       const outcome = result.ok ? `is added as ${result.value.memberId}` : result.message;
-      this.log.note('member', asking.name, `joins by ${asked.name}: ${outcome}`);
-      answer(result.ok ? result.value : undefined);
+      this.log.note('member', requester.name, `joins by ${asked.name}: ${outcome}`);
+      respond(result.ok ? result.value : undefined);
     });
-    if (!isThere) answer(undefined);
+    if (!isReachable) respond(undefined);
   }
 
-  losesAnswer(member: Resident): boolean {
+  losesJoinResponse(member: MemberHandle): boolean {
     const isPlanned = this.scenario.plan === 'two-joins';
-    return isPlanned && this.callerOf(member) !== undefined && this.#choices.chance(LOST_ANSWER_CHANCE);
+    return isPlanned && this.connectingPeerOf(member) !== undefined && this.#choices.chance(LOST_JOIN_RESPONSE_CHANCE);
   }
 
-  callerOf({ address }: Resident): CallingPeer | undefined {
+  connectingPeerOf({ address }: MemberHandle): ConnectingPeer | undefined {
     const from = this.members.find(({ replica }) => replica?.peers.some((peer) => peer.address === address) === true);
     return from && { clusterId: this.#clusterId, from: from.memberId };
   }
@@ -280,7 +280,7 @@ export class World implements Surroundings {
     const sender = this.members.find((member) => member.memberId === from)?.name ?? `${from}`;
     if (reportFrameKind(frame) !== undefined) return `<- ${sender} ${reportFrameKind(frame)}`;
     const message = decodePeerMessage(this.platform, frame, { from, to });
-    if (message.kind === 'raft') return `<- ${sender} ${this.shortIds(describeMessage(message.message))}`;
+    if (message.kind === 'raft') return `<- ${sender} ${this.replaceIdsWithNames(describeMessage(message.message))}`;
     if (message.kind === 'snapshot-begin') return `<- ${sender} snapshot-begin of ${message.metadata.index}`;
     if (message.kind === 'snapshot-chunk')
       return `<- ${sender} snapshot-chunk at ${message.offset}${message.last ? ', last' : ''}`;
@@ -289,7 +289,7 @@ export class World implements Surroundings {
   }
 
   /** Replaces each member id in the text with the member's name. */
-  shortIds(text: string): string {
+  replaceIdsWithNames(text: string): string {
     let result = text;
     for (const { name, memberId } of this.members) {
       if (memberId !== 0) result = result.replaceAll(String(memberId), name);

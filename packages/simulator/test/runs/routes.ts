@@ -10,8 +10,8 @@ import { type FoundLeader, LeaderRoute } from '@quorate/api/internal';
 import { encodeCommand, putOf } from '@quorate/store';
 import { Violation } from '../../src/checks/violation.js';
 import { ProcessClock } from '../../src/recipes/process-clock.js';
-import { recipeScenarioOf, runWithGuests } from '../../src/recipes/run.js';
-import type { Guests } from '../../src/swarm/clients/guests.js';
+import { recipeScenarioOf, runWithAsyncWorkload } from '../../src/recipes/run.js';
+import type { AsyncWorkload } from '../../src/swarm/clients/guests.js';
 import type { RunOptions, RunResult } from '../../src/swarm/run.js';
 import type { SimulatedMember } from '../../src/world/member.js';
 import type { Stream } from '../../src/world/random.js';
@@ -58,11 +58,11 @@ export function runRoutes(options: RunOptions): Promise<RunResult> {
     faultIntervalMs: 1_000,
     faultDurationMs: 2_000,
   };
-  return runWithGuests(options, scenario, (world) => new Writers(world));
+  return runWithAsyncWorkload(options, scenario, (world) => new Writers(world));
 }
 
-class Writers implements Guests {
-  isAwake = false;
+class Writers implements AsyncWorkload {
+  hasPendingMicrotasks = false;
   readonly counts = { ok: 0, rejected: 0, unknown: 0 };
   readonly #world: World;
   readonly #random: Stream;
@@ -75,7 +75,7 @@ class Writers implements Guests {
     this.#world = world;
     this.#random = world.random.stream('routes');
     this.#clock = new ProcessClock(world.schedule, 1, 0, () => {
-      this.isAwake = true;
+      this.hasPendingMicrotasks = true;
     });
   }
 
@@ -83,17 +83,17 @@ class Writers implements Guests {
     for (let writer = 0; writer < WRITERS; writer++) this.#burst(this.#newStay());
   }
 
-  slept(): void {
-    this.isAwake = false;
+  afterMicrotasks(): void {
+    this.hasPendingMicrotasks = false;
     if (this.#violation !== undefined) throw this.#violation;
   }
 
-  complaint(): string | undefined {
+  pendingReason(): string | undefined {
     const open = this.#begun - this.counts.ok - this.counts.unknown;
     return open === 0 ? undefined : `${open} writes have not ended`;
   }
 
-  judge(): void {
+  verify(): void {
     for (const { applied } of this.#stays) {
       for (const { number, link, revision } of applied) {
         const overtaken = applied.find((one) => one.number < number && one.link !== link && one.revision > revision);
@@ -112,9 +112,9 @@ class Writers implements Guests {
     const late = <Value>(value: Value): Promise<Value> => this.#clock.advance(2 * home.delayMs).then(() => value);
     const route = new LeaderRoute<Link>({
       clock: this.#clock,
-      home,
-      find: () => late(this.#leaderOf(home)),
-      leads: (link) => late(names(home, link.member)),
+      preferred: home,
+      findLeader: () => late(this.#leaderOf(home)),
+      isLeader: (link) => late(names(home, link.member)),
       retire: () => {},
       abandon: (link) => {
         link.isAbandoned = true;
@@ -132,7 +132,7 @@ class Writers implements Guests {
 
   #burst(stay: Stay): void {
     this.#clock.after(this.#random.between(0, PAUSE_MS), () => {
-      if (!this.#world.isStorm) return;
+      if (!this.#world.isInjectingFaults) return;
       if (stay.hasFailed) return this.#burst(this.#newStay());
       for (let count = 0; count < BURST_WRITES; count++) {
         const [number, needsHome] = [this.#begun++, this.#random.chance(HOME_CHANCE)];
@@ -158,13 +158,13 @@ class Writers implements Guests {
       this.#fail('route home', `${home.member.name} lacks write ${number}`);
     stay.applied.push({ number, link, revision });
     stay.term = Math.max(stay.term, link.member.replica?.raft.term ?? 0);
-    route.seeTerm(stay.term);
+    route.observeTerm(stay.term);
   }
 
   /** Resolves with the put's revision, or with undefined if the put has failed. */
   #put(home: Link, link: Link, number: number): Promise<number | undefined> {
     const { schedule, platform } = this.#world;
-    const [{ member }, { life }, begunMs] = [link, link.member, schedule.nowMs];
+    const [{ member }, { incarnation: life }, begunMs] = [link, link.member, schedule.nowMs];
     const data = encodeCommand(platform, {
       operation: putOf(`routed/${number}`, new Uint8Array(0)),
       limits: undefined,
@@ -173,12 +173,12 @@ class Writers implements Guests {
       let [isOver, namedMs] = [false, begunMs];
       const end = (revision?: number): void => {
         isOver = true;
-        this.isAwake = true;
+        this.hasPendingMicrotasks = true;
         resolve(revision);
       };
       const look = (): void => {
         if (isOver) return;
-        if (link.isAbandoned || member.life !== life || schedule.nowMs > begunMs + PATIENCE_MS) return end();
+        if (link.isAbandoned || member.incarnation !== life || schedule.nowMs > begunMs + PATIENCE_MS) return end();
         if (link === home || names(home, member)) namedMs = schedule.nowMs;
         if (schedule.nowMs > Math.max(namedMs, link.heardMs) + DISOWNED_MS)
           this.#fail('route stalled', `write ${number} waits at ${member.name}`);
@@ -196,7 +196,7 @@ class Writers implements Guests {
 
   #fail(rule: string, detail: string): void {
     this.#violation ??= new Violation(rule, detail);
-    this.isAwake = true;
+    this.hasPendingMicrotasks = true;
   }
 }
 

@@ -22,7 +22,7 @@ import { countBelow } from '../model/search.js';
 /** A block of author entries is full once it reaches this size. */
 const BLOCK_BYTES = 4096;
 const BLOCKS_MAX = 512;
-const NOBODY = '';
+const NO_USER = '';
 
 interface Block {
   /** The revision at which the block's first entry starts. */
@@ -34,15 +34,15 @@ interface Block {
 export class Authors {
   readonly #platform: Platform;
   /** Completed blocks of author entries. The array is replaced rather than modified, because read-only views of the store share it. */
-  #full: readonly Block[] = [];
+  #fullBlocks: readonly Block[] = [];
   /** The newest block. Its bytes are at the start of the `#buffer` buffer. */
-  #newest: Block | undefined;
+  #newestBlock: Block | undefined;
   #buffer: Uint8Array;
   /** Starting revision and user name of the newest entry. */
   #revision = 0;
-  #user = NOBODY;
+  #user = NO_USER;
   /** Maps each user name to the number that represents the user in the newest block of author entries. */
-  #numbers = new Map<string, number>();
+  #userNumbers = new Map<string, number>();
 
   constructor(platform: Platform) {
     this.#platform = platform;
@@ -50,37 +50,37 @@ export class Authors {
   }
 
   get isEmpty(): boolean {
-    return this.#newest === undefined;
+    return this.#newestBlock === undefined;
   }
 
   /** Attributes all changes from `revision` onwards to `author`, until a later call names another author. */
-  note(revision: number, author: Author | undefined): void {
-    const user = author === undefined || author === SYSTEM ? NOBODY : author.user;
+  record(revision: number, author: Author | undefined): void {
+    const user = author === undefined || author === SYSTEM ? NO_USER : author.user;
     if (user === this.#user) return;
-    if (this.#newest !== undefined && this.#newest.bytes.length >= BLOCK_BYTES) this.#begin();
-    const number = this.#numbers.get(user);
+    if (this.#newestBlock !== undefined && this.#newestBlock.bytes.length >= BLOCK_BYTES) this.#startBlock();
+    const number = this.#userNumbers.get(user);
     const writer = new ByteWriter(this.#platform, 3 * VARINT_BYTES_MAX + user.length);
-    writer.varint(this.#newest === undefined ? revision : revision - this.#revision);
-    writer.varint(number ?? this.#numbers.size);
+    writer.varint(this.#newestBlock === undefined ? revision : revision - this.#revision);
+    writer.varint(number ?? this.#userNumbers.size);
     if (number === undefined) {
       writer.latin1(user);
-      this.#numbers.set(user, this.#numbers.size);
+      this.#userNumbers.set(user, this.#userNumbers.size);
     }
     this.#append(revision, writer.finish());
     this.#revision = revision;
     this.#user = user;
   }
 
-  #begin(): void {
-    const full = [...this.#full, this.#newest as Block];
-    this.#full = full.length < BLOCKS_MAX ? full : full.slice(1);
-    this.#newest = undefined;
-    this.#numbers = new Map();
+  #startBlock(): void {
+    const full = [...this.#fullBlocks, this.#newestBlock as Block];
+    this.#fullBlocks = full.length < BLOCKS_MAX ? full : full.slice(1);
+    this.#newestBlock = undefined;
+    this.#userNumbers = new Map();
     this.#buffer = this.#platform.allocate(BLOCK_BYTES);
   }
 
   #append(revision: number, entry: Uint8Array): void {
-    const start = this.#newest?.bytes.length ?? 0;
+    const start = this.#newestBlock?.bytes.length ?? 0;
     const end = start + entry.length;
     if (end > this.#buffer.length) {
       const grown = this.#platform.allocate(Math.max(end, 2 * this.#buffer.length));
@@ -88,21 +88,21 @@ export class Authors {
       this.#buffer = grown;
     }
     this.#buffer.set(entry, start);
-    this.#newest = { revision: this.#newest?.revision ?? revision, bytes: this.#buffer.subarray(0, end) };
+    this.#newestBlock = { revision: this.#newestBlock?.revision ?? revision, bytes: this.#buffer.subarray(0, end) };
   }
 
   /**
    * Returns the user who wrote each revision. The result is undefined for a revision whose author is anonymous or unknown. Consecutive
    * lookups in the same block decode the block only once.
    */
-  of(revisions: readonly number[]): readonly (string | undefined)[] {
+  usersOf(revisions: readonly number[]): readonly (string | undefined)[] {
     const blocks = this.blocks();
     let block: Block | undefined;
     let entries: Entries | undefined;
     return revisions.map((revision) => {
       const holding = blocks[countBelow(blocks.length, (at) => (blocks[at] as Block).revision <= revision) - 1];
       if (holding === undefined) return undefined;
-      if (entries === undefined || holding !== block) entries = entriesOf(this.#platform, holding.bytes);
+      if (entries === undefined || holding !== block) entries = decodeEntries(this.#platform, holding.bytes);
       block = holding;
       const { starts, numbers, users } = entries;
       const last = countBelow(starts.length, (at) => (starts[at] as number) <= revision) - 1;
@@ -113,7 +113,7 @@ export class Authors {
 
   /** Returns the blocks of author entries. Later changes do not affect the result. */
   blocks(): readonly Block[] {
-    return this.#newest === undefined ? this.#full : [...this.#full, this.#newest];
+    return this.#newestBlock === undefined ? this.#fullBlocks : [...this.#fullBlocks, this.#newestBlock];
   }
 
   /** Loads the blocks of author entries from a snapshot that was taken at `revision`. Throws a StoreCodecError for invalid blocks. */
@@ -124,16 +124,16 @@ export class Authors {
       if (index > 0 && (blocks[index - 1] as Uint8Array).length < BLOCK_BYTES) {
         throw new StoreCodecError('a block of authors is too short');
       }
-      if (index > 0) authors.#begin();
+      if (index > 0) authors.#startBlock();
       // The oldest entry must have a user name, because recording starts with a change by a named user. This rule does not apply once there
       // are BLOCKS_MAX blocks, because the first block may have been dropped by then.
-      authors.#take(block, revision + 1, blocks.length === BLOCKS_MAX);
+      authors.#loadBlock(block, revision + 1, blocks.length === BLOCKS_MAX);
     }
     return authors;
   }
 
-  #take(block: Uint8Array, revisionMax: number, mayBeginWithNobody: boolean): void {
-    const { starts, numbers, users } = entriesOf(this.#platform, block);
+  #loadBlock(block: Uint8Array, revisionMax: number, mayBeginWithNobody: boolean): void {
+    const { starts, numbers, users } = decodeEntries(this.#platform, block);
     const [first] = starts;
     if (first === undefined) throw new StoreCodecError('a block of authors is empty');
     for (const [index, revision] of starts.entries()) {
@@ -141,15 +141,15 @@ export class Authors {
       const user = users[number] as string;
       const isNew = user !== this.#user || (this.#revision === 0 && mayBeginWithNobody);
       const isOrdered = revision > 0 && revision >= this.#revision && revision <= revisionMax && isNew;
-      if (!isOrdered || number !== (this.#numbers.get(user) ?? this.#numbers.size)) {
+      if (!isOrdered || number !== (this.#userNumbers.get(user) ?? this.#userNumbers.size)) {
         throw new StoreCodecError('authors are out of order');
       }
       this.#revision = revision;
       this.#user = user;
-      this.#numbers.set(user, number);
+      this.#userNumbers.set(user, number);
     }
     this.#buffer = Uint8Array.from(block);
-    this.#newest = { revision: first, bytes: this.#buffer };
+    this.#newestBlock = { revision: first, bytes: this.#buffer };
   }
 }
 
@@ -163,7 +163,7 @@ interface Entries {
   readonly users: readonly string[];
 }
 
-function entriesOf(platform: Platform, bytes: Uint8Array): Entries {
+function decodeEntries(platform: Platform, bytes: Uint8Array): Entries {
   const reader = new FieldReader(platform, bytes, 0, bytes.length);
   const starts: number[] = [];
   const numbers: number[] = [];

@@ -12,16 +12,16 @@ import {
 import { clusterPermissionOf } from './cluster-permissions.js';
 
 /** Returns the state after the change, or an error code. Returns the same object if the change has no effect. */
-export function changed(state: AuthState, change: AuthChange): AuthState | AuthErrorCode {
+export function applyAuthChange(state: AuthState, change: AuthChange): AuthState | AuthErrorCode {
   switch (change.change) {
     case 'enable':
-      return enabled(state, change.tokenKey);
+      return enableAuth(state, change.tokenKey);
     case 'disable':
-      return state.isEnabled ? next(state, { isEnabled: false }) : state;
+      return state.isEnabled ? nextState(state, { isEnabled: false }) : state;
     case 'rotate-key':
-      return state.isEnabled ? next(state, { tokenKey: Uint8Array.from(change.tokenKey) }) : 'auth-invalid';
+      return state.isEnabled ? nextState(state, { tokenKey: Uint8Array.from(change.tokenKey) }) : 'auth-invalid';
     case 'add-user':
-      return userAdded(state, change.user, change.passwordHash);
+      return addUser(state, change.user, change.passwordHash);
     case 'delete-user':
       if (state.isEnabled && change.user === ROOT) return 'auth-invalid';
       return withUser(state, change.user, () => undefined);
@@ -33,19 +33,19 @@ export function changed(state: AuthState, change: AuthChange): AuthState | AuthE
           : { ...user, passwordHash: change.passwordHash, passwordRevision: state.revision + 1 },
       );
     case 'grant-role':
-      return roleGranted(state, change.user, change.role);
+      return grantRole(state, change.user, change.role);
     case 'revoke-role':
-      return roleRevoked(state, change.user, change.role);
+      return revokeRole(state, change.user, change.role);
     case 'add-role':
       if (change.role === '') return 'role-empty';
       if (state.roles.has(change.role)) return 'role-exists';
-      return next(state, { roles: new Map(state.roles).set(change.role, { name: change.role, permissions: [] }) });
+      return nextState(state, { roles: new Map(state.roles).set(change.role, { name: change.role, permissions: [] }) });
     case 'delete-role':
-      return roleDeleted(state, change.role);
+      return deleteRole(state, change.role);
     case 'grant-permission':
-      return isRange(change) ? permissionGranted(state, change) : 'auth-invalid';
+      return isNonEmptyRange(change) ? grantPermission(state, change) : 'auth-invalid';
     case 'grant-cluster-permission':
-      return clusterPermissionOf(change) === undefined ? 'auth-invalid' : permissionGranted(state, change);
+      return clusterPermissionOf(change) === undefined ? 'auth-invalid' : grantPermission(state, change);
     case 'revoke-permission':
       return withRole(state, change.role, ({ permissions }) => {
         const left = permissions.filter((permission) => !isSameRange(permission, change));
@@ -56,11 +56,11 @@ export function changed(state: AuthState, change: AuthChange): AuthState | AuthE
   }
 }
 
-function next(state: AuthState, changes: Partial<AuthState>): AuthState {
+function nextState(state: AuthState, changes: Partial<AuthState>): AuthState {
   return { ...state, ...changes, revision: state.revision + 1 };
 }
 
-function enabled(state: AuthState, tokenKey: Uint8Array): AuthState | AuthErrorCode {
+function enableAuth(state: AuthState, tokenKey: Uint8Array): AuthState | AuthErrorCode {
   if (state.isEnabled) return state;
   const root = state.users.get(ROOT);
   if (root === undefined) return 'root-user-missing';
@@ -68,11 +68,11 @@ function enabled(state: AuthState, tokenKey: Uint8Array): AuthState | AuthErrorC
   return { ...state, isEnabled: true, tokenKey: Uint8Array.from(tokenKey) };
 }
 
-function userAdded(state: AuthState, name: string, passwordHash: string): AuthState | AuthErrorCode {
+function addUser(state: AuthState, name: string, passwordHash: string): AuthState | AuthErrorCode {
   if (name === '') return 'user-empty';
   if (state.users.has(name)) return 'user-exists';
   const user = { name, passwordHash, passwordRevision: state.revision + 1, roles: [] };
-  return next(state, { users: new Map(state.users).set(name, user) });
+  return nextState(state, { users: new Map(state.users).set(name, user) });
 }
 
 function withUser(
@@ -87,10 +87,10 @@ function withUser(
   const users = new Map(state.users);
   if (after === undefined) users.delete(name);
   else users.set(name, after);
-  return next(state, { users });
+  return nextState(state, { users });
 }
 
-function roleGranted(state: AuthState, name: string, role: string): AuthState | AuthErrorCode {
+function grantRole(state: AuthState, name: string, role: string): AuthState | AuthErrorCode {
   const user = state.users.get(name);
   if (user === undefined) return 'user-not-found';
   if (role !== ROOT && !state.roles.has(role)) return 'role-not-found';
@@ -98,7 +98,7 @@ function roleGranted(state: AuthState, name: string, role: string): AuthState | 
   return withUser(state, name, () => ({ ...user, roles: [...user.roles, role].toSorted() }));
 }
 
-function roleRevoked(state: AuthState, name: string, role: string): AuthState | AuthErrorCode {
+function revokeRole(state: AuthState, name: string, role: string): AuthState | AuthErrorCode {
   if (state.isEnabled && name === ROOT && role === ROOT) return 'auth-invalid';
   return withUser(state, name, (user) =>
     user.roles.includes(role) ? { ...user, roles: user.roles.filter((one) => one !== role) } : 'role-not-granted',
@@ -106,7 +106,7 @@ function roleRevoked(state: AuthState, name: string, role: string): AuthState | 
 }
 
 /** Deletes a role and revokes it from all users. */
-function roleDeleted(state: AuthState, name: string): AuthState | AuthErrorCode {
+function deleteRole(state: AuthState, name: string): AuthState | AuthErrorCode {
   if (state.isEnabled && name === ROOT) return 'auth-invalid';
   if (!state.roles.has(name)) return 'role-not-found';
   const roles = new Map(state.roles);
@@ -117,11 +117,11 @@ function roleDeleted(state: AuthState, name: string): AuthState | AuthErrorCode 
       users.set(user.name, { ...user, roles: user.roles.filter((role) => role !== name) });
     }
   }
-  return next(state, { roles, users });
+  return nextState(state, { roles, users });
 }
 
 /** Grants a permission to a role. If the role already has a permission on exactly this range, the new permission replaces it. */
-function permissionGranted(
+function grantPermission(
   state: AuthState,
   { role, type, key, rangeEnd }: Permission & { readonly role: string },
 ): AuthState | AuthErrorCode {
@@ -142,12 +142,12 @@ function withRole(
   if (role === undefined) return 'role-not-found';
   const permissions = change(role);
   if (typeof permissions === 'string') return permissions;
-  return next(state, { roles: new Map(state.roles).set(name, { name, permissions }) });
+  return nextState(state, { roles: new Map(state.roles).set(name, { name, permissions }) });
 }
 
 type Bounds = Pick<Permission, 'key' | 'rangeEnd'>;
 
-function isRange({ key, rangeEnd }: Bounds): boolean {
+function isNonEmptyRange({ key, rangeEnd }: Bounds): boolean {
   return key !== '' && (rangeEnd === undefined || rangeEnd === '\0' || key < rangeEnd);
 }
 

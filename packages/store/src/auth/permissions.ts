@@ -5,27 +5,27 @@ import { type AuthChange, type AuthErrorCode, type Author, type AuthState, NO_AU
 import type { Platform } from '../model/platform.js';
 import type { LeaseKeys } from '../model/types.js';
 import { Authors } from './authors.js';
-import { changed } from './changes.js';
-import { type Demand, Judge } from './judge.js';
+import { applyAuthChange } from './changes.js';
+import { type AccessRequest, Authorizer } from './judge.js';
 
 export interface LoadedPermissions {
   readonly state: AuthState;
   readonly authors: Authors;
 }
 
-export class Rights {
+export class AuthStore {
   readonly authors: Authors;
   readonly #leases: LeaseKeys;
   readonly #clusterVersion: () => number;
   #state: AuthState;
-  #judge: Judge;
+  #authorizer: Authorizer;
 
   constructor(platform: Platform, leases: LeaseKeys, clusterVersion: () => number, loaded?: LoadedPermissions) {
     this.authors = loaded?.authors ?? new Authors(platform);
     this.#leases = leases;
     this.#clusterVersion = clusterVersion;
     this.#state = loaded?.state ?? NO_AUTH;
-    this.#judge = new Judge(this.#state, leases, clusterVersion);
+    this.#authorizer = new Authorizer(this.#state, leases, clusterVersion);
   }
 
   get state(): AuthState {
@@ -33,24 +33,28 @@ export class Rights {
   }
 
   /** Returns an error code if the request is denied, or undefined if it is allowed. */
-  refusalOf(author: Author | undefined, demand: Demand, ifCostly?: 'allowed' | 'denied'): AuthErrorCode | undefined {
-    return this.#judge.refusalOf(author, demand, ifCostly);
+  refusalOf(
+    author: Author | undefined,
+    demand: AccessRequest,
+    ifCostly?: 'allowed' | 'denied',
+  ): AuthErrorCode | undefined {
+    return this.#authorizer.refusalOf(author, demand, ifCostly);
   }
 
   /** See Authorizer.readableBy(). */
   readableBy(author: Author | undefined): KeyRanges | undefined {
-    return this.#judge.readableBy(author);
+    return this.#authorizer.readableBy(author);
   }
 
   /** Applies an auth change at the store's current `revision`. Returns an error code if the change is rejected. */
   change(change: AuthChange, revision: number): AuthErrorCode | undefined {
-    const next = changed(this.#state, change);
+    const next = applyAuthChange(this.#state, change);
     if (typeof next === 'string') return next;
     if (next === this.#state) return undefined;
     // Authentication is now disabled, so authors are no longer recorded. Mark all later revisions as having no author.
-    if (!next.isEnabled) this.authors.note(revision + 1, undefined);
+    if (!next.isEnabled) this.authors.record(revision + 1, undefined);
     this.#state = next;
-    this.#judge = new Judge(next, this.#leases, this.#clusterVersion);
+    this.#authorizer = new Authorizer(next, this.#leases, this.#clusterVersion);
     return undefined;
   }
 }

@@ -8,38 +8,45 @@
  *     quorate/queues/KEY          belongs to KEY, from cluster version 5 on
  *     quorate/once/RANGES#ID      belongs to all RANGES together; markers.ts in @quorate/api describes the name
  */
-import { MARKERS } from '../keyspace/marker-account.js';
+import { ONCE_MARKER_PREFIX } from '../keyspace/marker-account.js';
 import { LIMITS_PREFIX } from '../keyspace/slots.js';
 import { SINCE } from '../model/features.js';
 import type { Key, KeyRange } from '../model/types.js';
 
-const FIRST_MIRRORS = [LIMITS_PREFIX, 'quorate/schedules/'];
-const MIRRORS = [...FIRST_MIRRORS, 'quorate/queues/'];
+const V4_INHERITING_PREFIXES = [LIMITS_PREFIX, 'quorate/schedules/'];
+const INHERITING_PREFIXES = [...V4_INHERITING_PREFIXES, 'quorate/queues/'];
 
 /** Returns the prefixes for which the record PREFIX + KEY inherits the permissions of KEY. */
-export function mirrorsAt(clusterVersion: number): readonly Key[] {
-  return clusterVersion < SINCE.queuePermissions ? FIRST_MIRRORS : MIRRORS;
+export function inheritingPrefixesAt(clusterVersion: number): readonly Key[] {
+  return clusterVersion < SINCE.queuePermissions ? V4_INHERITING_PREFIXES : INHERITING_PREFIXES;
 }
 
 /** Whether `range` has only one recipe's internal keys, and `predicate` accepts every range whose permissions they inherit. */
-export function holdsForOwners(range: KeyRange, clusterVersion: number, holds: (owner: KeyRange) => boolean): boolean {
+export function everyOwningRange(
+  range: KeyRange,
+  clusterVersion: number,
+  predicate: (owner: KeyRange) => boolean,
+): boolean {
   const { key, rangeEnd } = range;
-  if (key.startsWith(MARKERS)) return rangeEnd === undefined && holdsForWritten(key, holds);
-  const mirror = mirrorsAt(clusterVersion).find((prefix) => isBelow(prefix, range));
-  return mirror !== undefined && holds({ key: key.slice(mirror.length), rangeEnd: rangeEnd?.slice(mirror.length) });
+  if (key.startsWith(ONCE_MARKER_PREFIX)) return rangeEnd === undefined && everyRangeInMarker(key, predicate);
+  const recordPrefix = inheritingPrefixesAt(clusterVersion).find((prefix) => isUnderPrefix(prefix, range));
+  return (
+    recordPrefix !== undefined &&
+    predicate({ key: key.slice(recordPrefix.length), rangeEnd: rangeEnd?.slice(recordPrefix.length) })
+  );
 }
 
 /** Whether all keys in the range are idempotency markers (`once`). */
 export function hasOnlyMarkers(range: KeyRange): boolean {
-  return isBelow(MARKERS, range);
+  return isUnderPrefix(ONCE_MARKER_PREFIX, range);
 }
 
 /** Whether a bounded range could contain an idempotency marker (`once`). */
 export function mayHaveMarkers({ key, rangeEnd = key }: KeyRange): boolean {
-  return key.startsWith(MARKERS) || (key < MARKERS && rangeEnd > MARKERS);
+  return key.startsWith(ONCE_MARKER_PREFIX) || (key < ONCE_MARKER_PREFIX && rangeEnd > ONCE_MARKER_PREFIX);
 }
 
-function isBelow(prefix: string, { key, rangeEnd }: KeyRange): boolean {
+function isUnderPrefix(prefix: string, { key, rangeEnd }: KeyRange): boolean {
   return key.startsWith(prefix) && (rangeEnd === undefined || rangeEnd.startsWith(prefix));
 }
 
@@ -47,16 +54,16 @@ function isBelow(prefix: string, { key, rangeEnd }: KeyRange): boolean {
  * Whether `predicate` is true for each key range in an idempotency marker's name. Parses one range at a time, because a caller without any
  * permission may send a name with a million ranges.
  */
-function holdsForWritten(marker: Key, holds: (owner: KeyRange) => boolean): boolean {
+function everyRangeInMarker(marker: Key, predicate: (owner: KeyRange) => boolean): boolean {
   const idAt = marker.lastIndexOf('#');
   // A marker that is named after its id ends with a slash and a digest. Such a name has no key ranges to inherit permissions from.
-  if (idAt <= MARKERS.length || marker.includes('/', idAt)) return false;
-  for (let from = MARKERS.length; from <= idAt; ) {
+  if (idAt <= ONCE_MARKER_PREFIX.length || marker.includes('/', idAt)) return false;
+  for (let from = ONCE_MARKER_PREFIX.length; from <= idAt; ) {
     const comma = marker.indexOf(',', from);
     const end = comma < 0 || comma > idAt ? idAt : comma;
     const text = marker.slice(from, end);
     const [key = '', rangeEnd] = text.includes('|') ? text.split('|', 2) : [text];
-    if (!holds({ key: unescaped(key), rangeEnd: rangeEnd === undefined ? undefined : unescaped(rangeEnd) }))
+    if (!predicate({ key: percentDecode(key), rangeEnd: rangeEnd === undefined ? undefined : percentDecode(rangeEnd) }))
       return false;
     from = end + 1;
   }
@@ -67,7 +74,7 @@ const HEX_DIGITS = '0123456789abcdef';
 const CHUNK_CHARS = 4096;
 
 /** Decodes %xx escapes. A global replace() would collect all matches first, which takes a hundred times the memory of the text. */
-function unescaped(text: string): Key {
+function percentDecode(text: string): Key {
   if (!text.includes('%')) return text;
   let key = '';
   for (let at = 0; at < text.length; ) {

@@ -7,21 +7,21 @@ import { intervalOf, KeyRanges } from '../keyspace/key-ranges.js';
 import type { KeyRange } from '../model/types.js';
 
 /** The readable or the writable ranges of each of a user's roles. */
-export type Permitted = readonly KeyRanges[];
+export type RoleRanges = readonly KeyRanges[];
 
 /** Maximum total number of ranges in the cached unions. */
-export const UNITED_RANGES_MAX = 100_000;
+export const CACHED_RANGES_MAX = 100_000;
 /** At least two unions stay cached, because one request may alternate between a user's readable and writable ranges. */
-const KEPT_MIN = 2;
+const CACHED_UNIONS_MIN = 2;
 
-export class Unions {
-  readonly #kept = new Map<Permitted, KeyRanges>();
-  readonly #searchesLeft = new WeakMap<Permitted, number>();
-  #ranges = 0;
+export class RoleUnionCache {
+  readonly #cache = new Map<RoleRanges, KeyRanges>();
+  readonly #searchesLeft = new WeakMap<RoleRanges, number>();
+  #cachedRangeCount = 0;
 
   /** Whether every key of the range is in some role. */
-  cover(roles: Permitted, range: KeyRange): boolean {
-    const known = roles.length === 1 ? roles[0] : this.#kept.get(roles);
+  cover(roles: RoleRanges, range: KeyRange): boolean {
+    const known = roles.length === 1 ? roles[0] : this.#cache.get(roles);
     if (known !== undefined) return known.covers(range);
     let left = this.#searchesLeft.get(roles) ?? roles.reduce((sum, { size }) => sum + size, 0);
     for (let from = range.key; left > 0; ) {
@@ -37,18 +37,18 @@ export class Unions {
       from = reach;
     }
     this.#searchesLeft.delete(roles);
-    return this.#unite(roles).covers(range);
+    return this.#buildUnion(roles).covers(range);
   }
 
-  #unite(roles: Permitted): KeyRanges {
+  #buildUnion(roles: RoleRanges): KeyRanges {
     const union = new KeyRanges();
     for (const role of roles) union.addAll(role);
-    this.#kept.set(roles, union);
-    this.#ranges += 1 + union.size;
-    for (const [oldest, { size }] of this.#kept) {
-      if (this.#ranges <= UNITED_RANGES_MAX || this.#kept.size <= KEPT_MIN) break;
-      this.#kept.delete(oldest);
-      this.#ranges -= 1 + size;
+    this.#cache.set(roles, union);
+    this.#cachedRangeCount += 1 + union.size;
+    for (const [oldest, { size }] of this.#cache) {
+      if (this.#cachedRangeCount <= CACHED_RANGES_MAX || this.#cache.size <= CACHED_UNIONS_MIN) break;
+      this.#cache.delete(oldest);
+      this.#cachedRangeCount -= 1 + size;
     }
     return union;
   }

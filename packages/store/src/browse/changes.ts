@@ -3,10 +3,16 @@ import { compareBytes } from '../bytes/bytes.js';
 import { type Interval, KeyRanges, keyInterval, keyRangeOf, prefixInterval } from '../keyspace/key-ranges.js';
 import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
 import type { Key, KeyValue } from '../model/types.js';
-import { type BrowseBounds, type BrowseView, BYTES_PER_WORK, RESULT_KEY_BYTES_MAX, type Sliced } from './view.js';
+import {
+  type BrowseBounds,
+  type BrowseView,
+  BYTES_PER_WORK,
+  type IncrementalTask,
+  RESULT_KEY_BYTES_MAX,
+} from './view.js';
 
 /** Maximum number of keys that a ChangedRevision lists. */
-const NAMED_KEYS_MAX = 5;
+const LISTED_KEYS_MAX = 5;
 /** Cost of finding a revision in the change index, in key visits. */
 const LOOKUP_WORK = 2;
 
@@ -41,10 +47,14 @@ export interface Changes {
 }
 
 /** Lists a key's changes. The oldest may be from before the last compaction, which keeps the version that was current. */
-export function* changesOfKey(view: BrowseView, key: Key, { through, after, limit }: ChangesQuery): Sliced<Changes> {
+export function* changesOfKey(
+  view: BrowseView,
+  key: Key,
+  { through, after, limit }: ChangesQuery,
+): IncrementalTask<Changes> {
   const { versions } = view.keyspace;
   const revisions: ChangedRevision[] = [];
-  const { head } = view.walk(view.shown([keyInterval(key)]), 0);
+  const { head } = view.walk(view.visibleIntervals([keyInterval(key)]), 0);
   let version = versions.visible(head, view.compactRevision);
   for (; version !== NO_VERSION; version = versions.visibleBelow(version, view.compactRevision)) {
     if (view.spend(1 / 4)) yield;
@@ -60,17 +70,17 @@ export function* changesOfKey(view: BrowseView, key: Key, { through, after, limi
 }
 
 /** Lists the changes below a prefix since the last compaction. */
-export function* changesBelow(view: BrowseView, prefix: Key, query: ChangesQuery): Sliced<Changes> {
+export function* changesUnderPrefix(view: BrowseView, prefix: Key, query: ChangesQuery): IncrementalTask<Changes> {
   const { versions, changes } = view.keyspace;
   const interval = prefixInterval(prefix);
   const range = keyRangeOf(interval);
-  const shown = new KeyRanges(view.shown([interval]).map(keyRangeOf));
+  const shown = new KeyRanges(view.visibleIntervals([interval]).map(keyRangeOf));
   const revisions: ChangedRevision[] = [];
   const newest = Math.min(query.through, view.revision);
   let keyBytes = 0;
   for (let revision = newest; revision > Math.max(1, view.compactRevision, query.after); revision--) {
     // The limit counts revisions instead of work done, which would reveal the number of changes to keys that the user may not read.
-    const isOver = (newest - revision) * LOOKUP_WORK >= query.workMax || (view.isLate && revision < newest);
+    const isOver = (newest - revision) * LOOKUP_WORK >= query.workMax || (view.isPastDeadline && revision < newest);
     if (revisions.length === query.limit || keyBytes >= RESULT_KEY_BYTES_MAX || isOver) {
       return { revisions, next: revision };
     }
@@ -80,7 +90,7 @@ export function* changesBelow(view: BrowseView, prefix: Key, query: ChangesQuery
     for (const cursor = changes.cursor(revision, range, revision); cursor.version !== NO_VERSION; cursor.next()) {
       const { version } = cursor;
       const isShown = versions.compareKey(version, prefix) >= 0 && shown.has(versions.key(version));
-      if (isShown && ++count <= NAMED_KEYS_MAX && keyBytes < RESULT_KEY_BYTES_MAX) {
+      if (isShown && ++count <= LISTED_KEYS_MAX && keyBytes < RESULT_KEY_BYTES_MAX) {
         const changed = changedKey(view, version);
         keys.push(changed);
         keyBytes += changed.key.length;
@@ -124,17 +134,17 @@ export interface Differences {
   readonly next: Key | undefined;
 }
 
-export function* compareRevisions(view: BrowseView, query: DifferenceQuery): Sliced<Differences> {
+export function* compareRevisions(view: BrowseView, query: DifferenceQuery): IncrementalTask<Differences> {
   const differences: Difference[] = [];
   let keyBytes = 0;
   const next = yield* visitDifferences(view, query, {
-    takes: (difference) => {
+    visit: (difference) => {
       if (differences.length === query.limit) return false;
       differences.push(difference);
       keyBytes += difference.key.length;
       return true;
     },
-    isOver: () => keyBytes >= RESULT_KEY_BYTES_MAX || view.hasSpent(query.workMax),
+    shouldStop: () => keyBytes >= RESULT_KEY_BYTES_MAX || view.isOverBudget(query.workMax),
   });
   return { differences, next };
 }
@@ -143,9 +153,9 @@ type Comparison = Omit<DifferenceQuery, keyof BrowseBounds>;
 
 export interface DifferenceVisitor {
   /** Returns false to end the walk before this key. */
-  takes(difference: Difference): boolean;
+  visit(difference: Difference): boolean;
   /** Whether to end the walk after the key that it has just passed. */
-  isOver(): boolean;
+  shouldStop(): boolean;
 }
 
 /** Visits the differences in key order. If the visitor stops early, returns the key at which to resume. */
@@ -153,23 +163,23 @@ export function* visitDifferences(
   view: BrowseView,
   query: Comparison,
   visitor: DifferenceVisitor,
-): Sliced<Key | undefined> {
+): IncrementalTask<Key | undefined> {
   const { versions } = view.keyspace;
   const older = Math.min(query.left, query.right);
-  const walk = view.walk(view.shown(query.intervals, query.from), older);
+  const walk = view.walk(view.visibleIntervals(query.intervals, query.from), older);
   while (walk.head !== NO_VERSION) {
     if (view.spend(1 / 4)) yield;
     if (versions.modRevision(walk.head) > older) {
       const difference = yield* differenceOf(view, walk.head, query);
-      if (difference !== undefined && !visitor.takes(difference)) break;
+      if (difference !== undefined && !visitor.visit(difference)) break;
     }
     walk.next();
-    if (visitor.isOver()) break;
+    if (visitor.shouldStop()) break;
   }
   return walk.key;
 }
 
-function* differenceOf(view: BrowseView, head: Version, query: Comparison): Sliced<Difference | undefined> {
+function* differenceOf(view: BrowseView, head: Version, query: Comparison): IncrementalTask<Difference | undefined> {
   const leftVersion = yield* view.versionAt(head, query.left);
   const rightVersion = yield* view.versionAt(head, query.right);
   view.work += 1;

@@ -7,9 +7,9 @@ import {
   type BrowseBounds,
   type BrowseView,
   BYTES_PER_WORK,
+  type IncrementalTask,
   RESULT_KEY_BYTES_MAX,
   SEEK_WORK,
-  type Sliced,
 } from './view.js';
 
 export interface Folder {
@@ -34,11 +34,11 @@ export interface Children {
 }
 
 /** Lists a prefix with one search in the tree for each folder, however many keys the folder has. */
-export function* listChildren(view: BrowseView, query: FolderQuery): Sliced<Children> {
+export function* listChildren(view: BrowseView, query: FolderQuery): IncrementalTask<Children> {
   const { prefix, revision } = query;
   const children: (Folder | KeyValue)[] = [];
   let keyBytes = 0;
-  const walk = view.walk(view.shown([prefixInterval(prefix)], query.from), revision);
+  const walk = view.walk(view.visibleIntervals([prefixInterval(prefix)], query.from), revision);
   while (walk.head !== NO_VERSION) {
     if (view.spend(1)) yield;
     const version = view.headAt(walk.head, revision) ?? (yield* view.versionAt(walk.head, revision));
@@ -58,12 +58,12 @@ export function* listChildren(view: BrowseView, query: FolderQuery): Sliced<Chil
       } else {
         children.push({
           prefix: folder,
-          keys: revision === view.revision ? yield* countBelow(view, folder) : undefined,
+          keys: revision === view.revision ? yield* countUnderPrefix(view, folder) : undefined,
         });
         walk.seek(prefixInterval(folder).end);
       }
     }
-    if (keyBytes >= RESULT_KEY_BYTES_MAX || view.hasSpent(query.workMax)) break;
+    if (keyBytes >= RESULT_KEY_BYTES_MAX || view.isOverBudget(query.workMax)) break;
   }
   return { children, next: walk.key };
 }
@@ -79,9 +79,9 @@ function folderOf(key: Key, { prefix, separators }: FolderQuery): Key | undefine
 }
 
 /** Counts the keys below a prefix at the view's revision, without visiting them. */
-export function* countBelow(view: BrowseView, prefix: Key): Sliced<number> {
+export function* countUnderPrefix(view: BrowseView, prefix: Key): IncrementalTask<number> {
   let keys = 0;
-  for (const part of view.shown([prefixInterval(prefix)])) {
+  for (const part of view.visibleIntervals([prefixInterval(prefix)])) {
     if (view.spend(2 * SEEK_WORK)) yield;
     keys += countLatest(view.root, view.keyspace.versions, keyRangeOf(part));
   }
@@ -106,7 +106,10 @@ export interface Sizes {
 }
 
 /** Visits every key below the prefixes. */
-export function* measureFolders(view: BrowseView, { prefixes, revision, from, workMax }: SizeQuery): Sliced<Sizes> {
+export function* measureFolders(
+  view: BrowseView,
+  { prefixes, revision, from, workMax }: SizeQuery,
+): IncrementalTask<Sizes> {
   const { record, versions, keys } = view.keyspace;
   const sizes: FolderSize[] = [];
   let hasAdvanced = false;
@@ -115,11 +118,11 @@ export function* measureFolders(view: BrowseView, { prefixes, revision, from, wo
     const size = { keys: 0, bytes: 0 };
     sizes.push(size);
     for (
-      const walk = view.walk(view.shown([prefixInterval(prefix)], from), revision);
+      const walk = view.walk(view.visibleIntervals([prefixInterval(prefix)], from), revision);
       walk.head !== NO_VERSION;
       walk.next()
     ) {
-      if (hasAdvanced && view.hasSpent(workMax)) return { sizes, next: walk.key };
+      if (hasAdvanced && view.isOverBudget(workMax)) return { sizes, next: walk.key };
       hasAdvanced = true;
       if (view.spend(1 / 2)) yield;
       const version = view.headAt(walk.head, revision) ?? (yield* view.versionAt(walk.head, revision));

@@ -2,7 +2,13 @@
 import { prefixInterval } from '../keyspace/key-ranges.js';
 import { NO_VERSION } from '../keyspace/versions.js';
 import type { Key, KeyValue } from '../model/types.js';
-import { type BrowseBounds, type BrowseView, BYTES_PER_WORK, RESULT_KEY_BYTES_MAX, type Sliced } from './view.js';
+import {
+  type BrowseBounds,
+  type BrowseView,
+  BYTES_PER_WORK,
+  type IncrementalTask,
+  RESULT_KEY_BYTES_MAX,
+} from './view.js';
 
 /** Bytes of a long key or value that are searched at once. A text of 256 bytes that nearly matches everywhere then takes a millisecond. */
 const WINDOW_BYTES = 4096;
@@ -39,13 +45,13 @@ export interface Hits {
   readonly next: Key | undefined;
 }
 
-export function* search(view: BrowseView, query: SearchQuery): Sliced<Hits> {
+export function* search(view: BrowseView, query: SearchQuery): IncrementalTask<Hits> {
   const { prefix, revision, inKeys, inValues } = query;
   const { record, versions } = view.keyspace;
-  const finder = new Finder(view, query.text);
+  const finder = new TextMatcher(view, query.text);
   const hits: Hit[] = [];
   let [searched, keyBytes] = [0, 0];
-  const walk = view.walk(view.shown([prefixInterval(prefix)], query.from), revision);
+  const walk = view.walk(view.visibleIntervals([prefixInterval(prefix)], query.from), revision);
   while (walk.head !== NO_VERSION) {
     if (view.spend(1)) yield;
     const version = view.headAt(walk.head, revision) ?? (yield* view.versionAt(walk.head, revision));
@@ -73,12 +79,12 @@ export function* search(view: BrowseView, query: SearchQuery): Sliced<Hits> {
       }
     }
     walk.next();
-    if (hits.length === query.limit || keyBytes >= RESULT_KEY_BYTES_MAX || view.hasSpent(query.workMax)) break;
+    if (hits.length === query.limit || keyBytes >= RESULT_KEY_BYTES_MAX || view.isOverBudget(query.workMax)) break;
   }
   return { hits, searched, next: walk.key };
 }
 
-class Finder {
+class TextMatcher {
   readonly #view: BrowseView;
   /** Matches strings with one char per byte. The pattern has no repetition, so it cannot backtrack without bound. */
   readonly #pattern: RegExp;
@@ -108,7 +114,7 @@ class Finder {
   }
 
   /** Searches windows that overlap, so that each match lies within one window. */
-  *findInLong(bytes: string | Uint8Array, from: number): Sliced<Match | undefined> {
+  *findInLong(bytes: string | Uint8Array, from: number): IncrementalTask<Match | undefined> {
     for (let start = from; start < bytes.length; start += WINDOW_BYTES) {
       if (this.#view.spend(0)) yield;
       const end = Math.min(bytes.length, start + WINDOW_BYTES + this.#matchBytesMax);

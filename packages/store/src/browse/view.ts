@@ -8,7 +8,7 @@
  * after a bounded amount of work, and then return a cursor for the next call. A view is one of the store's readers (readers.ts), so it
  * must be released. Do not continue a generator once `isAborted` is true.
  */
-import type { Rights } from '../auth/permissions.js';
+import type { AuthStore } from '../auth/permissions.js';
 import type { History } from '../history/held-history.js';
 import { Cursor } from '../keyspace/cursor.js';
 import { type Interval, type KeyRanges, keyRangeOf } from '../keyspace/key-ranges.js';
@@ -19,7 +19,7 @@ import { isTombstone, NO_VERSION, type Version, type Versions } from '../keyspac
 import type { Author } from '../model/auth-types.js';
 import type { Platform } from '../model/platform.js';
 import type { Key, KeyValue } from '../model/types.js';
-import type { Dates } from '../write/revision-dates.js';
+import type { ReadonlyRevisionDates } from '../write/revision-dates.js';
 
 /** Work units between two yields: a few tenths of a millisecond. One unit is the cost of visiting one key. */
 const SLICE_WORK = 400;
@@ -36,7 +36,7 @@ const VERSIONS_PER_WORK = 8;
  */
 export const RESULT_KEY_BYTES_MAX: number = 1024 * 1024;
 
-export type Sliced<Result> = Generator<void, Result, void>;
+export type IncrementalTask<Result> = Generator<void, Result, void>;
 
 /** The bounds of one call. */
 export interface BrowseBounds {
@@ -48,7 +48,7 @@ export interface BrowseBounds {
 
 export interface BrowsedStore extends History {
   readonly readers: Readers;
-  readonly dates: Dates;
+  readonly dates: ReadonlyRevisionDates;
 }
 
 export class BrowseView {
@@ -56,28 +56,28 @@ export class BrowseView {
   readonly keyspace: Keyspace;
   readonly revision: number;
   readonly compactRevision: number;
-  readonly dates: Dates;
+  readonly dates: ReadonlyRevisionDates;
   readonly root: Node;
   /** Whether the store has ended the view, because it held too much memory or a snapshot replaced the store. */
   isAborted = false;
   /** Set by the caller when its time is up. A call with a finite `workMax` then returns its cursor. */
-  isLate = false;
+  isPastDeadline = false;
   /** Work done so far, in key visits. */
   work = 0;
-  readonly #rights: Rights;
+  readonly #authStore: AuthStore;
   readonly #reader: Reader;
   /** The readable ranges from each restrictTo() call. A key is visible only if it is in all of them. */
   readonly #readable: KeyRanges[] = [];
-  #sliceEnd = SLICE_WORK;
+  #nextYieldAt = SLICE_WORK;
 
-  constructor(platform: Platform, store: BrowsedStore, rights: Rights) {
+  constructor(platform: Platform, store: BrowsedStore, authStore: AuthStore) {
     this.platform = platform;
     this.keyspace = store.keyspace;
     this.revision = store.revision;
     this.compactRevision = store.compactRevision;
     this.dates = store.dates;
     this.root = store.keyspace.tree.freeze();
-    this.#rights = rights;
+    this.#authStore = authStore;
     // Open the reader without an end revision, because only such a reader keeps the change index from being trimmed.
     this.#reader = store.readers.open(store.compactRevision, Number.POSITIVE_INFINITY);
     this.#reader.onAbort = () => {
@@ -87,7 +87,7 @@ export class BrowseView {
 
   /** Hides the keys that `author` may not read. */
   restrictTo(author: Author | undefined): this {
-    const readable = this.#rights.readableBy(author);
+    const readable = this.#authStore.readableBy(author);
     if (readable !== undefined) this.#readable.push(readable);
     return this;
   }
@@ -99,17 +99,17 @@ export class BrowseView {
   /** Adds to the work, and returns true if the caller should yield. */
   spend(work: number): boolean {
     this.work += work;
-    if (this.work < this.#sliceEnd) return false;
-    this.#sliceEnd = this.work + SLICE_WORK;
+    if (this.work < this.#nextYieldAt) return false;
+    this.#nextYieldAt = this.work + SLICE_WORK;
     return true;
   }
 
-  hasSpent(workMax: number): boolean {
-    return this.work >= workMax || (this.isLate && Number.isFinite(workMax));
+  isOverBudget(workMax: number): boolean {
+    return this.work >= workMax || (this.isPastDeadline && Number.isFinite(workMax));
   }
 
   /** Returns the parts of the intervals that the view shows, from the key `from` on. The intervals must be sorted and must not overlap. */
-  shown(intervals: readonly Interval[], from: Key = ''): readonly Interval[] {
+  visibleIntervals(intervals: readonly Interval[], from: Key = ''): readonly Interval[] {
     // No key is empty, and a range that ends before the first key would read as a range without an end.
     const first = from === '' ? '\0' : from;
     const rest = intervals
@@ -132,7 +132,7 @@ export class BrowseView {
   }
 
   /** Returns a key's version at `revision`, or NO_VERSION if the key did not exist. A key can have millions of versions. */
-  *versionAt(head: Version, revision: number): Sliced<Version> {
+  *versionAt(head: Version, revision: number): IncrementalTask<Version> {
     const { versions } = this.keyspace;
     let version = head;
     while (version !== NO_VERSION && versions.modRevision(version) > revision) {
@@ -148,10 +148,10 @@ export class BrowseView {
 
   /** Returns the user who wrote a revision, if that is known. Ask only for a revision that changed a key of this view. */
   userOf(revision: number): string | undefined {
-    const { authors } = this.#rights;
+    const { authors } = this.#authStore;
     // Charge extra work, because the lookup decodes a whole block of author entries.
     if (!authors.isEmpty) this.work += SLICE_WORK / 2;
-    return authors.of([revision])[0];
+    return authors.usersOf([revision])[0];
   }
 }
 

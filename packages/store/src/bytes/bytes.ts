@@ -82,9 +82,9 @@ export class ByteWriter {
   #position = 0;
 
   /** `capacity` is an upper bound on the number of bytes that will be written, or an array that is large enough. */
-  constructor(platform: Platform, room: number | Uint8Array) {
+  constructor(platform: Platform, capacity: number | Uint8Array) {
     this.#platform = platform;
-    this.#bytes = typeof room === 'number' ? platform.allocate(room) : room;
+    this.#bytes = typeof capacity === 'number' ? platform.allocate(capacity) : capacity;
   }
 
   get length(): number {

@@ -15,18 +15,18 @@ const LOAD_MIN = 0.3;
 
 const EMPTY: Int32Array = new Int32Array(SLOT_INTS);
 
-function homeOf(table: Int32Array, hash: number): number {
+function initialSlot(table: Int32Array, hash: number): number {
   return (hash << 1) & (table.length - 1);
 }
 
-function after(table: Int32Array, at: number): number {
+function nextSlot(table: Int32Array, at: number): number {
   return (at + SLOT_INTS) & (table.length - 1);
 }
 
 /** Returns the offset of the first slot with `value`, probing from the initial slot of `hash`. */
 function offsetOf(table: Int32Array, hash: number, value: number): number {
-  let at = homeOf(table, hash);
-  while (table[at + 1] !== value) at = after(table, at);
+  let at = initialSlot(table, hash);
+  while (table[at + 1] !== value) at = nextSlot(table, at);
   return at;
 }
 
@@ -42,37 +42,37 @@ export class HashIndex {
 
   /** Returns a value of this hash that `matches` accepts, or 0. */
   find(hash: number, matches: (value: number) => boolean): number {
-    const table = this.#tables[numberOf(hash)] as Int32Array;
-    for (let at = homeOf(table, hash); ; at = after(table, at)) {
+    const table = this.#tables[tableIndexOf(hash)] as Int32Array;
+    for (let at = initialSlot(table, hash); ; at = nextSlot(table, at)) {
       const value = table[at + 1] as number;
       if (value === 0 || (table[at] === hash && matches(value))) return value;
     }
   }
 
   add(hash: number, value: number): void {
-    insert(this.#fit(numberOf(hash), 1), hash, value);
+    insert(this.#resize(tableIndexOf(hash), 1), hash, value);
   }
 
   /** Replaces a value that is in the index. */
   replace(hash: number, old: number, value: number): void {
-    const table = this.#tables[numberOf(hash)] as Int32Array;
+    const table = this.#tables[tableIndexOf(hash)] as Int32Array;
     table[offsetOf(table, hash, old) + 1] = value;
   }
 
   /** Removes a value that is in the index. */
   remove(hash: number, value: number): void {
-    const table = this.#tables[numberOf(hash)] as Int32Array;
+    const table = this.#tables[tableIndexOf(hash)] as Int32Array;
     const mask = table.length - 1;
     let gap = offsetOf(table, hash, value);
     // A search stops at a free slot, so each later value whose search passes the gap moves into it.
-    for (let at = after(table, gap); table[at + 1] !== 0; at = after(table, at)) {
-      if (((at - homeOf(table, table[at] as number)) & mask) < ((at - gap) & mask)) continue;
+    for (let at = nextSlot(table, gap); table[at + 1] !== 0; at = nextSlot(table, at)) {
+      if (((at - initialSlot(table, table[at] as number)) & mask) < ((at - gap) & mask)) continue;
       table[gap] = table[at] as number;
       table[gap + 1] = table[at + 1] as number;
       gap = at;
     }
     table[gap + 1] = 0;
-    this.#fit(numberOf(hash), -1);
+    this.#resize(tableIndexOf(hash), -1);
   }
 
   get allocatedBytes(): number {
@@ -80,7 +80,7 @@ export class HashIndex {
   }
 
   /** Changes a table's count of values, resizes the table if its load factor is out of bounds, and returns the table. */
-  #fit(number: number, change: 1 | -1): Int32Array {
+  #resize(number: number, change: 1 | -1): Int32Array {
     const size = (this.#sizes[number] as number) + change;
     this.#sizes[number] = size;
     const old = this.#tables[number] as Int32Array;
@@ -96,6 +96,6 @@ export class HashIndex {
   }
 }
 
-function numberOf(hash: number): number {
+function tableIndexOf(hash: number): number {
   return hash >>> (32 - TABLE_BITS);
 }

@@ -6,14 +6,14 @@ const PAGE_ITEMS: number = 1 << PAGE_BITS;
 type Page = Int32Array | Float64Array;
 
 export class PagedNumbers {
-  readonly #kind: new (
+  readonly #pageConstructor: new (
     length: number,
   ) => Page;
   readonly #pages: Page[] = [];
   length = 0;
 
   constructor(kind: new (length: number) => Page) {
-    this.#kind = kind;
+    this.#pageConstructor = kind;
   }
 
   at(index: number): number {
@@ -25,7 +25,7 @@ export class PagedNumbers {
   }
 
   push(value: number): void {
-    if (this.length === this.#pages.length * PAGE_ITEMS) this.#pages.push(new this.#kind(PAGE_ITEMS));
+    if (this.length === this.#pages.length * PAGE_ITEMS) this.#pages.push(new this.#pageConstructor(PAGE_ITEMS));
     this.set(this.length++, value);
   }
 

@@ -19,12 +19,12 @@
  */
 
 import { INT64_BYTES, VARINT_BYTES_MAX } from '@quorate/common/integers';
-import { isTicket } from '@quorate/proto/tickets';
+import { isValidRequestId } from '@quorate/proto/tickets';
 import { asCodecError, ByteWriter, FieldReader, StoreCodecError, StoreVersionError } from '../bytes/bytes.js';
 import { type AuthChange, type Author, type NamedAuthor, SYSTEM } from '../model/auth-types.js';
 import { LATEST_CLUSTER_VERSION, SINCE } from '../model/features.js';
 import type { Platform } from '../model/platform.js';
-import { type Command, type Ticket, usesReserve, type WriteLimits } from '../model/types.js';
+import { type Command, type RequestId, usesReserve, type WriteLimits } from '../model/types.js';
 import { authorBytesMax, changeBytesMax, readAuthor, readChange, writeAuthor, writeChange } from './auth.js';
 import {
   COMMAND_FORMAT_VERSION,
@@ -38,7 +38,14 @@ import {
   writeControl,
   writeTime,
 } from './control.js';
-import { extentOf, operationBytesMax, readCommandOperation, readFlags, takes, writeTopOperation } from './operation.js';
+import {
+  classifyPuts,
+  hasUpdateField,
+  operationBytesMax,
+  readCommandOperation,
+  readFlags,
+  writeTopOperation,
+} from './operation.js';
 
 const KIND_RAISE_REVISION = 11;
 const KIND_AUTH = 12;
@@ -47,26 +54,26 @@ const KIND_AUTH = 12;
 export const AUTHOR = 2;
 export const BY_SYSTEM = 4;
 /** Flag of version 5: the operation has `useReserve`. */
-const RESERVE = 16;
+const USE_RESERVE = 16;
 /** Flag of version 7: the command has a request id. */
-export const TICKET = 32;
+export const REQUEST_ID = 32;
 
 /** Size of the command header: one byte for the format version, and one for the flags. */
 const COMMAND_HEAD_BYTES = 2;
 const LIMITS_BYTES_MAX = 3 * VARINT_BYTES_MAX;
-const TICKET_BYTES_MAX = 5 * VARINT_BYTES_MAX;
+const REQUEST_ID_BYTES_MAX = 5 * VARINT_BYTES_MAX;
 
-function versionOf({ operation, author, ticket }: Command): number {
-  if (takes('bounds', operation)) return SINCE.boundedIncrements;
-  if (ticket !== undefined) return SINCE.sessions;
-  if (takes('tokens', operation)) return SINCE.tokenBuckets;
+function versionOf({ operation, author, ticket: requestId }: Command): number {
+  if (hasUpdateField('bounds', operation)) return SINCE.boundedIncrements;
+  if (requestId !== undefined) return SINCE.sessions;
+  if (hasUpdateField('tokens', operation)) return SINCE.tokenBuckets;
   if (usesReserve(operation)) return SINCE.quotaReserve;
   if (operation.kind === 'auth' && operation.change === 'grant-cluster-permission') return SINCE.clusterPermissions;
   if (operation.kind === 'auth') return operation.change === 'rotate-key' ? SINCE.keyRotation : SINCE.users;
   if (operation.kind === 'lease-expire' && operation.date !== undefined) return SINCE.dateMarks;
-  if (takes('slots', operation)) return SINCE.slidingWindows;
+  if (hasUpdateField('slots', operation)) return SINCE.slidingWindows;
   if (author !== undefined) return SINCE.users;
-  if (extentOf(operation) !== 'plain') return SINCE.putUpdates;
+  if (classifyPuts(operation) !== 'plain') return SINCE.putUpdates;
   return operation.kind === 'raise-revision' ? SINCE.raiseRevision : COMMAND_FORMAT_VERSION;
 }
 
@@ -85,29 +92,30 @@ export function encodeCommand(platform: Platform, command: Command): Uint8Array 
 
 /** The author is written after the operation, so that the timestamp of a lease operation stays at its fixed offset. */
 function encode(platform: Platform, command: Command): Uint8Array {
-  const { operation, limits, author, ticket, timeMs = 0 } = command;
+  const { operation, limits, author, ticket: requestId, timeMs = 0 } = command;
   checkLimits(command);
   const isLimited = limits !== undefined;
-  const isTimed = extentOf(operation) === 'timed';
+  const isTimed = classifyPuts(operation) === 'timed';
   const named = author === SYSTEM ? undefined : author;
   const headBytes = COMMAND_HEAD_BYTES + (isTimed ? INT64_BYTES : 0) + (isLimited ? LIMITS_BYTES_MAX : 0);
-  const tailBytes = (ticket === undefined ? 0 : TICKET_BYTES_MAX) + (named === undefined ? 0 : authorBytesMax(named));
+  const tailBytes =
+    (requestId === undefined ? 0 : REQUEST_ID_BYTES_MAX) + (named === undefined ? 0 : authorBytesMax(named));
   const writer = new ByteWriter(platform, headBytes + bytesMaxOf(operation) + tailBytes);
   writer.byte(versionOf(command));
   const by = author === SYSTEM ? BY_SYSTEM : named === undefined ? 0 : AUTHOR;
-  const parts = (isLimited ? LIMITS : 0) | (isTimed ? TIMED : 0) | (ticket === undefined ? 0 : TICKET);
-  writer.byte(parts | (usesReserve(operation) ? RESERVE : 0) | by);
+  const parts = (isLimited ? LIMITS : 0) | (isTimed ? TIMED : 0) | (requestId === undefined ? 0 : REQUEST_ID);
+  writer.byte(parts | (usesReserve(operation) ? USE_RESERVE : 0) | by);
   if (isTimed) writeTime(writer, timeMs);
   if (isLimited) writeLimits(writer, limits);
   writeOperation(writer, operation);
-  if (ticket !== undefined) writeTicket(writer, ticket);
+  if (requestId !== undefined) writeRequestId(writer, requestId);
   if (named !== undefined) writeAuthor(writer, named);
   return writer.finish();
 }
 
 /** The sequence number is written as its difference from `lowest`, which is small and never negative. */
-function writeTicket(writer: ByteWriter, ticket: Ticket): void {
-  const { session, sinceMs, number, lowest, nonce } = checked(ticket);
+function writeRequestId(writer: ByteWriter, requestId: RequestId): void {
+  const { session, sinceMs, number, lowest, nonce } = validateRequestId(requestId);
   writer.varint(session);
   writer.varint(sinceMs);
   writer.varint(lowest);
@@ -115,39 +123,39 @@ function writeTicket(writer: ByteWriter, ticket: Ticket): void {
   writer.varint(nonce);
 }
 
-function readTicket(reader: FieldReader): Ticket {
+function readRequestId(reader: FieldReader): RequestId {
   const session = reader.varint();
   const sinceMs = reader.varint();
   const lowest = reader.varint();
-  return checked({ session, sinceMs, number: lowest + reader.varint(), lowest, nonce: reader.varint() });
+  return validateRequestId({ session, sinceMs, number: lowest + reader.varint(), lowest, nonce: reader.varint() });
 }
 
-function checked(ticket: Ticket): Ticket {
-  if (isTicket(ticket)) return ticket;
+function validateRequestId(requestId: RequestId): RequestId {
+  if (isValidRequestId(requestId)) return requestId;
   throw new StoreCodecError('a ticket with a field out of range');
 }
 
 /** Returns a copy of an encoded command with a request id. The original must have no request id and no author. */
-export function withTicket(platform: Platform, command: Uint8Array, ticket: Ticket): Uint8Array {
-  const writer = new ByteWriter(platform, command.length + TICKET_BYTES_MAX);
+export function withRequestId(platform: Platform, command: Uint8Array, requestId: RequestId): Uint8Array {
+  const writer = new ByteWriter(platform, command.length + REQUEST_ID_BYTES_MAX);
   writer.raw(command);
-  writeTicket(writer, ticket);
-  const numbered = writer.finish();
-  numbered[0] = Math.max(SINCE.sessions, command[0] ?? 0);
-  numbered[1] = (command[1] ?? 0) | TICKET;
-  return numbered;
+  writeRequestId(writer, requestId);
+  const encoded = writer.finish();
+  encoded[0] = Math.max(SINCE.sessions, command[0] ?? 0);
+  encoded[1] = (command[1] ?? 0) | REQUEST_ID;
+  return encoded;
 }
 
-export function hasTicket(command: Uint8Array): boolean {
-  return ((command[1] ?? 0) & TICKET) !== 0;
+export function hasRequestId(command: Uint8Array): boolean {
+  return ((command[1] ?? 0) & REQUEST_ID) !== 0;
 }
 
 /** Returns the length that an encoded command would have without its request id. */
-export function bytesWithoutTicket(platform: Platform, data: Uint8Array): number {
-  const ticket = commandIn(platform, data)?.ticket;
-  if (ticket === undefined) return data.length;
-  const writer = new ByteWriter(platform, TICKET_BYTES_MAX);
-  writeTicket(writer, ticket);
+export function bytesWithoutRequestId(platform: Platform, data: Uint8Array): number {
+  const requestId = tryDecodeCommand(platform, data)?.ticket;
+  if (requestId === undefined) return data.length;
+  const writer = new ByteWriter(platform, REQUEST_ID_BYTES_MAX);
+  writeRequestId(writer, requestId);
   return data.length - writer.finish().length;
 }
 
@@ -165,21 +173,21 @@ function readLimits(reader: FieldReader): WriteLimits {
 export function authChangeIn(platform: Platform, data: Uint8Array): AuthChange | undefined {
   const mayBeChange = data[0] === SINCE.users || data[0] === SINCE.clusterPermissions || data[0] === SINCE.sessions;
   if (!mayBeChange || data[COMMAND_HEAD_BYTES] !== KIND_AUTH) return undefined;
-  const operation = commandIn(platform, data)?.operation;
+  const operation = tryDecodeCommand(platform, data)?.operation;
   return operation?.kind === 'auth' ? operation : undefined;
 }
 
 /** Cached encoding of the most recent author. Consecutive commands usually have the same author. */
-let added: { readonly author: NamedAuthor; readonly bytes: Uint8Array } | undefined;
+let cachedAuthor: { readonly author: NamedAuthor; readonly bytes: Uint8Array } | undefined;
 
 function bytesOfAuthor(platform: Platform, { user, revision }: NamedAuthor): Uint8Array {
-  if (added === undefined || added.author.user !== user || added.author.revision !== revision) {
+  if (cachedAuthor === undefined || cachedAuthor.author.user !== user || cachedAuthor.author.revision !== revision) {
     const author = { user, revision };
     const writer = new ByteWriter(platform, authorBytesMax(author));
     writeAuthor(writer, author);
-    added = { author, bytes: writer.finish() };
+    cachedAuthor = { author, bytes: writer.finish() };
   }
-  return added.bytes;
+  return cachedAuthor.bytes;
 }
 
 /**
@@ -194,7 +202,8 @@ export function withAuthor(platform: Platform, command: Uint8Array, author: Auth
   authored.set(command);
   authored.set(suffix, command.length);
   authored[0] = Math.max(SINCE.users, command[0] ?? 0);
-  authored[1] = ((command[1] ?? 0) & (LIMITS | TIMED | RESERVE | TICKET)) | (author === SYSTEM ? BY_SYSTEM : AUTHOR);
+  authored[1] =
+    ((command[1] ?? 0) & (LIMITS | TIMED | USE_RESERVE | REQUEST_ID)) | (author === SYSTEM ? BY_SYSTEM : AUTHOR);
   return authored;
 }
 
@@ -237,20 +246,20 @@ export function decodeCommand(platform: Platform, bytes: Uint8Array): Command {
   const version = reader.byte();
   if (version < COMMAND_FORMAT_VERSION || version > LATEST_CLUSTER_VERSION)
     throw new StoreVersionError('a command of version', version);
-  const flags = readFlags(reader, LIMITS | AUTHOR | BY_SYSTEM | TIMED | RESERVE | TICKET);
+  const flags = readFlags(reader, LIMITS | AUTHOR | BY_SYSTEM | TIMED | USE_RESERVE | REQUEST_ID);
   const timeMs = (flags & TIMED) === 0 ? undefined : readTime(reader);
   const limits = (flags & LIMITS) === 0 ? undefined : readLimits(reader);
-  const operation = (flags & RESERVE) === 0 ? readOperation(reader) : withReserve(readOperation(reader));
-  const ticket = (flags & TICKET) === 0 ? undefined : readTicket(reader);
+  const operation = (flags & USE_RESERVE) === 0 ? readOperation(reader) : withReserve(readOperation(reader));
+  const requestId = (flags & REQUEST_ID) === 0 ? undefined : readRequestId(reader);
   const author = readAnyAuthor(reader, flags);
   reader.finish();
   const command: { -readonly [Field in keyof Command]: Command[Field] } = { operation, limits };
   if (author !== undefined) command.author = author;
   if (timeMs !== undefined) command.timeMs = timeMs;
-  if (ticket !== undefined) command.ticket = ticket;
+  if (requestId !== undefined) command.ticket = requestId;
   checkLimits(command);
   if (versionOf(command) !== version) throw new StoreCodecError(`this ${operation.kind} is not of version ${version}`);
-  if ((extentOf(operation) === 'timed') !== (timeMs !== undefined))
+  if ((classifyPuts(operation) === 'timed') !== (timeMs !== undefined))
     throw new StoreCodecError('a time without use, or none');
   return command;
 }
@@ -271,7 +280,7 @@ function readAnyAuthor(reader: FieldReader, flags: number): Author | undefined {
  * - Returns undefined for a malformed entry, which no member can apply.
  * - Throws a StoreVersionError for an entry in a newer format. Such an entry must not be skipped, because other members may apply it.
  */
-export function commandIn(platform: Platform, data: Uint8Array): Command | undefined {
+export function tryDecodeCommand(platform: Platform, data: Uint8Array): Command | undefined {
   try {
     return decodeCommand(platform, data);
   } catch (error) {

@@ -15,7 +15,15 @@
 import { INT64_BYTES, VARINT_BYTES_MAX, writeU64 } from '@quorate/common/integers';
 import { type ByteWriter, codeOf, type FieldReader, StoreCodecError, unreachable } from '../bytes/bytes.js';
 import { LATEST_CLUSTER_VERSION, SINCE } from '../model/features.js';
-import type { Alarm, AlarmKind, AlarmOperation, Command, DateMark, LeaseId, LeaseOperation } from '../model/types.js';
+import type {
+  Alarm,
+  AlarmKind,
+  AlarmOperation,
+  Command,
+  LeaseId,
+  LeaseOperation,
+  WallClockSync,
+} from '../model/types.js';
 
 export type ControlOperation = LeaseOperation | AlarmOperation;
 
@@ -26,7 +34,7 @@ const KIND_LEASE_RENEW = 7;
 const KIND_LEASE_EXPIRE = 8;
 const KIND_LEASE_REVOKE = 9;
 const KIND_ALARM = 10;
-const KIND_DATED_EXPIRE = 13;
+const KIND_EXPIRE_WITH_WALL_CLOCK = 13;
 
 /** Flag in a command: write limits are present. */
 export const LIMITS = 1;
@@ -49,7 +57,7 @@ const ALARM_KINDS: readonly AlarmKind[] = ['no-space', 'corrupt'];
 /** Writes the leader's cluster time into an encoded command. Returns false if the command has no timestamp field. */
 export function stampTime(data: Uint8Array, timeMs: number): boolean {
   if (!isTime(timeMs)) throw new Error(`${timeMs} is not a time`);
-  if (!carriesTime(data)) return false;
+  if (!hasTimestamp(data)) return false;
   writeU64(data, putsWithTtl(data) ? FLAGGED_TIME_OFFSET : TIME_OFFSET, timeMs);
   return true;
 }
@@ -70,10 +78,10 @@ function mayBeTimed(data: Uint8Array): boolean {
 }
 
 /** Whether stampTime() would write a time into the command. */
-export function carriesTime(data: Uint8Array): boolean {
+export function hasTimestamp(data: Uint8Array): boolean {
   if (putsWithTtl(data)) return data.length >= FLAGGED_TIME_OFFSET + INT64_BYTES;
   const kind = data[TIME_OFFSET - 1] ?? 0;
-  const isTimed = (kind >= KIND_LEASE_GRANT && kind <= KIND_LEASE_EXPIRE) || kind === KIND_DATED_EXPIRE;
+  const isTimed = (kind >= KIND_LEASE_GRANT && kind <= KIND_LEASE_EXPIRE) || kind === KIND_EXPIRE_WITH_WALL_CLOCK;
   // Lease commands have their timestamp at the same offset in every format version. A request id and an author come last.
   const isPlain = data[0] === COMMAND_FORMAT_VERSION && data[1] === 0;
   const isAuthored = mayBeTimed(data) && ((data[1] ?? 0) & LIMITS) === 0;
@@ -82,7 +90,7 @@ export function carriesTime(data: Uint8Array): boolean {
 
 /** Whether an encoded command renews a lease. */
 export function isRenewal(data: Uint8Array): boolean {
-  return data[TIME_OFFSET - 1] === KIND_LEASE_RENEW && !putsWithTtl(data) && carriesTime(data);
+  return data[TIME_OFFSET - 1] === KIND_LEASE_RENEW && !putsWithTtl(data) && hasTimestamp(data);
 }
 
 export function isTime(timeMs: number): boolean {
@@ -90,7 +98,7 @@ export function isTime(timeMs: number): boolean {
 }
 
 export function isControlKind(kind: number): boolean {
-  return (kind >= KIND_LEASE_GRANT && kind <= KIND_ALARM) || kind === KIND_DATED_EXPIRE;
+  return (kind >= KIND_LEASE_GRANT && kind <= KIND_ALARM) || kind === KIND_EXPIRE_WITH_WALL_CLOCK;
 }
 
 export function isControl(operation: Command['operation']): operation is ControlOperation {
@@ -130,9 +138,13 @@ export function writeControl(writer: ByteWriter, operation: ControlOperation): v
       writer.int64(operation.lease);
       break;
     case 'lease-expire':
-      writeTimed(writer, operation.date === undefined ? KIND_LEASE_EXPIRE : KIND_DATED_EXPIRE, operation.timeMs);
+      writeTimed(
+        writer,
+        operation.date === undefined ? KIND_LEASE_EXPIRE : KIND_EXPIRE_WITH_WALL_CLOCK,
+        operation.timeMs,
+      );
       writeLeases(writer, operation.leases);
-      if (operation.date !== undefined) writeDate(writer, operation.date);
+      if (operation.date !== undefined) writeWallClockSync(writer, operation.date);
       break;
     case 'lease-revoke':
       writer.byte(KIND_LEASE_REVOKE);
@@ -166,8 +178,13 @@ export function readControl(reader: FieldReader, kind: number): ControlOperation
       return { kind: 'lease-renew', timeMs: readTime(reader), lease: reader.int64() };
     case KIND_LEASE_EXPIRE:
       return { kind: 'lease-expire', timeMs: readTime(reader), leases: readLeases(reader) };
-    case KIND_DATED_EXPIRE:
-      return { kind: 'lease-expire', timeMs: readTime(reader), leases: readLeases(reader), date: readDate(reader) };
+    case KIND_EXPIRE_WITH_WALL_CLOCK:
+      return {
+        kind: 'lease-expire',
+        timeMs: readTime(reader),
+        leases: readLeases(reader),
+        date: readWallClockSync(reader),
+      };
     case KIND_LEASE_REVOKE:
       return { kind: 'lease-revoke', lease: reader.int64() };
     case KIND_ALARM: {
@@ -186,14 +203,14 @@ export function readTime(reader: FieldReader): number {
   return timeMs;
 }
 
-export const DATE_BYTES_MAX: number = 1 + 2 * VARINT_BYTES_MAX;
+export const WALL_CLOCK_SYNC_BYTES_MAX: number = 1 + 2 * VARINT_BYTES_MAX;
 
-export function writeDate(writer: ByteWriter, { epochMs, skippedMs }: DateMark): void {
+export function writeWallClockSync(writer: ByteWriter, { epochMs, skippedMs }: WallClockSync): void {
   writer.signed(epochMs);
   writer.varint(skippedMs);
 }
 
-export function readDate(reader: FieldReader): DateMark {
+export function readWallClockSync(reader: FieldReader): WallClockSync {
   return { epochMs: reader.signed(), skippedMs: reader.varint() };
 }
 

@@ -30,8 +30,8 @@ import {
   type CompactOperation,
   type Compare,
   type CompareResult,
-  checksLimit,
   type DeleteOperation,
+  isRateLimitCheck,
   type KeyRange,
   NO_LEASE,
   type Operation,
@@ -124,7 +124,7 @@ function putBytes({ key, value, lease, update }: PutOperation): number {
 
 function updateBytesMax(update: PutUpdate): number {
   const boundsBytes = update.bounds === undefined ? 0 : 2 * (VARINT_BYTES_MAX + 1);
-  return 1 + (checksLimit(update) ? 2 : 1) * VARINT_BYTES_MAX + boundsBytes;
+  return 1 + (isRateLimitCheck(update) ? 2 : 1) * VARINT_BYTES_MAX + boundsBytes;
 }
 
 function lengthOf(value: Uint8Array): number {
@@ -349,29 +349,35 @@ function withUpdate(reader: FieldReader, operation: PutOperation): PutOperation 
  * - 'updates': no put has a TTL, but at least one has a PutUpdate.
  * - 'plain': every other operation.
  */
-export type Extent = 'plain' | 'updates' | 'timed';
+export type PutClass = 'plain' | 'updates' | 'timed';
 
-const PLAIN: Extent = 'plain';
+const PLAIN: PutClass = 'plain';
 
-export function extentOf(operation: Command['operation'] | RangeOperation): Extent {
+export function classifyPuts(operation: Command['operation'] | RangeOperation): PutClass {
   if (operation.kind === 'put') {
     if (operation.update === undefined) return PLAIN;
     return operation.update.ttlMs === 0 ? 'updates' : 'timed';
   }
   if (operation.kind !== 'txn') return PLAIN;
-  return operation.failure.reduce(widened, operation.success.reduce(widened, PLAIN));
+  return operation.failure.reduce(widenPutClass, operation.success.reduce(widenPutClass, PLAIN));
 }
 
 /** Whether a put in any branch of the operation has an update with this field. */
-export function takes(what: 'slots' | 'tokens' | 'bounds', operation: Command['operation'] | RangeOperation): boolean {
+export function hasUpdateField(
+  what: 'slots' | 'tokens' | 'bounds',
+  operation: Command['operation'] | RangeOperation,
+): boolean {
   if (operation.kind === 'put') return operation.update?.[what] !== undefined;
   if (operation.kind !== 'txn') return false;
-  return operation.success.some((one) => takes(what, one)) || operation.failure.some((one) => takes(what, one));
+  return (
+    operation.success.some((one) => hasUpdateField(what, one)) ||
+    operation.failure.some((one) => hasUpdateField(what, one))
+  );
 }
 
-function widened(extent: Extent, operation: Operation): Extent {
-  const own = extentOf(operation);
-  return extent === 'timed' || own === PLAIN ? extent : own;
+function widenPutClass(putClass: PutClass, operation: Operation): PutClass {
+  const own = classifyPuts(operation);
+  return putClass === 'timed' || own === PLAIN ? putClass : own;
 }
 
 function readRangeEnd(reader: FieldReader, flags: number): string | undefined {

@@ -3,12 +3,12 @@
  * for the previous key-value, a time to live and a request id. See codec/command.ts for the format.
  */
 import { INT64_BYTES, readInt64, readU64, readVarint, varintBytes } from '@quorate/common/integers';
-import { isTicket } from '@quorate/proto/tickets';
+import { isValidRequestId } from '@quorate/proto/tickets';
 import { type Author, type NamedAuthor, SYSTEM } from '../model/auth-types.js';
 import { SINCE } from '../model/features.js';
 import type { Platform } from '../model/platform.js';
-import { type Command, NO_LEASE, type PutOperation, type PutUpdate, type Ticket } from '../model/types.js';
-import { AUTHOR, BY_SYSTEM, TICKET } from './command.js';
+import { type Command, NO_LEASE, type PutOperation, type PutUpdate, type RequestId } from '../model/types.js';
+import { AUTHOR, BY_SYSTEM, REQUEST_ID } from './command.js';
 import { COMMAND_FORMAT_VERSION, isTime, TIMED } from './control.js';
 import { KIND_PUT, LEASE, RETURN_PREVIOUS, UPDATE } from './operation.js';
 
@@ -24,7 +24,7 @@ export interface PlainPut extends Command {
 export class PlainPutReader {
   readonly #platform: Platform;
   /** The offset of the next field. It is beyond the command's end once a field has been malformed. */
-  #at = 0;
+  #offset = 0;
   #end = 0;
   #lastAuthor: NamedAuthor | undefined;
 
@@ -37,19 +37,19 @@ export class PlainPutReader {
     const flags = bytes[start + 1] ?? 0;
     const isTimed = (flags & TIMED) !== 0;
     const kindAt = start + 2 + (isTimed ? INT64_BYTES : 0);
-    if (bytes[kindAt] !== KIND_PUT || bytes[start] !== versionWith(flags)) return undefined;
+    if (bytes[kindAt] !== KIND_PUT || bytes[start] !== versionForFlags(flags)) return undefined;
     const putFlags = bytes[kindAt + 1] ?? 0;
     if ((putFlags & ~RETURN_PREVIOUS) !== (isTimed ? LEASE | UPDATE : 0)) return undefined;
-    this.#at = kindAt + 2;
+    this.#offset = kindAt + 2;
     this.#end = end;
     const keyStart = this.#skip(this.#varint(bytes));
-    const keyEnd = this.#at;
+    const keyEnd = this.#offset;
     const valueStart = this.#skip(this.#varint(bytes));
-    const valueEnd = this.#at;
+    const valueEnd = this.#offset;
     const update = isTimed ? this.#readTtl(bytes) : undefined;
-    const ticket = (flags & TICKET) === 0 ? undefined : this.#readTicket(bytes);
+    const requestId = (flags & REQUEST_ID) === 0 ? undefined : this.#readRequestId(bytes);
     const author = this.#readAuthor(bytes, flags);
-    if (this.#at !== end || (ticket !== undefined && !isTicket(ticket))) return undefined;
+    if (this.#offset !== end || (requestId !== undefined && !isValidRequestId(requestId))) return undefined;
     const timeMs = isTimed ? readU64(bytes, start + 2) : undefined;
     const lease = isTimed ? readInt64(bytes, valueEnd) : NO_LEASE;
     if (timeMs !== undefined && (!isTime(timeMs) || lease === NO_LEASE)) return undefined;
@@ -63,25 +63,25 @@ export class PlainPutReader {
       ignoreLease: false,
       update,
     };
-    return { operation, limits: undefined, author, timeMs, ticket };
+    return { operation, limits: undefined, author, timeMs, ticket: requestId };
   }
 
   /** Returns the offset of the skipped bytes. */
   #skip(length: number): number {
-    const at = this.#at;
-    this.#at += length;
+    const at = this.#offset;
+    this.#offset += length;
     return at;
   }
 
-  #refuse(): number {
-    this.#at = this.#end + 1;
+  #markMalformed(): number {
+    this.#offset = this.#end + 1;
     return 0;
   }
 
   #varint(bytes: Uint8Array): number {
-    const value = readVarint(bytes, this.#at, this.#end);
-    if (value < 0) return this.#refuse();
-    this.#at += varintBytes(value);
+    const value = readVarint(bytes, this.#offset, this.#end);
+    if (value < 0) return this.#markMalformed();
+    this.#offset += varintBytes(value);
     return value;
   }
 
@@ -89,11 +89,11 @@ export class PlainPutReader {
     this.#skip(INT64_BYTES);
     const computation = this.#varint(bytes);
     const ttlMs = this.#varint(bytes);
-    if (computation !== 0 || ttlMs === 0) this.#refuse();
+    if (computation !== 0 || ttlMs === 0) this.#markMalformed();
     return { computation: undefined, ttlMs };
   }
 
-  #readTicket(bytes: Uint8Array): Ticket {
+  #readRequestId(bytes: Uint8Array): RequestId {
     const session = this.#varint(bytes);
     const sinceMs = this.#varint(bytes);
     const lowest = this.#varint(bytes);
@@ -105,38 +105,38 @@ export class PlainPutReader {
     const length = this.#varint(bytes);
     const start = this.#skip(length);
     const revision = this.#varint(bytes);
-    if (this.#at > this.#end) return undefined;
+    if (this.#offset > this.#end) return undefined;
     // If the author has not changed, reuse the previous object. V8 has already hashed that object's name string, which speeds up Map
     // lookups.
     const last = this.#lastAuthor;
-    if (last?.revision === revision && last.user.length === length && isAt(bytes, start, last.user)) return last;
+    if (last?.revision === revision && last.user.length === length && matchesAt(bytes, start, last.user)) return last;
     this.#lastAuthor = { user: this.#platform.latin1(bytes, start, start + length), revision };
     return this.#lastAuthor;
   }
 }
 
 /** Returns the format version of a plain put with these flags, or -1 if no plain put has them. */
-function versionWith(flags: number): number {
+function versionForFlags(flags: number): number {
   if (flags === 0) return COMMAND_FORMAT_VERSION;
-  const by = flags & ~(TIMED | TICKET);
+  const by = flags & ~(TIMED | REQUEST_ID);
   if (by !== 0 && by !== AUTHOR && by !== BY_SYSTEM) return -1;
-  return (flags & TICKET) === 0 ? SINCE.users : SINCE.sessions;
+  return (flags & REQUEST_ID) === 0 ? SINCE.users : SINCE.sessions;
 }
 
 /** Returns the length of the key in a put command that has no options, or a negative number for any other command. */
 export function barePutKeyBytes(data: Uint8Array): number {
   const flags = data[1] ?? 0;
-  const isBare = (flags & ~AUTHOR) === 0 && data[0] === versionWith(flags) && data[2] === KIND_PUT && data[3] === 0;
+  const isBare = (flags & ~AUTHOR) === 0 && data[0] === versionForFlags(flags) && data[2] === KIND_PUT && data[3] === 0;
   return isBare ? readVarint(data, PLAIN_PUT_HEAD.length, data.length) : -1;
 }
 
 /** Whether the key of a command that barePutKeyBytes() accepts begins with `prefix`. */
 export function barePutKeyStartsWith(bytes: Uint8Array, prefix: string): boolean {
   const keyLength = readVarint(bytes, PLAIN_PUT_HEAD.length, bytes.length);
-  return keyLength >= prefix.length && isAt(bytes, PLAIN_PUT_HEAD.length + varintBytes(keyLength), prefix);
+  return keyLength >= prefix.length && matchesAt(bytes, PLAIN_PUT_HEAD.length + varintBytes(keyLength), prefix);
 }
 
-function isAt(bytes: Uint8Array, start: number, text: string): boolean {
+function matchesAt(bytes: Uint8Array, start: number, text: string): boolean {
   for (let at = 0; at < text.length; at++) if (bytes[start + at] !== text.charCodeAt(at)) return false;
   return true;
 }

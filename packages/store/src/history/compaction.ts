@@ -28,18 +28,18 @@ import type { Key } from '../model/types.js';
 /** Garbage collection measures its work in keys visited. Moving this many bytes of records counts as visiting one key. */
 const MOVED_BYTES_PER_KEY = 4096;
 /** Removing a key searches the tree twice, and counts as visiting this many more keys. A mass expiry leaves nothing but such keys. */
-const REMOVAL_KEYS = 3;
+const REMOVAL_COST_KEYS = 3;
 
 /** The tombstones of keys that were removed from the tree together. */
-interface Removed {
+interface RemovedKeys {
   readonly tombstones: Version[];
   /** Readers.openedTotal at the removal. Readers that opened later cannot see these keys. */
-  readonly begunTotal: number;
+  readonly openedTotal: number;
   /** Lowest revision of the tombstones. */
   revision: number;
 }
 
-interface Pass {
+interface SweepPass {
   /** The compacted revision when the pass began. */
   readonly compactRevision: number;
   /** The key at which garbage collection resumes. All smaller keys have been visited. */
@@ -51,15 +51,15 @@ interface Pass {
 export class Sweeper {
   readonly #keyspace: Keyspace;
   readonly #readers: Readers;
-  #pass: Pass | undefined;
+  #pass: SweepPass | undefined;
   /** The last complete garbage collection pass removed the history up to this revision. */
   trimmedRevision: number;
   /** Whether a reader has released compacted versions since the last garbage collection pass began. */
   #hasUnpinned = false;
   /** Removed keys that a reader may still see, oldest first. */
-  #waiting: Removed[] = [];
+  #awaitingReaders: RemovedKeys[] = [];
   /** Removed keys that no reader can see, and that have yet to be freed. */
-  readonly #freeable: Removed[] = [];
+  readonly #freeable: RemovedKeys[] = [];
   /** Whether a reader has ended or advanced since #awaitingReaders was last checked. */
   #hasReaderLeft = false;
   /** Number of key versions freed so far. */
@@ -74,18 +74,18 @@ export class Sweeper {
   }
 
   /** The tombstones of removed keys that are not yet freed. Used by invariant checks. */
-  get removed(): readonly Version[] {
-    return [...this.#waiting, ...this.#freeable].flatMap(({ tombstones }) => tombstones);
+  get removedTombstones(): readonly Version[] {
+    return [...this.#awaitingReaders, ...this.#freeable].flatMap(({ tombstones }) => tombstones);
   }
 
   /** Call this when a reader has ended or advanced. */
-  readerLeft(wasCompacted: boolean): void {
+  onReaderReleased(wasCompacted: boolean): void {
     this.#hasReaderLeft = true;
     this.#hasUnpinned ||= wasCompacted && this.#keyspace.pins.bytes > 0;
   }
 
   /** Unused part of the last sweep()'s `keysMax` budget. Negative if the budget was exceeded. */
-  get unusedKeys(): number {
+  get unusedBudget(): number {
     return this.#budget;
   }
 
@@ -93,7 +93,7 @@ export class Sweeper {
   sweep(keysMax: number, compactRevision: number): boolean {
     this.#budget = keysMax;
     this.#freeRemoved();
-    if (this.#pass === undefined && this.#isWorthPass(compactRevision)) {
+    if (this.#pass === undefined && this.#shouldStartPass(compactRevision)) {
       this.#keyspace.slabs.beginEvacuation();
       this.#hasUnpinned = false;
       this.#pass = { compactRevision, position: '', visited: NO_VERSION };
@@ -102,15 +102,15 @@ export class Sweeper {
     if (!this.#walk(this.#pass, compactRevision)) return true;
     this.trimmedRevision = this.#pass.compactRevision;
     this.#pass = undefined;
-    return this.#freeable.length > 0 || this.#isWorthPass(compactRevision);
+    return this.#freeable.length > 0 || this.#shouldStartPass(compactRevision);
   }
 
-  #isWorthPass(compactRevision: number): boolean {
+  #shouldStartPass(compactRevision: number): boolean {
     return compactRevision > this.trimmedRevision || this.#hasUnpinned || this.#keyspace.slabs.worthEvacuating();
   }
 
   /** Continues the garbage collection pass over all keys. Returns true when the pass is complete. */
-  #walk(pass: Pass, compactRevision: number): boolean {
+  #walk(pass: SweepPass, compactRevision: number): boolean {
     const { tree, keys, versions } = this.#keyspace;
     // No command removes an existing key, so the key at which the pass paused is still the cursor's first key.
     const cursor = new Cursor(tree.root, versions, { key: pass.position, rangeEnd: EVERY_KEY_FROM });
@@ -136,12 +136,12 @@ export class Sweeper {
   }
 
   /** Garbage-collects a key's chain of versions, from new to old. Returns false if the work budget runs out before the end of the chain. */
-  #sweepChain(pass: Pass, head: Version, compactRevision: number): boolean {
+  #sweepChain(pass: SweepPass, head: Version, compactRevision: number): boolean {
     const keyspace = this.#keyspace;
     const { versions } = keyspace;
     if (pass.visited === NO_VERSION) {
       if (this.#budget <= 0) return false;
-      this.#keep(pass, head);
+      this.#keepVersion(pass, head);
     }
     for (
       let version = versions.previous(pass.visited);
@@ -152,10 +152,10 @@ export class Sweeper {
       const first = versions.modRevision(version);
       const last = Math.max(first, versions.modRevision(pass.visited) - 1);
       if (last >= compactRevision) {
-        this.#keep(pass, version);
+        this.#keepVersion(pass, version);
       } else if (this.#readers.canRead(first, last)) {
         keyspace.pin(version, false);
-        this.#keep(pass, version);
+        this.#keepVersion(pass, version);
       } else {
         versions.setPrevious(pass.visited, versions.previous(version));
         this.#free(version, false);
@@ -165,7 +165,7 @@ export class Sweeper {
     return true;
   }
 
-  #keep(pass: Pass, version: Version): void {
+  #keepVersion(pass: SweepPass, version: Version): void {
     pass.visited = version;
     this.#budget--;
     if (!this.#keyspace.versions.slab(version).evacuating) return;
@@ -175,7 +175,7 @@ export class Sweeper {
   /** Removes a key whose only version is a compacted tombstone. */
   #remove(key: Key, tombstone: Version): void {
     const keyspace = this.#keyspace;
-    this.#budget -= REMOVAL_KEYS;
+    this.#budget -= REMOVAL_COST_KEYS;
     keyspace.tree.locate(key);
     keyspace.tree.remove();
     const revision = keyspace.versions.modRevision(tombstone);
@@ -184,9 +184,10 @@ export class Sweeper {
       return;
     }
     keyspace.pin(tombstone, true);
-    const { begunTotal } = this.#readers;
-    if (this.#waiting.at(-1)?.begunTotal !== begunTotal) this.#waiting.push({ tombstones: [], begunTotal, revision });
-    const removed = this.#waiting.at(-1) as Removed;
+    const { openedTotal } = this.#readers;
+    if (this.#awaitingReaders.at(-1)?.openedTotal !== openedTotal)
+      this.#awaitingReaders.push({ tombstones: [], openedTotal, revision });
+    const removed = this.#awaitingReaders.at(-1) as RemovedKeys;
     removed.tombstones.push(tombstone);
     removed.revision = Math.min(removed.revision, revision);
   }
@@ -195,10 +196,12 @@ export class Sweeper {
   #freeRemoved(): void {
     if (this.#hasReaderLeft) {
       this.#hasReaderLeft = false;
-      const waiting = this.#waiting;
-      this.#waiting = [];
+      const waiting = this.#awaitingReaders;
+      this.#awaitingReaders = [];
       for (const removed of waiting) {
-        (this.#readers.hasReached(removed.revision, removed.begunTotal) ? this.#waiting : this.#freeable).push(removed);
+        (this.#readers.hasReached(removed.revision, removed.openedTotal) ? this.#awaitingReaders : this.#freeable).push(
+          removed,
+        );
       }
     }
     for (

@@ -12,7 +12,7 @@ const BYTES_PER_KEY = 256;
 const SLICE_KEYS_MIN = 2_000;
 const SLICE_KEYS_MAX = 16_000;
 
-export class Debt {
+export class SweepDebt {
   readonly #keyspace: Keyspace;
   #keys = 0;
   /** The value of Keyspace.writtenBytes when #keys was last updated. */
@@ -23,7 +23,7 @@ export class Debt {
   }
 
   /** Number of keys that the next sweep step should visit; 0 while the debt is below SLICE_KEYS_MIN. */
-  get dueKeys(): number {
+  get keysToSweep(): number {
     const { writtenBytes, versions, bytes } = this.#keyspace;
     const keysPerByte = (PASSES_PER_REWRITE * versions.count) / (1 + bytes) + 1 / BYTES_PER_KEY;
     this.#keys += (writtenBytes - this.#writtenBytes) * keysPerByte;
@@ -35,7 +35,7 @@ export class Debt {
     this.#keys += keys;
   }
 
-  paid(keys: number, hasMoreWork: boolean): void {
+  recordSweep(keys: number, hasMoreWork: boolean): void {
     this.#keys = hasMoreWork ? Math.max(0, this.#keys - keys) : 0;
   }
 }

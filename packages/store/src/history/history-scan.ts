@@ -150,14 +150,14 @@ class EventReader {
     if (!hasKeyInRange(versions, version, this.#range)) return undefined;
     const key = versions.key(version);
     if (this.#isWanted?.(key) === false) return undefined;
-    const previous = this.#withPrevious ? this.#before(key, version, revision - 1) : undefined;
+    const previous = this.#withPrevious ? this.#previousValue(key, version, revision - 1) : undefined;
     return isTombstone(version)
       ? { type: 'delete', keyValue: deletedKeyValue(key, revision), previous }
       : { type: 'put', keyValue: this.#record.keyValue(key, version, false), previous };
   }
 
   /** Returns the key's value before this change, or undefined if the previous revision has been compacted [E21]. */
-  #before(key: Key, version: Version, revision: number): KeyValue | undefined {
+  #previousValue(key: Key, version: Version, revision: number): KeyValue | undefined {
     if (revision < this.#history.compactRevision) return undefined;
     const { versions } = this.#record;
     const before = versions.at(versions.previous(version), revision);

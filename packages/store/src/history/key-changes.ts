@@ -2,7 +2,7 @@
 import type { Authors } from '../auth/authors.js';
 import { isTombstone, NO_VERSION } from '../keyspace/versions.js';
 import type { Key } from '../model/types.js';
-import type { Dates } from '../write/revision-dates.js';
+import type { ReadonlyRevisionDates } from '../write/revision-dates.js';
 import type { History } from './held-history.js';
 
 export interface KeyChange {
@@ -17,7 +17,7 @@ export interface KeyChange {
 
 /** Returns the key's changes, newest first. `changesMax` limits their number. */
 export function changesOf(
-  { keyspace, compactRevision, dates }: History & { readonly dates: Dates },
+  { keyspace, compactRevision, dates }: History & { readonly dates: ReadonlyRevisionDates },
   authors: Authors,
   key: Key,
   changesMax: number,
@@ -30,6 +30,6 @@ export function changesOf(
     changes.push({ revision: record.modRevision, version: isTombstone(version) ? 0 : record.version });
     version = versions.visibleBelow(version, compactRevision);
   }
-  const users = authors.of(changes.map(({ revision }) => revision));
+  const users = authors.usersOf(changes.map(({ revision }) => revision));
   return changes.map((change, index) => ({ ...change, user: users[index], dateMs: dates.dateOf(change.revision) }));
 }

@@ -1,7 +1,7 @@
 /** Iterates over the keys of a range in ascending order. If the tree changes, call seek() before using the cursor again. */
 
 import type { Key, KeyRange } from '../model/types.js';
-import { childIndex, Node, opened } from './tree.js';
+import { childIndex, materialize, Node } from './tree.js';
 import { NO_VERSION, type Version, type Versions } from './versions.js';
 
 /** Empty placeholder leaf. The cursor points to this leaf if the key that it seeks lies in a subtree that it skips. */
@@ -34,7 +34,7 @@ export class Cursor {
 
   /** Moves to `key`, or to the next greater key. */
   seek(root: Node, key: Key): void {
-    let node = opened(root);
+    let node = materialize(root);
     this.#depth = 0;
     while (node.children !== undefined) {
       const index = childIndex(node.separators, key);
@@ -42,9 +42,9 @@ export class Cursor {
       this.#indexes[this.#depth] = index;
       this.#depth++;
       const child = node.children[index] as Node;
-      node = this.#isLiveOnly && child.live === 0 ? NO_LEAF : opened(child);
+      node = this.#isLiveOnly && child.live === 0 ? NO_LEAF : materialize(child);
     }
-    this.#enter(node);
+    this.#enterLeaf(node);
     this.#index = this.#versions.lowerBound(node.versions, key);
     this.#skipLeafEnd();
   }
@@ -59,7 +59,7 @@ export class Cursor {
     this.#skipLeafEnd();
   }
 
-  #enter(leaf: Node): void {
+  #enterLeaf(leaf: Node): void {
     const { versions } = leaf;
     const end = this.#end;
     const isWhole =
@@ -72,12 +72,12 @@ export class Cursor {
 
   /** If the cursor is past the end of its leaf and the range continues, moves the cursor to the next non-empty leaf. */
   #skipLeafEnd(): void {
-    while (this.#index >= this.#leafEnd && this.#leafEnd === this.#leaf.versions.length && this.#climb()) {
+    while (this.#index >= this.#leafEnd && this.#leafEnd === this.#leaf.versions.length && this.#moveToNextLeaf()) {
       this.#index = 0;
     }
   }
 
-  #climb(): boolean {
+  #moveToNextLeaf(): boolean {
     for (let depth = this.#depth - 1; depth >= 0; depth--) {
       const children = (this.#nodes[depth] as Node).children as Node[];
       let index = (this.#indexes[depth] as number) + 1;
@@ -93,7 +93,7 @@ export class Cursor {
 
   /** Descends from the node `from` to the first leaf of its subtree. */
   #descend(depth: number, from: Node): void {
-    let node = opened(from);
+    let node = materialize(from);
     let position = depth;
     while (node.children !== undefined) {
       let index = 0;
@@ -101,10 +101,10 @@ export class Cursor {
       this.#nodes[position] = node;
       this.#indexes[position] = index;
       position++;
-      node = opened(node.children[index] as Node);
+      node = materialize(node.children[index] as Node);
     }
     this.#depth = position;
-    this.#enter(node);
+    this.#enterLeaf(node);
   }
 }
 

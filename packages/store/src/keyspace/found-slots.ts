@@ -8,9 +8,9 @@ import type { Version, Versions } from './versions.js';
 
 /** Digits of the largest safe integer. Parsing a longer number would cost time that no work limit accounts for. */
 export const DIGITS_MAX = 16;
-const GONE = -1;
+const REMOVED = -1;
 
-export class FoundSlots {
+export class InitialSlots {
   /** Number of slots that have not been removed. */
   size: number;
   /** The slot numbers, in ascending order. */
@@ -36,7 +36,7 @@ export class FoundSlots {
       this.#orders[at] = record.order;
       this.#winners[length + at] = at;
     }
-    for (let at = length - 1; at > 0; at--) this.#play(at);
+    for (let at = length - 1; at > 0; at--) this.#updateWinner(at);
   }
 
   /** The remaining slot that was written first. */
@@ -46,7 +46,7 @@ export class FoundSlots {
 
   /** Whether the slot at this position of `numbers` remains. */
   remains(at: number): boolean {
-    return this.#winners[this.numbers.length + at] !== GONE;
+    return this.#winners[this.numbers.length + at] !== REMOVED;
   }
 
   /** Returns false if the slot is not among the remaining ones. */
@@ -55,15 +55,15 @@ export class FoundSlots {
     const at = countBelow(numbers.length, (each) => (numbers[each] as number) < number);
     if (numbers[at] !== number || !this.remains(at)) return false;
     this.size--;
-    this.#winners[numbers.length + at] = GONE;
-    for (let above = (numbers.length + at) >>> 1; above > 0; above >>>= 1) this.#play(above);
+    this.#winners[numbers.length + at] = REMOVED;
+    for (let above = (numbers.length + at) >>> 1; above > 0; above >>>= 1) this.#updateWinner(above);
     return true;
   }
 
-  #play(at: number): void {
+  #updateWinner(at: number): void {
     const one = this.#winners[2 * at] as number;
     const other = this.#winners[2 * at + 1] as number;
-    this.#winners[at] = other === GONE || (one !== GONE && this.#isOlder(one, other)) ? one : other;
+    this.#winners[at] = other === REMOVED || (one !== REMOVED && this.#isOlder(one, other)) ? one : other;
   }
 
   #isOlder(one: number, other: number): boolean {
@@ -79,7 +79,7 @@ export function slotNumber(versions: Versions, head: Version, prefixBytes: numbe
 }
 
 /** Collects a rate limit's slots from keys in key order. Numbers with equally many digits then ascend, so no sort is needed. */
-export class SlotFinder {
+export class SlotCollector {
   readonly #record: RecordReader;
   readonly #prefixBytes: number;
   /** The slots' numbers and newest versions, grouped by the number of digits. */
@@ -102,12 +102,12 @@ export class SlotFinder {
     this.#heads[digits].push(head);
   }
 
-  finish(): FoundSlots {
-    return new FoundSlots(this.#record, joined(this.#numbers), joined(this.#heads));
+  finish(): InitialSlots {
+    return new InitialSlots(this.#record, flatten(this.#numbers), flatten(this.#heads));
   }
 }
 
 /** Array.flat() is many times slower. */
-function joined<Item>(lists: readonly Item[][]): Item[] {
+function flatten<Item>(lists: readonly Item[][]): Item[] {
   return ([] as Item[]).concat(...lists.filter((list) => list !== undefined));
 }

@@ -9,7 +9,7 @@ import type { Slab } from './slabs.js';
 import { NODE_ITEMS_MAX, type Node } from './tree.js';
 import { isTombstone, NO_VERSION, type Version, type Versions } from './versions.js';
 
-interface Account {
+interface MemoryTotals {
   bytes: number;
   historyBytes: number;
   readonly liveBytes: Map<Slab, number>;
@@ -29,7 +29,7 @@ export function checkKeyspace(
   assert(revision >= 1 && compactRevision >= 0 && compactRevision <= revision, 'revisions');
   const { versions } = keyspace;
   const record = new RecordReader(versions);
-  const account: Account = { bytes: 0, historyBytes: 0, liveBytes: new Map(), record, versions: [] };
+  const totals: MemoryTotals = { bytes: 0, historyBytes: 0, liveBytes: new Map(), record, versions: [] };
   const changes: Change[] = [];
   const attached = keyspace.leases.attached();
   const marked: Node[] = [];
@@ -39,24 +39,24 @@ export function checkKeyspace(
     // A lazily deleted key may still name a lease that has already ended. Treat the key as attached to that lease, so that checkLease()
     // raises no false alarm.
     if (marked.length > 0 && !attached.has(key)) attached.set(key, leaseOf(head, record));
-    checkChain(key, head, revision, compactRevision, account);
-    checkLease(key, head, attached, account.record);
-    gatherChanges(key, head, indexedRevision, changes, account.record);
+    checkChain(key, head, revision, compactRevision, totals);
+    checkLease(key, head, attached, totals.record);
+    gatherChanges(key, head, indexedRevision, changes, totals.record);
   });
   assert(attached.size === 0, 'no lease holds a key that does not name it');
   keyspace.leases.check();
   // Skip this check while lazy deletions are pending. Reading the change index would write their tombstones, which modifies the tree.
   if (marked.length === 0) checkChanges(keyspace, indexedRevision, changes);
-  for (const tombstone of removed) checkChain(versions.key(tombstone), tombstone, revision, compactRevision, account);
-  assert(keyspace.pins.bytes >= 0 && keyspace.pins.bytes <= account.historyBytes, 'only history is pinned');
+  for (const tombstone of removed) checkChain(versions.key(tombstone), tombstone, revision, compactRevision, totals);
+  assert(keyspace.pins.bytes >= 0 && keyspace.pins.bytes <= totals.historyBytes, 'only history is pinned');
   assert(keyspace.keys.holdsExactly(keys), 'the key table holds the keys of the tree and the waiting keys');
-  assert(account.bytes === keyspace.bytes, `bytes are ${account.bytes}, on the account ${keyspace.bytes}`);
+  assert(totals.bytes === keyspace.bytes, `bytes are ${totals.bytes}, on the account ${keyspace.bytes}`);
   assert(
-    account.historyBytes === keyspace.historyBytes,
-    `history bytes are ${account.historyBytes}, on the account ${keyspace.historyBytes}`,
+    totals.historyBytes === keyspace.historyBytes,
+    `history bytes are ${totals.historyBytes}, on the account ${keyspace.historyBytes}`,
   );
-  versions.check(account.versions);
-  checkSlabs(keyspace, account);
+  versions.check(totals.versions);
+  checkSlabs(keyspace, totals);
 }
 
 /**
@@ -72,8 +72,8 @@ function checkNode(
   visit: (key: Key, head: Version) => void,
 ): number {
   assert(node.items <= NODE_ITEMS_MAX, `a node of ${node.items} items`);
-  if (node.mark !== undefined) {
-    const { source } = node.mark;
+  if (node.deletionMark !== undefined) {
+    const { source } = node.deletionMark;
     marked.push(node);
     assert(node.live >= 0 && node.live < source.live, 'live keys of a node that loses some keys');
     return checkNode(source, versions, low, high, marked, visit);
@@ -103,24 +103,24 @@ function checkNode(
   return 1 + Math.max(...heights);
 }
 
-function checkChain(key: Key, head: Version, revision: number, compactRevision: number, account: Account): void {
-  const { versions } = account.record;
+function checkChain(key: Key, head: Version, revision: number, compactRevision: number, totals: MemoryTotals): void {
+  const { versions } = totals.record;
   assert(versions.modRevision(head) <= revision, 'no version is of the future');
   const keyBytes = KEY_OVERHEAD_BYTES + key.length;
-  account.bytes += keyBytes;
-  account.historyBytes += isTombstone(head) ? keyBytes + VERSION_OVERHEAD_BYTES : 0;
-  charge(head, account);
+  totals.bytes += keyBytes;
+  totals.historyBytes += isTombstone(head) ? keyBytes + VERSION_OVERHEAD_BYTES : 0;
+  countVersion(head, totals);
   let newer = head;
   for (let version = versions.previous(head); version !== NO_VERSION; version = versions.previous(version)) {
     const newerBy = versions.modRevision(newer) - versions.modRevision(version);
     // Garbage collection may have freed the versions between two compacted versions.
     const mayHaveGap = versions.modRevision(version) < compactRevision;
-    const inTurns = mayHaveGap || isTombstone(newer) !== isTombstone(version);
-    assert(newerBy > 0 || (newerBy === 0 && inTurns), 'a chain goes from new to old');
+    const isAlternating = mayHaveGap || isTombstone(newer) !== isTombstone(version);
+    assert(newerBy > 0 || (newerBy === 0 && isAlternating), 'a chain goes from new to old');
     assert(versions.keyHandle(version) === versions.keyHandle(head), 'the versions of a key share that key');
-    assert(inTurns || !isTombstone(version), 'what is deleted is not deleted again');
-    charge(version, account);
-    account.historyBytes += versionBytes(version, account);
+    assert(isAlternating || !isTombstone(version), 'what is deleted is not deleted again');
+    countVersion(version, totals);
+    totals.historyBytes += versionBytes(version, totals);
     newer = version;
   }
 }
@@ -173,7 +173,7 @@ function checkChanges(keyspace: Keyspace, compactRevision: number, changes: Chan
   let count = 0;
   const cursor = keyspace.changes.cursor(compactRevision);
   for (let version = cursor.version; version !== NO_VERSION; cursor.next(), version = cursor.version) {
-    count += cursor.isOfRange ? 0 : 1;
+    count += cursor.isInBulkDeletion ? 0 : 1;
     if (isCurrentAt(keyspace.tree, keyspace.versions, cursor, compactRevision)) {
       const { value: change } = expected.next();
       const isEqual = version === change?.version && cursor.revision === change.revision;
@@ -193,38 +193,38 @@ function compareChanges(left: Change, right: Change): number {
   return left.key < right.key ? -1 : 1;
 }
 
-function versionBytes(version: Version, account: Account): number {
-  account.record.read(version);
-  return VERSION_OVERHEAD_BYTES + account.record.recordBytes;
+function versionBytes(version: Version, totals: MemoryTotals): number {
+  totals.record.read(version);
+  return VERSION_OVERHEAD_BYTES + totals.record.recordBytes;
 }
 
-function charge(version: Version, account: Account): void {
-  const bytes = versionBytes(version, account);
-  account.bytes += bytes;
-  account.versions.push(version);
+function countVersion(version: Version, totals: MemoryTotals): void {
+  const bytes = versionBytes(version, totals);
+  totals.bytes += bytes;
+  totals.versions.push(version);
   if (!isTombstone(version)) {
-    const { versions } = account.record;
+    const { versions } = totals.record;
     const slab = versions.slab(version);
     assert(
-      versions.offset(version) + account.record.recordBytes <= slab.usedBytes,
+      versions.offset(version) + totals.record.recordBytes <= slab.usedBytes,
       'a record lies in the used part of its slab',
     );
-    account.liveBytes.set(slab, (account.liveBytes.get(slab) ?? 0) + account.record.recordBytes);
+    totals.liveBytes.set(slab, (totals.liveBytes.get(slab) ?? 0) + totals.record.recordBytes);
   }
 }
 
-function checkSlabs(keyspace: Keyspace, account: Account): void {
+function checkSlabs(keyspace: Keyspace, totals: MemoryTotals): void {
   let allocatedBytes = 0;
   let liveBytes = 0;
   const known = new Set<Slab>(keyspace.slabs.all());
   keyspace.slabs.all().forEach((slab) => {
     assert(keyspace.slabs.byNumber[slab.number] === slab, 'a slab knows its number');
-    assert(slab.liveBytes === (account.liveBytes.get(slab) ?? 0), 'live bytes of a slab');
+    assert(slab.liveBytes === (totals.liveBytes.get(slab) ?? 0), 'live bytes of a slab');
     assert(slab.liveBytes <= slab.usedBytes && slab.usedBytes <= slab.bytes.length, 'a slab is not overfull');
     allocatedBytes += slab.bytes.length;
     liveBytes += slab.liveBytes;
   });
-  for (const slab of account.liveBytes.keys()) assert(known.has(slab), 'a slab in use is on the list');
+  for (const slab of totals.liveBytes.keys()) assert(known.has(slab), 'a slab in use is on the list');
   assert(keyspace.slabs.allocatedBytes === allocatedBytes, 'memory of all slabs');
   assert(keyspace.slabs.liveBytes === liveBytes, 'live bytes of all slabs');
 }

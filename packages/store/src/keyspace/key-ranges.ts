@@ -41,7 +41,7 @@ export function keyRangeOf({ from, end }: Interval): KeyRange {
 export class KeyRanges {
   #intervals: Interval[] = [];
   /** Number of leading intervals that are sorted and disjoint. */
-  #merged = 0;
+  #mergedCount = 0;
 
   constructor(ranges: readonly KeyRange[] = []) {
     for (const range of ranges) this.add(range);
@@ -73,14 +73,14 @@ export class KeyRanges {
   }
 
   /** Adds every key that consists of `prefix` and a key of `other`. */
-  addBelow(prefix: Key, other: KeyRanges): void {
+  addPrefixed(prefix: Key, other: KeyRanges): void {
     for (const { from, end } of other.#intervals) {
       this.#push({ from: prefix + from, end: end === NO_END ? prefixInterval(prefix).end : prefix + end });
     }
   }
 
   /** Whether any key of the range is in the set. */
-  meets(range: KeyRange): boolean {
+  overlaps(range: KeyRange): boolean {
     this.#merge();
     const intervals = this.#intervals;
     const end = endOf(range) ?? NO_END;
@@ -124,12 +124,12 @@ export class KeyRanges {
   }
 
   #merge(): void {
-    if (this.#intervals.length === this.#merged) return;
+    if (this.#intervals.length === this.#mergedCount) return;
     // Validating nested transactions alternates between adding and looking up, and a sort each time would take quadratic time.
-    if (this.#intervals.length < 2 * this.#merged)
-      for (const added of this.#intervals.splice(this.#merged)) this.#insert(added);
+    if (this.#intervals.length < 2 * this.#mergedCount)
+      for (const added of this.#intervals.splice(this.#mergedCount)) this.#insert(added);
     else this.#sort();
-    this.#merged = this.#intervals.length;
+    this.#mergedCount = this.#intervals.length;
   }
 
   #insert({ from, end }: Interval): void {

@@ -24,9 +24,9 @@ const SLOTS_MIN = 16;
 /** Handles are limited to 31 bits, so that they fit into an Int32Array and V8 does not box them. */
 const PAGES_MAX: number = 1 << (31 - SLOT_BITS);
 /** The `keyBytes` of a page that holds strings. No key is empty, so this length is otherwise unused. */
-const STRINGS = 0;
+const STRING_PAGE = 0;
 /** A page is sparse if at most one slot in this many is used. */
-const SPARSE_PART = 4;
+const SPARSE_DIVISOR = 4;
 const DIGIT_ZERO = 0x30;
 
 class Page {
@@ -52,14 +52,14 @@ class Page {
 }
 
 /** Empty placeholder for dropped pages. */
-const NO_PAGE: Page = new Page(0, STRINGS, 0);
+const NO_PAGE: Page = new Page(0, STRING_PAGE, 0);
 
 /** The pages for one key length. */
-class Group {
+class PageGroup {
   /** The page that receives new keys. This page is never dropped, even if rolling back a put leaves it empty. */
   current: Page = NO_PAGE;
   /** Partly filled pages, excluding the current page. */
-  readonly withSpace: Page[] = [];
+  readonly partialPages: Page[] = [];
   slots = 0;
 }
 
@@ -67,9 +67,9 @@ export class KeyTable {
   readonly #platform: Platform;
   readonly #pages: Page[] = [NO_PAGE];
   readonly #copier: Copier = new Copier();
-  readonly #freeNumbers: number[] = [];
+  readonly #freePageNumbers: number[] = [];
   /** Groups of pages, by `keyBytes`. */
-  readonly #groups: Map<number, Group> = new Map();
+  readonly #groups: Map<number, PageGroup> = new Map();
   /** Number of keys. */
   count = 0;
   /** Total length of the keys that are stored as strings. */
@@ -81,7 +81,7 @@ export class KeyTable {
 
   add(key: Key): KeyHandle {
     const isLong = key.length > PACKED_BYTES_MAX;
-    const handle = this.#take(isLong ? STRINGS : key.length);
+    const handle = this.#allocate(isLong ? STRING_PAGE : key.length);
     const page = this.#pageOf(handle);
     if (isLong) {
       page.strings[slotOf(handle)] = key;
@@ -96,7 +96,7 @@ export class KeyTable {
   addBytes(source: Uint8Array, start: number, end: number): KeyHandle {
     const length = end - start;
     if (length > PACKED_BYTES_MAX) return this.add(this.#platform.latin1(source, start, end));
-    const handle = this.#take(length);
+    const handle = this.#allocate(length);
     this.#copier.copy(source, start, length, this.#pageOf(handle).bytes, slotOf(handle) * length);
     return handle;
   }
@@ -104,38 +104,38 @@ export class KeyTable {
   free(handle: KeyHandle): void {
     const page = this.#pageOf(handle);
     if (page.used === 0) throw new Error('a key was freed that is not there');
-    if (page.keyBytes === STRINGS) {
+    if (page.keyBytes === STRING_PAGE) {
       this.stringBytes -= this.length(handle);
       page.strings[slotOf(handle)] = '';
     }
     page.freed.push(slotOf(handle));
     page.used--;
     this.count--;
-    const group = this.#groups.get(page.keyBytes) as Group;
+    const group = this.#groups.get(page.keyBytes) as PageGroup;
     if (page === group.current) return;
-    if (page.used === page.slots - 1) group.withSpace.push(page);
+    if (page.used === page.slots - 1) group.partialPages.push(page);
     if (page.used > 0) return;
-    group.withSpace.splice(group.withSpace.lastIndexOf(page), 1);
+    group.partialPages.splice(group.partialPages.lastIndexOf(page), 1);
     group.slots -= page.slots;
     this.#pages[page.number] = NO_PAGE;
-    this.#freeNumbers.push(page.number);
+    this.#freePageNumbers.push(page.number);
   }
 
   /** Whether the key is one of the few that keep a mostly empty page in memory. */
   isInSparsePage(handle: KeyHandle): boolean {
     const page = this.#pageOf(handle);
-    return page.used * SPARSE_PART <= page.slots && page !== this.#groups.get(page.keyBytes)?.current;
+    return page.used * SPARSE_DIVISOR <= page.slots && page !== this.#groups.get(page.keyBytes)?.current;
   }
 
   length(handle: KeyHandle): number {
     const { keyBytes, strings } = this.#pageOf(handle);
-    return keyBytes === STRINGS ? (strings[slotOf(handle)] as Key).length : keyBytes;
+    return keyBytes === STRING_PAGE ? (strings[slotOf(handle)] as Key).length : keyBytes;
   }
 
   /** Returns the key as a string. For a short key, each call creates a new string. */
   text(handle: KeyHandle): Key {
     const { keyBytes, bytes, strings } = this.#pageOf(handle);
-    if (keyBytes === STRINGS) return strings[slotOf(handle)] as Key;
+    if (keyBytes === STRING_PAGE) return strings[slotOf(handle)] as Key;
     const start = slotOf(handle) * keyBytes;
     return this.#platform.latin1(bytes, start, start + keyBytes);
   }
@@ -143,7 +143,7 @@ export class KeyTable {
   /** Returns the rest of a key from `from` on, if that is a safe integer in decimal without leading zeros. Creates no string. */
   numberFrom(handle: KeyHandle, from: number): number | undefined {
     const { keyBytes, bytes, strings } = this.#pageOf(handle);
-    const text = keyBytes === STRINGS ? (strings[slotOf(handle)] as Key) : undefined;
+    const text = keyBytes === STRING_PAGE ? (strings[slotOf(handle)] as Key) : undefined;
     const length = text?.length ?? keyBytes;
     const start = slotOf(handle) * keyBytes;
     let number = 0;
@@ -158,7 +158,7 @@ export class KeyTable {
   /** Copies the key's bytes to `offset` in `into`, and returns their number. */
   copy(handle: KeyHandle, into: Uint8Array, offset: number): number {
     const { keyBytes, buffer, strings } = this.#pageOf(handle);
-    if (keyBytes === STRINGS) return this.#platform.writeLatin1(strings[slotOf(handle)] as Key, into, offset);
+    if (keyBytes === STRING_PAGE) return this.#platform.writeLatin1(strings[slotOf(handle)] as Key, into, offset);
     into.set(new Uint8Array(buffer, slotOf(handle) * keyBytes, keyBytes), offset);
     return keyBytes;
   }
@@ -171,7 +171,7 @@ export class KeyTable {
    */
   compare(handle: KeyHandle, key: Key, equalBytes = 0): number {
     const { keyBytes, bytes, strings } = this.#pageOf(handle);
-    if (keyBytes === STRINGS) {
+    if (keyBytes === STRING_PAGE) {
       const stored = strings[slotOf(handle)] as Key;
       if (stored < key) return -1;
       return stored === key ? 0 : 1;
@@ -209,14 +209,14 @@ export class KeyTable {
     return this.#pages[handle >>> SLOT_BITS] as Page;
   }
 
-  #take(keyBytes: number): KeyHandle {
+  #allocate(keyBytes: number): KeyHandle {
     let group = this.#groups.get(keyBytes);
     if (group === undefined) {
-      group = new Group();
+      group = new PageGroup();
       this.#groups.set(keyBytes, group);
     }
     if (group.current.used === group.current.slots)
-      group.current = group.withSpace.pop() ?? this.#newPage(group, keyBytes);
+      group.current = group.partialPages.pop() ?? this.#newPage(group, keyBytes);
     const page = group.current;
     // Without freed slots, the used slots are the first ones.
     const slot = page.freed.pop() ?? page.used;
@@ -225,8 +225,8 @@ export class KeyTable {
     return ((page.number << SLOT_BITS) | slot) as KeyHandle;
   }
 
-  #newPage(group: Group, keyBytes: number): Page {
-    const number = this.#freeNumbers.pop() ?? this.#pages.length;
+  #newPage(group: PageGroup, keyBytes: number): Page {
+    const number = this.#freePageNumbers.pop() ?? this.#pages.length;
     if (number >= PAGES_MAX) throw new Error(`more than ${PAGES_MAX} pages of keys`);
     const page = new Page(number, keyBytes, Math.min(SLOTS_MAX, Math.max(SLOTS_MIN, group.slots)));
     this.#pages[number] = page;

@@ -5,13 +5,13 @@
 
 import { compareBytes } from '../bytes/bytes.js';
 import { SINCE } from '../model/features.js';
-import { BURY_WORK_BYTES, DELETE_WORK_BYTES, PERMISSION_WORK_BYTES } from '../model/options.js';
+import { DELETE_WORK_BYTES, LAZY_TOMBSTONE_WORK_BYTES, PERMISSION_WORK_BYTES } from '../model/options.js';
 import type { Platform } from '../model/platform.js';
 import type { LeaseKeys } from '../model/types.js';
 import { type Key, type KeyRange, type KeyValue, type LeaseId, NO_LEASE } from '../model/types.js';
 import { KeyTable, PACKED_BYTES_MAX } from './key-table.js';
 import { LeaseTable } from './leases.js';
-import { MARKERS } from './marker-account.js';
+import { ONCE_MARKER_PREFIX } from './marker-account.js';
 import { Pins } from './pins.js';
 import { RECORD_HEADER_BYTES_MAX, RecordReader, writeRecord } from './record.js';
 import { DELETION_HEAP_BYTES, RevisionIndex } from './revision-index.js';
@@ -31,7 +31,7 @@ export const VERSION_OVERHEAD_BYTES: number = ROW_BYTES;
  * Bytes per key to subtract from the memory estimate to get the size of a snapshot. This is the in-memory overhead of a key, less about
  * five bytes that a snapshot needs for the key's length and revision.
  */
-const OBJECT_BYTES = KEY_OVERHEAD_BYTES + VERSION_OVERHEAD_BYTES - 5;
+const MEMORY_ONLY_BYTES_PER_KEY = KEY_OVERHEAD_BYTES + VERSION_OVERHEAD_BYTES - 5;
 
 export class Keyspace {
   tree: Tree;
@@ -48,7 +48,7 @@ export class Keyspace {
    * A second record reader, used only by createLazyTombstone() to write the tombstones of lazy deletions. createLazyTombstone() needs its
    * own reader, because it can run while the shared reader is in use.
    */
-  readonly #buried: RecordReader;
+  readonly #lazyDeletionRecord: RecordReader;
   /** Estimated memory of keys, values and history, in bytes. */
   bytes = 0;
   /** The part of `bytes` for history: old versions and deleted keys. */
@@ -57,24 +57,24 @@ export class Keyspace {
    * Total bytes that the tombstones of lazy deletions (see createLazyTombstone()) have added to the memory estimate. They are counted
    * separately, because rolling back a transaction must not remove them from the estimate.
    */
-  chargedBytes = 0;
-  chargedHistoryBytes = 0;
+  lazyTombstoneBytes = 0;
+  lazyHistoryBytes = 0;
   /** Total work of commands beyond reading them, expressed as equivalent bytes of log (cost.ts). */
   workBytes = 0;
   /** Estimated bytes of all puts so far. This count only grows. */
   writtenBytes = 0;
   /** The leases as permission checks see them. A check that visits a lease's keys counts as work. */
-  readonly judgedLeases: LeaseKeys = {
+  readonly leasesForAuth: LeaseKeys = {
     ids: () => this.leases.ids(),
     span: (lease) => this.leases.span(lease),
-    editionOf: (lease) => this.leases.keysNow(lease),
+    keysVersionOf: (lease) => this.leases.attachedKeys(lease),
     lazyDeletions: () => this.leases.lazyDeletions,
     keysOf: (lease, isSkipped) => {
       const count = (key: Key): void => {
         // An idempotency marker costs extra, because the check parses its name.
-        this.workBytes += PERMISSION_WORK_BYTES + (key.startsWith(MARKERS) ? key.length : 0);
+        this.workBytes += PERMISSION_WORK_BYTES + (key.startsWith(ONCE_MARKER_PREFIX) ? key.length : 0);
       };
-      if (this.leases.expandAt === undefined) return this.leases.visitKeys(lease, count, isSkipped);
+      if (this.leases.detachIfDeleted === undefined) return this.leases.visitKeys(lease, count, isSkipped);
       return this.leases.visitKeys(lease, count, (range) => isSkipped?.(range) === true || this.#isDeleted(range));
     },
   };
@@ -93,7 +93,7 @@ export class Keyspace {
     this.versions = new Versions(this.slabs, this.keys);
     this.tree = new Tree(this.versions);
     this.record = new RecordReader(this.versions);
-    this.#buried = new RecordReader(this.versions);
+    this.#lazyDeletionRecord = new RecordReader(this.versions);
   }
 
   /**
@@ -132,7 +132,7 @@ export class Keyspace {
       this.tree.replace(next);
     }
     this.changes.push(next, revision);
-    this.slots.changed(key, 'written');
+    this.slots.onKeyChanged(key, 'written');
     if (lease !== NO_LEASE || leaseBefore !== NO_LEASE) this.leases.move(handle, leaseBefore, lease, end - offset);
     return next;
   }
@@ -146,7 +146,7 @@ export class Keyspace {
     this.leases.move(this.versions.keyHandle(head), this.record.lease, NO_LEASE, 0);
     const tombstone = this.versions.addTombstone(this.versions.keyHandle(head), revision, order, head);
     this.changes.push(tombstone, revision);
-    this.slots.changed(key, 'deleted');
+    this.slots.onKeyChanged(key, 'deleted');
     this.tree.replace(tombstone);
     return tombstone;
   }
@@ -158,14 +158,14 @@ export class Keyspace {
    * Exception: a lease that a range deletion has emptied is not ended. Members detach the keys of a large range at different speeds, so
    * they would disagree on when the lease ends. The leader ends such a lease with a command instead (Control.abandoned()).
    */
-  endLeft(): void {
+  endEmptyLeases(): void {
     const { leases } = this;
-    for (const lease of leases.left) {
+    for (const lease of leases.detachedFrom) {
       if (!leases.has(lease) || this.holdsLiveKey(lease)) continue;
       leases.clear(lease);
       leases.end(lease);
     }
-    leases.left.length = 0;
+    leases.detachedFrom.length = 0;
   }
 
   /**
@@ -173,10 +173,10 @@ export class Keyspace {
    * up, so runs of such keys are skipped. The result does not depend on the progress of garbage collection.
    */
   holdsLiveKey(lease: LeaseId, except?: Key): boolean {
-    for (const key of this.leases.keysNow(lease).except(this.#isDeleted)) {
+    for (const key of this.leases.attachedKeys(lease).except(this.#isDeleted)) {
       if (key === except) continue;
       this.tree.find(key);
-      if (this.leases.keysNow(lease).has(key)) return true;
+      if (this.leases.attachedKeys(lease).has(key)) return true;
     }
     return false;
   }
@@ -189,33 +189,33 @@ export class Keyspace {
    *
    * The memory estimates grow by the tombstone's size. Rolling back a later command does not undo that growth.
    */
-  bury(head: Version, revision: number, order: number): Version {
+  createLazyTombstone(head: Version, revision: number, order: number): Version {
     const key = this.versions.keyHandle(head);
-    this.#buried.read(head);
-    const { recordBytes, lease } = this.#buried;
+    this.#lazyDeletionRecord.read(head);
+    const { recordBytes, lease } = this.#lazyDeletionRecord;
     const historyBytes = deletedBytes(this.keys.length(key), recordBytes);
     this.bytes += VERSION_OVERHEAD_BYTES;
     this.historyBytes += historyBytes;
-    this.workBytes += BURY_WORK_BYTES;
-    this.chargedBytes += VERSION_OVERHEAD_BYTES;
-    this.chargedHistoryBytes += historyBytes;
+    this.workBytes += LAZY_TOMBSTONE_WORK_BYTES;
+    this.lazyTombstoneBytes += VERSION_OVERHEAD_BYTES;
+    this.lazyHistoryBytes += historyBytes;
     if (lease !== NO_LEASE) this.leases.detach(key, lease);
     return this.versions.addTombstone(key, revision, order, head);
   }
 
   /** Undoes createLazyTombstone(), for a tombstone that is no longer in the tree. */
-  unbury(tombstone: Version): void {
+  undoLazyTombstone(tombstone: Version): void {
     const key = this.versions.keyHandle(tombstone);
-    this.#buried.read(this.versions.previous(tombstone));
-    const { recordBytes, lease } = this.#buried;
-    this.chargedBytes -= VERSION_OVERHEAD_BYTES;
-    this.chargedHistoryBytes -= deletedBytes(this.keys.length(key), recordBytes);
+    this.#lazyDeletionRecord.read(this.versions.previous(tombstone));
+    const { recordBytes, lease } = this.#lazyDeletionRecord;
+    this.lazyTombstoneBytes -= VERSION_OVERHEAD_BYTES;
+    this.lazyHistoryBytes -= deletedBytes(this.keys.length(key), recordBytes);
     this.leases.move(key, NO_LEASE, lease, recordBytes);
     this.versions.free(tombstone);
   }
 
   /** Undoes the change that created `undone`, which must be its key's newest version. The caller must restore the memory estimates. */
-  restore(undone: Version): void {
+  undoChange(undone: Version): void {
     const head = this.versions.previous(undone);
     if (this.tree.locate(this.versions.key(undone)) !== undone) throw new Error('a change to be undone is not there');
     if (head === NO_VERSION) this.tree.remove();
@@ -229,7 +229,7 @@ export class Keyspace {
     const [from, to] = [this.#leaseOf(undone), this.#leaseOf(head)];
     this.leases.move(this.versions.keyHandle(undone), from, to, to === NO_LEASE ? 0 : this.record.recordBytes);
     this.changes.pop();
-    this.slots.changed(this.versions.key(undone), 'undone');
+    this.slots.onKeyChanged(this.versions.key(undone), 'undone');
     if (head === NO_VERSION) this.keys.free(this.versions.keyHandle(undone));
     this.#releaseRecord(undone);
     this.versions.free(undone);
@@ -302,7 +302,7 @@ export class Keyspace {
     const old = versions.keyHandle(head);
     const key = keys.add(keys.text(old));
     const lease = this.#leaseOf(head);
-    if (lease !== NO_LEASE) this.leases.rehandle(lease, old, key);
+    if (lease !== NO_LEASE) this.leases.replaceKeyHandle(lease, old, key);
     const count = versions.setKey(head, key);
     // Every version that a reader can reach now points to the copy, so the old key can be freed at once.
     keys.free(old);
@@ -320,7 +320,7 @@ export class Keyspace {
 
   /** See Store.streamBytes. */
   get streamBytes(): number {
-    const bytes = Math.max(this.slabs.liveBytes, this.bytes - this.tree.liveCount * OBJECT_BYTES);
+    const bytes = Math.max(this.slabs.liveBytes, this.bytes - this.tree.liveCount * MEMORY_ONLY_BYTES_PER_KEY);
     return this.leases.bytesAt(SINCE.lightKeyLeases) + Math.max(0, bytes - this.pins.bytes);
   }
 

@@ -33,59 +33,59 @@ export const ABANDONED_POSITION_FIELD = 4;
  * Layout of a row's times. TTL is positive milliseconds for a lease created by a put with a TTL, negated seconds for a granted lease, and 0
  * in an unused slot.
  */
-const ROW_TERMS = 2;
+const ROW_TIMES = 2;
 const DEADLINE = 0;
 const TTL = 1;
 
 /** These arrays share their bytes, and convert between an id and its halves without arithmetic on bigints. */
-const ID: BigInt64Array = new BigInt64Array(1);
-const HALVES: Int32Array = new Int32Array(ID.buffer);
+const ID_SCRATCH: BigInt64Array = new BigInt64Array(1);
+const ID_HALVES: Int32Array = new Int32Array(ID_SCRATCH.buffer);
 
 /** An object that a row may carry. */
-interface Owned {
+interface RowExtra {
   readonly user: string | undefined;
 }
 
-interface Content {
+interface BlockData {
   readonly ints: Int32Array;
-  readonly terms: Float64Array;
-  readonly extras: ReadonlyMap<number, Owned> | undefined;
+  readonly times: Float64Array;
+  readonly extras: ReadonlyMap<number, RowExtra> | undefined;
 }
 
-class Block<Extra extends Owned> implements Content {
+class Block<Extra extends RowExtra> implements BlockData {
   readonly number: number;
   readonly ints: Int32Array = new Int32Array(BLOCK_ROWS * ROW_INTS);
-  terms: Float64Array = new Float64Array(BLOCK_ROWS * ROW_TERMS);
+  times: Float64Array = new Float64Array(BLOCK_ROWS * ROW_TIMES);
   /** The objects of the rows that have one, by slot. */
   extras: Map<number, Extra> | undefined = undefined;
   /** Number of slots that have had a lease. */
   used = 0;
   live = 0;
   /** Copy-on-write generation: the number of freeze() calls when `times` and `extras` were created. */
-  edition: number;
+  generation: number;
   previous: Block<Extra> | undefined = undefined;
   next: Block<Extra> | undefined = undefined;
 
-  constructor(number: number, edition: number) {
+  constructor(number: number, generation: number) {
     this.number = number;
-    this.edition = edition;
+    this.generation = generation;
   }
 }
 
-function ttlIn({ terms }: Content, slot: number): number {
-  return terms[slot * ROW_TERMS + TTL] as number;
+function ttlIn({ times }: BlockData, slot: number): number {
+  return times[slot * ROW_TIMES + TTL] as number;
 }
 
-function idIn({ ints }: Content, slot: number): LeaseId {
-  HALVES[0] = ints[slot * ROW_INTS + ID_LOW] as number;
-  HALVES[1] = ints[slot * ROW_INTS + ID_HIGH] as number;
-  return ID[0] as LeaseId;
+function idIn({ ints }: BlockData, slot: number): LeaseId {
+  ID_HALVES[0] = ints[slot * ROW_INTS + ID_LOW] as number;
+  ID_HALVES[1] = ints[slot * ROW_INTS + ID_HIGH] as number;
+  return ID_SCRATCH[0] as LeaseId;
 }
 
-function infoIn(content: Content, slot: number): LeaseInfo {
+function infoIn(content: BlockData, slot: number): LeaseInfo {
   const lease = idIn(content, slot);
   const ttl = ttlIn(content, slot);
-  const deadlineMs = content.terms[slot * ROW_TERMS + DEADLINE] as number;
+  const deadlineMs = content.times[slot * ROW_TIMES + DEADLINE] as number;
   if (ttl > 0) return { lease, ttlSeconds: Math.ceil(ttl / 1000), ttlMs: ttl, deadlineMs };
   const user = content.extras?.get(slot)?.user;
   return user === undefined ? { lease, ttlSeconds: -ttl, deadlineMs } : { lease, ttlSeconds: -ttl, deadlineMs, user };
@@ -102,11 +102,11 @@ function hashOf(low: number, high: number, seed: number): number {
 }
 
 /** A point-in-time view of all leases, in grant order. */
-export class FrozenGrants {
+export class FrozenLeases {
   readonly size: number;
-  readonly #blocks: readonly Content[];
+  readonly #blocks: readonly BlockData[];
 
-  constructor(size: number, blocks: readonly Content[]) {
+  constructor(size: number, blocks: readonly BlockData[]) {
     this.size = size;
     this.#blocks = blocks;
   }
@@ -119,43 +119,43 @@ export class FrozenGrants {
   }
 }
 
-export class LeaseRows<Extra extends Owned = Owned> {
+export class LeaseRows<Extra extends RowExtra = RowExtra> {
   readonly #seed: number;
-  readonly #moved: (row: Row) => void;
+  readonly #onMoved: (row: Row) => void;
   /** Blocks by their number. */
   readonly #blocks: (Block<Extra> | undefined)[] = [undefined];
-  readonly #freeNumbers: number[] = [];
+  readonly #freeBlockNumbers: number[] = [];
   #first: Block<Extra> | undefined;
   /** The block that receives new rows. It is never merged, or a lease that comes and goes could cause a merge each time. */
   #last: Block<Extra> | undefined;
   readonly #byId: HashIndex = new HashIndex();
   /** Whether a row has the id that is in ID_HALVES. */
   readonly #hasId = (row: Row): boolean =>
-    this.field(row, ID_LOW) === HALVES[0] && this.field(row, ID_HIGH) === HALVES[1];
-  #edition = 0;
+    this.field(row, ID_LOW) === ID_HALVES[0] && this.field(row, ID_HIGH) === ID_HALVES[1];
+  #generation = 0;
   size = 0;
 
   /** Calls `onMoved` with the new number of each row that a merge has moved. */
-  constructor({ hashSeed = 0 }: Platform, moved: (row: Row) => void = () => {}) {
+  constructor({ hashSeed = 0 }: Platform, onMoved: (row: Row) => void = () => {}) {
     this.#seed = hashSeed;
-    this.#moved = moved;
+    this.#onMoved = onMoved;
   }
 
   /** Returns NO_ROW if there is no such lease. */
   find(lease: LeaseId): Row {
-    ID[0] = lease;
-    if (ID[0] !== lease) return NO_ROW;
-    return this.#byId.find(hashOf(HALVES[0] as number, HALVES[1] as number, this.#seed), this.#hasId);
+    ID_SCRATCH[0] = lease;
+    if (ID_SCRATCH[0] !== lease) return NO_ROW;
+    return this.#byId.find(hashOf(ID_HALVES[0] as number, ID_HALVES[1] as number, this.#seed), this.#hasId);
   }
 
   /** Adds a lease with a new id. The row's fields are 0, and the caller stores the lease's user with setExtra(). */
   add(info: LeaseInfo): Row {
     const block = this.#last === undefined || this.#last.used === BLOCK_ROWS ? this.#append() : this.#last;
-    const row = this.#take(block);
-    ID[0] = info.lease;
-    this.setField(row, ID_LOW, HALVES[0] as number);
-    this.setField(row, ID_HIGH, HALVES[1] as number);
-    this.setTerms(row, info);
+    const row = this.#allocateRow(block);
+    ID_SCRATCH[0] = info.lease;
+    this.setField(row, ID_LOW, ID_HALVES[0] as number);
+    this.setField(row, ID_HIGH, ID_HALVES[1] as number);
+    this.setTimes(row, info);
     this.size++;
     this.#byId.add(this.#hashOf(row), row);
     return row;
@@ -165,10 +165,10 @@ export class LeaseRows<Extra extends Owned = Owned> {
   remove(row: Row): void {
     const block = this.#blockOf(row);
     this.#byId.remove(this.#hashOf(row), row);
-    this.#own(block).terms[(row & SLOT_MASK) * ROW_TERMS + TTL] = 0;
+    this.#makeWritable(block).times[(row & SLOT_MASK) * ROW_TIMES + TTL] = 0;
     block.live--;
     this.size--;
-    if (block !== this.#last) this.#tidy(block);
+    if (block !== this.#last) this.#dropOrMerge(block);
   }
 
   info(row: Row): LeaseInfo {
@@ -180,15 +180,15 @@ export class LeaseRows<Extra extends Owned = Owned> {
   }
 
   /** Whether a put with a TTL has created the lease. */
-  isOfKey(row: Row): boolean {
+  isKeyTtlLease(row: Row): boolean {
     return ttlIn(this.#blockOf(row), row & SLOT_MASK) > 0;
   }
 
   /** Replaces the row's TTL and deadline. */
-  setTerms(row: Row, { ttlMs, ttlSeconds, deadlineMs }: LeaseInfo): void {
-    const { terms } = this.#own(this.#blockOf(row));
-    terms[(row & SLOT_MASK) * ROW_TERMS + DEADLINE] = deadlineMs;
-    terms[(row & SLOT_MASK) * ROW_TERMS + TTL] = ttlMs ?? -ttlSeconds;
+  setTimes(row: Row, { ttlMs, ttlSeconds, deadlineMs }: LeaseInfo): void {
+    const { times } = this.#makeWritable(this.#blockOf(row));
+    times[(row & SLOT_MASK) * ROW_TIMES + DEADLINE] = deadlineMs;
+    times[(row & SLOT_MASK) * ROW_TIMES + TTL] = ttlMs ?? -ttlSeconds;
   }
 
   field(row: Row, field: number): number {
@@ -204,13 +204,13 @@ export class LeaseRows<Extra extends Owned = Owned> {
   }
 
   setExtra(row: Row, extra: Extra): void {
-    const block = this.#own(this.#blockOf(row));
+    const block = this.#makeWritable(this.#blockOf(row));
     block.extras ??= new Map();
     block.extras.set(row & SLOT_MASK, extra);
   }
 
   deleteExtra(row: Row): void {
-    const block = this.#own(this.#blockOf(row));
+    const block = this.#makeWritable(this.#blockOf(row));
     block.extras?.delete(row & SLOT_MASK);
     if (block.extras?.size === 0) block.extras = undefined;
   }
@@ -224,19 +224,19 @@ export class LeaseRows<Extra extends Owned = Owned> {
   }
 
   /** Returns a view that later changes do not affect. Takes time linear in the number of blocks. */
-  freeze(): FrozenGrants {
-    this.#edition++;
-    const blocks: Content[] = [];
+  freeze(): FrozenLeases {
+    this.#generation++;
+    const blocks: BlockData[] = [];
     for (let block = this.#first; block !== undefined; block = block.next) {
-      blocks.push({ ints: block.ints, terms: block.terms, extras: block.extras });
+      blocks.push({ ints: block.ints, times: block.times, extras: block.extras });
     }
-    return new FrozenGrants(this.size, blocks);
+    return new FrozenLeases(this.size, blocks);
   }
 
   /** Memory outside the heap, in bytes. */
   get allocatedBytes(): number {
-    const blocks = this.#blocks.length - 1 - this.#freeNumbers.length;
-    return blocks * BLOCK_ROWS * (4 * ROW_INTS + 8 * ROW_TERMS) + this.#byId.allocatedBytes;
+    const blocks = this.#blocks.length - 1 - this.#freeBlockNumbers.length;
+    return blocks * BLOCK_ROWS * (4 * ROW_INTS + 8 * ROW_TIMES) + this.#byId.allocatedBytes;
   }
 
   /** Throws if the index or the blocks are inconsistent. Used by tests. */
@@ -256,17 +256,17 @@ export class LeaseRows<Extra extends Owned = Owned> {
     return this.#blocks[row >>> SLOT_BITS] as Block<Extra>;
   }
 
-  #own(block: Block<Extra>): Block<Extra> {
-    if (block.edition !== this.#edition) {
-      block.terms = block.terms.slice();
+  #makeWritable(block: Block<Extra>): Block<Extra> {
+    if (block.generation !== this.#generation) {
+      block.times = block.times.slice();
       block.extras &&= new Map(block.extras);
-      block.edition = this.#edition;
+      block.generation = this.#generation;
     }
     return block;
   }
 
   /** Takes the block's next slot. */
-  #take(block: Block<Extra>): Row {
+  #allocateRow(block: Block<Extra>): Row {
     block.live++;
     return (block.number << SLOT_BITS) | block.used++;
   }
@@ -274,25 +274,25 @@ export class LeaseRows<Extra extends Owned = Owned> {
   #append(): Block<Extra> {
     const full = this.#last;
     const block = this.#insertAfter(full);
-    if (full !== undefined) this.#tidy(full);
+    if (full !== undefined) this.#dropOrMerge(full);
     return block;
   }
 
   #insertAfter(previous: Block<Extra> | undefined): Block<Extra> {
-    const block = new Block<Extra>(this.#freeNumbers.pop() ?? this.#blocks.length, this.#edition);
+    const block = new Block<Extra>(this.#freeBlockNumbers.pop() ?? this.#blocks.length, this.#generation);
     this.#blocks[block.number] = block;
-    this.#join(block, previous?.next);
-    this.#join(previous, block);
+    this.#link(block, previous?.next);
+    this.#link(previous, block);
     return block;
   }
 
   #drop(block: Block<Extra>): void {
-    this.#join(block.previous, block.next);
+    this.#link(block.previous, block.next);
     this.#blocks[block.number] = undefined;
-    this.#freeNumbers.push(block.number);
+    this.#freeBlockNumbers.push(block.number);
   }
 
-  #join(previous: Block<Extra> | undefined, next: Block<Extra> | undefined): void {
+  #link(previous: Block<Extra> | undefined, next: Block<Extra> | undefined): void {
     if (previous === undefined) this.#first = next;
     else previous.next = next;
     if (next === undefined) this.#last = previous;
@@ -304,7 +304,7 @@ export class LeaseRows<Extra extends Owned = Owned> {
   }
 
   /** Drops a block that is empty, or merges it with a neighbour if their rows fit into one block. */
-  #tidy(block: Block<Extra>): void {
+  #dropOrMerge(block: Block<Extra>): void {
     if (block.live === 0) this.#drop(block);
     else if (this.#fitTogether(block.previous, block)) this.#merge(block.previous as Block<Extra>, block);
     else if (this.#fitTogether(block, block.next)) this.#merge(block, block.next as Block<Extra>);
@@ -321,15 +321,15 @@ export class LeaseRows<Extra extends Owned = Owned> {
 
   #move(from: Block<Extra>, slot: number, to: Block<Extra>): void {
     const old = (from.number << SLOT_BITS) | slot;
-    const row = this.#take(to);
+    const row = this.#allocateRow(to);
     for (let field = 0; field < ROW_INTS; field++) this.setField(row, field, this.field(old, field));
-    for (let term = 0; term < ROW_TERMS; term++) {
-      to.terms[(row & SLOT_MASK) * ROW_TERMS + term] = from.terms[slot * ROW_TERMS + term] as number;
+    for (let time = 0; time < ROW_TIMES; time++) {
+      to.times[(row & SLOT_MASK) * ROW_TIMES + time] = from.times[slot * ROW_TIMES + time] as number;
     }
     const extra = from.extras?.get(slot);
     if (extra !== undefined) this.setExtra(row, extra);
     this.#byId.replace(this.#hashOf(row), old, row);
-    this.#moved(row);
+    this.#onMoved(row);
   }
 
   #hashOf(row: Row): number {

@@ -21,13 +21,13 @@ import { type KeyHandle, type KeyTable, PACKED_BYTES_MAX } from './key-table.js'
 import {
   ABANDONED_POSITION_FIELD,
   DEADLINE_POSITION_FIELD,
-  type FrozenGrants,
+  type FrozenLeases,
   KEYS_FIELD,
   LeaseRows,
   NO_ROW,
   type Row,
 } from './lease-rows.js';
-import { MARKERS, MarkerAccount, type MarkerUse } from './marker-account.js';
+import { type MarkerUsage, MarkerUsageTracker, ONCE_MARKER_PREFIX } from './marker-account.js';
 import { RowHeap } from './row-heap.js';
 import { SortedKeys } from './sorted-keys.js';
 
@@ -48,7 +48,7 @@ export const PACKED_LEASE_BYTES = 116;
 export const PACKED_LEASE_HEAP_BYTES = 8;
 
 /** A listing may return one lease per this many bytes of the heap limit. Its objects then take about a quarter of the heap. */
-const HEAP_BYTES_PER_LISTED = 1000;
+const HEAP_BYTES_PER_LISTED_LEASE = 1000;
 
 /** No key has this handle. */
 const NO_KEY = 0;
@@ -65,7 +65,7 @@ class KeySet {
   /** Total length of the keys that are short. The key table keeps such keys outside the heap, so the set holds its own copy. */
   copiedBytes = 0;
   /** Memory usage of the lease's idempotency markers (`once`). Set when a user's lease gets its first marker. */
-  markers: MarkerAccount | undefined;
+  markers: MarkerUsageTracker | undefined;
 
   constructor(user: string | undefined) {
     this.user = user;
@@ -76,40 +76,41 @@ export class LeaseTable {
   readonly #keys: KeyTable;
   readonly #listedMax: number;
   readonly #rows: LeaseRows<KeySet>;
-  readonly #granted: RowHeap;
-  readonly #ofKeys: RowHeap;
+  readonly #grantedDeadlines: RowHeap;
+  readonly #keyTtlDeadlines: RowHeap;
   /** Leases that were created for a key's TTL and have no key left. They all have priority 0, so each change takes O(1). */
   readonly #abandoned: RowHeap;
   /** The lease count and marker memory of each user who has leases. All leases of a user share the string in `user`. */
-  readonly #holders: Map<string, { readonly user: string; leases: number; readonly markers: MarkerUse }> = new Map();
+  readonly #usageByUser: Map<string, { readonly user: string; leases: number; readonly markers: MarkerUsage }> =
+    new Map();
   /** Number of KeySets, of their keys, and the sum of their `copiedBytes`. */
-  readonly #sets = { count: 0, keys: 0, copiedBytes: 0 };
+  readonly #keySetTotals = { count: 0, keys: 0, copiedBytes: 0 };
   /** Number of keys whose lease is packed (has no KeySet), and the total length of the short ones. */
-  readonly #packed = { keys: 0, shortBytes: 0 };
+  readonly #packedTotals = { keys: 0, shortBytes: 0 };
   /** Total number of leases added to this table. Not replicated, so it differs between members. */
   grants = 0;
   /**
    * Callback that detaches a key from its lease if a lazy range deletion (lazy-deletion.ts) has deleted the key. Undefined while no such
    * deletion is pending.
    */
-  expandAt: ((key: Key) => void) | undefined;
+  detachIfDeleted: ((key: Key) => void) | undefined;
   /** Number of lazy range deletions so far. Not replicated, so it differs between members. */
   lazyDeletions = 0;
   /**
    * Leases from which the current command has detached a key. Lists only the leases that the store created itself, for puts with `ttlMs`.
-   * After the command, Keyspace.endLeft() ends each listed lease that is empty.
+   * After the command, Keyspace.endEmptyLeases() ends each listed lease that is empty.
    */
-  readonly left: LeaseId[] = [];
+  readonly detachedFrom: LeaseId[] = [];
 
   constructor(platform: Platform, keys: KeyTable) {
     this.#keys = keys;
-    this.#listedMax = Math.min(LEASES_MAX, (platform.heapBytes ?? Infinity) / HEAP_BYTES_PER_LISTED);
+    this.#listedMax = Math.min(LEASES_MAX, (platform.heapBytes ?? Infinity) / HEAP_BYTES_PER_LISTED_LEASE);
     this.#rows = new LeaseRows(platform, (row) => {
-      this.#heapOf(row).moved(row);
-      if (this.#isAbandoned(row)) this.#abandoned.moved(row);
+      this.#heapOf(row).onRowMoved(row);
+      if (this.#isAbandoned(row)) this.#abandoned.onRowMoved(row);
     });
-    this.#granted = new RowHeap(this.#rows, DEADLINE_POSITION_FIELD);
-    this.#ofKeys = new RowHeap(this.#rows, DEADLINE_POSITION_FIELD);
+    this.#grantedDeadlines = new RowHeap(this.#rows, DEADLINE_POSITION_FIELD);
+    this.#keyTtlDeadlines = new RowHeap(this.#rows, DEADLINE_POSITION_FIELD);
     this.#abandoned = new RowHeap(this.#rows, ABANDONED_POSITION_FIELD);
   }
 
@@ -118,32 +119,32 @@ export class LeaseTable {
   }
 
   /** Returns the number of leases that count towards LEASES_MAX. */
-  countedAt(clusterVersion: number): number {
-    return clusterVersion < SINCE.lightKeyLeases ? this.size : this.#granted.size;
+  countForLimit(clusterVersion: number): number {
+    return clusterVersion < SINCE.lightKeyLeases ? this.size : this.#grantedDeadlines.size;
   }
 
   /** Returns the bytes charged to the quota. Earlier cluster versions charge more: their releases keep an object per lease. */
   bytesAt(clusterVersion: number): number {
-    return this.#charge(clusterVersion, PACKED_LEASE_BYTES);
+    return this.#quotaBytes(clusterVersion, PACKED_LEASE_BYTES);
   }
 
   /** Like bytesAt(), for the JavaScript heap. */
   heapBytesAt(clusterVersion: number): number {
-    const shortBytes = clusterVersion < SINCE.lightKeyLeases ? this.#packed.shortBytes : 0;
-    return this.#charge(clusterVersion, PACKED_LEASE_HEAP_BYTES) + this.#sets.copiedBytes + shortBytes;
+    const shortBytes = clusterVersion < SINCE.lightKeyLeases ? this.#packedTotals.shortBytes : 0;
+    return this.#quotaBytes(clusterVersion, PACKED_LEASE_HEAP_BYTES) + this.#keySetTotals.copiedBytes + shortBytes;
   }
 
-  #charge(clusterVersion: number, packedLeaseBytes: number): number {
-    const { count, keys } = this.#sets;
+  #quotaBytes(clusterVersion: number, packedLeaseBytes: number): number {
+    const { count, keys } = this.#keySetTotals;
     const bytes = count * LEASE_OVERHEAD_BYTES + keys * ATTACHMENT_OVERHEAD_BYTES;
     const packed = this.size - count;
     if (clusterVersion >= SINCE.lightKeyLeases) return bytes + packed * packedLeaseBytes;
-    return bytes + packed * LEASE_OVERHEAD_BYTES + this.#packed.keys * ATTACHMENT_OVERHEAD_BYTES;
+    return bytes + packed * LEASE_OVERHEAD_BYTES + this.#packedTotals.keys * ATTACHMENT_OVERHEAD_BYTES;
   }
 
   /** Memory of the rows and their indexes outside the heap, in bytes. */
   get allocatedBytes(): number {
-    const parts = [this.#rows, this.#granted, this.#ofKeys, this.#abandoned];
+    const parts = [this.#rows, this.#grantedDeadlines, this.#keyTtlDeadlines, this.#abandoned];
     return parts.reduce((sum, { allocatedBytes }) => sum + allocatedBytes, 0);
   }
 
@@ -158,8 +159,8 @@ export class LeaseTable {
 
   /** Returns a lease's keys, or an empty set if the lease does not exist. */
   keysOf(lease: LeaseId): AttachedKeys {
-    if (this.expandAt !== undefined) for (const key of this.keysNow(lease)) this.expandAt(key);
-    return this.keysNow(lease);
+    if (this.detachIfDeleted !== undefined) for (const key of this.attachedKeys(lease)) this.detachIfDeleted(key);
+    return this.attachedKeys(lease);
   }
 
   /** Like keysOf(), but does no work for the keys after the caller stops. Calls `onVisit` for each key, even a deleted one. */
@@ -168,16 +169,16 @@ export class LeaseTable {
     onVisit: (key: Key) => void,
     isSkipped?: (range: KeyRange) => boolean,
   ): Generator<Key, void> {
-    const keys = this.keysNow(lease);
+    const keys = this.attachedKeys(lease);
     for (const key of isSkipped === undefined ? keys : keys.except(isSkipped)) {
       onVisit(key);
-      this.expandAt?.(key);
-      if (this.expandAt === undefined || this.keysNow(lease).has(key)) yield key;
+      this.detachIfDeleted?.(key);
+      if (this.detachIfDeleted === undefined || this.attachedKeys(lease).has(key)) yield key;
     }
   }
 
   /** Like keysOf(), but the result may include deleted keys, because a range deletion detaches its keys lazily. */
-  keysNow(lease: LeaseId): AttachedKeys {
+  attachedKeys(lease: LeaseId): AttachedKeys {
     const row = this.#rows.find(lease);
     if (row === NO_ROW || this.#isAbandoned(row)) return NO_KEYS;
     const set = this.#rows.extra(row);
@@ -187,21 +188,21 @@ export class LeaseTable {
     return keys;
   }
 
-  /** Returns the size of keysNow(), without creating a set. */
-  keyCountNow(lease: LeaseId): number {
+  /** Returns the size of attachedKeys(), without creating a set. */
+  attachedKeyCount(lease: LeaseId): number {
     const row = this.#rows.find(lease);
     return row === NO_ROW ? 0 : this.#keyCountOf(row);
   }
 
   /** Returns a range that covers all of the lease's keys, or undefined if the lease has no keys. */
   span(lease: LeaseId): KeyRange | undefined {
-    const { first, last } = this.keysNow(lease);
+    const { first, last } = this.attachedKeys(lease);
     return first === undefined ? undefined : { key: first, rangeEnd: `${last}\0` };
   }
 
   /** Yields the leases for a listing. A long listing omits the leases of key TTLs, because the quota reserves no heap for their objects. */
   *listed(): Generator<LeaseInfo, void> {
-    if (this.size > this.#listedMax) yield* this.due(Infinity, -Infinity, Infinity);
+    if (this.size > this.#listedMax) yield* this.findExpired(Infinity, -Infinity, Infinity);
     else for (const row of this.#rows) yield this.#rows.info(row);
   }
 
@@ -211,18 +212,18 @@ export class LeaseTable {
   }
 
   /** Returns all leases in grant order. Later changes do not affect the result. */
-  freeze(): FrozenGrants {
+  freeze(): FrozenLeases {
     return this.#rows.freeze();
   }
 
   /** Earliest deadline of a granted lease, in cluster time. Infinity without such leases. */
-  get nextGrantedMs(): number {
-    return this.#granted.lowest;
+  get nextGrantedDeadlineMs(): number {
+    return this.#grantedDeadlines.lowest;
   }
 
   /** Earliest deadline among the leases of key TTLs, in key time (control.ts). Infinity without such leases. */
-  get nextOfKeyMs(): number {
-    return this.#ofKeys.lowest;
+  get nextKeyTtlDeadlineMs(): number {
+    return this.#keyTtlDeadlines.lowest;
   }
 
   /**
@@ -231,7 +232,7 @@ export class LeaseTable {
    * `max` limits the size of the result: each lease counts as one, plus one for each of its keys. A limited result has at least one lease,
    * but not necessarily the leases that expired first.
    */
-  due(timeMs: number, keyTimeMs: number, max: number): LeaseInfo[] {
+  findExpired(timeMs: number, keyTimeMs: number, max: number): LeaseInfo[] {
     const found: LeaseInfo[] = [];
     let left = max;
     const take = (row: Row): boolean => {
@@ -240,8 +241,8 @@ export class LeaseTable {
       left -= 1 + this.#keyCountOf(row);
       return true;
     };
-    this.#granted.visitUpTo(timeMs, take);
-    this.#ofKeys.visitUpTo(keyTimeMs, take);
+    this.#grantedDeadlines.visitUpTo(timeMs, take);
+    this.#keyTtlDeadlines.visitUpTo(keyTimeMs, take);
     return found;
   }
 
@@ -254,27 +255,27 @@ export class LeaseTable {
 
   /** Returns the number of leases granted to `user`. */
   countOf(user: string): number {
-    return this.#holders.get(user)?.leases ?? 0;
+    return this.#usageByUser.get(user)?.leases ?? 0;
   }
 
   /** Returns the memory usage of the idempotency markers (`once`) on the leases granted to `user`. */
-  markersOf(user: string): Readonly<MarkerUse> {
-    return this.#holders.get(user)?.markers ?? { bytes: 0, heapBytes: 0 };
+  markersOf(user: string): Readonly<MarkerUsage> {
+    return this.#usageByUser.get(user)?.markers ?? { bytes: 0, heapBytes: 0 };
   }
 
   /** Returns the lease's usage tracker if `key` is an idempotency marker and the lease has a user. */
-  #accountOf(set: KeySet, key: Key): MarkerAccount | undefined {
-    if (set.user === undefined || !key.startsWith(MARKERS)) return undefined;
-    set.markers ??= new MarkerAccount(this.markersOf(set.user));
+  #markerTrackerOf(set: KeySet, key: Key): MarkerUsageTracker | undefined {
+    if (set.user === undefined || !key.startsWith(ONCE_MARKER_PREFIX)) return undefined;
+    set.markers ??= new MarkerUsageTracker(this.markersOf(set.user));
     return set.markers;
   }
 
   /** Changes a user's number of leases, and returns the shared copy of the name. */
-  #countFor(user: string, leases: number): string {
-    const holder = this.#holders.get(user) ?? { user, leases: 0, markers: { bytes: 0, heapBytes: 0 } };
+  #adjustLeaseCount(user: string, leases: number): string {
+    const holder = this.#usageByUser.get(user) ?? { user, leases: 0, markers: { bytes: 0, heapBytes: 0 } };
     holder.leases += leases;
-    if (holder.leases === 0) this.#holders.delete(user);
-    else this.#holders.set(user, holder);
+    if (holder.leases === 0) this.#usageByUser.delete(user);
+    else this.#usageByUser.set(user, holder);
     return holder.user;
   }
 
@@ -284,7 +285,8 @@ export class LeaseTable {
     const row = this.#rows.add(info);
     this.grants++;
     this.#heapOf(row).add(row, info.deadlineMs);
-    if (info.ttlMs === undefined) this.#addSet(row, info.user === undefined ? undefined : this.#countFor(info.user, 1));
+    if (info.ttlMs === undefined)
+      this.#addSet(row, info.user === undefined ? undefined : this.#adjustLeaseCount(info.user, 1));
     else this.#abandoned.add(row, 0);
   }
 
@@ -292,7 +294,7 @@ export class LeaseTable {
   renew(info: LeaseInfo): void {
     const row = this.#rows.find(info.lease);
     if (row === NO_ROW) throw new Error(`lease ${info.lease} is renewed and not there`);
-    this.#rows.setTerms(row, info);
+    this.#rows.setTimes(row, info);
     this.#heapOf(row).update(row, info.deadlineMs);
   }
 
@@ -305,7 +307,7 @@ export class LeaseTable {
     const set = this.#rows.extra(row);
     if (set === undefined) this.#abandoned.remove(row);
     else this.#dropSet(row, set);
-    if (set?.user !== undefined) this.#countFor(set.user, -1);
+    if (set?.user !== undefined) this.#adjustLeaseCount(set.user, -1);
     this.#heapOf(row).remove(row);
     this.#rows.remove(row);
   }
@@ -324,7 +326,7 @@ export class LeaseTable {
     // Release the keys, because a frozen view may still reference the set for its `user` field.
     set.keys.clear();
     this.#rows.setField(row, KEYS_FIELD, NO_KEY);
-    if (this.#rows.isOfKey(row)) this.#abandoned.add(row, 0);
+    if (this.#rows.isKeyTtlLease(row)) this.#abandoned.add(row, 0);
     else this.#addSet(row, set.user);
   }
 
@@ -338,12 +340,12 @@ export class LeaseTable {
   move(key: KeyHandle, from: LeaseId, to: LeaseId, recordBytes: number): void {
     const left = from === NO_LEASE ? NO_ROW : this.#rows.find(from);
     if (from === to) {
-      if (left !== NO_ROW) this.#resize(key, left, recordBytes);
+      if (left !== NO_ROW) this.#updateMarkerSize(key, left, recordBytes);
       return;
     }
     if (left !== NO_ROW) {
       this.#detach(key, left);
-      if (this.#rows.isOfKey(left) && this.left.at(-1) !== from) this.left.push(from);
+      if (this.#rows.isKeyTtlLease(left) && this.detachedFrom.at(-1) !== from) this.detachedFrom.push(from);
     }
     if (to === NO_LEASE) return;
     const row = this.#rows.find(to);
@@ -352,20 +354,20 @@ export class LeaseTable {
   }
 
   /** Call this when a key that names `lease` gets another handle. */
-  rehandle(lease: LeaseId, old: KeyHandle, key: KeyHandle): void {
+  replaceKeyHandle(lease: LeaseId, old: KeyHandle, key: KeyHandle): void {
     const row = this.#rows.find(lease);
     if (row === NO_ROW) return;
     const isAttached = this.#rows.extra(row)?.keys.has(this.#keys.text(key)) ?? this.#handleIn(row) === old;
-    if (isAttached) this.#toggle(row, old ^ key);
+    if (isAttached) this.#toggleHandle(row, old ^ key);
   }
 
-  #resize(handle: KeyHandle, row: Row, recordBytes: number): void {
+  #updateMarkerSize(handle: KeyHandle, row: Row, recordBytes: number): void {
     const set = this.#rows.extra(row);
     if (set?.user === undefined) return;
     const key = this.#keys.text(handle);
-    const account = this.#accountOf(set, key);
-    account?.remove(key);
-    account?.add(key, recordBytes);
+    const tracker = this.#markerTrackerOf(set, key);
+    tracker?.remove(key);
+    tracker?.add(key, recordBytes);
   }
 
   #attach(key: KeyHandle, row: Row, recordBytes: number): void {
@@ -373,9 +375,9 @@ export class LeaseTable {
       this.#abandoned.remove(row);
       this.#countPacked(key, 1);
     } else {
-      this.#addToSet(this.#rows.extra(row) ?? this.#promote(row), key, recordBytes);
+      this.#addToSet(this.#rows.extra(row) ?? this.#unpack(row), key, recordBytes);
     }
-    this.#toggle(row, key);
+    this.#toggleHandle(row, key);
   }
 
   /** Does nothing if the key is not attached to this lease. */
@@ -383,23 +385,23 @@ export class LeaseTable {
     const set = this.#rows.extra(row);
     if (set === undefined) {
       if (this.#handleIn(row) !== handle) return;
-      this.#toggle(row, handle);
+      this.#toggleHandle(row, handle);
       this.#countPacked(handle, -1);
       this.#abandoned.add(row, 0);
       return;
     }
     const key = this.#keys.text(handle);
     if (!set.keys.delete(key)) return;
-    this.#toggle(row, handle);
+    this.#toggleHandle(row, handle);
     this.#countInSet(set, key, -1);
-    this.#accountOf(set, key)?.remove(key);
-    if (set.keys.size > 1 || !this.#rows.isOfKey(row)) return;
+    this.#markerTrackerOf(set, key)?.remove(key);
+    if (set.keys.size > 1 || !this.#rows.isKeyTtlLease(row)) return;
     this.#dropSet(row, set);
     this.#countPacked(this.#handleIn(row), 1);
   }
 
   /** Moves the only key of a packed lease from its row into a new KeySet. */
-  #promote(row: Row): KeySet {
+  #unpack(row: Row): KeySet {
     const set = this.#addSet(row, undefined);
     this.#countPacked(this.#handleIn(row), -1);
     this.#addToSet(set, this.#handleIn(row), 0);
@@ -409,15 +411,15 @@ export class LeaseTable {
   #addSet(row: Row, user: string | undefined): KeySet {
     const set = new KeySet(user);
     this.#rows.setExtra(row, set);
-    this.#sets.count++;
+    this.#keySetTotals.count++;
     return set;
   }
 
   #dropSet(row: Row, set: KeySet): void {
     this.#rows.deleteExtra(row);
-    this.#sets.count--;
-    this.#sets.keys -= set.keys.size;
-    this.#sets.copiedBytes -= set.copiedBytes;
+    this.#keySetTotals.count--;
+    this.#keySetTotals.keys -= set.keys.size;
+    this.#keySetTotals.copiedBytes -= set.copiedBytes;
   }
 
   /** The set gets the key table's string, so that a long key is not in memory twice. */
@@ -425,23 +427,23 @@ export class LeaseTable {
     const key = this.#keys.text(handle);
     set.keys.add(key);
     this.#countInSet(set, key, 1);
-    this.#accountOf(set, key)?.add(key, recordBytes);
+    this.#markerTrackerOf(set, key)?.add(key, recordBytes);
   }
 
   #countInSet(set: KeySet, key: Key, sign: 1 | -1): void {
     const bytes = sign * shortBytesOf(key.length);
     set.copiedBytes += bytes;
-    this.#sets.copiedBytes += bytes;
-    this.#sets.keys += sign;
+    this.#keySetTotals.copiedBytes += bytes;
+    this.#keySetTotals.keys += sign;
   }
 
   #countPacked(key: KeyHandle, sign: 1 | -1): void {
-    this.#packed.keys += sign;
-    this.#packed.shortBytes += sign * shortBytesOf(this.#keys.length(key));
+    this.#packedTotals.keys += sign;
+    this.#packedTotals.shortBytes += sign * shortBytesOf(this.#keys.length(key));
   }
 
   /** The row stores the XOR of its keys' handles, so this call either adds or removes a handle. */
-  #toggle(row: Row, handle: number): void {
+  #toggleHandle(row: Row, handle: number): void {
     this.#rows.setField(row, KEYS_FIELD, this.#handleIn(row) ^ handle);
   }
 
@@ -459,29 +461,29 @@ export class LeaseTable {
   }
 
   #heapOf(row: Row): RowHeap {
-    return this.#rows.isOfKey(row) ? this.#ofKeys : this.#granted;
+    return this.#rows.isKeyTtlLease(row) ? this.#keyTtlDeadlines : this.#grantedDeadlines;
   }
 
   /** Throws if the rows or a heap are inconsistent. Used by tests. */
   check(): void {
     const rows = this.#rows;
     rows.check();
-    for (const heap of [this.#granted, this.#ofKeys]) {
+    for (const heap of [this.#grantedDeadlines, this.#keyTtlDeadlines]) {
       heap.check((row, deadlineMs) => this.#heapOf(row) === heap && rows.info(row).deadlineMs === deadlineMs);
     }
-    this.#abandoned.check((row) => rows.isOfKey(row) && this.#isAbandoned(row));
+    this.#abandoned.check((row) => rows.isKeyTtlLease(row) && this.#isAbandoned(row));
     let sets = 0;
     for (const row of rows) {
       const isPacked = rows.extra(row) === undefined;
       assert(
-        isPacked === (rows.isOfKey(row) && this.#keyCountOf(row) <= 1),
+        isPacked === (rows.isKeyTtlLease(row) && this.#keyCountOf(row) <= 1),
         'the form of a lease follows from its keys',
       );
       if (!isPacked) sets++;
     }
-    assert(sets === this.#sets.count, 'the sets are counted');
-    assert(this.#abandoned.size === this.size - sets - this.#packed.keys, 'abandoned leases are listed');
-    assert(this.#granted.size + this.#ofKeys.size === this.size, 'every lease has a deadline');
+    assert(sets === this.#keySetTotals.count, 'the sets are counted');
+    assert(this.#abandoned.size === this.size - sets - this.#packedTotals.keys, 'abandoned leases are listed');
+    assert(this.#grantedDeadlines.size + this.#keyTtlDeadlines.size === this.size, 'every lease has a deadline');
   }
 
   /** Maps each leased key to its lease. Used by tests. */
@@ -490,14 +492,17 @@ export class LeaseTable {
     let shortBytes = 0;
     for (const row of this.#rows) {
       const lease = this.#rows.id(row);
-      for (const key of this.keysNow(lease)) {
+      for (const key of this.attachedKeys(lease)) {
         assert(!attached.has(key), 'a key is attached to one lease');
         attached.set(key, lease);
         shortBytes += shortBytesOf(key.length);
       }
     }
-    assert(attached.size === this.#sets.keys + this.#packed.keys, 'the attached keys are counted');
-    assert(shortBytes === this.#sets.copiedBytes + this.#packed.shortBytes, 'the bytes of attached keys are counted');
+    assert(attached.size === this.#keySetTotals.keys + this.#packedTotals.keys, 'the attached keys are counted');
+    assert(
+      shortBytes === this.#keySetTotals.copiedBytes + this.#packedTotals.shortBytes,
+      'the bytes of attached keys are counted',
+    );
     return attached;
   }
 }
@@ -507,7 +512,7 @@ function shortBytesOf(keyBytes: number): number {
 }
 
 /** Builds the lease for a key whose TTL starts at key time `timeMs`. */
-export function lastingMs(lease: LeaseId, ttlMs: number, timeMs: number): LeaseInfo {
+export function keyTtlLease(lease: LeaseId, ttlMs: number, timeMs: number): LeaseInfo {
   return { lease, ttlSeconds: Math.ceil(ttlMs / 1000), ttlMs, deadlineMs: timeMs + ttlMs };
 }
 

@@ -6,7 +6,7 @@
  */
 import type { Key } from '../model/types.js';
 
-export const MARKERS = 'quorate/once/';
+export const ONCE_MARKER_PREFIX = 'quorate/once/';
 
 /** Approximate memory of an idempotency marker with a small value, without its key. */
 const MARKER_BYTES = 128;
@@ -15,43 +15,43 @@ const MARKER_HEAP_BYTES = 64;
 /** Longest record (a value and its header) that MARKER_BYTES covers. Most markers have such a record, and need no entry in a map. */
 const SMALL_RECORD_BYTES = 48;
 
-export interface MarkerUse {
+export interface MarkerUsage {
   bytes: number;
   heapBytes: number;
 }
 
-export function markerUseOf(key: Key, recordBytes: number): MarkerUse {
+export function markerUsageOf(key: Key, recordBytes: number): MarkerUsage {
   const largeBytes = recordBytes > SMALL_RECORD_BYTES ? recordBytes : 0;
   return { bytes: MARKER_BYTES + key.length + largeBytes, heapBytes: MARKER_HEAP_BYTES + key.length };
 }
 
 /** Tracks the memory of one lease's idempotency markers. Each change also updates `total`, which all leases of the user share. */
-export class MarkerAccount {
-  readonly #total: MarkerUse;
-  readonly #own: MarkerUse = { bytes: 0, heapBytes: 0 };
+export class MarkerUsageTracker {
+  readonly #userUsage: MarkerUsage;
+  readonly #leaseUsage: MarkerUsage = { bytes: 0, heapBytes: 0 };
   readonly #largeRecords = new Map<Key, number>();
 
-  constructor(total: MarkerUse) {
-    this.#total = total;
+  constructor(total: MarkerUsage) {
+    this.#userUsage = total;
   }
 
   add(key: Key, recordBytes: number): void {
     if (recordBytes > SMALL_RECORD_BYTES) this.#largeRecords.set(key, recordBytes);
-    this.#count(markerUseOf(key, recordBytes), 1);
+    this.#count(markerUsageOf(key, recordBytes), 1);
   }
 
   remove(key: Key): void {
-    this.#count(markerUseOf(key, this.#largeRecords.get(key) ?? 0), -1);
+    this.#count(markerUsageOf(key, this.#largeRecords.get(key) ?? 0), -1);
     this.#largeRecords.delete(key);
   }
 
   clear(): void {
-    this.#count({ ...this.#own }, -1);
+    this.#count({ ...this.#leaseUsage }, -1);
     this.#largeRecords.clear();
   }
 
-  #count({ bytes, heapBytes }: MarkerUse, sign: 1 | -1): void {
-    for (const use of [this.#own, this.#total]) {
+  #count({ bytes, heapBytes }: MarkerUsage, sign: 1 | -1): void {
+    for (const use of [this.#leaseUsage, this.#userUsage]) {
       use.bytes += sign * bytes;
       use.heapBytes += sign * heapBytes;
     }

@@ -37,7 +37,7 @@ export interface Reader {
 }
 
 /** The store's counters at the time when a reader was opened. */
-interface Begun {
+interface CountersAtOpen {
   readonly number: number;
   /** Bytes of all the versions that the reader can read. */
   readonly bytes: number;
@@ -47,7 +47,7 @@ interface Begun {
   readonly copiedLeaves: number;
 }
 
-interface Cost {
+interface ReaderCost {
   readonly reader: Reader;
   /** Upper bound for the bytes of the versions that the reader pins. */
   readonly pinnedBytes: number;
@@ -59,19 +59,19 @@ export class Readers {
   /** Returns the current limits, which may depend on the store's size. */
   limits: () => ReaderLimits;
   /** Total number of readers ever opened. */
-  begunTotal = 0;
+  openedTotal = 0;
   readonly #keyspace: Keyspace;
-  readonly #onLeft: (from: number) => void;
+  readonly #onReleased: (from: number) => void;
   /** Oldest first. */
-  readonly #readers: Map<Reader, Begun> = new Map();
+  readonly #readers: Map<Reader, CountersAtOpen> = new Map();
   /** The readers' first and last revisions, each sorted; undefined after a change. */
   #bounds: { readonly froms: Float64Array; readonly tos: Float64Array } | undefined;
 
   /** `onReleased` is called when a reader stops reading the revision `from`. */
-  constructor(keyspace: Keyspace, bytesMax: number | undefined, onLeft: (from: number) => void) {
+  constructor(keyspace: Keyspace, bytesMax: number | undefined, onReleased: (from: number) => void) {
     this.#keyspace = keyspace;
     this.limits = () => ({ bytes: bytesMax ?? BYTES_MAX_DEFAULT, heapBytes: Number.POSITIVE_INFINITY });
-    this.#onLeft = onLeft;
+    this.#onReleased = onReleased;
   }
 
   get size(): number {
@@ -91,11 +91,11 @@ export class Readers {
     const release = (): void => {
       // A stalled consumer may keep the reader for long, and this closure would keep the whole store in memory.
       reader.release = doNothing;
-      if (this.#readers.delete(reader)) this.#left(reader.from);
+      if (this.#readers.delete(reader)) this.#notifyReleased(reader.from);
     };
     const reader: Reader = { from, to, onAbort: undefined, isOverLimit: false, release };
     this.#readers.set(reader, {
-      number: ++this.begunTotal,
+      number: ++this.openedTotal,
       bytes: to === Number.POSITIVE_INFINITY ? to : bytes - pins.bytes,
       replacedBytes: replacedBytes - (from < to ? historyBytes - pins.bytes : 0),
       keys: keys.count,
@@ -109,12 +109,12 @@ export class Readers {
   advance(reader: Reader, from: number): void {
     const before = reader.from;
     reader.from = Math.max(before, from);
-    if (from > before) this.#left(before);
+    if (from > before) this.#notifyReleased(before);
   }
 
-  #left(from: number): void {
+  #notifyReleased(from: number): void {
     this.#bounds = undefined;
-    this.#onLeft(from);
+    this.#onReleased(from);
   }
 
   /** Whether any reader can read one of the revisions from `first` to `last`. O(log n). */
@@ -131,9 +131,9 @@ export class Readers {
   }
 
   /** Whether one of the first `openedTotal` readers is still open and has reached `revision`. */
-  hasReached(revision: number, begunTotal: number): boolean {
+  hasReached(revision: number, openedTotal: number): boolean {
     for (const [{ to }, { number }] of this.#readers) {
-      if (number > begunTotal) break;
+      if (number > openedTotal) break;
       if (to >= revision) return true;
     }
     return false;
@@ -169,7 +169,7 @@ export class Readers {
     for (const reader of this.#readers.keys()) abort(reader);
   }
 
-  #costs(compactRevision: number): Cost[] {
+  #costs(compactRevision: number): ReaderCost[] {
     const { replacedBytes, tree, pins } = this.#keyspace;
     return [...this.#readers].map(([reader, begun], index, all) => {
       const isFollowing = reader.to === Number.POSITIVE_INFINITY;

@@ -25,16 +25,16 @@ export const CHANGE_BYTES = 16;
 export const DELETION_HEAP_BYTES = 1_200;
 
 /** Maximum difference between a change's revision and the first revision in its chunk. */
-const DISTANCE_MAX = 2 ** 32 - 1;
+const REVISION_DELTA_MAX = 2 ** 32 - 1;
 
 /** The deletion of a large range, or of a large lease's keys (lazy-deletion.ts). */
-export interface ManyChanges {
+export interface BulkDeletion {
   readonly revision: number;
   /** Yields the tombstones of the deleted keys that lie in the given range, in key order. */
-  walk(within: KeyRange): ChangesWalk;
+  walk(within: KeyRange): TombstoneIterator;
 }
 
-type ChangesWalk = Iterator<Version, undefined>;
+type TombstoneIterator = Iterator<Version, undefined>;
 
 export class Chunk {
   /** Revision of the chunk's first change, even if compaction has since removed that change. */
@@ -64,8 +64,8 @@ export class Chunk {
   }
 
   /** Whether a change at `revision` can be appended to this chunk. */
-  takes(revision: number): boolean {
-    return this.length < CHUNK_CHANGES && revision - this.firstRevision <= DISTANCE_MAX;
+  canAppend(revision: number): boolean {
+    return this.length < CHUNK_CHANGES && revision - this.firstRevision <= REVISION_DELTA_MAX;
   }
 
   push(version: Version, revision: number): void {
@@ -93,7 +93,7 @@ export class RevisionIndex {
   #last: Chunk | undefined;
   #count = 0;
   /** Large range deletions, keyed by the id that their index entry stores. */
-  #deletions: Map<number, ManyChanges> = new Map();
+  #deletions: Map<number, BulkDeletion> = new Map();
   #nextDeletion = 1;
 
   /** Builds an index from `chunks`, which must all be non-empty. */
@@ -126,7 +126,7 @@ export class RevisionIndex {
   /** Appends a change, which must come after all changes in the index. */
   push(version: Version, revision: number): void {
     let last = this.#last;
-    if (last?.takes(revision) !== true) {
+    if (last?.canAppend(revision) !== true) {
       last = new Chunk(revision);
       this.#chunks.push(last);
       this.#last = last;
@@ -136,7 +136,7 @@ export class RevisionIndex {
   }
 
   /** Adds the deletion of a large range as one entry. */
-  pushDeletion(deletion: ManyChanges): void {
+  pushDeletion(deletion: BulkDeletion): void {
     this.#deletions.set(this.#nextDeletion, deletion);
     this.push(-this.#nextDeletion as Version, deletion.revision);
     this.#nextDeletion++;
@@ -175,7 +175,7 @@ export class RevisionIndex {
   cursor(revision: number, within: KeyRange = EVERY_KEY, through: number = Number.POSITIVE_INFINITY): ChangeCursor {
     const { chunk, index } = this.#find(revision);
     const deletions = this.#deletions;
-    const walkOf = (number: number): ChangesWalk => (deletions.get(number) as ManyChanges).walk(within);
+    const walkOf = (number: number): TombstoneIterator => (deletions.get(number) as BulkDeletion).walk(within);
     return new ChangeCursor(this.#chunks, chunk, index, through, walkOf);
   }
 
@@ -205,12 +205,12 @@ export function isCurrentAt(
 
 export class ChangeCursor {
   readonly #chunks: readonly Chunk[];
-  readonly #walkOf: (deletion: number) => ChangesWalk;
-  readonly #through: number;
+  readonly #walkOf: (deletion: number) => TombstoneIterator;
+  readonly #lastRevision: number;
   #chunk: number;
   #index: number;
   /** Iterator over the deleted keys while the cursor is at a large range deletion; otherwise undefined. */
-  #walk: ChangesWalk | undefined;
+  #walk: TombstoneIterator | undefined;
   /** The last tombstone that #walk has returned. */
   #tombstone: Version = NO_VERSION;
 
@@ -219,12 +219,12 @@ export class ChangeCursor {
     chunk: number,
     index: number,
     through: number,
-    walkOf: (deletion: number) => ChangesWalk,
+    walkOf: (deletion: number) => TombstoneIterator,
   ) {
     this.#chunks = chunks;
     this.#chunk = chunk;
     this.#index = index;
-    this.#through = through;
+    this.#lastRevision = through;
     this.#walkOf = walkOf;
   }
 
@@ -239,13 +239,13 @@ export class ChangeCursor {
   }
 
   /** Whether the change belongs to the deletion of a large range. */
-  get isOfRange(): boolean {
+  get isInBulkDeletion(): boolean {
     return this.#walk !== undefined;
   }
 
   get #entry(): Version {
     const entry = this.#chunks[this.#chunk]?.version(this.#index) ?? NO_VERSION;
-    return this.revision > this.#through ? NO_VERSION : entry;
+    return this.revision > this.#lastRevision ? NO_VERSION : entry;
   }
 
   get revision(): number {

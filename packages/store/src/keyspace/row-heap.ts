@@ -37,21 +37,21 @@ export class RowHeap {
   add(row: Row, priority: number): void {
     this.#rows.push(row);
     this.#priorities.push(priority);
-    this.#settle(row, priority, this.size - 1);
+    this.#sift(row, priority, this.size - 1);
   }
 
   update(row: Row, priority: number): void {
-    this.#settle(row, priority, this.#positionOf(row));
+    this.#sift(row, priority, this.#positionOf(row));
   }
 
   remove(row: Row): void {
     const last = this.#rows.pop();
     const priority = this.#priorities.pop();
-    if (last !== row) this.#settle(last, priority, this.#positionOf(row));
+    if (last !== row) this.#sift(last, priority, this.#positionOf(row));
   }
 
   /** Call this with the new number of a row that has moved. */
-  moved(row: Row): void {
+  onRowMoved(row: Row): void {
     this.#rows.set(this.#positionOf(row), row);
   }
 
@@ -79,27 +79,27 @@ export class RowHeap {
   }
 
   /** Puts a row into the vacant position `from`, or as far above or below it as its priority demands. */
-  #settle(row: Row, priority: number, from: number): void {
+  #sift(row: Row, priority: number, from: number): void {
     const priorities = this.#priorities;
     let position = from;
     while (position > 0 && priorities.at((position - 1) >>> 1) > priority) {
-      position = this.#fill(position, (position - 1) >>> 1);
+      position = this.#moveInto(position, (position - 1) >>> 1);
     }
     for (let below = 2 * position + 1; below < this.size; below = 2 * position + 1) {
       if (below + 1 < this.size && priorities.at(below + 1) < priorities.at(below)) below++;
       if (priorities.at(below) >= priority) break;
-      position = this.#fill(position, below);
+      position = this.#moveInto(position, below);
     }
-    this.#place(row, priority, position);
+    this.#setAt(row, priority, position);
   }
 
   /** Moves the row at `from` to `vacant`, and returns the position that is vacant now. */
-  #fill(vacant: number, from: number): number {
-    this.#place(this.#rows.at(from), this.#priorities.at(from), vacant);
+  #moveInto(vacant: number, from: number): number {
+    this.#setAt(this.#rows.at(from), this.#priorities.at(from), vacant);
     return from;
   }
 
-  #place(row: Row, priority: number, position: number): void {
+  #setAt(row: Row, priority: number, position: number): void {
     this.#rows.set(position, row);
     this.#priorities.set(position, priority);
     this.#fields.setField(row, this.#positionField, position);

@@ -23,7 +23,7 @@ const FIRST_SLAB_BYTES = 64 * 1024;
  * Threshold for a dedicated slab, as a fraction of the slab size: one eighth. A larger record gets its own slab if it does not fit into the
  * current one. This limits the space wasted at the end of shared slabs.
  */
-const DEDICATED_PART = 8;
+const DEDICATED_SLAB_DIVISOR = 8;
 /** Defragmentation starts only when half-empty (sparse) slabs waste at least an eighth of all slab memory. */
 const RECLAIM_SHARE = 8;
 /** Minimum wasted memory at which defragmentation starts, in full-size slabs. The RECLAIM_SHARE threshold must be reached too. */
@@ -54,10 +54,10 @@ export class Slabs {
   readonly slabBytes: number;
   /** All slabs, indexed by number. Reusing a number is safe, because a slab is dropped only when no version refers to it. */
   readonly byNumber: Slab[] = [NO_SLAB];
-  readonly #freeNumbers: number[] = [];
+  readonly #freeSlabNumbers: number[] = [];
   #current: Slab = NO_SLAB;
   /** Preallocated buffers for full-size slabs: see preallocate(). */
-  #spare: Uint8Array[] = [];
+  #spareBuffers: Uint8Array[] = [];
   /** Bytes allocated for slabs of other sizes, for which no preallocated buffer has been released yet. */
   #unmatchedBytes = 0;
   /** Memory of all slabs, in bytes. */
@@ -77,15 +77,15 @@ export class Slabs {
    *
    * Unused buffers cost only address space, because the OS commits memory on first write.
    */
-  expect(bytes: number): void {
+  preallocate(bytes: number): void {
     for (let left = bytes; left >= this.slabBytes; left -= this.slabBytes) {
-      this.#spare.push(this.#platform.allocate(this.slabBytes));
+      this.#spareBuffers.push(this.#platform.allocate(this.slabBytes));
     }
   }
 
   /** Releases the unused buffers that preallocate() created, except for `keptBytes` of them. */
-  endExpecting(keptBytes: number): void {
-    this.#spare.splice(Math.floor(keptBytes / this.slabBytes));
+  releasePreallocated(keptBytes: number): void {
+    this.#spareBuffers.splice(Math.floor(keptBytes / this.slabBytes));
   }
 
   /** Returns a slab with at least `bytesMax` free bytes, starting at offset `usedBytes`. Call commit() after writing. */
@@ -93,10 +93,10 @@ export class Slabs {
     const current = this.#current;
     if (current.usedBytes + bytesMax <= current.bytes.length) return current;
     const slabBytes = Math.min(this.slabBytes, Math.max(FIRST_SLAB_BYTES, this.allocatedBytes));
-    if (bytesMax > slabBytes / DEDICATED_PART) return this.#add(bytesMax);
+    if (bytesMax > slabBytes / DEDICATED_SLAB_DIVISOR) return this.#add(bytesMax);
     const slab = this.#add(slabBytes);
     this.#current = slab;
-    if (current !== NO_SLAB && current.liveBytes === 0) this.#forget(current);
+    if (current !== NO_SLAB && current.liveBytes === 0) this.#drop(current);
     return slab;
   }
 
@@ -112,7 +112,7 @@ export class Slabs {
   release(slab: Slab, bytes: number): void {
     slab.liveBytes -= bytes;
     this.liveBytes -= bytes;
-    if (slab.liveBytes === 0 && slab !== this.#current) this.#forget(slab);
+    if (slab.liveBytes === 0 && slab !== this.#current) this.#drop(slab);
   }
 
   /**
@@ -144,9 +144,9 @@ export class Slabs {
   }
 
   #add(bytes: number): Slab {
-    const number = this.#freeNumbers.pop() ?? this.byNumber.length;
-    const spare = bytes === this.slabBytes ? this.#spare.pop() : undefined;
-    if (spare === undefined && this.#spare.length > 0) this.#expectLess(bytes);
+    const number = this.#freeSlabNumbers.pop() ?? this.byNumber.length;
+    const spare = bytes === this.slabBytes ? this.#spareBuffers.pop() : undefined;
+    if (spare === undefined && this.#spareBuffers.length > 0) this.#shrinkPreallocation(bytes);
     const slab = new Slab(spare ?? this.#platform.allocate(bytes), number);
     this.byNumber[number] = slab;
     this.allocatedBytes += bytes;
@@ -157,15 +157,15 @@ export class Slabs {
    * Releases as much preallocated memory as a slab of another size has taken. Otherwise a store of large values would need twice its
    * address space, which `ulimit` may not allow.
    */
-  #expectLess(bytes: number): void {
+  #shrinkPreallocation(bytes: number): void {
     this.#unmatchedBytes += bytes;
-    for (; this.#unmatchedBytes >= this.slabBytes; this.#unmatchedBytes -= this.slabBytes) this.#spare.pop();
+    for (; this.#unmatchedBytes >= this.slabBytes; this.#unmatchedBytes -= this.slabBytes) this.#spareBuffers.pop();
   }
 
-  #forget(slab: Slab): void {
+  #drop(slab: Slab): void {
     if (this.byNumber[slab.number] !== slab) throw new Error('a slab was forgotten twice');
     this.byNumber[slab.number] = NO_SLAB;
-    this.#freeNumbers.push(slab.number);
+    this.#freeSlabNumbers.push(slab.number);
     this.allocatedBytes -= slab.bytes.length;
   }
 }

@@ -10,7 +10,7 @@
 import { Heap } from '@quorate/common/heap';
 import type { Key, KeyRange } from '../model/types.js';
 import { Cursor, endOf } from './cursor.js';
-import { DIGITS_MAX, type FoundSlots, SlotFinder, slotNumber } from './found-slots.js';
+import { DIGITS_MAX, type InitialSlots, SlotCollector, slotNumber } from './found-slots.js';
 import type { RecordReader } from './record.js';
 import { rank, type Tree } from './tree.js';
 import { isTombstone, NO_VERSION, type Version } from './versions.js';
@@ -22,7 +22,7 @@ const LIMITS_END = `${LIMITS_PREFIX.slice(0, -1)}0`;
 /** A rate limit with at most this many keys is scanned on each check instead of caching an index. */
 const VISITED_MAX = 8;
 /** Maximum number of keys that the leader visits to pre-check a rate limit before proposing the command. That work cannot pause. */
-const EARLY_VISITS_MAX = 64;
+const PRECHECK_VISITS_MAX = 64;
 /** Maximum number of cached indexes. Beyond it all are dropped, and the next checks build those that they need. */
 const INDEXES_MAX = 131_072;
 /**
@@ -32,7 +32,7 @@ const INDEXES_MAX = 131_072;
 const CROWDED_BYTES_MAX = 4 * 1024 * 1024;
 /** An index is dropped once it remembers this many free slots for each taken one, beyond FREE_SLOTS_ALLOWANCE. */
 const FREE_PER_TAKEN_MAX = 4;
-const FREE_KEPT = 64;
+const FREE_SLOTS_ALLOWANCE = 64;
 /** Cost of indexing one key, in equivalent bytes of log (write/cost.ts). Starting a build counts as VISITED_MAX keys. */
 export const INDEXING_WORK_BYTES = 16;
 /** Skipping this many deleted keys takes as long as visiting one live key. */
@@ -40,11 +40,11 @@ const DELETED_PER_VISIT = 8;
 /**
  * Maximum number of indexes that invalidate() examines before it drops them all, because one transaction may call it thousands of times.
  */
-const SEARCHED_MAX = 2 * INDEXES_MAX;
+const INVALIDATION_SCANS_MAX = 2 * INDEXES_MAX;
 /** Estimated heap bytes of an index, and of each slot in it. */
 const INDEX_BYTES = 896;
 export const SLOT_BYTES = 112;
-const FOUND_SLOT_BYTES = 40;
+const INITIAL_SLOT_BYTES = 40;
 
 /** The keys that have a digit after the prefix. The range also contains the slots of limits with a longer name, such as `a/1` in `a`. */
 export function slotRange(prefix: Key): KeyRange {
@@ -59,7 +59,7 @@ function slotOf(key: Key, at: number): number | undefined {
   return Number.isSafeInteger(number) ? number : undefined;
 }
 
-export function mayKeepIndex(prefix: Key): boolean {
+export function mayCacheIndex(prefix: Key): boolean {
   return prefix.startsWith(LIMITS_PREFIX) && prefix.endsWith('/');
 }
 
@@ -80,14 +80,14 @@ const isBefore = (one: Slot, other: Slot): boolean => one.priority < other.prior
 
 export class SlotIndex {
   /** The slots that have not changed since the build. They are older than those in #taken. */
-  readonly #found: FoundSlots;
+  readonly #initial: InitialSlots;
   /** Index in #initial.numbers of the first slot number that is at least #nextUnused. */
-  #foundAt = 0;
+  #initialAt = 0;
   /** The taken slots that are not in #initial, and all free slots below #nextUnused. */
   readonly #slots = new Map<number, Slot>();
   readonly #taken = new Heap<Slot>(isBefore);
   readonly #free = new Heap<Slot>(isBefore);
-  #unused = 0;
+  #nextUnused = 0;
   #writes = 0;
   /** True if the limit's range has so many other keys that building the index is costly, however few slots are taken. */
   isCrowded = false;
@@ -96,42 +96,42 @@ export class SlotIndex {
   /** The period of the oldest slot, once limit-periods.ts has read it. Undefined after a change of that slot. */
   periodMs: number | undefined;
 
-  constructor(found: FoundSlots) {
-    this.#found = found;
+  constructor(initial: InitialSlots) {
+    this.#initial = initial;
   }
 
   /** Number of taken slots. */
   get size(): number {
-    return this.#found.size + this.#taken.size;
+    return this.#initial.size + this.#taken.size;
   }
 
   /** The taken slot that was written first. */
   get oldest(): number | undefined {
-    return this.#found.oldest ?? this.#taken.first?.number;
+    return this.#initial.oldest ?? this.#taken.first?.number;
   }
 
   get lowestFree(): number {
     const free = this.#free.first;
     if (free !== undefined) return free.number;
-    for (const found = this.#found; ; this.#unused++) {
-      const isFound = found.numbers[this.#foundAt] === this.#unused;
-      if (!(isFound && found.remains(this.#foundAt)) && !this.#slots.has(this.#unused)) return this.#unused;
-      if (isFound) this.#foundAt++;
+    for (const initial = this.#initial; ; this.#nextUnused++) {
+      const isFound = initial.numbers[this.#initialAt] === this.#nextUnused;
+      if (!(isFound && initial.remains(this.#initialAt)) && !this.#slots.has(this.#nextUnused)) return this.#nextUnused;
+      if (isFound) this.#initialAt++;
     }
   }
 
   get bytes(): number {
-    return INDEX_BYTES + SLOT_BYTES * this.#slots.size + FOUND_SLOT_BYTES * this.#found.numbers.length;
+    return INDEX_BYTES + SLOT_BYTES * this.#slots.size + INITIAL_SLOT_BYTES * this.#initial.numbers.length;
   }
 
   get isWorthKeeping(): boolean {
     const isLarge = this.isCrowded || this.size > VISITED_MAX / 2;
-    const spare = Math.max(this.#free.size, this.#found.numbers.length - this.#found.size);
-    return isLarge && spare <= FREE_KEPT + FREE_PER_TAKEN_MAX * this.size;
+    const spare = Math.max(this.#free.size, this.#initial.numbers.length - this.#initial.size);
+    return isLarge && spare <= FREE_SLOTS_ALLOWANCE + FREE_PER_TAKEN_MAX * this.size;
   }
 
   written(number: number): void {
-    this.#found.remove(number);
+    this.#initial.remove(number);
     const known = this.#slots.get(number);
     if (known !== undefined) (known.isTaken ? this.#taken : this.#free).remove(known);
     const slot = { number, isTaken: true, priority: this.#writes++, heapIndex: 0 };
@@ -140,11 +140,11 @@ export class SlotIndex {
   }
 
   deleted(number: number): void {
-    if (this.#found.remove(number)) this.written(number);
+    if (this.#initial.remove(number)) this.written(number);
     const slot = this.#slots.get(number);
     if (slot?.isTaken !== true) return;
     this.#taken.remove(slot);
-    if (number >= this.#unused) {
+    if (number >= this.#nextUnused) {
       this.#slots.delete(number);
       return;
     }
@@ -154,31 +154,31 @@ export class SlotIndex {
   }
 }
 
-interface SlotKeys {
+interface SlotIndexDependencies {
   readonly tree: Tree;
   readonly record: RecordReader;
   workBytes: number;
 }
 
 export class SlotIndexes {
-  readonly #keys: SlotKeys;
+  readonly #deps: SlotIndexDependencies;
   readonly #byPrefix = new Map<Key, SlotIndex>();
   /** Estimated heap bytes of the cached indexes. */
   bytes = 0;
   /** The prefixes of the indexes with `isCrowded`, and their share of CROWDED_BYTES_MAX. Some of these indexes may already be dropped. */
-  #crowded: Key[] = [];
+  #crowdedPrefixes: Key[] = [];
   #crowdedBytes = 0;
-  #searched = 0;
+  #invalidationScans = 0;
   /** Cache for `keyCount`. Reset when a key under LIMITS_PREFIX changes. */
   #keyCount: number | undefined;
 
-  constructor(keys: SlotKeys) {
-    this.#keys = keys;
+  constructor(deps: SlotIndexDependencies) {
+    this.#deps = deps;
   }
 
   /** Number of keys of all rate limits. */
   get keyCount(): number {
-    const { tree, record } = this.#keys;
+    const { tree, record } = this.#deps;
     this.#keyCount ??= rank(tree.root, record.versions, LIMITS_END) - rank(tree.root, record.versions, LIMITS_PREFIX);
     return this.#keyCount;
   }
@@ -195,22 +195,22 @@ export class SlotIndexes {
     return this.#byPrefix.get(prefix) ?? (this.#build(prefix, Number.POSITIVE_INFINITY) as SlotIndex);
   }
 
-  kept(prefix: Key): SlotIndex | undefined {
+  getCached(prefix: Key): SlotIndex | undefined {
     return this.#byPrefix.get(prefix);
   }
 
   /** Like of(), but returns undefined if the index would take long to build. */
   atHand(prefix: Key): SlotIndex | undefined {
-    return this.#byPrefix.get(prefix) ?? this.#build(prefix, EARLY_VISITS_MAX);
+    return this.#byPrefix.get(prefix) ?? this.#build(prefix, PRECHECK_VISITS_MAX);
   }
 
   /** Returns the version of any taken slot. Without a cached index, gives up after PRECHECK_VISITS_MAX keys of nested limits. */
   anySlot(prefix: Key): Version | undefined {
-    const { tree, record } = this.#keys;
+    const { tree, record } = this.#deps;
     const index = this.#byPrefix.get(prefix);
     if (index !== undefined) return index.oldest === undefined ? undefined : tree.find(`${prefix}${index.oldest}`);
     const cursor = new Cursor(tree.root, record.versions, slotRange(prefix), true);
-    for (let visited = 0; cursor.version !== NO_VERSION && visited < EARLY_VISITS_MAX; cursor.next()) {
+    for (let visited = 0; cursor.version !== NO_VERSION && visited < PRECHECK_VISITS_MAX; cursor.next()) {
       if (isTombstone(cursor.version)) continue;
       if (slotNumber(record.versions, cursor.version, prefix.length) !== undefined) return cursor.version;
       visited++;
@@ -219,8 +219,8 @@ export class SlotIndexes {
   }
 
   #build(prefix: Key, visitsMax: number): SlotIndex | undefined {
-    const { tree, record } = this.#keys;
-    const finder = new SlotFinder(record, prefix.length);
+    const { tree, record } = this.#deps;
+    const finder = new SlotCollector(record, prefix.length);
     let [visited, deleted] = [0, 0];
     const cursor = new Cursor(tree.root, record.versions, slotRange(prefix), true);
     for (let { version } = cursor; version !== NO_VERSION; cursor.next(), version = cursor.version) {
@@ -229,24 +229,24 @@ export class SlotIndexes {
       if (visited + deleted / DELETED_PER_VISIT > visitsMax) break;
       if (!isTombstone(version)) finder.offer(version);
     }
-    this.#keys.workBytes += (VISITED_MAX + visited + Math.ceil(deleted / DELETED_PER_VISIT)) * INDEXING_WORK_BYTES;
+    this.#deps.workBytes += (VISITED_MAX + visited + Math.ceil(deleted / DELETED_PER_VISIT)) * INDEXING_WORK_BYTES;
     if (cursor.version !== NO_VERSION) return undefined;
     const index = new SlotIndex(finder.finish());
     index.isCrowded = visited - index.size > VISITED_MAX / 2;
-    if (visited <= VISITED_MAX || !mayKeepIndex(prefix)) return index;
-    if (this.#byPrefix.size >= INDEXES_MAX) this.forget({ key: LIMITS_PREFIX, rangeEnd: '\0' });
-    if (index.isCrowded) this.#admitCrowded(prefix);
+    if (visited <= VISITED_MAX || !mayCacheIndex(prefix)) return index;
+    if (this.#byPrefix.size >= INDEXES_MAX) this.invalidate({ key: LIMITS_PREFIX, rangeEnd: '\0' });
+    if (index.isCrowded) this.#trackCrowdedIndex(prefix);
     this.#byPrefix.set(prefix, index);
     this.bytes += index.bytes + prefix.length;
     return index;
   }
 
-  #admitCrowded(prefix: Key): void {
+  #trackCrowdedIndex(prefix: Key): void {
     if (this.#crowdedBytes > CROWDED_BYTES_MAX) {
-      for (const each of this.#crowded) this.#drop(each);
-      [this.#crowded, this.#crowdedBytes] = [[], 0];
+      for (const each of this.#crowdedPrefixes) this.#drop(each);
+      [this.#crowdedPrefixes, this.#crowdedBytes] = [[], 0];
     }
-    this.#crowded.push(prefix);
+    this.#crowdedPrefixes.push(prefix);
     this.#crowdedBytes += INDEX_BYTES + prefix.length;
   }
 
@@ -258,13 +258,13 @@ export class SlotIndexes {
   }
 
   /** Call this for every change of a single key. An `undone` change drops the index, because a rollback restores an earlier write order. */
-  changed(key: Key, change: 'written' | 'deleted' | 'undone'): void {
+  onKeyChanged(key: Key, change: 'written' | 'deleted' | 'undone'): void {
     if (!key.startsWith(LIMITS_PREFIX)) return;
     this.#keyCount = undefined;
     if (this.#byPrefix.size === 0) return;
     const prefix = key.slice(0, key.lastIndexOf('/') + 1);
     // A key below `NAME/@1000ms/` belongs to another period of the limit `NAME/`.
-    const plain = prefix.endsWith('ms/') ? this.kept(prefix.slice(0, prefix.lastIndexOf('@'))) : undefined;
+    const plain = prefix.endsWith('ms/') ? this.getCached(prefix.slice(0, prefix.lastIndexOf('@'))) : undefined;
     if (plain !== undefined) plain.hasPeriods = undefined;
     const index = this.#byPrefix.get(prefix);
     const slot = index && slotOf(key, prefix.length);
@@ -277,15 +277,15 @@ export class SlotIndexes {
   }
 
   /** Drops the indexes that may have slots in `range`. Call this for a deletion that does not visit its keys. */
-  forget(range: KeyRange): void {
+  invalidate(range: KeyRange): void {
     const end = endOf(range);
-    const meets = (prefix: Key): boolean =>
+    const overlaps = (prefix: Key): boolean =>
       (range.key < prefix || range.key.startsWith(prefix)) && (end === undefined || end > prefix);
-    if (!meets(LIMITS_PREFIX)) return;
+    if (!overlaps(LIMITS_PREFIX)) return;
     this.#keyCount = undefined;
-    this.#searched += this.#byPrefix.size;
-    const dropsAll = this.#searched > SEARCHED_MAX;
-    if (dropsAll) this.#searched = 0;
-    for (const prefix of this.#byPrefix.keys()) if (dropsAll || meets(prefix)) this.#drop(prefix);
+    this.#invalidationScans += this.#byPrefix.size;
+    const dropsAll = this.#invalidationScans > INVALIDATION_SCANS_MAX;
+    if (dropsAll) this.#invalidationScans = 0;
+    for (const prefix of this.#byPrefix.keys()) if (dropsAll || overlaps(prefix)) this.#drop(prefix);
   }
 }

@@ -32,7 +32,7 @@ const NODE_ITEMS_LOADED = 56;
 /** A deletion that is recorded for a whole subtree (lazy-deletion.ts). */
 export interface DeletionMark {
   /** Pushes the deletion down one level. In a leaf, it writes the tombstones. In an inner node, it records the deletion on the children. */
-  open(): void;
+  apply(): void;
   /** The node as it was before this deletion was recorded on it. That earlier node may have a pending deletion of its own. */
   readonly source: Node;
 }
@@ -42,7 +42,7 @@ const NO_SEPARATORS: Key[] = [];
 
 /** Leaves and inner nodes share one class, so that a search sees only one object shape, which V8 optimizes best. */
 export class Node {
-  readonly edition: number;
+  readonly generation: number;
   live: number;
   /** The keys that separate the children of an inner node. Empty in a leaf. */
   separators: Key[];
@@ -51,37 +51,37 @@ export class Node {
   /** The newest version of each key in a leaf. Empty in an inner node. */
   versions: Version[];
   /** A deletion that has not been applied to this subtree yet. If this field is set, call materialize() on the node before reading it. */
-  mark: DeletionMark | undefined;
+  deletionMark: DeletionMark | undefined;
 
   constructor(
-    edition: number,
+    generation: number,
     live: number,
     separators: Key[],
     children: Node[] | undefined,
     versions: Version[],
     mark?: DeletionMark,
   ) {
-    this.edition = edition;
+    this.generation = generation;
     this.live = live;
     this.separators = separators;
     this.children = children;
     this.versions = versions;
-    this.mark = mark;
+    this.deletionMark = mark;
   }
 
   /** A copy that can be changed without affecting frozen views. */
-  copy(edition: number): Node {
+  copy(generation: number): Node {
     return this.children === undefined
-      ? Node.leaf(edition, this.live, this.versions.slice())
-      : Node.inner(edition, this.live, this.separators.slice(), this.children.slice());
+      ? Node.leaf(generation, this.live, this.versions.slice())
+      : Node.inner(generation, this.live, this.separators.slice(), this.children.slice());
   }
 
-  static leaf(edition: number, live: number, versions: Version[]): Node {
-    return new Node(edition, live, NO_SEPARATORS, undefined, versions);
+  static leaf(generation: number, live: number, versions: Version[]): Node {
+    return new Node(generation, live, NO_SEPARATORS, undefined, versions);
   }
 
-  static inner(edition: number, live: number, separators: Key[], children: Node[]): Node {
-    return new Node(edition, live, separators, children, []);
+  static inner(generation: number, live: number, separators: Key[], children: Node[]): Node {
+    return new Node(generation, live, separators, children, []);
   }
 
   get items(): number {
@@ -90,8 +90,8 @@ export class Node {
 }
 
 /** Applies the node's pending deletion, if any, and returns the node. Every search calls this before reading a node. */
-export function opened(node: Node): Node {
-  if (node.mark !== undefined) node.mark.open();
+export function materialize(node: Node): Node {
+  if (node.deletionMark !== undefined) node.deletionMark.apply();
   return node;
 }
 
@@ -144,7 +144,7 @@ function countLive(versions: readonly Version[]): number {
   return live;
 }
 
-function liveOf(children: readonly Node[]): number {
+function sumLiveKeys(children: readonly Node[]): number {
   let live = 0;
   for (const child of children) live += child.live;
   return live;
@@ -155,7 +155,7 @@ export function rank(root: Node, versions: Versions, key: Key): number {
   let node = root;
   let before = 0;
   while (node.live > 0) {
-    const { children } = opened(node);
+    const { children } = materialize(node);
     if (children === undefined) break;
     const index = childIndex(node.separators, key);
     for (let sibling = 0; sibling < index; sibling++) before += (children[sibling] as Node).live;
@@ -171,10 +171,10 @@ export function rank(root: Node, versions: Versions, key: Key): number {
 
 /** Returns the newest version of `key` in the tree, or NO_VERSION. */
 export function newestVersion(root: Node, versions: Versions, key: Key): Version {
-  let node = opened(root);
+  let node = materialize(root);
   let children = node.children;
   while (children !== undefined) {
-    node = opened(children[childIndex(node.separators, key)] as Node);
+    node = materialize(children[childIndex(node.separators, key)] as Node);
     children = node.children;
   }
   const index = versions.searchLeaf(node.versions, key);
@@ -183,8 +183,8 @@ export function newestVersion(root: Node, versions: Versions, key: Key): Version
 
 export class Tree {
   readonly #versions: Versions;
-  #edition = 0;
-  #top: Node;
+  #generation = 0;
+  #root: Node;
   /** Number of leaves that writes have copied because a frozen view may share them. */
   copiedLeaves = 0;
   // The path that the last locate() took: each inner node with the chosen child's index, then the leaf with the key's index.
@@ -196,46 +196,46 @@ export class Tree {
 
   constructor(versions: Versions, root: Node = Node.leaf(0, 0, [])) {
     this.#versions = versions;
-    this.#top = root;
+    this.#root = root;
     this.#leaf = root;
   }
 
   get root(): Node {
-    return this.#top;
+    return this.#root;
   }
 
   /** Number of live keys. */
   get liveCount(): number {
-    return this.#top.live;
+    return this.#root.live;
   }
 
   /** Returns the current root as an immutable view that later writes do not affect. O(1). */
   freeze(): Node {
-    this.#edition++;
-    return this.#top;
+    this.#generation++;
+    return this.#root;
   }
 
   /** Drops all changes since freeze() returned `root`. */
-  returnTo(root: Node): void {
-    this.#top = root;
+  rollBackTo(root: Node): void {
+    this.#root = root;
   }
 
   /**
    * Replaces the root with the result of `change`. The callback receives the current copy-on-write generation. New nodes must belong to
    * that generation.
    */
-  edit(change: (root: Node, edition: number) => Node): void {
-    this.#top = change(opened(this.#top), this.#edition);
+  edit(change: (root: Node, generation: number) => Node): void {
+    this.#root = change(materialize(this.#root), this.#generation);
   }
 
   /** The newest version of `key`, or NO_VERSION. */
   find(key: Key): Version {
-    return newestVersion(this.#top, this.#versions, key);
+    return newestVersion(this.#root, this.#versions, key);
   }
 
   /** Like find(), but also saves the key's position in the tree for one following call of replace(), insert() or remove(). */
   locate(key: Key): Version {
-    let node = opened(this.#top);
+    let node = materialize(this.#root);
     let depth = 0;
     let children = node.children;
     while (children !== undefined) {
@@ -243,7 +243,7 @@ export class Tree {
       this.#pathNodes[depth] = node;
       this.#pathIndexes[depth] = index;
       depth++;
-      node = opened(children[index] as Node);
+      node = materialize(children[index] as Node);
       children = node.children;
     }
     this.#depth = depth;
@@ -259,7 +259,7 @@ export class Tree {
 
   /** Sets the newest version of the key that locate() found. */
   replace(version: Version): void {
-    this.#own();
+    this.#makePathWritable();
     const before = this.#leaf.versions[this.#index];
     if (before === undefined) throw new Error('there is no located key to replace');
     this.#leaf.versions[this.#index] = version;
@@ -268,7 +268,7 @@ export class Tree {
 
   /** Inserts a version at the position that locate() saved. That call must have searched for the version's key without finding it. */
   insert(version: Version): void {
-    this.#own();
+    this.#makePathWritable();
     insertAt(this.#leaf.versions, this.#index, version);
     this.#addLive(isTombstone(version) ? 0 : 1);
     if (this.#leaf.versions.length > NODE_ITEMS_MAX) this.#split();
@@ -276,7 +276,7 @@ export class Tree {
 
   /** Removes the key that locate() found. */
   remove(): void {
-    this.#own();
+    this.#makePathWritable();
     const before = this.#leaf.versions[this.#index];
     if (before === undefined) throw new Error('there is no located key to remove');
     this.#addLive(isTombstone(before) ? 0 : -1);
@@ -286,7 +286,7 @@ export class Tree {
     if (this.#leaf.versions.length % NODE_ITEMS_MIN === 0) this.#leaf.versions = this.#leaf.versions.slice();
     const separator = this.#index === 0 ? this.#separatorBefore() : '';
     this.#shrink();
-    if (separator.length > PACKED_BYTES_MAX) this.#renew(separator);
+    if (separator.length > PACKED_BYTES_MAX) this.#replaceSeparator(separator);
   }
 
   /** Returns the lower bound of the leaf that locate() found. */
@@ -302,13 +302,13 @@ export class Tree {
    * Replaces a separator, if it is still there, by the first key after it. A long separator is thus always the string of a stored key, and
    * takes no memory that the quota does not count. Its node is on the path of the removal, and so is writable.
    */
-  #renew(separator: Key): void {
-    for (let node = opened(this.#top); node.children !== undefined; ) {
+  #replaceSeparator(separator: Key): void {
+    for (let node = materialize(this.#root); node.children !== undefined; ) {
       const { separators, children } = node;
       const index = childIndex(separators, separator);
-      node = opened(children[index] as Node);
+      node = materialize(children[index] as Node);
       if (separators[index - 1] !== separator) continue;
-      while (node.children !== undefined) node = opened(node.children[0] as Node);
+      while (node.children !== undefined) node = materialize(node.children[0] as Node);
       separators[index - 1] = this.#versions.key(node.versions[0] as Version);
     }
   }
@@ -323,18 +323,18 @@ export class Tree {
    * Makes the path that locate() saved writable, by copying each node that a frozen view may share. If a node is already writable, so are
    * its ancestors.
    */
-  #own(): void {
-    const edition = this.#edition;
-    if (this.#leaf.edition === edition) return;
+  #makePathWritable(): void {
+    const generation = this.#generation;
+    if (this.#leaf.generation === generation) return;
     for (let depth = 0; depth < this.#depth; depth++) {
       const node = this.#pathNodes[depth] as Node;
-      if (node.edition !== edition) {
-        const copy = node.copy(edition);
+      if (node.generation !== generation) {
+        const copy = node.copy(generation);
         this.#pathNodes[depth] = copy;
         this.#link(depth, copy);
       }
     }
-    this.#leaf = this.#leaf.copy(edition);
+    this.#leaf = this.#leaf.copy(generation);
     this.copiedLeaves++;
     this.#link(this.#depth, this.#leaf);
   }
@@ -342,7 +342,7 @@ export class Tree {
   /** Replaces the node at `depth` on the path that locate() saved. */
   #link(depth: number, node: Node): void {
     if (depth === 0) {
-      this.#top = node;
+      this.#root = node;
     } else {
       const parent = this.#pathNodes[depth - 1] as Node;
       (parent.children as Node[])[this.#pathIndexes[depth - 1] as number] = node;
@@ -363,7 +363,7 @@ export class Tree {
     const leaf = this.#leaf;
     const at = ascending ? NODE_ITEMS_MAX : NODE_ITEMS_MAX >> 1;
     const versions = leaf.versions.slice(at);
-    let right = Node.leaf(this.#edition, countLive(versions), versions);
+    let right = Node.leaf(this.#generation, countLive(versions), versions);
     leaf.versions = leaf.versions.slice(0, at);
     leaf.live -= right.live;
     let separator = this.#versions.key(versions[0] as Version);
@@ -376,14 +376,14 @@ export class Tree {
       if (children.length <= NODE_ITEMS_MAX) return;
       const middle = ascending ? NODE_ITEMS_MAX - 1 : NODE_ITEMS_MAX >> 1;
       const moved = children.slice(middle);
-      right = Node.inner(this.#edition, liveOf(moved), parent.separators.slice(middle), moved);
+      right = Node.inner(this.#generation, sumLiveKeys(moved), parent.separators.slice(middle), moved);
       separator = parent.separators[middle - 1] as Key;
       parent.separators = parent.separators.slice(0, middle - 1);
       parent.children = children.slice(0, middle);
       parent.live -= right.live;
     }
-    const left = this.#top;
-    this.#top = Node.inner(this.#edition, left.live + right.live, [separator], [left, right]);
+    const left = this.#root;
+    this.#root = Node.inner(this.#generation, left.live + right.live, [separator], [left, right]);
   }
 
   /** After a removal, merges nodes that have become too small, from the leaf upwards. */
@@ -403,8 +403,8 @@ export class Tree {
       }
       node = parent;
     }
-    while (this.#top.children !== undefined && this.#top.children.length < 2) {
-      this.#top = this.#top.children[0] ?? Node.leaf(this.#edition, 0, []);
+    while (this.#root.children !== undefined && this.#root.children.length < 2) {
+      this.#root = this.#root.children[0] ?? Node.leaf(this.#generation, 0, []);
     }
   }
 
@@ -413,15 +413,15 @@ export class Tree {
    */
   #merge(parent: Node, index: number): void {
     const children = parent.children as Node[];
-    const left = opened(children[index] as Node);
-    const right = opened(children[index + 1] as Node);
+    const left = materialize(children[index] as Node);
+    const right = materialize(children[index + 1] as Node);
     if (left.items + right.items > NODE_ITEMS_MAX) return;
     const live = left.live + right.live;
     if (left.children !== undefined && right.children !== undefined) {
       const separators = left.separators.concat([parent.separators[index] as Key], right.separators);
-      children[index] = Node.inner(this.#edition, live, separators, left.children.concat(right.children));
+      children[index] = Node.inner(this.#generation, live, separators, left.children.concat(right.children));
     } else {
-      children[index] = Node.leaf(this.#edition, live, left.versions.concat(right.versions));
+      children[index] = Node.leaf(this.#generation, live, left.versions.concat(right.versions));
     }
     removeAt(children, index + 1);
     removeAt(parent.separators, index);
@@ -434,15 +434,15 @@ export class TreeBuilder {
   readonly #leaves: Node[] = [];
   readonly #separators: Key[] = [];
   /** The versions of the leaf that is being filled. */
-  readonly #next: Version[] = [];
+  readonly #pendingVersions: Version[] = [];
 
   constructor(versions: Versions) {
     this.#versions = versions;
   }
 
   push(version: Version): void {
-    if (this.#next.length === NODE_ITEMS_LOADED) this.#closeLeaf();
-    this.#next.push(version);
+    if (this.#pendingVersions.length === NODE_ITEMS_LOADED) this.#closeLeaf();
+    this.#pendingVersions.push(version);
   }
 
   finish(): Tree {
@@ -455,7 +455,7 @@ export class TreeBuilder {
       for (let start = 0; start < nodes.length; start += NODE_ITEMS_LOADED) {
         const children = nodes.slice(start, start + NODE_ITEMS_LOADED);
         const keys = firstKeys.slice(start + 1, start + children.length);
-        parents.push(Node.inner(0, liveOf(children), keys, children));
+        parents.push(Node.inner(0, sumLiveKeys(children), keys, children));
         parentKeys.push(firstKeys[start] as Key);
       }
       nodes = parents;
@@ -465,11 +465,11 @@ export class TreeBuilder {
   }
 
   #closeLeaf(): void {
-    const [first] = this.#next;
+    const [first] = this.#pendingVersions;
     if (first === undefined) return;
     this.#separators.push(this.#versions.key(first));
     // slice() copies the array at its exact size, without the spare capacity that push() reserved.
-    this.#leaves.push(Node.leaf(0, countLive(this.#next), this.#next.slice()));
-    this.#next.length = 0;
+    this.#leaves.push(Node.leaf(0, countLive(this.#pendingVersions), this.#pendingVersions.slice()));
+    this.#pendingVersions.length = 0;
   }
 }

@@ -67,27 +67,27 @@ class Page {
   readonly number: number;
   readonly ints: Int32Array;
   /** Each row's revision divided by LARGE_REVISION. Most stores never need this array. */
-  highs: Int32Array | undefined;
+  revisionHighBits: Int32Array | undefined;
   used: number;
   /** First row that has never been used. */
-  fresh: number;
+  firstUnusedRow: number;
   /** First row in this page's linked list of freed rows, or NO_ROW if the list is empty. */
   free: number = NO_ROW;
   /** This page's index in the list of pages that have free rows, or -1 if the page is not listed. */
-  withSpaceIndex = -1;
+  partialIndex = -1;
 
   constructor(number: number, rows: number) {
     this.number = number;
     this.ints = new Int32Array(rows * ROW_INTS);
     this.used = PAGE_ROWS - rows;
-    this.fresh = this.used;
+    this.firstUnusedRow = this.used;
   }
 
   /** Takes a free row. The caller has checked that there is one. */
   take(): number {
     this.used++;
     const row = this.free;
-    if (row === NO_ROW) return this.fresh++;
+    if (row === NO_ROW) return this.firstUnusedRow++;
     this.free = this.ints[row * ROW_INTS + PREVIOUS] as number;
     return row;
   }
@@ -102,11 +102,11 @@ export class Versions {
   /** Pages, indexed by page number. #ints lists the pages' typed arrays in the same order, so that a read need not load the Page object. */
   readonly #pages: Page[] = [NO_PAGE];
   readonly #ints: Int32Array[] = [NO_PAGE.ints];
-  readonly #freeNumbers: number[] = [];
+  readonly #freePageNumbers: number[] = [];
   /** The page from which new versions are allocated. This page is never freed, even if rolling back a put leaves it empty. */
   #current: Page = NO_PAGE;
   /** Partly filled pages, excluding the current page. */
-  readonly #withSpace: Page[] = [];
+  readonly #partialPages: Page[] = [];
   readonly #hints: LeafHints = new LeafHints();
   /** Number of rows in use. */
   count = 0;
@@ -118,14 +118,14 @@ export class Versions {
 
   /** The revision that created the version; 0 if the version's row is free. */
   modRevision(version: Version): number {
-    const low = this.#intsOf(version)[startOf(version) + REVISION] ?? 0;
+    const low = this.#intsOf(version)[rowOffsetOf(version) + REVISION] ?? 0;
     if (low >= 0) return low;
-    const highs = (this.#pages[version >>> PAGE_SHIFT] as Page).highs as Int32Array;
-    return (highs[startOf(version) / ROW_INTS] as number) * LARGE_REVISION + (low + LARGE_REVISION);
+    const highBits = (this.#pages[version >>> PAGE_SHIFT] as Page).revisionHighBits as Int32Array;
+    return (highBits[rowOffsetOf(version) / ROW_INTS] as number) * LARGE_REVISION + (low + LARGE_REVISION);
   }
 
   keyHandle(version: Version): KeyHandle {
-    return this.#intsOf(version)[startOf(version) + KEY] as KeyHandle;
+    return this.#intsOf(version)[rowOffsetOf(version) + KEY] as KeyHandle;
   }
 
   /** The version's key. Creating the string is slow, so loops over many keys avoid this method. */
@@ -181,7 +181,7 @@ export class Versions {
 
   /** The slab of the version's record; NO_SLAB for a tombstone. */
   slab(version: Version): Slab {
-    return this.#slabs.byNumber[this.#intsOf(version)[startOf(version) + SLAB] as number] as Slab;
+    return this.#slabs.byNumber[this.#intsOf(version)[rowOffsetOf(version) + SLAB] as number] as Slab;
   }
 
   /**
@@ -189,30 +189,30 @@ export class Versions {
    * delete operation in its transaction.
    */
   offset(version: Version): number {
-    return this.#intsOf(version)[startOf(version) + OFFSET] as number;
+    return this.#intsOf(version)[rowOffsetOf(version) + OFFSET] as number;
   }
 
   /** The next older version of the same key, or NO_VERSION. */
   previous(version: Version): Version {
-    return this.#intsOf(version)[startOf(version) + PREVIOUS] as Version;
+    return this.#intsOf(version)[rowOffsetOf(version) + PREVIOUS] as Version;
   }
 
   setPrevious(version: Version, previous: Version): void {
-    this.#intsOf(version)[startOf(version) + PREVIOUS] = previous;
+    this.#intsOf(version)[rowOffsetOf(version) + PREVIOUS] = previous;
   }
 
   /** Points the version to a copy of its record. */
   setRecord(version: Version, slab: Slab, offset: number): void {
     const ints = this.#intsOf(version);
-    ints[startOf(version) + SLAB] = slab.number;
-    ints[startOf(version) + OFFSET] = offset;
+    ints[rowOffsetOf(version) + SLAB] = slab.number;
+    ints[rowOffsetOf(version) + OFFSET] = offset;
   }
 
   /** Points a key's versions, from `head` down, to a copy of their key. Returns the number of versions. */
   setKey(head: Version, key: KeyHandle): number {
     let count = 0;
     for (let version = head; version !== NO_VERSION; version = this.previous(version)) {
-      this.#intsOf(version)[startOf(version) + KEY] = key;
+      this.#intsOf(version)[rowOffsetOf(version) + KEY] = key;
       count++;
     }
     return count;
@@ -230,18 +230,18 @@ export class Versions {
   free(version: Version): void {
     if (!this.#isUsed(version)) throw new Error('a version was freed that is not there');
     const page = this.#pages[version >>> PAGE_SHIFT] as Page;
-    const start = startOf(version);
+    const start = rowOffsetOf(version);
     page.ints[start + REVISION] = 0;
     page.ints[start + PREVIOUS] = page.free;
     page.free = start / ROW_INTS;
     page.used--;
     this.count--;
     if (page === this.#current) return;
-    if (page.withSpaceIndex < 0) {
-      page.withSpaceIndex = this.#withSpace.length;
-      this.#withSpace.push(page);
+    if (page.partialIndex < 0) {
+      page.partialIndex = this.#partialPages.length;
+      this.#partialPages.push(page);
     } else if (page.used === 0) {
-      this.#giveBack(page);
+      this.#dropPage(page);
     }
   }
 
@@ -274,7 +274,7 @@ export class Versions {
 
   /** Memory of the pages, in bytes. */
   get allocatedBytes(): number {
-    return (this.#pages.length - 1 - this.#freeNumbers.length) * PAGE_ROWS * ROW_BYTES;
+    return (this.#pages.length - 1 - this.#freePageNumbers.length) * PAGE_ROWS * ROW_BYTES;
   }
 
   /** Throws unless `versions` lists every row in use exactly once, and no other row. Takes linear time; used by tests. */
@@ -289,12 +289,12 @@ export class Versions {
     let used = 0;
     this.#pages.forEach((page, number) => {
       if (page !== NO_PAGE) {
-        assert(page.number === number && !this.#freeNumbers.includes(number), 'a page knows its number');
-        assert(page.used + countFree(page) === page.fresh, 'the chain of free rows has all of them');
+        assert(page.number === number && !this.#freePageNumbers.includes(number), 'a page knows its number');
+        assert(page.used + countFree(page) === page.firstUnusedRow, 'the chain of free rows has all of them');
         assert(page.used > 0 || page === this.#current, 'an empty page is given back');
         const hasSpace = page !== this.#current && page.used < PAGE_ROWS;
         assert(
-          hasSpace ? this.#withSpace[page.withSpaceIndex] === page : page.withSpaceIndex < 0,
+          hasSpace ? this.#partialPages[page.partialIndex] === page : page.partialIndex < 0,
           'the pages with free space are on the list',
         );
         used += page.used;
@@ -322,8 +322,8 @@ export class Versions {
       ints[start + REVISION] = modRevision;
     } else {
       ints[start + REVISION] = modRevision | LARGE_REVISION;
-      page.highs ??= new Int32Array(PAGE_ROWS);
-      page.highs[row] = modRevision / LARGE_REVISION;
+      page.revisionHighBits ??= new Int32Array(PAGE_ROWS);
+      page.revisionHighBits[row] = modRevision / LARGE_REVISION;
     }
     ints[start + KEY] = key;
     ints[start + SLAB] = slab;
@@ -334,33 +334,33 @@ export class Versions {
 
   /** Replaces the current page, which is full, with one that has free rows. */
   #nextPage(): Page {
-    let page = this.#withSpace.pop();
+    let page = this.#partialPages.pop();
     if (page === undefined) {
-      const number = this.#freeNumbers.pop() ?? this.#pages.length;
+      const number = this.#freePageNumbers.pop() ?? this.#pages.length;
       if (number >= PAGES_MAX) throw new Error(`more than ${PAGES_MAX * PAGE_ROWS} versions`);
       page = new Page(number, PAGE_ROWS);
       this.#pages[number] = page;
       this.#ints[number] = page.ints;
     }
-    page.withSpaceIndex = -1;
+    page.partialIndex = -1;
     this.#current = page;
     return page;
   }
 
   /** Drops an empty page. */
-  #giveBack(page: Page): void {
-    const last = this.#withSpace.pop() as Page;
+  #dropPage(page: Page): void {
+    const last = this.#partialPages.pop() as Page;
     if (last !== page) {
-      this.#withSpace[page.withSpaceIndex] = last;
-      last.withSpaceIndex = page.withSpaceIndex;
+      this.#partialPages[page.partialIndex] = last;
+      last.partialIndex = page.partialIndex;
     }
     this.#pages[page.number] = NO_PAGE;
     this.#ints[page.number] = NO_PAGE.ints;
-    this.#freeNumbers.push(page.number);
+    this.#freePageNumbers.push(page.number);
   }
 }
 
-function startOf(version: Version): number {
+function rowOffsetOf(version: Version): number {
   return ((version >>> 1) & (PAGE_ROWS - 1)) * ROW_INTS;
 }
 

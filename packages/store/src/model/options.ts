@@ -26,7 +26,7 @@ export const DELETE_WORK_BYTES = 64;
 /**
  * Cost of each tombstone of a lazy deletion, in equivalent bytes of log. A later put of one key may write the tombstones of a whole leaf.
  */
-export const BURY_WORK_BYTES = 8;
+export const LAZY_TOMBSTONE_WORK_BYTES = 8;
 /** Cost of each key that a range comparison visits, in equivalent bytes of log. */
 export const COMPARE_WORK_BYTES = 4;
 /** Cost of checking the permission on one key of a lease, in equivalent bytes of log. */

@@ -5,11 +5,11 @@
  * Keys are latin1 strings with one char per byte: compact, hashable, and `<` compares their bytes.
  */
 import type { CounterBounds } from '@quorate/proto/counter-bounds';
-import type { Ticket } from '@quorate/proto/tickets';
+import type { RequestId } from '@quorate/proto/tickets';
 import type { Computation, UpdateRefusal } from '@quorate/proto/updates';
 import type { AuthErrorCode, AuthOperation, Author } from './auth-types.js';
 
-export type { Ticket };
+export type { RequestId };
 
 export type Key = string;
 
@@ -74,7 +74,7 @@ export interface PutUpdate {
 }
 
 /** Whether a put with this update checks a rate limit. */
-export function checksLimit(update: PutUpdate | undefined): boolean {
+export function isRateLimitCheck(update: PutUpdate | undefined): boolean {
   return update !== undefined && (update.slots !== undefined || update.tokens !== undefined);
 }
 
@@ -236,11 +236,11 @@ export interface LeaseExpireOperation {
   readonly leases: readonly LeaseId[];
   readonly timeMs: number;
   /** A wall-clock update, which takes effect before the leases expire. Only the leader sets this field, from cluster version 5 on. */
-  readonly date?: DateMark | undefined;
+  readonly date?: WallClockSync | undefined;
 }
 
 /** Relates cluster time to wall-clock time, so that the TTLs of keys also run while cluster time is stopped. */
-export interface DateMark {
+export interface WallClockSync {
   /** Wall-clock time in milliseconds since 1970, minus the cluster time at that moment. 0 if unknown. */
   readonly epochMs: number;
   /** Milliseconds that have passed while cluster time was stopped, as in an outage. Every key with a TTL loses that much time. */
@@ -292,7 +292,7 @@ export interface Command {
   /** Cluster time in milliseconds, as in LeaseGrantOperation. Present only if the operation contains a put with a TTL. */
   readonly timeMs?: number | undefined;
   /** The request id, which makes the store apply the command only once (write/sessions.ts). @internal */
-  readonly ticket?: Ticket | undefined;
+  readonly ticket?: RequestId | undefined;
 }
 
 export interface PutResponse {
@@ -443,13 +443,13 @@ export interface LeaseKeys {
   /** Returns a range that covers all of the lease's keys and possibly other keys, or undefined if the lease has no keys. */
   span(lease: LeaseId): KeyRange | undefined;
   ids(): Iterable<LeaseId>;
-  editionOf?(lease: LeaseId): LeaseEdition;
+  keysVersionOf?(lease: LeaseId): LeaseKeysVersion;
   /** Number of lazy range deletions so far. They detach their keys later, so a LeaseKeysVersion does not reflect them at once. */
   lazyDeletions?(): number;
 }
 
 /** A cache validator: a lease's keys are unchanged while this object's identity and its `changes` counter are unchanged. */
-export interface LeaseEdition {
+export interface LeaseKeysVersion {
   readonly changes: number;
 }
 

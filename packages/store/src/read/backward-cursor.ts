@@ -1,6 +1,6 @@
 /** Iterates over the keys of a range in descending order, as keyspace/cursor.ts does in ascending order. The tree must not change meanwhile. */
 import { endOf } from '../keyspace/cursor.js';
-import { childIndex, type Node, opened } from '../keyspace/tree.js';
+import { childIndex, materialize, type Node } from '../keyspace/tree.js';
 import { NO_VERSION, type Version, type Versions } from '../keyspace/versions.js';
 import type { Key, KeyRange } from '../model/types.js';
 
@@ -42,7 +42,7 @@ export class BackwardCursor {
   /** Yields the leaves that may have keys of the range, the last one first. */
   *#leavesBelow(node: Node, isLiveOnly: boolean): Generator<Node, undefined> {
     if (isLiveOnly && node.live === 0) return;
-    const { children, separators } = opened(node);
+    const { children, separators } = materialize(node);
     if (children === undefined) {
       yield node;
       return;

@@ -26,16 +26,16 @@ const CHANGES_PER_READ = 10_000;
 const COMPARISON_CHANGES = 10;
 /** Maximum number of cached page counts, and maximum length of their cache keys. */
 const PAGES_MAX = 256;
-const PAGE_NAME_MAX = 8192;
+const PAGE_CACHE_KEY_MAX = 8192;
 
-export class EarlierCounts {
+export class PastRevisionCounts {
   readonly #keyspace: Keyspace;
   /** LRU cache keyed by revision, with the most recently used entry last. */
-  readonly #differences: Map<number, Differences> = new Map();
+  readonly #differences: Map<number, KeySetDelta> = new Map();
   /** Total number of keys in #differences. */
   #keys = 0;
   /** The counts of the pages that are likely to be read next, oldest first. */
-  readonly #pages: Map<string, number> = new Map();
+  readonly #pageCounts: Map<string, number> = new Map();
 
   constructor(keyspace: Keyspace) {
     this.#keyspace = keyspace;
@@ -46,10 +46,10 @@ export class EarlierCounts {
    * to process in one call.
    */
   count(operation: RangeOperation): number | undefined {
-    const known = this.#pages.get(pageName(operation));
+    const known = this.#pageCounts.get(pageCacheKey(operation));
     if (known !== undefined) return known;
     const { revision } = operation;
-    const differences = this.#differences.get(revision) ?? new Differences(this.#keyspace, revision);
+    const differences = this.#differences.get(revision) ?? new KeySetDelta(this.#keyspace, revision);
     this.#differences.delete(revision);
     this.#differences.set(revision, differences);
     const keysBefore = differences.keys;
@@ -57,7 +57,7 @@ export class EarlierCounts {
     this.#keys += differences.keys - keysBefore;
     for (const oldest of this.#differences.keys()) {
       if (this.#keys <= KEYS_MAX && this.#differences.size <= REVISIONS_MAX) break;
-      this.#forget(oldest);
+      this.#evict(oldest);
     }
     return isComplete ? differences.count(operation) : undefined;
   }
@@ -65,28 +65,28 @@ export class EarlierCounts {
   /** Notes that the range of `operation` has `remaining` keys after `lastKey`, in its direction. */
   pageEnded(operation: RangeOperation, lastKey: Key, remaining: number): void {
     const rest = operation.sortOrder === 'descending' ? { rangeEnd: lastKey } : { key: `${lastKey}\0` };
-    const name = pageName({ ...operation, ...rest });
-    if (remaining === 0 || name.length > PAGE_NAME_MAX) return;
-    this.#pages.set(name, remaining);
-    if (this.#pages.size > PAGES_MAX) this.#pages.delete(this.#pages.keys().next().value as string);
+    const name = pageCacheKey({ ...operation, ...rest });
+    if (remaining === 0 || name.length > PAGE_CACHE_KEY_MAX) return;
+    this.#pageCounts.set(name, remaining);
+    if (this.#pageCounts.size > PAGES_MAX) this.#pageCounts.delete(this.#pageCounts.keys().next().value as string);
   }
 
   /** Evicts compacted revisions from the cache and resets the remaining cursors. Call this after each compaction. */
   compacted(compactRevision: number): void {
     for (const [revision, differences] of this.#differences) {
-      if (revision < compactRevision) this.#forget(revision);
-      else differences.cursorMoved();
+      if (revision < compactRevision) this.#evict(revision);
+      else differences.resetCursor();
     }
   }
 
-  #forget(revision: number): void {
+  #evict(revision: number): void {
     this.#keys -= this.#differences.get(revision)?.keys ?? 0;
     this.#differences.delete(revision);
   }
 }
 
 /** Tracks the keys that have been created or deleted since a given revision, ignoring changes that cancel out. */
-class Differences {
+class KeySetDelta {
   readonly #keyspace: Keyspace;
   readonly #revision: number;
   // Each tree serves as a set of keys, and holds one live version per key. The sweep cannot free these versions before #revision is
@@ -106,7 +106,7 @@ class Differences {
     this.#seenRevision = revision + 1;
   }
 
-  cursorMoved(): void {
+  resetCursor(): void {
     this.#next = undefined;
   }
 
@@ -142,12 +142,12 @@ class Differences {
   #compare(key: Key): void {
     const now = this.#keyspace.tree.find(key);
     const then = this.#keyspace.versions.at(now, this.#revision);
-    setMember(this.#created, key, exists(now) && !exists(then) ? now : NO_VERSION);
-    setMember(this.#deleted, key, exists(then) && !exists(now) ? then : NO_VERSION);
+    updateKeySet(this.#created, key, exists(now) && !exists(then) ? now : NO_VERSION);
+    updateKeySet(this.#deleted, key, exists(then) && !exists(now) ? then : NO_VERSION);
   }
 }
 
-function pageName({ revision, key, rangeEnd }: RangeOperation): string {
+function pageCacheKey({ revision, key, rangeEnd }: RangeOperation): string {
   return `${revision} ${rangeEnd?.length} ${rangeEnd}${key}`;
 }
 
@@ -156,7 +156,7 @@ function exists(version: Version): boolean {
 }
 
 /** Adds a key to the set, or removes the key if `version` is NO_VERSION. */
-function setMember(keys: Tree, key: Key, version: Version): void {
+function updateKeySet(keys: Tree, key: Key, version: Version): void {
   const wasMember = keys.locate(key) !== NO_VERSION;
   if (version !== NO_VERSION && !wasMember) keys.insert(version);
   else if (version === NO_VERSION && wasMember) keys.remove();

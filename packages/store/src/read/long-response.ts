@@ -12,7 +12,7 @@ import { RangeWalk } from './range-walk.js';
 import type { ReadView } from './read-view.js';
 
 /** A response in which some lists of key-values have yet to be read. */
-export interface LongAnswer {
+export interface LongResponse {
   readonly response: Response;
   /**
    * The walk that returns the missing key-values, for `response` itself or for each nested response that lacks them. The walk of a range
@@ -22,7 +22,7 @@ export interface LongAnswer {
 }
 
 /** Starts a walk of the tree as it is now, in the middle of a command. `revision` includes the command's changes so far. */
-export type WalkNow = (operation: RangeOperation, revision: number) => RangeWalk;
+export type StartWalk = (operation: RangeOperation, revision: number) => RangeWalk;
 
 /** Reading this many bytes counts as one step. */
 const STEP_BYTES: number = SLICE_BYTES / SLICE_STEPS;
@@ -34,7 +34,7 @@ const STEP_BYTES: number = SLICE_BYTES / SLICE_STEPS;
 export const POSTPONING_OPERATIONS_MAX = 1024;
 
 /** Whether the command has few enough operations to postpone reads. */
-export function isFewEnough(operation: Operation): boolean {
+export function canPostponeReads(operation: Operation): boolean {
   return countOperations(operation) <= POSTPONING_OPERATIONS_MAX;
 }
 
@@ -51,11 +51,11 @@ function countBranch(branch: readonly Operation[]): number {
 /** The range reads of one command. Together they may take SLICE_STEPS steps; all further reads are postponed. */
 export class CommandReads {
   readonly walks: Map<Response, RangeWalk> = new Map();
-  readonly #walkNow: WalkNow;
+  readonly #startWalk: StartWalk;
   #stepsLeft: number = SLICE_STEPS;
 
-  constructor(walkNow: WalkNow) {
-    this.#walkNow = walkNow;
+  constructor(startWalk: StartWalk) {
+    this.#startWalk = startWalk;
   }
 
   /** Returns the range's response if the read is short, and otherwise a walk. The caller must have validated the operation's revision. */
@@ -67,17 +67,19 @@ export class CommandReads {
       (sum, { key, value }) => sum + (key.length + value.length) / STEP_BYTES,
       trial.work,
     );
-    if (!trial.isDone) return this.#walkNow(operation, revision);
+    if (!trial.isDone) return this.#startWalk(operation, revision);
     return { kind: 'range', revision, keyValues, more: trial.more, count: trial.count };
   }
 }
 
 /** A placeholder response for a postponed range read, whose results a RangeWalk returns later. */
-export function unreadRange(revision: number): RangeResponse {
+export function postponedRangeResponse(revision: number): RangeResponse {
   return { kind: 'range', revision, keyValues: [], more: false, count: 0 };
 }
 
 /** Whether the response, or a response nested in it, still lacks the key-values of a postponed read. */
-export function isUnread(response: Response, walks: LongAnswer['walks']): boolean {
-  return walks.has(response) || (response.kind === 'txn' && response.responses.some((one) => isUnread(one, walks)));
+export function hasPostponedReads(response: Response, walks: LongResponse['walks']): boolean {
+  return (
+    walks.has(response) || (response.kind === 'txn' && response.responses.some((one) => hasPostponedReads(one, walks)))
+  );
 }

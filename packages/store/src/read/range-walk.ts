@@ -19,7 +19,7 @@ import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
 import type { Key, KeyValue, RangeOperation } from '../model/types.js';
 import { BackwardCursor } from './backward-cursor.js';
 import { countLatest, type ReadView } from './read-view.js';
-import { Selection } from './selection.js';
+import { TopResults } from './selection.js';
 
 /** Maximum number of versions that one step skips while searching a key's history for the requested revision. */
 const VERSIONS_PER_STEP = 16;
@@ -28,10 +28,10 @@ const LOOKUP_WORK = 3;
 /** Bytes of a key whose copy counts as one unit of work. */
 const BYTES_PER_WORK = 256;
 /** Maximum number of prefixes that the `unlessUnder` filter uses. The filter is only a hint, which etcd ignores altogether. */
-const TWIN_PREFIXES_MAX = 32;
+const EXCLUSION_PREFIXES_MAX = 32;
 /** Maximum length of a key or prefix to which the `unlessUnder` filter applies, so that one step stays short. */
-const TWIN_BYTES_MAX = 2048;
-/** Replaces an aborted walk's references to the store. #isCutShort guards every use of them. */
+const EXCLUSION_BYTES_MAX = 2048;
+/** Replaces an aborted walk's references to the store. #isCancelled guards every use of them. */
 const DROPPED = undefined as never;
 
 /** Thrown by a walk that the store has aborted. */
@@ -47,7 +47,7 @@ export class RangeWalk {
   more = false;
   count = 0;
   /** True if the store has aborted this range read, because it held too much memory. The consumer must then stop reading. */
-  isGivenUp = false;
+  isAborted = false;
   /** Total work so far. A typical step adds 1 and takes about half a microsecond. */
   work = 0;
   #view: ReadView;
@@ -56,9 +56,9 @@ export class RangeWalk {
   readonly #isLatest: boolean;
   readonly #limit: number;
   readonly #hasFilters: boolean;
-  #selection: Selection | undefined;
+  #selection: TopResults | undefined;
   /** Maximum number of keys that are considered for sorting (see Selection). */
-  readonly #offersMax: number;
+  readonly #sortCandidatesMax: number;
   #cursor: Cursor | BackwardCursor;
   #version: Version = NO_VERSION;
   /** The current result's key. */
@@ -72,11 +72,11 @@ export class RangeWalk {
   #lastKey: Key | undefined;
   #isAtEnd = false;
   /** Whether the last result has been found. */
-  #isOver = false;
+  #isFinished = false;
   /** True if release() was called before the last result was found. */
-  #isCutShort = false;
+  #isCancelled = false;
   /** The version at which #versionAt() resumes, if its search of a key's history did not finish in the previous step. */
-  #older: Version = NO_VERSION;
+  #resumeVersion: Version = NO_VERSION;
   #isSelecting: boolean;
   /** Number of sorted results returned so far. */
   #returned = 0;
@@ -85,7 +85,7 @@ export class RangeWalk {
    * The caller must have validated the operation's revision. `register` keeps `view` valid beyond the current event loop turn. Without
    * `register`, the walk must end in this turn.
    */
-  constructor(view: ReadView, operation: RangeOperation, register: () => Reader = neverKept) {
+  constructor(view: ReadView, operation: RangeOperation, register: () => Reader = throwNotRetainable) {
     const { countOnly, limit, revision, sortOrder, sortTarget } = operation;
     this.operation = operation;
     this.record = view.record;
@@ -100,9 +100,9 @@ export class RangeWalk {
     // Match etcd for a request that has a `sortTarget` but no `sortOrder`: take only the first `limit` + 1 keys in key order, and then sort
     // those keys by the target.
     const isCutFirst = sortOrder === 'none' && !this.#hasFilters;
-    this.#offersMax = isCutFirst ? this.#limit + 1 : Number.POSITIVE_INFINITY;
-    const selectedMax = isCutFirst ? this.#offersMax : this.#limit;
-    this.#selection = this.#isSelecting ? new Selection(operation, selectedMax, view) : undefined;
+    this.#sortCandidatesMax = isCutFirst ? this.#limit + 1 : Number.POSITIVE_INFINITY;
+    const selectedMax = isCutFirst ? this.#sortCandidatesMax : this.#limit;
+    this.#selection = this.#isSelecting ? new TopResults(operation, selectedMax, view) : undefined;
     if (countOnly && this.#canCount) this.#end();
   }
 
@@ -122,7 +122,7 @@ export class RangeWalk {
   }
 
   get isDone(): boolean {
-    return this.#isOver && !this.#isCutShort;
+    return this.#isFinished && !this.#isCancelled;
   }
 
   /**
@@ -130,26 +130,26 @@ export class RangeWalk {
    *
    * Set `mustFinish` if the consumer never waits and cannot handle an abort.
    */
-  keep(mustFinish: boolean = false): void {
-    if (this.#isCutShort) return;
+  retain(mustFinish: boolean = false): void {
+    if (this.#isCancelled) return;
     this.#reader ??= this.#register();
-    this.#reader.onAbort = mustFinish ? undefined : () => this.#giveUp();
+    this.#reader.onAbort = mustFinish ? undefined : () => this.#abort();
   }
 
   /** Ends the range read and releases its resources. A second call does nothing. */
   release(): void {
-    if (!this.isDone) this.#isCutShort = true;
-    this.#isOver = true;
+    if (!this.isDone) this.#isCancelled = true;
+    this.#isFinished = true;
     this.#reader?.release();
   }
 
   /** Drops all references to the store, because a stalled consumer may keep the walk for long. */
-  #giveUp(): void {
-    this.isGivenUp = true;
-    this.#isCutShort = true;
+  #abort(): void {
+    this.isAborted = true;
+    this.#isCancelled = true;
     this.#reader = undefined;
     this.#selection = undefined;
-    this.#register = neverKept;
+    this.#register = throwNotRetainable;
     this.#view = DROPPED;
     this.#cursor = DROPPED;
     this.record = DROPPED;
@@ -157,7 +157,7 @@ export class RangeWalk {
 
   /** Restarts the range read at its first result, reusing the key count and any sorted results. Call this only when `isDone` is true. */
   rewind(): void {
-    this.#isOver = false;
+    this.#isFinished = false;
     this.#returned = 0;
     this.#knownCount = this.count;
     if (this.#selection !== undefined) return;
@@ -181,11 +181,11 @@ export class RangeWalk {
 
   /** Does a small amount of work. Returns true if it found the next result. */
   step(): boolean {
-    if (this.#isCutShort)
-      throw this.isGivenUp
+    if (this.#isCancelled)
+      throw this.isAborted
         ? new AbortedRead('a slow range read was aborted')
         : new Error('a released view of the store was read');
-    if (this.#isOver) return false;
+    if (this.#isFinished) return false;
     this.work++;
     if (this.#selection === undefined) return this.#visitNext();
     if (!this.#isSelecting) return this.#returnNext(this.#selection);
@@ -208,14 +208,14 @@ export class RangeWalk {
     return false;
   }
 
-  #selectNext(selection: Selection): void {
+  #selectNext(selection: TopResults): void {
     const before = selection.work;
-    if (this.#visit() && this.#passed <= this.#offersMax) selection.offer(this.#version, this.#passed);
+    if (this.#visit() && this.#passed <= this.#sortCandidatesMax) selection.offer(this.#version, this.#passed);
     this.work += selection.work - before;
-    if (this.#isAtEnd || (this.#passed >= this.#offersMax && this.#canCount)) this.#isSelecting = false;
+    if (this.#isAtEnd || (this.#passed >= this.#sortCandidatesMax && this.#canCount)) this.#isSelecting = false;
   }
 
-  #returnNext(selection: Selection): boolean {
+  #returnNext(selection: TopResults): boolean {
     const before = selection.work;
     const isSorting = selection.sortNext();
     this.work += selection.work - before;
@@ -250,25 +250,25 @@ export class RangeWalk {
     this.#visited++;
     record.read(version);
     if (this.#hasFilters && !passesFilters(this.operation, record.modRevision, record.createRevision)) return false;
-    if (this.#hasFilters && this.#hasTwin(version)) return false;
+    if (this.#hasFilters && this.#isExcluded(version)) return false;
     this.#passed++;
     this.#setVersion(version);
     return true;
   }
 
   /** Whether the filter `unlessUnder` leaves a key out. */
-  #hasTwin(version: Version): boolean {
-    const { key: prefix, unlessUnder: twinPrefixes } = this.operation;
-    if (twinPrefixes === undefined) return false;
+  #isExcluded(version: Version): boolean {
+    const { key: prefix, unlessUnder: exclusions } = this.operation;
+    if (exclusions === undefined) return false;
     const { versions } = this.record;
     const handle = versions.keyHandle(version);
-    if (versions.keys.length(handle) > TWIN_BYTES_MAX) return false;
+    if (versions.keys.length(handle) > EXCLUSION_BYTES_MAX) return false;
     const key = versions.keys.text(handle);
     if (!key.startsWith(prefix)) return false;
-    return twinPrefixes.some((twinPrefix) => {
-      this.work += LOOKUP_WORK + Math.floor((twinPrefix.length + key.length) / BYTES_PER_WORK);
-      const twin = newestVersion(this.#view.root, versions, twinPrefix + key.slice(prefix.length));
-      return twin !== NO_VERSION && !isTombstone(twin);
+    return exclusions.some((exclusion) => {
+      this.work += LOOKUP_WORK + Math.floor((exclusion.length + key.length) / BYTES_PER_WORK);
+      const match = newestVersion(this.#view.root, versions, exclusion + key.slice(prefix.length));
+      return match !== NO_VERSION && !isTombstone(match);
     });
   }
 
@@ -276,12 +276,12 @@ export class RangeWalk {
   #versionAt(newest: Version): Version | undefined {
     const { versions } = this.record;
     const { revision } = this.operation;
-    let version = this.#older === NO_VERSION ? newest : this.#older;
-    this.#older = NO_VERSION;
+    let version = this.#resumeVersion === NO_VERSION ? newest : this.#resumeVersion;
+    this.#resumeVersion = NO_VERSION;
     for (let passed = 0; version !== NO_VERSION && versions.modRevision(version) > revision; passed++) {
       this.work++;
       if (passed === VERSIONS_PER_STEP) {
-        this.#older = version;
+        this.#resumeVersion = version;
         return undefined;
       }
       version = versions.previous(version);
@@ -291,7 +291,7 @@ export class RangeWalk {
 
   #end(): void {
     const { root, record } = this.#view;
-    this.#isOver = true;
+    this.#isFinished = true;
     this.count =
       this.#knownCount ?? (this.#isLatest ? countLatest(root, record.versions, this.operation) : this.#visited);
     this.more = !this.operation.countOnly && this.#passed > this.#limit;
@@ -301,17 +301,17 @@ export class RangeWalk {
 }
 
 /** Adds the filter `unlessUnder` to a read that is not part of a transaction. A read of one key or of a past revision ignores it. */
-export function unlessUnder(
+export function withExclusionPrefixes(
   operation: RangeOperation,
   prefixes: readonly Uint8Array[],
   keyOf: (bytes: Uint8Array) => Key,
 ): RangeOperation {
   if (prefixes.length === 0 || operation.rangeEnd === undefined || operation.revision > 0) return operation;
-  const counted = prefixes.slice(0, TWIN_PREFIXES_MAX).map((prefix) => keyOf(prefix));
-  return { ...operation, unlessUnder: counted.filter(({ length }) => length <= TWIN_BYTES_MAX) };
+  const counted = prefixes.slice(0, EXCLUSION_PREFIXES_MAX).map((prefix) => keyOf(prefix));
+  return { ...operation, unlessUnder: counted.filter(({ length }) => length <= EXCLUSION_BYTES_MAX) };
 }
 
-function neverKept(): never {
+function throwNotRetainable(): never {
   throw new Error('a range is read in one turn');
 }
 

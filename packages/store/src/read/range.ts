@@ -27,7 +27,7 @@ export function readRange(
   if (refusal !== undefined) return refusal;
   const keyValues: KeyValue[] = [];
   const { key, countOnly, keysOnly } = operation;
-  if (isLookup(operation) && (countOnly || !hasFilters(operation))) {
+  if (isPointLookup(operation) && (countOnly || !hasFilters(operation))) {
     const version = newestVersion(view.root, view.record.versions, key);
     const count = version === NO_VERSION || isTombstone(version) ? 0 : 1;
     if (count > 0 && !countOnly) keyValues.push(view.record.keyValue(key, version, keysOnly));
@@ -42,7 +42,7 @@ export function readRange(
 /**
  * Whether the read takes one search of the tree, as most do. Reading one key at an earlier revision may have to skip a million versions.
  */
-export function isLookup({ rangeEnd, revision }: RangeOperation): boolean {
+export function isPointLookup({ rangeEnd, revision }: RangeOperation): boolean {
   return rangeEnd === undefined && revision <= 0;
 }
 
@@ -52,7 +52,7 @@ export function isLookup({ rangeEnd, revision }: RangeOperation): boolean {
  */
 export const SLICE_STEPS = 1000;
 /** A range read of at most this many steps counts as cheap: it costs no more than an ordinary request. */
-export const FEW_STEPS = 128;
+export const CHEAP_READ_STEPS_MAX = 128;
 export const SLICE_BYTES: number = 256 * 1024;
 
 /** Returns the next batch of a range read's results. The batch may be empty. */
@@ -81,7 +81,7 @@ export interface RangeInSlices {
 }
 
 /** Wraps a batched range read (`slices`), replacing its next() and release() methods with the ones in `calls`. */
-export function slicesThrough(
+export function wrapRangeInSlices(
   slices: Pick<RangeInSlices, 'isDone' | 'more' | 'count'>,
   calls: Pick<RangeInSlices, 'next' | 'release'>,
 ): RangeInSlices {

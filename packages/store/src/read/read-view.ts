@@ -14,7 +14,7 @@ export interface ReadView {
   readonly compactRevision: number;
   /** Compares two values. The default compares them byte by byte. */
   readonly compare?: ((left: Uint8Array, right: Uint8Array) => number) | undefined;
-  /** Counts keys at past revisions without a scan (EarlierCounts). A count of undefined means that the caller must scan the range. */
+  /** Counts keys at past revisions without a scan (PastRevisionCounts). A count of undefined means that the caller must scan the range. */
   readonly earlier?:
     | {
         count(operation: RangeOperation): number | undefined;

@@ -11,7 +11,7 @@ import type { Version } from '../keyspace/versions.js';
 import type { RangeOperation } from '../model/types.js';
 import type { ReadView } from './read-view.js';
 
-const FIRST_SLOTS = 64;
+const INITIAL_SLOTS = 64;
 /**
  * Number of leading bytes of each value that are cached as one integer. Comparing these integers usually decides the order of two values.
  */
@@ -19,7 +19,7 @@ const PREFIX_BYTES = 6;
 /** Number of compared value bytes that count as one step in a range read's work budget. */
 const COMPARED_BYTES_PER_STEP = 512;
 
-export class Selection {
+export class TopResults {
   /** Number of selected results. */
   size = 0;
   /** Total work spent on comparing values, in steps (the unit of RangeWalk.work). */
@@ -31,14 +31,14 @@ export class Selection {
   /** 1 for ascending order, -1 for descending. */
   readonly #sign: number;
   /** Parallel arrays indexed by slot: each result's version, sort value, and position in key order (the tie-breaker). */
-  #versions: Int32Array = new Int32Array(FIRST_SLOTS);
-  #ranks: Float64Array = new Float64Array(FIRST_SLOTS);
-  #positions: Uint32Array = new Uint32Array(FIRST_SLOTS);
+  #versions: Int32Array = new Int32Array(INITIAL_SLOTS);
+  #sortValues: Float64Array = new Float64Array(INITIAL_SLOTS);
+  #positions: Uint32Array = new Uint32Array(INITIAL_SLOTS);
   /** Slot numbers of the results. The first `#heapSize` entries form the heap, and the remaining entries are already sorted. */
-  #heap: Uint32Array = new Uint32Array(FIRST_SLOTS);
+  #heap: Uint32Array = new Uint32Array(INITIAL_SLOTS);
   #heapSize = 0;
   /** The unused slot in which the next offer() will store its key. */
-  #spare = 0;
+  #spareSlot = 0;
 
   constructor(operation: RangeOperation, sizeMax: number, { record, compare }: ReadView) {
     this.#target = operation.sortTarget;
@@ -53,22 +53,22 @@ export class Selection {
    * The shared RecordReader must be at the key's record.
    */
   offer(version: Version, position: number): void {
-    const slot = this.#spare;
+    const slot = this.#spareSlot;
     if (slot >= this.#heap.length) this.#grow();
     this.#versions[slot] = version;
-    this.#ranks[slot] = this.#rank(position);
+    this.#sortValues[slot] = this.#sortValue(position);
     this.#positions[slot] = position;
     const heap = this.#heap;
     if (this.size < this.#sizeMax) {
       heap[this.size] = slot;
       this.size++;
       this.#heapSize = this.size;
-      this.#spare = this.size;
-      this.#rise(this.size - 1);
+      this.#spareSlot = this.size;
+      this.#siftUp(this.size - 1);
     } else if (this.#isBefore(slot, heap[0] as number)) {
-      this.#spare = heap[0] as number;
+      this.#spareSlot = heap[0] as number;
       heap[0] = slot;
-      this.#sink(0);
+      this.#siftDown(0);
     }
   }
 
@@ -80,7 +80,7 @@ export class Selection {
     const last = heap[0] as number;
     heap[0] = heap[this.#heapSize] as number;
     heap[this.#heapSize] = last;
-    this.#sink(0);
+    this.#siftDown(0);
     return true;
   }
 
@@ -91,13 +91,13 @@ export class Selection {
 
   #grow(): void {
     const slots = 2 * this.#heap.length;
-    this.#versions = copied(this.#versions, new Int32Array(slots));
-    this.#ranks = copied(this.#ranks, new Float64Array(slots));
-    this.#positions = copied(this.#positions, new Uint32Array(slots));
-    this.#heap = copied(this.#heap, new Uint32Array(slots));
+    this.#versions = copyInto(this.#versions, new Int32Array(slots));
+    this.#sortValues = copyInto(this.#sortValues, new Float64Array(slots));
+    this.#positions = copyInto(this.#positions, new Uint32Array(slots));
+    this.#heap = copyInto(this.#heap, new Uint32Array(slots));
   }
 
-  #rank(position: number): number {
+  #sortValue(position: number): number {
     switch (this.#target) {
       case 'version':
         return this.#record.version;
@@ -119,7 +119,7 @@ export class Selection {
    * results.
    */
   #isBefore(slot: number, other: number): boolean {
-    let order = (this.#ranks[slot] as number) - (this.#ranks[other] as number);
+    let order = (this.#sortValues[slot] as number) - (this.#sortValues[other] as number);
     if (order === 0 && this.#target === 'value') order = this.#compareValues(slot, other);
     return order === 0
       ? (this.#positions[slot] as number) < (this.#positions[other] as number)
@@ -144,7 +144,7 @@ export class Selection {
     return this.#compare(value, otherValue);
   }
 
-  #rise(from: number): void {
+  #siftUp(from: number): void {
     const heap = this.#heap;
     const slot = heap[from] as number;
     let index = from;
@@ -157,7 +157,7 @@ export class Selection {
     heap[index] = slot;
   }
 
-  #sink(from: number): void {
+  #siftDown(from: number): void {
     const heap = this.#heap;
     const slot = heap[from] as number;
     let index = from;
@@ -173,7 +173,7 @@ export class Selection {
   }
 }
 
-function copied<Numbers extends Int32Array | Uint32Array | Float64Array>(from: Numbers, into: Numbers): Numbers {
+function copyInto<Numbers extends Int32Array | Uint32Array | Float64Array>(from: Numbers, into: Numbers): Numbers {
   into.set(from);
   return into;
 }

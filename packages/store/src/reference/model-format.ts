@@ -26,13 +26,13 @@ export function text(value: Uint8Array): string {
   return result;
 }
 
-export function shown(key: string, { value, create, mod, version, lease }: ModelValue): string {
+export function showModelValue(key: string, { value, create, mod, version, lease }: ModelValue): string {
   return `${key}=${value} ${create}/${mod}/${version}${lease === 0n ? '' : ` lease ${lease}`}`;
 }
 
 /** A key-value on one line: `key=value create/mod/version`, and the lease if there is one. */
 export function showKeyValue({ key, value, createRevision, modRevision, version, lease }: KeyValue): string {
-  return shown(key, { value: text(value), create: createRevision, mod: modRevision, version, lease });
+  return showModelValue(key, { value: text(value), create: createRevision, mod: modRevision, version, lease });
 }
 
 /** Converts a store response to the model's format. */
@@ -69,6 +69,6 @@ export function showEvent({ type, keyValue, previous }: StoreEvent): string {
 /** Formats an event of the model in the same way as showEvent(). */
 export function showModelEvent({ type, key, revision, keyValue, previous }: ModelEvent): string {
   const deleted = { value: '', create: 0, mod: revision, version: 0, lease: 0n };
-  const before = previous === undefined ? '' : ` before ${shown(key, previous)}`;
-  return `${type} ${shown(key, keyValue ?? deleted)}${before}`;
+  const before = previous === undefined ? '' : ` before ${showModelValue(key, previous)}`;
+  return `${type} ${showModelValue(key, keyValue ?? deleted)}${before}`;
 }

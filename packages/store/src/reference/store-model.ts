@@ -21,12 +21,12 @@ import type {
   WriteLimits,
 } from '../model/types.js';
 import { putOf } from '../model/types.js';
-import { type ModelEvent, type ModelValue, shown, text } from './model-format.js';
+import { type ModelEvent, type ModelValue, showModelValue, text } from './model-format.js';
 
 type State = ReadonlyMap<string, ModelValue>;
 
 /** Placeholder for states that compaction has discarded. */
-const GONE: State = new Map();
+const COMPACTED_STATE: State = new Map();
 
 type Control = Exclude<Command['operation'], Operation | { readonly kind: 'compact' | 'raise-revision' | 'auth' }>;
 
@@ -43,8 +43,8 @@ function inRange(key: string, { key: from, rangeEnd }: KeyRange): boolean {
   return rangeEnd === undefined ? key === from : key >= from && (rangeEnd === '\0' || key < rangeEnd);
 }
 
-function boundedIn(operation: Operation): readonly Operation[] {
-  if (operation.kind === 'txn') return [...operation.success, ...operation.failure].flatMap(boundedIn);
+function boundedIncrementsIn(operation: Operation): readonly Operation[] {
+  if (operation.kind === 'txn') return [...operation.success, ...operation.failure].flatMap(boundedIncrementsIn);
   return operation.kind === 'put' && operation.update?.bounds !== undefined ? [operation] : [];
 }
 
@@ -117,17 +117,17 @@ export class StoreModel {
         return { response: this.#compact(operation.revision), events: [] };
       }
       if (operation.kind === 'raise-revision') {
-        return { response: this.#raise(operation.revision), events: [] };
+        return { response: this.#raiseRevision(operation.revision), events: [] };
       }
       if (operation.kind === 'auth') throw new Error('the model has no users');
       if (operation.kind !== 'put' && operation.kind !== 'delete' && operation.kind !== 'txn') {
         const known = this.log.length;
-        return { response: this.#control(operation), events: this.log.slice(known) };
+        return { response: this.#applyControl(operation), events: this.log.slice(known) };
       }
       this.#checkShape(operation, this.#operationsMax);
       this.#checkWrites(operation);
       this.#checkAlarms(operation);
-      const run = new Run(this, limits);
+      const run = new CommandExecution(this, limits);
       const response = run.execute(operation);
       this.#commit(run);
       return { response, events: run.events };
@@ -139,11 +139,11 @@ export class StoreModel {
     }
   }
 
-  #commit(run: Run): void {
+  #commit(run: CommandExecution): void {
     for (const [lease, info] of run.leases) this.leases.set(lease, info);
     if (run.changed) this.states.push(run.state);
     this.log.push(...run.events);
-    for (const lease of run.left) {
+    for (const lease of run.detachedFrom) {
       if (this.leases.get(lease)?.ttlMs !== undefined && this.leaseKeys(lease).length === 0) this.leases.delete(lease);
     }
   }
@@ -151,19 +151,19 @@ export class StoreModel {
   #checkAlarms(operation: Operation): void {
     const mayPut = (nested: Operation): boolean =>
       nested.kind === 'put' || (nested.kind === 'txn' && [...nested.success, ...nested.failure].some(mayPut));
-    if (this.#has('corrupt')) {
+    if (this.#hasAlarm('corrupt')) {
       throw new Refusal('corrupt');
     }
-    if (this.#has('no-space') && mayPut(operation) && !('useReserve' in operation)) {
+    if (this.#hasAlarm('no-space') && mayPut(operation) && !('useReserve' in operation)) {
       throw new Refusal('no-space');
     }
   }
 
-  #has(kind: Alarm['alarm']): boolean {
+  #hasAlarm(kind: Alarm['alarm']): boolean {
     return this.alarms.some(({ alarm }) => alarm === kind);
   }
 
-  #control(operation: Control): unknown {
+  #applyControl(operation: Control): unknown {
     const { revision } = this;
     if ('timeMs' in operation) {
       this.timeMs = Math.max(this.timeMs, operation.timeMs);
@@ -173,14 +173,14 @@ export class StoreModel {
     for (const [lease, info] of skippedMs === 0 ? [] : this.leases) {
       if (info.ttlMs !== undefined) this.leases.set(lease, { ...info, deadlineMs: info.deadlineMs - skippedMs });
     }
-    if (this.#has('corrupt') && operation.kind !== 'alarm' && operation.kind !== 'lease-renew') {
+    if (this.#hasAlarm('corrupt') && operation.kind !== 'alarm' && operation.kind !== 'lease-renew') {
       throw new Refusal('corrupt');
     }
     switch (operation.kind) {
       case 'alarm':
         return { kind: 'alarm', revision, alarms: this.#setAlarm(operation.action, operation) };
       case 'lease-grant':
-        if (this.#has('no-space') && operation.useReserve !== true) {
+        if (this.#hasAlarm('no-space') && operation.useReserve !== true) {
           throw new Refusal('no-space');
         }
         if (operation.lease === 0n) {
@@ -192,23 +192,23 @@ export class StoreModel {
         if (this.leases.has(operation.lease)) {
           throw new Refusal('lease-exists');
         }
-        return this.#extend(operation.lease, Math.max(1, operation.ttlSeconds));
+        return this.#extendLease(operation.lease, Math.max(1, operation.ttlSeconds));
       case 'lease-renew': {
         const { ttlSeconds, ttlMs } = this.#lease(operation.lease);
         // From cluster version 3 on, a renewal grants extra time on top of the TTL: 10% of the TTL, but at most one second.
         const slackMs = this.clusterVersion < 3 ? 0 : Math.min(1_000, 100 * ttlSeconds);
-        return this.#extend(operation.lease, ttlSeconds, slackMs, ttlMs);
+        return this.#extendLease(operation.lease, ttlSeconds, slackMs, ttlMs);
       }
       case 'lease-revoke':
         this.#lease(operation.lease);
-        return this.#end([operation.lease]);
+        return this.#endLeases([operation.lease]);
       case 'lease-expire': {
         const due = operation.leases.filter((lease) => {
           const { deadlineMs = Infinity, ttlMs } = this.leases.get(lease) ?? {};
           const isAbandoned = this.clusterVersion >= 4 && ttlMs !== undefined && this.leaseKeys(lease).length === 0;
           return deadlineMs <= this.timeMs || isAbandoned;
         });
-        return this.#end([...new Set(due)]);
+        return this.#endLeases([...new Set(due)]);
       }
       default:
         return operation satisfies never;
@@ -223,15 +223,15 @@ export class StoreModel {
     return info;
   }
 
-  #extend(lease: LeaseId, ttlSeconds: number, slackMs = 0, ttlMs?: number): unknown {
+  #extendLease(lease: LeaseId, ttlSeconds: number, slackMs = 0, ttlMs?: number): unknown {
     const deadlineMs = this.timeMs + (ttlMs ?? 1000 * ttlSeconds) + slackMs;
     this.leases.set(lease, { lease, ttlSeconds, deadlineMs, ...(ttlMs !== undefined && { ttlMs }) });
     return { kind: 'lease', revision: this.revision, lease, ttlSeconds };
   }
 
-  #end(leases: readonly LeaseId[]): unknown {
+  #endLeases(leases: readonly LeaseId[]): unknown {
     for (const lease of leases) {
-      const run = new Run(this, undefined);
+      const run = new CommandExecution(this, undefined);
       run.deleteKeys(this.leaseKeys(lease));
       this.leases.delete(lease);
       this.#commit(run);
@@ -241,12 +241,12 @@ export class StoreModel {
 
   #setAlarm(action: 'activate' | 'deactivate', { member, alarm }: Alarm): Alarm[] {
     const others = this.alarms.filter((active) => active.member !== member || active.alarm !== alarm);
-    const stood = others.length < this.alarms.length;
+    const wasActive = others.length < this.alarms.length;
     this.alarms = others;
     if (action === 'activate') {
       this.alarms.push({ member, alarm });
     }
-    return action === 'activate' || stood ? [{ member, alarm }] : [];
+    return action === 'activate' || wasActive ? [{ member, alarm }] : [];
   }
 
   range(operation: RangeOperation): unknown {
@@ -285,7 +285,7 @@ export class StoreModel {
       return a === b ? 0 : sign * (a < b ? -1 : 1);
     });
     const cut = operation.limit > 0 ? chosen.slice(0, operation.limit) : chosen;
-    const keyValues = cut.map(([key, item]) => shown(key, operation.keysOnly ? { ...item, value: '' } : item));
+    const keyValues = cut.map(([key, item]) => showModelValue(key, operation.keysOnly ? { ...item, value: '' } : item));
     return { kind: 'range', revision, keyValues, more: cut.length < chosen.length, count: all.length };
   }
 
@@ -309,8 +309,8 @@ export class StoreModel {
     }
   }
 
-  #raise(revision: number): unknown {
-    if (this.#has('corrupt')) {
+  #raiseRevision(revision: number): unknown {
+    if (this.#hasAlarm('corrupt')) {
       throw new Refusal('corrupt');
     }
     const raised = Math.max(this.revision, revision) + 1;
@@ -322,7 +322,7 @@ export class StoreModel {
   }
 
   #compact(revision: number): unknown {
-    if (this.#has('corrupt')) {
+    if (this.#hasAlarm('corrupt')) {
       throw new Refusal('corrupt');
     }
     if (revision <= this.compactRevision) {
@@ -333,7 +333,7 @@ export class StoreModel {
     }
     // Discard states that can no longer be read.
     for (let at = this.compactRevision; at < revision; at += 1) {
-      this.states[at] = GONE;
+      this.states[at] = COMPACTED_STATE;
     }
     this.log = this.log.filter((event) => event.revision >= revision);
     this.compactRevision = revision;
@@ -406,17 +406,17 @@ export class StoreModel {
 }
 
 /** Executes one command on a copy of the latest state. */
-class Run {
+class CommandExecution {
   readonly state: Map<string, ModelValue>;
   readonly events: ModelEvent[] = [];
   /** Leases that the command has granted or renewed. */
   readonly leases: Map<LeaseId, LeaseInfo> = new Map();
   /** Leases from which a put or a single-key delete has detached a key. */
-  readonly left: Set<LeaseId> = new Set();
+  readonly detachedFrom: Set<LeaseId> = new Set();
   readonly #putKeys = new Set<string>();
   /** The lease id that each of the command's puts proposes for its TTL. */
   readonly #newLeases: LeaseId[] = [];
-  #bounded: readonly Operation[] = [];
+  #boundedIncrements: readonly Operation[] = [];
   readonly #model: StoreModel;
   readonly #limits: WriteLimits | undefined;
 
@@ -438,7 +438,7 @@ class Run {
     // Validate against the current state before changing anything: first the puts, then the ranges.
     this.#check(operation, 'put', 0);
     this.#check(operation, 'range', 0);
-    this.#bounded = boundedIn(operation);
+    this.#boundedIncrements = boundedIncrementsIn(operation);
     return this.#run(operation, 0);
   }
 
@@ -449,13 +449,13 @@ class Run {
     }
   }
 
-  #taken(operation: TxnOperation): readonly Operation[] {
+  #chosenBranch(operation: TxnOperation): readonly Operation[] {
     return operation.compares.every((compare) => this.#isTrue(compare)) ? operation.success : operation.failure;
   }
 
   #check(operation: Operation, kind: 'put' | 'range', depth: number): void {
     if (operation.kind === 'txn') {
-      this.#taken(operation).forEach((nested) => this.#check(nested, kind, depth + 1));
+      this.#chosenBranch(operation).forEach((nested) => this.#check(nested, kind, depth + 1));
     } else if (operation.kind === 'range' && kind === 'range') {
       this.#model.checkNestedRevision(operation);
     } else if (operation.kind === 'put' && kind === 'put') {
@@ -487,14 +487,14 @@ class Run {
       throw new Refusal('lease-exists');
     }
     if (update?.computation !== undefined) {
-      const value = this.#computed(operation, this.#model.latest.get(operation.key));
+      const value = this.#computeValue(operation, this.#model.latest.get(operation.key));
       if (this.#limits !== undefined && value.length > this.#limits.valueBytesMax) {
         throw new Refusal('value-too-long');
       }
     }
   }
 
-  #computed({ value, update }: PutOperation, before: ModelValue | undefined): string {
+  #computeValue({ value, update }: PutOperation, before: ModelValue | undefined): string {
     if (update?.computation === undefined) {
       return text(value);
     }
@@ -518,18 +518,18 @@ class Run {
     }
     const { ttlMs } = update;
     const { timeMs, leases } = this.#model;
-    const lasting = (id: LeaseId): LeaseInfo => {
+    const ttlLease = (id: LeaseId): LeaseInfo => {
       return { lease: id, ttlSeconds: Math.ceil(ttlMs / 1000), ttlMs, deadlineMs: timeMs + ttlMs };
     };
     const own = before && (this.leases.get(before.lease) ?? leases.get(before.lease));
     const isAlone = [...this.state].every(([other, item]) => other === key || item.lease !== own?.lease);
     const isShared = this.#model.clusterVersion >= 8 && this.#newLeases.filter((id) => id === lease).length > 1;
     if (own?.ttlMs !== undefined && isAlone && !isShared) {
-      this.leases.set(own.lease, lasting(own.lease));
+      this.leases.set(own.lease, ttlLease(own.lease));
       return own.lease;
     }
     if (!this.leases.has(lease)) {
-      this.leases.set(lease, lasting(lease));
+      this.leases.set(lease, ttlLease(lease));
     }
     return lease;
   }
@@ -566,14 +566,14 @@ class Run {
       case 'delete': {
         const keys = [...this.state].filter(([key]) => inRange(key, operation)).toSorted(byKey);
         this.deleteKeys(keys.map(([key]) => key));
-        if (operation.rangeEnd === undefined) for (const [, { lease }] of keys) this.left.add(lease);
-        const previous = operation.returnPrevious ? keys.map(([key, item]) => shown(key, item)) : [];
+        if (operation.rangeEnd === undefined) for (const [, { lease }] of keys) this.detachedFrom.add(lease);
+        const previous = operation.returnPrevious ? keys.map(([key, item]) => showModelValue(key, item)) : [];
         return { kind: 'delete', revision: this.#revision, deleted: keys.length, previous };
       }
       case 'range':
         return this.#model.rangeIn(operation, this.state, this.#revision);
       case 'txn': {
-        const branch = this.#taken(operation);
+        const branch = this.#chosenBranch(operation);
         const responses = branch.map((nested) => this.#run(nested, depth + 1));
         const succeeded = operation.compares.every((compare) => this.#isTrue(compare));
         return { kind: 'txn', revision: depth === 0 ? this.#revision : 0, succeeded, responses };
@@ -585,7 +585,7 @@ class Run {
 
   #takeSlot({ key: prefix, lease }: PutOperation, { slots = 0, ttlMs }: PutUpdate): unknown {
     const { leases, timeMs } = this.#model;
-    const answer = (value: number): unknown => ({
+    const respond = (value: number): unknown => ({
       kind: 'put',
       revision: this.#revision,
       previous: undefined,
@@ -600,13 +600,13 @@ class Run {
     if (taken.length >= slots && oldest !== undefined && held !== undefined) {
       const leftMs = ((this.leases.get(held.lease) ?? leases.get(held.lease))?.deadlineMs ?? timeMs + ttlMs) - timeMs;
       slot = Number(oldest.slice(prefix.length));
-      if (leftMs > 0 || taken.length > slots || slot >= slots) return answer(-Math.max(1, leftMs));
+      if (leftMs > 0 || taken.length > slots || slot >= slots) return respond(-Math.max(1, leftMs));
     }
     const value = Uint8Array.from(`${ttlMs}`, (digit) => digit.charCodeAt(0));
     const put = putOf(`${prefix}${slot}`, value, { lease, update: { computation: undefined, ttlMs } });
     this.#checkPut(put, 0);
     this.#put(put);
-    return answer(Math.max(0, slots - taken.length - 1));
+    return respond(Math.max(0, slots - taken.length - 1));
   }
 
   #put(operation: PutOperation): unknown {
@@ -622,12 +622,12 @@ class Run {
       throw new Refusal('too-many-keys');
     }
     const revision = this.#model.revision + 1;
-    const value = operation.ignoreValue ? (before?.value ?? '') : this.#computed(operation, before);
+    const value = operation.ignoreValue ? (before?.value ?? '') : this.#computeValue(operation, before);
     const { min = -Infinity, max = Infinity } = operation.update?.bounds ?? {};
     if (Number(value) < min || Number(value) > max)
-      throw new Refusal('out-of-bounds', this.#bounded.indexOf(operation));
+      throw new Refusal('out-of-bounds', this.#boundedIncrements.indexOf(operation));
     const lease = this.#leaseOf(operation, before);
-    if (before !== undefined && before.lease !== lease) this.left.add(before.lease);
+    if (before !== undefined && before.lease !== lease) this.detachedFrom.add(before.lease);
     // The map keeps its keys in the order of their last writes, which identifies the oldest slot of a rate limit.
     this.state.delete(operation.key);
     this.state.set(operation.key, {
@@ -638,7 +638,8 @@ class Run {
       lease,
     });
     this.#event('put', operation.key);
-    const previous = operation.returnPrevious && before !== undefined ? shown(operation.key, before) : undefined;
+    const previous =
+      operation.returnPrevious && before !== undefined ? showModelValue(operation.key, before) : undefined;
     return { kind: 'put', revision, previous, ...(operation.update?.computation !== undefined && { value }) };
   }
 

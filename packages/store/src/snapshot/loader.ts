@@ -10,7 +10,7 @@ import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
 import { INITIAL_CLUSTER_VERSION } from '../model/features.js';
 import type { Platform } from '../model/platform.js';
 import { type Key, type LeaseId, type LeaseInfo, NO_LEASE } from '../model/types.js';
-import { NO_DATE } from '../write/control.js';
+import { NO_WALL_CLOCK_SYNC } from '../write/control.js';
 import { NO_DATE_ENTRIES } from '../write/revision-dates.js';
 import { NO_SESSIONS } from '../write/sessions.js';
 import { RevisionIndexBuilder } from './revision-index-builder.js';
@@ -21,14 +21,14 @@ export interface LoadedState extends StateHeader {
   /** The keys, with their leases and the index of changes. */
   readonly keyspace: Keyspace;
   /** Auth data, or undefined if the snapshot has no auth section. */
-  readonly rights: LoadedPermissions | undefined;
+  readonly auth: LoadedPermissions | undefined;
 }
 
 /** The state of a new store. */
 export const EMPTY_STATE: StateHeader = {
   clusterVersion: INITIAL_CLUSTER_VERSION,
   timeMs: 0,
-  date: NO_DATE,
+  date: NO_WALL_CLOCK_SYNC,
   alarms: [],
   revision: 1,
   compactRevision: 0,
@@ -38,27 +38,27 @@ export const EMPTY_STATE: StateHeader = {
 };
 
 export class StoreLoader<Store> {
-  readonly #open: (state: LoadedState) => Store;
+  readonly #createStore: (state: LoadedState) => Store;
   readonly #keyspace: Keyspace;
-  readonly #content: Content;
+  readonly #sink: KeyspaceSink;
   readonly #reader: StateReader;
   #changes: RevisionIndexBuilder | undefined;
-  #laterBytes = 0;
+  #bytesForLaterWrites = 0;
 
   constructor(platform: Platform, slabBytes: number, open: (state: LoadedState) => Store) {
-    this.#open = open;
+    this.#createStore = open;
     this.#keyspace = new Keyspace(platform, slabBytes);
-    this.#content = new Content(this.#keyspace);
-    this.#reader = new StateReader(platform, this.#content);
+    this.#sink = new KeyspaceSink(this.#keyspace);
+    this.#reader = new StateReader(platform, this.#sink);
   }
 
   /**
    * Preallocates memory for a snapshot stream of about `bytes` bytes, and `laterBytes` for writes to the loaded store. After those writes,
-   * call Store.endExpecting().
+   * call Store.releasePreallocated().
    */
-  expect(bytes: number, laterBytes = 0): void {
-    this.#keyspace.slabs.expect(bytes + laterBytes);
-    this.#laterBytes += laterBytes;
+  preallocate(bytes: number, laterBytes = 0): void {
+    this.#keyspace.slabs.preallocate(bytes + laterBytes);
+    this.#bytesForLaterWrites += laterBytes;
   }
 
   /** Consumes the next chunk of the stream, as StateReader.push() does. Throws a StoreCodecError for invalid data. */
@@ -82,38 +82,38 @@ export class StoreLoader<Store> {
   /** Returns the loaded store. Call this after the whole stream has been pushed. */
   finish(): Store {
     this.#reader.finish();
-    this.#keyspace.slabs.endExpecting(this.#laterBytes);
+    this.#keyspace.slabs.releasePreallocated(this.#bytesForLaterWrites);
     this.#keyspace.changes = this.#indexChanges().finish();
-    return this.#open({ keyspace: this.#keyspace, rights: this.#content.rights, ...this.#content.state });
+    return this.#createStore({ keyspace: this.#keyspace, auth: this.#sink.auth, ...this.#sink.state });
   }
 
   #indexChanges(): RevisionIndexBuilder {
     if (this.#changes === undefined) {
-      this.#keyspace.tree = this.#content.tree.finish();
-      this.#changes = new RevisionIndexBuilder(this.#keyspace, this.#content.state.compactRevision);
+      this.#keyspace.tree = this.#sink.tree.finish();
+      this.#changes = new RevisionIndexBuilder(this.#keyspace, this.#sink.state.compactRevision);
     }
     return this.#changes;
   }
 }
 
 /** Loads the items of a snapshot stream into a keyspace. */
-class Content implements StateSink {
+class KeyspaceSink implements StateSink {
   readonly #keyspace: Keyspace;
   readonly #copier: Copier = new Copier();
   readonly tree: TreeBuilder;
   state: StateHeader = EMPTY_STATE;
-  rights: LoadedPermissions | undefined;
+  auth: LoadedPermissions | undefined;
   /** The most recently loaded key version. */
-  #newer: Version = NO_VERSION;
+  #lastVersion: Version = NO_VERSION;
 
   constructor(keyspace: Keyspace) {
     this.#keyspace = keyspace;
     this.tree = new TreeBuilder(keyspace.versions);
   }
 
-  header(header: StateHeader, rights: LoadedPermissions | undefined): void {
+  header(header: StateHeader, auth: LoadedPermissions | undefined): void {
     this.state = header;
-    this.rights = rights;
+    this.auth = auth;
   }
 
   lease(lease: LeaseInfo): void {
@@ -134,7 +134,7 @@ class Content implements StateSink {
   version(item: VersionItem, source: Uint8Array, _start: number, recordStart: number, end: number): void {
     const { key, modRevision, isNewest, isDelete, lease, order } = item;
     const keyspace = this.#keyspace;
-    const handle = isNewest ? keyspace.keys.add(key) : keyspace.versions.keyHandle(this.#newer);
+    const handle = isNewest ? keyspace.keys.add(key) : keyspace.versions.keyHandle(this.#lastVersion);
     const version = isDelete
       ? keyspace.versions.addTombstone(handle, modRevision, order, NO_VERSION)
       : this.#store(handle, modRevision, source, recordStart, end);
@@ -166,8 +166,8 @@ class Content implements StateSink {
       this.tree.push(version);
     } else {
       keyspace.historyBytes += VERSION_OVERHEAD_BYTES + recordBytes;
-      keyspace.versions.setPrevious(this.#newer, version);
+      keyspace.versions.setPrevious(this.#lastVersion, version);
     }
-    this.#newer = version;
+    this.#lastVersion = version;
   }
 }

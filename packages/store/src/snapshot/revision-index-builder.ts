@@ -37,7 +37,7 @@ class RevisionSpan {
    * run out of heap while loading.
    */
   #ints: Int32Array = NO_INTS;
-  #listed = 0;
+  #listLength = 0;
   #orderMax = 0;
   changes = 0;
 
@@ -56,8 +56,8 @@ class RevisionSpan {
       if (slot >= slots.length) slots.length = slot + 1;
       return;
     }
-    this.#listSlots();
-    this.#list(version, slot);
+    this.#moveSlotsToList();
+    this.#appendToList(version, slot);
   }
 
   /**
@@ -65,11 +65,11 @@ class RevisionSpan {
    */
   *inOrder(): Generator<void, Chunk> {
     if (this.#slots?.length === this.changes) return this.#slots;
-    this.#listSlots();
+    this.#moveSlotsToList();
     // Order the changes by revision, then operation index, then key. They arrive in key order, so two stable sorts are enough: first by
     // operation index, and then by revision.
-    const byOrder = yield* this.#sorted(undefined, ORDER, this.#orderMax + 1);
-    const sorted = yield* this.#sorted(byOrder, SLOT, CHUNK_CHANGES);
+    const byOrder = yield* this.#countingSort(undefined, ORDER, this.#orderMax + 1);
+    const sorted = yield* this.#countingSort(byOrder, SLOT, CHUNK_CHANGES);
     const chunk = new Chunk(this.#firstRevision, Math.max(CHUNK_CHANGES, this.changes));
     yield* this.#inSlices((at) => {
       const change = sorted[at] as number;
@@ -83,7 +83,7 @@ class RevisionSpan {
    * Sorts changes by `field` with a stable counting sort. The field's values must be below `bound`. The argument `changes` and the result
    * identify each change by its index in this bucket's list. Pass undefined to sort the whole list.
    */
-  *#sorted(changes: Uint32Array | undefined, field: number, bound: number): Generator<void, Uint32Array> {
+  *#countingSort(changes: Uint32Array | undefined, field: number, bound: number): Generator<void, Uint32Array> {
     const starts = new Uint32Array(bound + 1);
     const sorted = new Uint32Array(this.changes);
     yield* this.#inSlices((at) => void (starts[this.#field(at, field) + 1] as number)++);
@@ -110,17 +110,17 @@ class RevisionSpan {
   /**
    * Moves all changes from the one-per-revision array (#slots) to the list (#ints), which allows several changes per revision.
    */
-  #listSlots(): void {
+  #moveSlotsToList(): void {
     const slots = this.#slots;
     if (slots === undefined) return;
     this.#slots = undefined;
     for (let slot = 0; slot < slots.length; slot++) {
-      if (slots.version(slot) !== NO_VERSION) this.#list(slots.version(slot), slot);
+      if (slots.version(slot) !== NO_VERSION) this.#appendToList(slots.version(slot), slot);
     }
   }
 
-  #list(version: Version, slot: number): void {
-    const at = this.#listed * CHANGE_INTS;
+  #appendToList(version: Version, slot: number): void {
+    const at = this.#listLength * CHANGE_INTS;
     if (at === this.#ints.length) {
       const grown = new Int32Array(Math.max(CHUNK_CHANGES * CHANGE_INTS, 2 * at));
       grown.set(this.#ints);
@@ -130,7 +130,7 @@ class RevisionSpan {
     // visiting order. Reading them later in revision order would miss the CPU cache.
     this.#record.read(version);
     const { order } = this.#record;
-    this.#listed++;
+    this.#listLength++;
     this.#ints[at + VERSION] = version;
     this.#ints[at + SLOT] = slot;
     this.#ints[at + ORDER] = order;
@@ -146,8 +146,8 @@ export class RevisionIndexBuilder {
   /** Buckets of consecutive revisions, keyed by bucket number. Bucket 0 starts at the compacted revision. */
   readonly #spans: Map<number, RevisionSpan> = new Map();
   /** Generator that sorts the buckets of revisions in small steps. Undefined until all keys have been visited. */
-  #ordering: Generator<void, void> | undefined;
-  readonly #ordered: Chunk[] = [];
+  #sortTask: Generator<void, void> | undefined;
+  readonly #sortedChunks: Chunk[] = [];
 
   /** The keyspace must be fully loaded, and must not change until finish() is called. */
   constructor(keyspace: Keyspace, compactRevision: number) {
@@ -158,14 +158,14 @@ export class RevisionIndexBuilder {
 
   /** Builds the next part of the index. Returns true if work remains. */
   step(): boolean {
-    if (this.#ordering !== undefined) return this.#ordering.next().done !== true;
+    if (this.#sortTask !== undefined) return this.#sortTask.next().done !== true;
     this.#distribute();
     return true;
   }
 
   finish(): RevisionIndex {
     while (this.step());
-    return RevisionIndex.of(this.#ordered);
+    return RevisionIndex.of(this.#sortedChunks);
   }
 
   /** Takes the next batch of keys and groups their changes by revision. */
@@ -190,7 +190,7 @@ export class RevisionIndexBuilder {
       }
       cursor.next();
     }
-    this.#ordering = this.#order();
+    this.#sortTask = this.#order();
   }
 
   *#order(): Generator<void, void> {
@@ -198,7 +198,7 @@ export class RevisionIndexBuilder {
     for (const number of [...this.#spans.keys()].toSorted((left, right) => left - right)) {
       const span = this.#spans.get(number) as RevisionSpan;
       this.#spans.delete(number);
-      this.#ordered.push(yield* span.inOrder());
+      this.#sortedChunks.push(yield* span.inOrder());
       work += span.changes;
       if (work < SLICE_CHANGES) continue;
       work = 0;

@@ -29,7 +29,7 @@ import { withoutSeed } from '@quorate/common/checksums';
 import { INT64_BYTES, VARINT_BYTES_MAX, writeU32, writeVarint } from '@quorate/common/integers';
 import { ByteWriter } from '../bytes/bytes.js';
 import { encodeAuthState } from '../codec/auth.js';
-import { alarmsBytesMax, DATE_BYTES_MAX, writeAlarms, writeDate } from '../codec/control.js';
+import { alarmsBytesMax, WALL_CLOCK_SYNC_BYTES_MAX, writeAlarms, writeWallClockSync } from '../codec/control.js';
 import { Cursor, EVERY_KEY } from '../keyspace/cursor.js';
 import type { Reader } from '../keyspace/readers.js';
 import { RECORD_MORE, RECORD_ORDER, RECORD_TOMBSTONE, RecordReader } from '../keyspace/record.js';
@@ -38,7 +38,7 @@ import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
 import { type AuthState, NO_AUTH } from '../model/auth-types.js';
 import { INITIAL_CLUSTER_VERSION, SINCE } from '../model/features.js';
 import type { Platform } from '../model/platform.js';
-import type { Alarm, DateMark, ErrorResponse, LeaseInfo, RangeOperation, RangeResponse } from '../model/types.js';
+import type { Alarm, ErrorResponse, LeaseInfo, RangeOperation, RangeResponse, WallClockSync } from '../model/types.js';
 import { readRange } from '../read/range.js';
 import { type ControlState } from '../write/control.js';
 import { type DateColumns, encodeDates } from '../write/revision-dates.js';
@@ -61,7 +61,7 @@ export const SNAPSHOT_FORMATS = {
 /** The latest format. */
 export const SNAPSHOT_FORMAT: number = SNAPSHOT_FORMATS.sessions;
 export const CRC_BYTES = 4;
-const HEADER_BYTES_MAX = SNAPSHOT_MAGIC.length + 1 + 5 * VARINT_BYTES_MAX + DATE_BYTES_MAX;
+const HEADER_BYTES_MAX = SNAPSHOT_MAGIC.length + 1 + 5 * VARINT_BYTES_MAX + WALL_CLOCK_SYNC_BYTES_MAX;
 /** Maximum size of a lease, without the name of its user. */
 const LEASE_BYTES_MAX = INT64_BYTES + 2 + 3 * VARINT_BYTES_MAX;
 const TRAILER_BYTES_MAX = 1 + 2 * VARINT_BYTES_MAX;
@@ -92,7 +92,7 @@ class EntryStream {
   /** The next version to write. NO_VERSION while #search() is looking for the next key, and at the end of the stream. */
   #version: Version = NO_VERSION;
   /** Position at which #search() resumes among the current key's versions. NO_VERSION means the key's newest version. */
-  #older: Version = NO_VERSION;
+  #resumeVersion: Version = NO_VERSION;
   isDone = false;
   entries = 0;
   live = 0;
@@ -172,14 +172,14 @@ class EntryStream {
       this.isDone = true;
       return;
     }
-    const candidate = this.#older === NO_VERSION ? this.#cursor.version : this.#older;
-    this.#older = NO_VERSION;
+    const candidate = this.#resumeVersion === NO_VERSION ? this.#cursor.version : this.#resumeVersion;
+    this.#resumeVersion = NO_VERSION;
     let version = NO_VERSION;
     if (versions.modRevision(candidate) <= revision) {
       version = versions.visible(candidate, compactRevision);
     } else {
-      this.#older = versions.previous(candidate);
-      if (this.#older !== NO_VERSION) return;
+      this.#resumeVersion = versions.previous(candidate);
+      if (this.#resumeVersion !== NO_VERSION) return;
     }
     if (version === NO_VERSION) {
       this.#cursor.next();
@@ -197,7 +197,7 @@ export interface StateHeader {
   readonly clusterVersion: number;
   readonly timeMs: number;
   /** See ControlState.date. */
-  readonly date: DateMark;
+  readonly date: WallClockSync;
   readonly alarms: readonly Alarm[];
   readonly revision: number;
   readonly compactRevision: number;
@@ -236,7 +236,7 @@ export function encodeStateHeader(
   writer.varint(header.revision);
   writer.varint(header.compactRevision);
   writer.varint(header.timeMs);
-  if (header.clusterVersion >= SINCE.dateMarks) writeDate(writer, header.date);
+  if (header.clusterVersion >= SINCE.dateMarks) writeWallClockSync(writer, header.date);
   writeAlarms(writer, header.alarms);
   writer.varint(header.leases);
   if (auth !== undefined) {
@@ -257,7 +257,7 @@ export function encodeStateTrailer(platform: Platform, entries: number, live: nu
   return view(bytes, 0, end + CRC_BYTES);
 }
 
-function refuseReleased(state: FrozenStoreState): void {
+function assertNotReleased(state: FrozenStoreState): void {
   if (state.isReleased()) throw new Error('a released view of the store was read');
 }
 
@@ -269,7 +269,7 @@ export class SnapshotChunks {
   /** Leases that are still to be written. */
   readonly #leases: Iterator<LeaseInfo, undefined>;
   /** An encoded item that is too large for one chunk. #largeOffset counts how many of its bytes have been returned. */
-  #large: Uint8Array | undefined;
+  #largeItem: Uint8Array | undefined;
   #largeOffset = 0;
   #phase: 'header' | 'leases' | 'entries' | 'done' = 'header';
   #checksum = 0;
@@ -298,32 +298,32 @@ export class SnapshotChunks {
     if (!(Number.isSafeInteger(maxBytes) && maxBytes > 0)) throw new Error(`a chunk of ${maxBytes} bytes`);
     this.lastChecksum = undefined;
     for (;;) {
-      if (this.#large !== undefined) return this.#nextOfLarge(this.#large, maxBytes);
+      if (this.#largeItem !== undefined) return this.#nextChunkOfLargeItem(this.#largeItem, maxBytes);
       switch (this.#phase) {
         case 'done':
           return undefined;
         case 'header':
           this.#phase = 'leases';
-          this.#large = this.#header();
+          this.#largeItem = this.#header();
           break;
         case 'leases':
-          this.#large = this.#nextLeases(maxBytes);
-          if (this.#large === undefined) this.#phase = 'entries';
+          this.#largeItem = this.#nextLeases(maxBytes);
+          if (this.#largeItem === undefined) this.#phase = 'entries';
           break;
         case 'entries': {
-          const chunk = this.#nextOfEntries(maxBytes, into);
+          const chunk = this.#nextChunkOfEntries(maxBytes, into);
           if (chunk !== undefined) return chunk;
         }
       }
     }
   }
 
-  #nextOfLarge(large: Uint8Array, maxBytes: number): Uint8Array {
+  #nextChunkOfLargeItem(large: Uint8Array, maxBytes: number): Uint8Array {
     const end = Math.min(large.length, this.#largeOffset + maxBytes);
     const chunk = view(large, this.#largeOffset, end);
     this.#largeOffset = end;
     if (end === large.length) {
-      this.#large = undefined;
+      this.#largeItem = undefined;
       this.#largeOffset = 0;
     }
     return chunk;
@@ -333,27 +333,27 @@ export class SnapshotChunks {
    * Returns the next chunk of encoded entries. If the next item is the trailer or is too large for a chunk, stores the item in #largeItem
    * and returns undefined.
    */
-  #nextOfEntries(maxBytes: number, into: Uint8Array | undefined): Uint8Array | undefined {
-    refuseReleased(this.#state);
+  #nextChunkOfEntries(maxBytes: number, into: Uint8Array | undefined): Uint8Array | undefined {
+    assertNotReleased(this.#state);
     if (this.#entries.isDone) {
       this.#phase = 'done';
-      this.#large = this.#trailer();
+      this.#largeItem = this.#trailer();
       return undefined;
     }
     const itemBytesMax = this.#entries.nextItemBytesMax();
     if (itemBytesMax > maxBytes) {
       const item = this.#platform.allocate(itemBytesMax);
-      this.#large = this.#summed(view(item, 0, this.#entries.fill(item, 0)));
+      this.#largeItem = this.#addToChecksum(view(item, 0, this.#entries.fill(item, 0)));
       return undefined;
     }
     const chunk = view(into ?? this.#platform.allocate(maxBytes), 0, maxBytes);
     const seed = this.#checksum;
-    const filled = this.#summed(view(chunk, 0, this.#entries.fill(chunk, 0)));
+    const filled = this.#addToChecksum(view(chunk, 0, this.#entries.fill(chunk, 0)));
     this.lastChecksum = withoutSeed(this.#checksum, seed, filled.length);
     return filled;
   }
 
-  #summed(bytes: Uint8Array): Uint8Array {
+  #addToChecksum(bytes: Uint8Array): Uint8Array {
     this.#checksum = this.#platform.crc32(bytes, this.#checksum);
     return bytes;
   }
@@ -372,7 +372,7 @@ export class SnapshotChunks {
       revisionDates,
       sessions,
     };
-    return this.#summed(encodeStateHeader(this.#platform, header, control.auth, control.authors));
+    return this.#addToChecksum(encodeStateHeader(this.#platform, header, control.auth, control.authors));
   }
 
   /** Encodes the next leases, about `maxBytes` of them and at least one. Returns undefined if no leases remain. */
@@ -397,13 +397,13 @@ export class SnapshotChunks {
       writer.varint(ttlMs ?? ttlSeconds);
       writer.varint(deadlineMs);
     }
-    return this.#summed(writer.finish());
+    return this.#addToChecksum(writer.finish());
   }
 
   #trailer(): Uint8Array {
     const { entries, live } = this.#entries;
     const trailer = encodeStateTrailer(this.#platform, entries, live, this.#checksum);
-    this.#summed(view(trailer, 0, trailer.length - CRC_BYTES));
+    this.#addToChecksum(view(trailer, 0, trailer.length - CRC_BYTES));
     return trailer;
   }
 }
@@ -430,7 +430,7 @@ export class StateHasher {
   readonly #revision: number;
   readonly #release: (() => void) | undefined;
   readonly #entries: EntryStream;
-  #slice: Uint8Array;
+  #buffer: Uint8Array;
   #checksum = 0;
 
   /** The caller must validate `revision`; 0 or less is the latest. `release` releases the frozen view. */
@@ -440,31 +440,31 @@ export class StateHasher {
     this.#revision = revision <= 0 ? state.revision : revision;
     this.#release = release;
     this.#entries = new EntryStream({ ...state, revision: this.#revision, compactRevision: this.#revision });
-    this.#slice = platform.allocate(HASH_SLICE_BYTES);
+    this.#buffer = platform.allocate(HASH_SLICE_BYTES);
   }
 
   /** Hashes about HASH_SLICE_BYTES more bytes, or one whole item if that item is larger. Returns true if work remains. */
   step(): boolean {
-    refuseReleased(this.#state);
+    assertNotReleased(this.#state);
     const entries = this.#entries;
     if (entries.isDone) return false;
-    if (entries.nextItemBytesMax() > this.#slice.length) {
-      this.#slice = this.#platform.allocate(entries.nextItemBytesMax());
+    if (entries.nextItemBytesMax() > this.#buffer.length) {
+      this.#buffer = this.#platform.allocate(entries.nextItemBytesMax());
     }
-    const end = entries.fill(this.#slice, 0);
-    this.#checksum = this.#platform.crc32(view(this.#slice, 0, end), this.#checksum);
+    const end = entries.fill(this.#buffer, 0);
+    this.#checksum = this.#platform.crc32(view(this.#buffer, 0, end), this.#checksum);
     return !entries.isDone;
   }
 
   /** Hashes the remaining data at once, and returns the hash. */
   finish(): StoreHash {
     while (!this.#entries.isDone) this.step();
-    this.giveUp();
+    this.release();
     const { compactRevision } = this.#state;
     return { kind: 'hash', hash: this.#checksum, revision: this.#revision, compactRevision };
   }
 
-  giveUp(): void {
+  release(): void {
     this.#release?.();
   }
 }

@@ -37,7 +37,7 @@ abstract class EntrySink implements StateSink {
   abstract header(...header: Parameters<StateSink['header']>): void;
 
   /** Receives the output. `piece` is valid only during the call. */
-  protected abstract take(piece: Uint8Array): void;
+  protected abstract emit(piece: Uint8Array): void;
 
   lease(lease: LeaseInfo, _source: Uint8Array, _start: number, _end: number): void {
     this.#leases.add(lease);
@@ -60,21 +60,21 @@ abstract class EntrySink implements StateSink {
     }
     const flags = source[recordStart] as number;
     if (!this.isCompacting || (flags & RECORD_MORE) === 0) {
-      this.pass(source, start, end);
+      this.forward(source, start, end);
       return;
     }
-    this.pass(source, start, recordStart);
-    this.pass(Uint8Array.of(flags & ~RECORD_MORE), 0, 1);
-    this.pass(source, recordStart + 1, end);
+    this.forward(source, start, recordStart);
+    this.forward(Uint8Array.of(flags & ~RECORD_MORE), 0, 1);
+    this.forward(source, recordStart + 1, end);
   }
 
   plain(_entry: PlainEntry, source: Uint8Array, start: number, end: number): void {
     this.entries++;
     this.keys++;
-    this.pass(source, start, end);
+    this.forward(source, start, end);
   }
 
-  protected pass(source: Uint8Array, start: number, end: number): void {
+  protected forward(source: Uint8Array, start: number, end: number): void {
     if (source !== this.#source || start !== this.#end) {
       this.flush();
       this.#source = source;
@@ -84,7 +84,7 @@ abstract class EntrySink implements StateSink {
   }
 
   flush(): void {
-    if (this.#end > this.#start) this.take(view(this.#source, this.#start, this.#end));
+    if (this.#end > this.#start) this.emit(view(this.#source, this.#start, this.#end));
     this.#source = EMPTY;
     this.#start = 0;
     this.#end = 0;
@@ -109,7 +109,7 @@ export class StateSummary extends EntrySink {
     this.compactRevision = compactRevision;
   }
 
-  protected override take(piece: Uint8Array): void {
+  protected override emit(piece: Uint8Array): void {
     this.hash = this.#platform.crc32(piece, this.hash);
   }
 }
@@ -132,39 +132,41 @@ export class StateCopy extends EntrySink {
     this.isCompacting = raiseBy > 0;
   }
 
-  override header(...[header, rights, source, start, end]: Parameters<StateSink['header']>): void {
+  override header(...[header, auth, source, start, end]: Parameters<StateSink['header']>): void {
     this.revision = header.revision + this.#raiseBy;
     const { revision } = this;
     this.compactRevision = this.#raiseBy === 0 ? header.compactRevision : revision;
     const alarms = header.alarms.filter(({ alarm }) => alarm !== 'corrupt');
     this.hadAlarm = alarms.length < header.alarms.length;
-    if (this.#isSame) {
+    if (this.#isVerbatimCopy) {
       // Copy the header verbatim: an earlier release may have encoded it differently.
-      this.pass(source, start, end);
+      this.forward(source, start, end);
       return;
     }
     const revisionDates = this.#raiseBy === 0 ? header.revisionDates : NO_DATE_ENTRIES;
     const changed = { ...header, alarms, revision, compactRevision: this.compactRevision, revisionDates };
-    const authors = rights?.authors.blocks() ?? [];
-    this.take(encodeStateHeader(this.#platform, changed, rights?.state ?? NO_AUTH, authors));
+    const authors = auth?.authors.blocks() ?? [];
+    this.emit(encodeStateHeader(this.#platform, changed, auth?.state ?? NO_AUTH, authors));
   }
 
-  get #isSame(): boolean {
+  get #isVerbatimCopy(): boolean {
     return this.#raiseBy === 0 && !this.hadAlarm;
   }
 
   override lease(lease: LeaseInfo, source: Uint8Array, start: number, end: number): void {
     super.lease(lease, source, start, end);
-    this.pass(source, start, end);
+    this.forward(source, start, end);
   }
 
   override end(trailer: Uint8Array): void {
     this.flush();
-    this.#write(this.#isSame ? trailer : encodeStateTrailer(this.#platform, this.entries, this.keys, this.#checksum));
+    this.#write(
+      this.#isVerbatimCopy ? trailer : encodeStateTrailer(this.#platform, this.entries, this.keys, this.#checksum),
+    );
   }
 
-  protected override take(piece: Uint8Array): void {
-    if (!this.#isSame) this.#checksum = this.#platform.crc32(piece, this.#checksum);
+  protected override emit(piece: Uint8Array): void {
+    if (!this.#isVerbatimCopy) this.#checksum = this.#platform.crc32(piece, this.#checksum);
     this.#write(piece);
   }
 }

@@ -11,13 +11,13 @@ import { readVarint, varintBytes } from '@quorate/common/integers';
 import type { LoadedPermissions } from '../auth/permissions.js';
 import { FieldReader, StoreCodecError, StoreTruncatedError, StoreVersionError } from '../bytes/bytes.js';
 import { readPermissions } from '../codec/auth.js';
-import { isTime, readAlarm, readDate, SKIPPED_MS_MAX } from '../codec/control.js';
+import { isTime, readAlarm, readWallClockSync, SKIPPED_MS_MAX } from '../codec/control.js';
 import { LEASE_TTL_SECONDS_MAX, LEASES_MAX } from '../keyspace/leases.js';
 import { RECORD_LEASE, RECORD_MORE, RECORD_ORDER, RECORD_TOMBSTONE } from '../keyspace/record.js';
 import { INITIAL_CLUSTER_VERSION, SINCE } from '../model/features.js';
 import type { Platform } from '../model/platform.js';
 import { type Alarm, type Key, type LeaseId, type LeaseInfo, NO_LEASE } from '../model/types.js';
-import { ALARMS_MAX, compareAlarms, NO_DATE, renewalSlackMs } from '../write/control.js';
+import { ALARMS_MAX, compareAlarms, NO_WALL_CLOCK_SYNC, renewalSlackMs } from '../write/control.js';
 import { decodeDates, NO_DATE_ENTRIES } from '../write/revision-dates.js';
 import { NO_SESSIONS, Sessions } from '../write/sessions.js';
 import { CRC_BYTES, SNAPSHOT_FORMAT, SNAPSHOT_FORMATS, SNAPSHOT_MAGIC, type StateHeader } from './snapshot.js';
@@ -46,7 +46,7 @@ export interface StateSink {
   /** Receives the header, encoded in source[start, end). `auth` is undefined if the snapshot has no auth section. */
   header(
     header: StateHeader,
-    rights: LoadedPermissions | undefined,
+    auth: LoadedPermissions | undefined,
     source: Uint8Array,
     start: number,
     end: number,
@@ -71,7 +71,7 @@ export interface StateSink {
 }
 
 /** The next item of the stream. */
-type Expectation = 'header' | 'lease' | 'key' | 'older-version' | 'nothing';
+type ExpectedItem = 'header' | 'lease' | 'key' | 'older-version' | 'nothing';
 
 /**
  * Limit on a version's `order`, the index of its operation within a transaction. Valid snapshots never reach the limit, because no log
@@ -91,8 +91,8 @@ export class StateReader {
   #timeMs = 0;
   #skippedMs = 0;
   /** Number of leases that are still to be read from the snapshot. */
-  #leases = 0;
-  #expected: Expectation = 'header';
+  #leasesLeft = 0;
+  #expected: ExpectedItem = 'header';
   /** The last key that was read. While #plainEntry() reads one entry after another, that key is in #plain instead. */
   #key: Key = '';
   /** The last entry that #plainEntry() read from the current chunk. `keyEnd` is 0 if #key is up to date. */
@@ -106,15 +106,15 @@ export class StateReader {
   #newerNumber = 0;
   #newerOrder = 0;
   #entries = 0;
-  #live = 0;
+  #liveKeys = 0;
   /** CRC-32 of all bytes that have arrived. */
   #checksum = 0;
   /**
    * Buffer for a snapshot item that has only partly arrived. `#partialEnd` is the number of bytes buffered so far. Parsing resumes when
    * `#partialEnd` reaches `#neededBytes`.
    */
-  #rest: Uint8Array = EMPTY;
-  #restEnd = 0;
+  #partial: Uint8Array = EMPTY;
+  #partialEnd = 0;
   #neededBytes = 0;
 
   constructor(platform: Platform, sink: StateSink) {
@@ -134,18 +134,18 @@ export class StateReader {
       checksum === undefined
         ? this.#platform.crc32(chunk, this.#checksum)
         : withSeed(checksum, this.#checksum, chunk.length);
-    if (this.#restEnd === 0) {
-      this.#keepRest(chunk, this.#parse(chunk, chunk.length));
+    if (this.#partialEnd === 0) {
+      this.#bufferRemainder(chunk, this.#parse(chunk, chunk.length));
       return;
     }
-    this.#appendRest(chunk);
-    if (this.#restEnd >= this.#neededBytes) {
-      const rest = this.#rest;
-      const end = this.#restEnd;
-      this.#restEnd = 0;
+    this.#appendPartial(chunk);
+    if (this.#partialEnd >= this.#neededBytes) {
+      const rest = this.#partial;
+      const end = this.#partialEnd;
+      this.#partialEnd = 0;
       const parsed = this.#parse(rest, end);
       rest.copyWithin(0, parsed, end);
-      this.#restEnd = end - parsed;
+      this.#partialEnd = end - parsed;
     }
   }
 
@@ -154,20 +154,20 @@ export class StateReader {
     if (!this.isDone) throw new StoreCodecError(`the snapshot ends where a ${this.#expected} should follow`);
   }
 
-  #keepRest(chunk: Uint8Array, from: number): void {
-    if (from < chunk.length) this.#appendRest(view(chunk, from, chunk.length));
+  #bufferRemainder(chunk: Uint8Array, from: number): void {
+    if (from < chunk.length) this.#appendPartial(view(chunk, from, chunk.length));
   }
 
   /** Grows the buffer only as bytes arrive, so a corrupt length field cannot cause a huge allocation. */
-  #appendRest(bytes: Uint8Array): void {
-    const end = this.#restEnd + bytes.length;
-    if (end > this.#rest.length) {
-      const grown = this.#platform.allocate(Math.max(end, 2 * this.#rest.length));
-      grown.set(view(this.#rest, 0, this.#restEnd));
-      this.#rest = grown;
+  #appendPartial(bytes: Uint8Array): void {
+    const end = this.#partialEnd + bytes.length;
+    if (end > this.#partial.length) {
+      const grown = this.#platform.allocate(Math.max(end, 2 * this.#partial.length));
+      grown.set(view(this.#partial, 0, this.#partialEnd));
+      this.#partial = grown;
     }
-    this.#rest.set(bytes, this.#restEnd);
-    this.#restEnd = end;
+    this.#partial.set(bytes, this.#partialEnd);
+    this.#partialEnd = end;
   }
 
   /** Parses the complete items in bytes[0, end). Returns the offset of the first incomplete item. */
@@ -202,7 +202,7 @@ export class StateReader {
   }
 
   /** Whether the key in bytes[start, end) is greater than the last key. */
-  #ascends(bytes: Uint8Array, start: number, end: number): boolean {
+  #isAfterLastKey(bytes: Uint8Array, start: number, end: number): boolean {
     const { keyStart, keyEnd } = this.#plain;
     if (keyEnd === 0) return this.#platform.latin1(bytes, start, end) > this.#key;
     const length = Math.min(end - start, keyEnd - keyStart);
@@ -263,12 +263,12 @@ export class StateReader {
       throw new StoreCodecError(`revision ${revision}, compacted at ${compactRevision}`);
     }
     const timeMs = reader.varint();
-    const date = format >= SNAPSHOT_FORMATS.dateMarks ? readDate(reader) : NO_DATE;
+    const date = format >= SNAPSHOT_FORMATS.dateMarks ? readWallClockSync(reader) : NO_WALL_CLOCK_SYNC;
     const alarmCount = reader.varint();
     if (alarmCount > ALARMS_MAX) throw new StoreCodecError(`${alarmCount} alarms`);
     const alarms = reader.items(alarmCount, readAlarm);
     const leases = reader.varint();
-    const rights = format >= SNAPSHOT_FORMATS.users ? readPermissions(reader, revision) : undefined;
+    const auth = format >= SNAPSHOT_FORMATS.users ? readPermissions(reader, revision) : undefined;
     const revisionDates =
       format >= SNAPSHOT_FORMATS.revisionDates
         ? decodeDates(this.#platform, reader.bytes(), revision)
@@ -289,9 +289,9 @@ export class StateReader {
     this.#compactRevision = compactRevision;
     this.#timeMs = timeMs;
     this.#skippedMs = date.skippedMs;
-    this.#leases = leases;
+    this.#leasesLeft = leases;
     const header = { clusterVersion, timeMs, date, alarms, revision, compactRevision, leases, revisionDates, sessions };
-    this.#sink.header(header, rights, reader.source, start, reader.position);
+    this.#sink.header(header, auth, reader.source, start, reader.position);
     this.#expected = leases > 0 ? 'lease' : 'key';
   }
 
@@ -305,16 +305,16 @@ export class StateReader {
     const ttlMs = exactMs + 1000 * (user === undefined ? wholeSeconds : reader.varint());
     const ttlSeconds = Math.ceil(ttlMs / 1000);
     const deadlineMs = reader.varint();
-    const isLasting = ttlMs >= 1 && ttlSeconds <= LEASE_TTL_SECONDS_MAX;
+    const isValidTtl = ttlMs >= 1 && ttlSeconds <= LEASE_TTL_SECONDS_MAX;
     const latestMs = this.#timeMs + (exactMs > 0 ? this.#skippedMs : 0) + ttlMs + renewalSlackMs(ttlSeconds);
-    if (lease === NO_LEASE || !isLasting || deadlineMs < ttlMs || deadlineMs > latestMs) {
+    if (lease === NO_LEASE || !isValidTtl || deadlineMs < ttlMs || deadlineMs > latestMs) {
       throw new StoreCodecError(`lease ${lease} of ${ttlMs} ms that ends at ${deadlineMs}`);
     }
     if (this.#sink.hasLease(lease)) throw new StoreCodecError(`lease ${lease} is there twice`);
     const info = { lease, ttlSeconds, deadlineMs, ...(exactMs > 0 && { ttlMs }), ...(user !== undefined && { user }) };
     this.#sink.lease(info, reader.source, start, reader.position);
-    this.#leases--;
-    this.#expected = this.#leases > 0 ? 'lease' : 'key';
+    this.#leasesLeft--;
+    this.#expected = this.#leasesLeft > 0 ? 'lease' : 'key';
   }
 
   /** Parses a key and its newest version as one item, so that a sink can copy many entries in one piece. */
@@ -352,14 +352,14 @@ export class StateReader {
     if (age < 0 || number < 1 || valueLength < 0 || valueEnd > end) return -1;
     const isPossible =
       modRevision <= this.#revision && modRevision - age >= 2 && number - 1 <= age && (number === 1) === (age === 0);
-    if (!isPossible || !this.#ascends(bytes, keyStart, keyEnd)) return -1;
+    if (!isPossible || !this.#isAfterLastKey(bytes, keyStart, keyEnd)) return -1;
     const plain = this.#plain;
     plain.keyStart = keyStart;
     plain.keyEnd = keyEnd;
     plain.modRevision = modRevision;
     plain.recordStart = start;
     this.#entries++;
-    this.#live++;
+    this.#liveKeys++;
     this.#sink.plain(plain, bytes, at, valueEnd);
     return valueEnd;
   }
@@ -375,9 +375,9 @@ export class StateReader {
     if (this.#checksum !== CRC_RESIDUE) {
       throw new StoreCodecError('the checksum of the snapshot is wrong');
     }
-    if (entries !== this.#entries || live !== this.#live) {
+    if (entries !== this.#entries || live !== this.#liveKeys) {
       throw new StoreCodecError(
-        `the snapshot has ${this.#entries} entries, ${this.#live} live; it says ${entries}, ${live}`,
+        `the snapshot has ${this.#entries} entries, ${this.#liveKeys} live; it says ${entries}, ${live}`,
       );
     }
     this.#sink.end(view(reader.source, start, reader.position));
@@ -415,7 +415,7 @@ export class StateReader {
     if (isNewest && lease !== NO_LEASE && !this.#sink.hasLease(lease)) {
       throw new StoreCodecError(`a key of lease ${lease}, which is not there`);
     }
-    if (isNewest && !isDelete) this.#live++;
+    if (isNewest && !isDelete) this.#liveKeys++;
     const item = { key, modRevision, isNewest, isDelete, lease, order };
     this.#sink.version(item, reader.source, from, start, reader.position);
     this.#newerModRevision = modRevision;

@@ -32,7 +32,7 @@ export class StateWriter {
   #end = 0;
   #checksum = 0;
   #entries = 0;
-  #live = 0;
+  #liveKeys = 0;
   #isAtKey = false;
 
   constructor(platform: Platform) {
@@ -47,19 +47,19 @@ export class StateWriter {
 
   /** Adds a lease that has its whole TTL left. */
   lease(lease: LeaseId, ttlSeconds: number): void {
-    const chunk = this.#room(INT64_BYTES + 2 * VARINT_BYTES_MAX);
+    const chunk = this.#reserve(INT64_BYTES + 2 * VARINT_BYTES_MAX);
     writeInt64(chunk, this.#end, lease);
     this.#end = writeVarint(chunk, writeVarint(chunk, this.#end + INT64_BYTES, ttlSeconds), 1000 * ttlSeconds);
   }
 
   /** Adds a header or a lease of another stream. */
   copy(bytes: Uint8Array): void {
-    this.#room(bytes.length).set(bytes, this.#end);
+    this.#reserve(bytes.length).set(bytes, this.#end);
     this.#end += bytes.length;
   }
 
   key(key: Key): void {
-    const chunk = this.#room(VARINT_BYTES_MAX + key.length);
+    const chunk = this.#reserve(VARINT_BYTES_MAX + key.length);
     const start = writeVarint(chunk, this.#end, key.length);
     this.#end = start + this.#platform.writeLatin1(key, chunk, start);
     this.#entries++;
@@ -68,14 +68,14 @@ export class StateWriter {
 
   /** Adds the key's next version. The newest comes first. */
   version({ createRevision, modRevision, version, lease, order, value }: WrittenVersion, hasOlder: boolean): void {
-    const chunk = this.#room(VARINT_BYTES_MAX + RECORD_HEADER_BYTES_MAX + value.length);
+    const chunk = this.#reserve(VARINT_BYTES_MAX + RECORD_HEADER_BYTES_MAX + value.length);
     const start = writeVarint(chunk, this.#end, modRevision);
     if (version === 0) {
       chunk[start] = RECORD_TOMBSTONE | (order === 0 ? 0 : RECORD_ORDER);
       this.#end = order === 0 ? start + 1 : writeVarint(chunk, start + 1, order);
     } else {
       this.#end = writeRecord(chunk, start, modRevision - createRevision, version, lease, order, value);
-      if (this.#isAtKey) this.#live++;
+      if (this.#isAtKey) this.#liveKeys++;
     }
     if (hasOlder) (chunk[start] as number) |= RECORD_MORE;
     this.#isAtKey = false;
@@ -83,10 +83,10 @@ export class StateWriter {
 
   finish(): void {
     this.#endChunk();
-    this.chunks.push(encodeStateTrailer(this.#platform, this.#entries, this.#live, this.#checksum));
+    this.chunks.push(encodeStateTrailer(this.#platform, this.#entries, this.#liveKeys, this.#checksum));
   }
 
-  #room(bytes: number): Uint8Array {
+  #reserve(bytes: number): Uint8Array {
     if (this.#end + bytes > this.#chunk.length) {
       this.#endChunk();
       this.#chunk = this.#platform.allocate(Math.max(CHUNK_BYTES, bytes));

@@ -20,21 +20,21 @@ export class OrderedVersions {
   keyBytes = 0;
   readonly #state: FrozenStoreState;
   readonly #versions: Int32Array;
-  readonly #places: Uint32Array;
+  readonly #sortedIndexes: Uint32Array;
   #version: Version = NO_VERSION;
 
-  constructor(state: FrozenStoreState, versions: Int32Array, places: Uint32Array) {
+  constructor(state: FrozenStoreState, versions: Int32Array, indexes: Uint32Array) {
     this.count = versions.length;
     this.record = new RecordReader(state.versions);
     this.#state = state;
     this.#versions = versions;
-    this.#places = places;
+    this.#sortedIndexes = indexes;
   }
 
   /** Loads a version into the fields. They are valid only until the store changes, because garbage collection moves records. */
   read(at: number): void {
     const { versions } = this.#state;
-    const version = this.#versions[this.#places[at] as number] as Version;
+    const version = this.#versions[this.#sortedIndexes[at] as number] as Version;
     this.#version = version;
     this.record.read(version);
     this.isDelete = isTombstone(version);
@@ -66,33 +66,33 @@ export function* orderVersions(state: FrozenStoreState): Generator<void, Ordered
     at++;
   });
   // The walk is in the order of keys, and the sort is stable.
-  const places = yield* sortedPlaces(count, [
+  const indexes = yield* sortRowIndexes(count, [
     [orders, orderMax],
     [revisions, state.revision],
   ]);
-  return new OrderedVersions(state, versions, places);
+  return new OrderedVersions(state, versions, indexes);
 }
 
 /**
  * Radix-sorts the indexes of `count` rows off the heap, and yields periodically. Each column comes with its largest value. The last column
  * is the most significant.
  */
-export function* sortedPlaces(
+export function* sortRowIndexes(
   count: number,
   columns: readonly (readonly [values: Uint32Array | Float64Array, max: number])[],
 ): Generator<void, Uint32Array> {
-  let [places, spare] = [new Uint32Array(count), new Uint32Array(count)];
-  for (let place = 0; place < count; place++) {
-    if (place % SLICE_STEPS === 0) yield;
-    places[place] = place;
+  let [indexes, spare] = [new Uint32Array(count), new Uint32Array(count)];
+  for (let index = 0; index < count; index++) {
+    if (index % SLICE_STEPS === 0) yield;
+    indexes[index] = index;
   }
   for (const [values, max] of columns) {
     for (let unit = 1; unit <= max; unit *= RADIX) {
-      yield* sortByDigit(places, spare, values, unit);
-      [places, spare] = [spare, places];
+      yield* sortByDigit(indexes, spare, values, unit);
+      [indexes, spare] = [spare, indexes];
     }
   }
-  return places;
+  return indexes;
 }
 
 function* walk(state: FrozenStoreState, visit: (version: Version) => void): Generator<void, void> {
@@ -115,16 +115,16 @@ function* sortByDigit(
   values: Uint32Array | Float64Array,
   unit: number,
 ): Generator<void, void> {
-  const digitAt = (place: number): number => Math.floor((values[place] as number) / unit) % RADIX;
+  const digitAt = (index: number): number => Math.floor((values[index] as number) / unit) % RADIX;
   const starts = new Uint32Array(RADIX + 1);
-  for (let place = 0; place < from.length; place++) {
-    if (place % SLICE_STEPS === 0) yield;
-    (starts[digitAt(place) + 1] as number)++;
+  for (let index = 0; index < from.length; index++) {
+    if (index % SLICE_STEPS === 0) yield;
+    (starts[digitAt(index) + 1] as number)++;
   }
   for (let digit = 1; digit < RADIX; digit++) (starts[digit] as number) += starts[digit - 1] as number;
   for (let at = 0; at < from.length; at++) {
     if (at % SLICE_STEPS === 0) yield;
-    const place = from[at] as number;
-    to[(starts[digitAt(place)] as number)++] = place;
+    const index = from[at] as number;
+    to[(starts[digitAt(index)] as number)++] = index;
   }
 }

@@ -27,7 +27,7 @@ import type { HeldHistory } from '../history/held-history.js';
 import { historyScan } from '../history/history-scan.js';
 import type { Key } from '../model/types.js';
 import type { Store } from '../store.js';
-import { deliverLargeRevision, type LargeRevisionOwner } from './large-revision.js';
+import { deliverLargeRevision, type LargeRevisionDependencies } from './large-revision.js';
 import type { WatchEvent, WatchLimits } from './types.js';
 import { type GroupEvents, type HubWatcher, WatcherSet } from './watcher-set.js';
 
@@ -35,38 +35,38 @@ import { type GroupEvents, type HubWatcher, WatcherSet } from './watcher-set.js'
 const ALL_STEPS = Number.POSITIVE_INFINITY;
 /** Extra steps that each new revision adds to the next poll()'s budget, for at most CREDITED_REVISIONS_MAX revisions. */
 const STEPS_PER_REVISION = 2;
-const PAID_REVISIONS_MAX = 4_096;
+const CREDITED_REVISIONS_MAX = 4_096;
 
 /** The hub interface that the catch-up code depends on. */
-export interface CatchUpOwner extends LargeRevisionOwner {
+export interface CatchUpDependencies extends LargeRevisionDependencies {
   store(): Store;
   /** The last published revision. */
-  frontier(): number;
-  synced(): WatcherSet;
+  publishedRevision(): number;
+  syncedWatchers(): WatcherSet;
   /** Calls the watcher's sink with the undelivered events that pass the watcher's filter. */
-  hand(watcher: HubWatcher, match: GroupEvents, through: number): void;
+  deliverMatch(watcher: HubWatcher, match: GroupEvents, through: number): void;
   /** Reports that the watcher has entered the synced set. */
   caughtUp(watcher: HubWatcher): void;
 }
 
 /** The events returned by one read of the history. They are delivered in batches of limited size. */
-interface Reading {
+interface HistoryRead {
   readonly events: readonly WatchEvent[];
   /** The last revision that was read. */
   readonly through: number;
   /** Number of events already delivered to all matching watchers. */
-  handed: number;
-  call: Call | undefined;
+  deliveredCount: number;
+  batch: EventBatch | undefined;
 }
 
 /** A batch of events from one read of the history. Each matching watcher receives the batch in a single call. */
-interface Call {
+interface EventBatch {
   readonly matches: readonly GroupEvents[];
   /** Last revision in the batch. */
   readonly through: number;
   /** Index in HistoryRead.events just past this batch. */
   readonly end: number;
-  match: number;
+  matchIndex: number;
   watchers: IterableIterator<HubWatcher> | undefined;
 }
 
@@ -74,11 +74,11 @@ interface Cohort {
   /** Creation order. When two cohorts are at the same revision, the newer cohort joins the older. */
   readonly number: number;
   readonly set: WatcherSet;
-  reading: Reading | undefined;
+  reading: HistoryRead | undefined;
   /** Whether the revision at the set's position has too many events for one read. */
-  isAtLarge: boolean;
+  isAtLargeRevision: boolean;
   /** History that is protected from compaction. If set, the cohort reads the revisions up to `heldThrough` from it. */
-  held: HeldHistory | undefined;
+  heldHistory: HeldHistory | undefined;
   heldThrough: number;
 }
 
@@ -89,43 +89,43 @@ interface LargeDelivery {
 }
 
 export class CatchUp {
-  readonly #owner: CatchUpOwner;
+  readonly #deps: CatchUpDependencies;
   /** Round-robin queue of cohorts. */
   readonly #cohorts: Cohort[] = [];
-  #nextNumber = 0;
-  #large: LargeDelivery | undefined;
+  #nextCohortNumber = 0;
+  #largeDelivery: LargeDelivery | undefined;
   /** Number of events read from any HeldHistory in the current poll. */
   #heldEvents = 0;
   /** The last published revision at the previous poll, if that poll left work. */
   #polledRevision: number | undefined;
   /** Watchers whose next revision was compacted and that have not been notified yet. */
-  readonly #lost: Set<HubWatcher> = new Set();
+  readonly #compactedWatchers: Set<HubWatcher> = new Set();
 
-  constructor(owner: CatchUpOwner) {
-    this.#owner = owner;
+  constructor(deps: CatchUpDependencies) {
+    this.#deps = deps;
   }
 
   get hasWork(): boolean {
-    return this.#cohorts.length > 0 || this.#lost.size > 0;
+    return this.#cohorts.length > 0 || this.#compactedWatchers.size > 0;
   }
 
   /** Number of watchers waiting to catch up. */
   get pending(): number {
-    return this.#cohorts.reduce((sum, { set }) => sum + set.size, this.#lost.size);
+    return this.#cohorts.reduce((sum, { set }) => sum + set.size, this.#compactedWatchers.size);
   }
 
   /** The watchers that wait to catch up. */
   *watchers(): IterableIterator<HubWatcher> {
     for (const { set } of this.#cohorts) yield* set.all();
-    yield* this.#lost;
+    yield* this.#compactedWatchers;
   }
 
   /** Number of revisions still to deliver, summed over all watchers. */
   get pendingRevisions(): number {
-    const end = this.#owner.frontier() + 1;
+    const end = this.#deps.publishedRevision() + 1;
     let sum = 0;
     for (const { set } of this.#cohorts) sum += set.size * Math.max(0, end - set.position);
-    for (const { next } of this.#lost) sum += end - next;
+    for (const { next } of this.#compactedWatchers) sum += end - next;
     return sum;
   }
 
@@ -137,19 +137,19 @@ export class CatchUp {
 
   /** Starts catch-up for a watcher whose next revision has already been published. The watcher must not be in a WatcherSet. */
   enter(watcher: HubWatcher): void {
-    const { compactRevision } = this.#owner.store();
+    const { compactRevision } = this.#deps.store();
     if (watcher.next < compactRevision) {
-      this.#lost.add(watcher);
+      this.#compactedWatchers.add(watcher);
       return;
     }
-    const joined = this.#joinable(watcher.next, undefined);
+    const joined = this.#findCohortToJoin(watcher.next, undefined);
     if (joined !== undefined) {
       joined.set.add(watcher);
       return;
     }
     // Round the start of the new cohort (a group of lagging watchers) down to a multiple of cohortRevisions. A watcher that arrives later
     // with a slightly earlier start revision can then still join. Each watcher skips the events before its own start revision.
-    const aligned = watcher.next - (watcher.next % this.#owner.limits.cohortRevisions);
+    const aligned = watcher.next - (watcher.next % this.#deps.limits.cohortRevisions);
     const set = new WatcherSet(Math.max(aligned, compactRevision, 1), false);
     set.add(watcher);
     this.enterSet(set);
@@ -165,11 +165,11 @@ export class CatchUp {
 
   #addCohort(set: WatcherSet): Cohort {
     const cohort = {
-      number: this.#nextNumber++,
+      number: this.#nextCohortNumber++,
       set,
       reading: undefined,
-      isAtLarge: false,
-      held: undefined,
+      isAtLargeRevision: false,
+      heldHistory: undefined,
       heldThrough: 0,
     };
     this.#cohorts.push(cohort);
@@ -177,45 +177,46 @@ export class CatchUp {
   }
 
   /** Lets `watchers`, which have just left the synced set, read the revisions from `from` on in `history`. Releases `history` when done. */
-  delay(watchers: readonly HubWatcher[], history: HeldHistory, from: number): void {
+  addDeferred(watchers: readonly HubWatcher[], history: HeldHistory, from: number): void {
     const delayed = this.#cohorts.find(
       ({ heldThrough, set }) => heldThrough === Number.POSITIVE_INFINITY && set.size > 0,
     );
     const cohort = delayed ?? this.#addCohort(new WatcherSet(from, false));
-    if (delayed === undefined) this.#hold(cohort, history, Number.POSITIVE_INFINITY);
+    if (delayed === undefined) this.#holdHistory(cohort, history, Number.POSITIVE_INFINITY);
     else history.reader.release();
     for (const watcher of watchers) cohort.set.add(watcher);
   }
 
   /** Call this when the store is replaced or skips revisions. The cohorts then read all later revisions from the store. */
-  endHolds(): void {
-    for (const cohort of this.#cohorts) cohort.heldThrough = Math.min(cohort.heldThrough, this.#owner.frontier());
+  capHeldHistories(): void {
+    for (const cohort of this.#cohorts)
+      cohort.heldThrough = Math.min(cohort.heldThrough, this.#deps.publishedRevision());
   }
 
-  #hold(cohort: Cohort, history: HeldHistory, through: number): void {
-    cohort.held = history;
+  #holdHistory(cohort: Cohort, history: HeldHistory, through: number): void {
+    cohort.heldHistory = history;
     cohort.heldThrough = through;
     history.reader.onAbort = () => this.#release(cohort);
   }
 
   /** Lets the store free the revisions that the cohort has passed. An unbounded HeldHistory stays until the last watcher leaves. */
-  #advanceHold(cohort: Cohort): void {
+  #advanceHeldHistory(cohort: Cohort): void {
     const { position } = cohort.set;
     if (position > cohort.heldThrough) this.#release(cohort);
-    else cohort.held?.advance(position);
+    else cohort.heldHistory?.advance(position);
   }
 
   /** Releases the cohort's HeldHistory, and cancels any delivery that reads from it. */
   #release(cohort: Cohort): void {
-    if (this.#large?.cohort === cohort) this.#large = undefined;
-    cohort.held?.reader.release();
-    cohort.held = undefined;
+    if (this.#largeDelivery?.cohort === cohort) this.#largeDelivery = undefined;
+    cohort.heldHistory?.reader.release();
+    cohort.heldHistory = undefined;
     cohort.heldThrough = 0;
   }
 
   /** Forgets a watcher that is closed. */
   forget(watcher: HubWatcher): void {
-    this.#lost.delete(watcher);
+    this.#compactedWatchers.delete(watcher);
   }
 
   /**
@@ -223,18 +224,19 @@ export class CatchUp {
    * if `steps` is very small.
    */
   run(steps: number): void {
-    const { sliceSteps } = this.#owner.limits;
+    const { sliceSteps } = this.#deps.limits;
     // Each new revision raises the budget. Otherwise watchers would never catch up under heavy write load.
-    const frontier = this.#owner.frontier();
-    let left = steps + STEPS_PER_REVISION * Math.min(frontier - (this.#polledRevision ?? frontier), PAID_REVISIONS_MAX);
+    const frontier = this.#deps.publishedRevision();
+    let left =
+      steps + STEPS_PER_REVISION * Math.min(frontier - (this.#polledRevision ?? frontier), CREDITED_REVISIONS_MAX);
     this.#heldEvents = 0;
     do {
-      left -= this.#endLost(sliceSteps);
+      left -= this.#endCompactedWatchers(sliceSteps);
       const [cohort] = this.#cohorts;
       if (cohort !== undefined) {
         // Leave this cohort (a group of lagging watchers) in the queue while serving it. An event callback may open new watchers meanwhile,
         // and they look in the queue for a cohort to join.
-        left -= 1 + this.#turn(cohort, sliceSteps);
+        left -= 1 + this.#serveCohort(cohort, sliceSteps);
         this.#cohorts.shift();
         if (cohort.set.size > 0) this.#cohorts.push(cohort);
         else this.#release(cohort);
@@ -243,39 +245,39 @@ export class CatchUp {
     this.#polledRevision = this.hasWork ? frontier : undefined;
   }
 
-  #endLost(stepsMax: number): number {
+  #endCompactedWatchers(stepsMax: number): number {
     let steps = 0;
-    for (const watcher of this.#lost) {
+    for (const watcher of this.#compactedWatchers) {
       if (steps >= stepsMax) break;
-      this.#lost.delete(watcher);
-      this.#owner.endCompacted(watcher, this.#owner.store().compactRevision);
+      this.#compactedWatchers.delete(watcher);
+      this.#deps.endCompacted(watcher, this.#deps.store().compactRevision);
       steps++;
     }
     return steps;
   }
 
   /** Does a bounded amount of catch-up work for one cohort of watchers. Returns the approximate cost in steps. */
-  #turn(cohort: Cohort, stepsMax: number): number {
+  #serveCohort(cohort: Cohort, stepsMax: number): number {
     const { set } = cohort;
     let steps = 0;
     while (steps < stepsMax && set.size > 0) {
       if (cohort.reading !== undefined) {
-        steps += this.#handOut(cohort, cohort.reading, stepsMax - steps);
+        steps += this.#deliverEvents(cohort, cohort.reading, stepsMax - steps);
         // End the poll after a full batch. The sinks could otherwise fill up, and their paused watchers would lose the held history.
-        const isFull = cohort.reading !== undefined || this.#heldEvents >= this.#owner.limits.changesPerReadMax;
-        if (cohort.held !== undefined && isFull) return ALL_STEPS;
+        const isFull = cohort.reading !== undefined || this.#heldEvents >= this.#deps.limits.changesPerReadMax;
+        if (cohort.heldHistory !== undefined && isFull) return ALL_STEPS;
         continue;
       }
-      if (this.#large?.cohort === cohort) {
-        steps += this.#continueLarge(this.#large);
+      if (this.#largeDelivery?.cohort === cohort) {
+        steps += this.#continueLargeDelivery(this.#largeDelivery);
         continue;
       }
-      this.#advanceHold(cohort);
-      if (cohort.held === undefined) steps += this.#dropCompacted(cohort);
+      this.#advanceHeldHistory(cohort);
+      if (cohort.heldHistory === undefined) steps += this.#dropCompacted(cohort);
       const other = this.#destinationOf(cohort);
       if (other !== undefined) steps += this.#move(set, other, stepsMax - steps);
-      else if (!cohort.isAtLarge) steps += this.#read(cohort);
-      else if (this.#large === undefined) this.#beginLarge(cohort);
+      else if (!cohort.isAtLargeRevision) steps += this.#read(cohort);
+      else if (this.#largeDelivery === undefined) this.#beginLargeDelivery(cohort);
       else break;
     }
     return steps;
@@ -284,29 +286,29 @@ export class CatchUp {
   /** The set that the cohort's watchers can move to: the synced set, or that of a cohort nearby. */
   #destinationOf(cohort: Cohort): WatcherSet | undefined {
     const { position } = cohort.set;
-    if (position > this.#owner.frontier()) return this.#owner.synced();
-    return cohort.held === undefined ? this.#joinable(position, cohort)?.set : undefined;
+    if (position > this.#deps.publishedRevision()) return this.#deps.syncedWatchers();
+    return cohort.heldHistory === undefined ? this.#findCohortToJoin(position, cohort)?.set : undefined;
   }
 
-  #beginLarge(cohort: Cohort): void {
+  #beginLargeDelivery(cohort: Cohort): void {
     const { set } = cohort;
     // A new cohort begins a little before its watchers (see enter()). Do not read a large revision that none of them needs.
-    const needed = Math.min(set.firstNeeded, this.#owner.frontier() + 1);
-    cohort.isAtLarge = false;
+    const needed = Math.min(set.firstNeeded, this.#deps.publishedRevision() + 1);
+    cohort.isAtLargeRevision = false;
     if (needed > set.position) {
       set.position = needed;
       return;
     }
-    const history = cohort.held ?? this.#owner.store().holdHistory(set.position);
-    if (cohort.held === undefined) this.#hold(cohort, history, set.position);
-    this.#large = { cohort, work: deliverLargeRevision(this.#owner, history, set) };
+    const history = cohort.heldHistory ?? this.#deps.store().holdHistory(set.position);
+    if (cohort.heldHistory === undefined) this.#holdHistory(cohort, history, set.position);
+    this.#largeDelivery = { cohort, work: deliverLargeRevision(this.#deps, history, set) };
   }
 
-  #continueLarge({ cohort, work }: LargeDelivery): number {
+  #continueLargeDelivery({ cohort, work }: LargeDelivery): number {
     const slice = work.next();
     if (slice.done !== true) return slice.value;
-    this.#large = undefined;
-    this.#advanceHold(cohort);
+    this.#largeDelivery = undefined;
+    this.#advanceHeldHistory(cohort);
     // End the poll. The sinks can then pass the events on before they get more, and a waiting cohort reads its large revision next.
     return ALL_STEPS;
   }
@@ -321,12 +323,12 @@ export class CatchUp {
    *
    * `joining` is the cohort that wants to merge, or undefined if a single watcher wants to join.
    */
-  #joinable(position: number, joining: Cohort | undefined): Cohort | undefined {
+  #findCohortToJoin(position: number, joining: Cohort | undefined): Cohort | undefined {
     const oldest = joining?.number ?? Number.POSITIVE_INFINITY;
-    const distanceMax = Math.max(this.#owner.limits.cohortRevisions, (this.#owner.frontier() - position) / 2);
+    const distanceMax = Math.max(this.#deps.limits.cohortRevisions, (this.#deps.publishedRevision() - position) / 2);
     return this.#cohorts.find((cohort) => {
       const from = cohort.reading === undefined ? cohort.set.position : cohort.reading.through + 1;
-      const isNear = cohort.held === undefined && from <= position && position - from < distanceMax;
+      const isNear = cohort.heldHistory === undefined && from <= position && position - from < distanceMax;
       return isNear && (from < position ? cohort !== joining : cohort.number < oldest);
     });
   }
@@ -342,7 +344,7 @@ export class CatchUp {
     }
     // Run the callbacks only after all watchers have moved, because a callback may open or close watchers in these sets.
     if (into.isSynced) {
-      for (const watcher of moved) this.#owner.caughtUp(watcher);
+      for (const watcher of moved) this.#deps.caughtUp(watcher);
     }
     return moved.length;
   }
@@ -353,70 +355,70 @@ export class CatchUp {
    */
   #dropCompacted(cohort: Cohort): number {
     const { set } = cohort;
-    const { compactRevision } = this.#owner.store();
+    const { compactRevision } = this.#deps.store();
     if (set.position >= compactRevision) return 0;
     let steps = 0;
     for (const watcher of set.all()) {
       steps++;
       if (watcher.position < compactRevision) {
         set.remove(watcher);
-        this.#lost.add(watcher);
+        this.#compactedWatchers.add(watcher);
       }
     }
     set.position = compactRevision;
-    cohort.isAtLarge = false;
+    cohort.isAtLargeRevision = false;
     return steps;
   }
 
   /** Reads the cohort's next revisions, from its held history or else from the store. */
   #read(cohort: Cohort): number {
-    const { set, held } = cohort;
-    const { changesPerReadMax, eventsAtOnceMax, eventsPerRevisionMax } = this.#owner.limits;
-    const frontier = this.#owner.frontier();
-    const through = held === undefined ? frontier : Math.min(cohort.heldThrough, frontier);
+    const { set, heldHistory } = cohort;
+    const { changesPerReadMax, eventsAtOnceMax, eventsPerRevisionMax } = this.#deps.limits;
+    const frontier = this.#deps.publishedRevision();
+    const through = heldHistory === undefined ? frontier : Math.min(cohort.heldThrough, frontier);
     const eventsMax = Math.min(eventsAtOnceMax, eventsPerRevisionMax);
     // A cohort with a HeldHistory gains only watchers that need no earlier revisions, so unwatched keys need no events.
-    const isWanted = (key: Key): boolean => held === undefined || set.isWatched(key);
+    const isWanted = (key: Key): boolean => heldHistory === undefined || set.isWatched(key);
     const options = { previous: set.wantsPrevious, eventsPerRevisionMax: eventsMax, isWanted };
-    const scan = historyScan(held ?? this.#owner.store(), set.range, set.position, through, options);
+    const scan = historyScan(heldHistory ?? this.#deps.store(), set.range, set.position, through, options);
     const events = scan.next(changesPerReadMax) ?? [];
-    cohort.isAtLarge = scan.isAtOversized && scan.revision < set.position;
-    if (cohort.isAtLarge) return eventsMax;
+    cohort.isAtLargeRevision = scan.isAtOversized && scan.revision < set.position;
+    if (cohort.isAtLargeRevision) return eventsMax;
     assert(
       scan.revision >= set.position && scan.revision <= through,
       () => `read from ${set.position} to ${scan.revision}`,
     );
-    if (held !== undefined) this.#heldEvents += events.length;
-    cohort.reading = { events, through: scan.revision, handed: 0, call: undefined };
+    if (heldHistory !== undefined) this.#heldEvents += events.length;
+    cohort.reading = { events, through: scan.revision, deliveredCount: 0, batch: undefined };
     return Math.max(events.length, scan.revision - set.position + 1);
   }
 
   /** Continues delivering the events in `reading` to the cohort's watchers. */
-  #handOut(cohort: Cohort, reading: Reading, stepsMax: number): number {
-    const { limits } = this.#owner;
-    reading.call ??= nextCall(cohort.set, reading, limits);
-    const { call } = reading;
-    if (call === undefined) {
-      cohort.set.position = (reading.events[reading.handed] as WatchEvent).keyValue.modRevision;
+  #deliverEvents(cohort: Cohort, reading: HistoryRead, stepsMax: number): number {
+    const { limits } = this.#deps;
+    reading.batch ??= nextBatch(cohort.set, reading, limits);
+    const { batch } = reading;
+    if (batch === undefined) {
+      cohort.set.position = (reading.events[reading.deliveredCount] as WatchEvent).keyValue.modRevision;
       cohort.reading = undefined;
-      cohort.isAtLarge = true;
+      cohort.isAtLargeRevision = true;
       return limits.sliceSteps;
     }
     let steps = 0;
-    for (let match = call.matches[call.match]; match !== undefined; match = call.matches[call.match]) {
-      call.watchers ??= match.group.watchers.values();
-      for (let next = call.watchers.next(); next.done !== true; next = call.watchers.next()) {
-        this.#owner.hand(next.value, match, call.through);
+    for (let match = batch.matches[batch.matchIndex]; match !== undefined; match = batch.matches[batch.matchIndex]) {
+      batch.watchers ??= match.group.watchers.values();
+      for (let next = batch.watchers.next(); next.done !== true; next = batch.watchers.next()) {
+        this.#deps.deliverMatch(next.value, match, batch.through);
         if (++steps >= stepsMax) return steps;
       }
-      call.match++;
-      call.watchers = undefined;
+      batch.matchIndex++;
+      batch.watchers = undefined;
     }
     // All matching watchers have received the events, so advance the set's position.
-    cohort.set.position = call.through + 1;
-    reading.handed = call.end;
-    reading.call = undefined;
-    if (call.through === reading.through) cohort.reading = undefined;
+    cohort.set.position = batch.through + 1;
+    reading.deliveredCount = batch.end;
+    reading.batch = undefined;
+    if (batch.through === reading.through) cohort.reading = undefined;
     return steps + 1;
   }
 }
@@ -425,15 +427,15 @@ export class CatchUp {
  * Builds the next batch of events. A batch holds whole revisions, totalling about `bytesPerCallMax` bytes. The final batch of a history read
  * ends at `reading.through`. Returns undefined if the next revision alone matches too many ranges, which makes it a large one.
  */
-function nextCall(
+function nextBatch(
   set: WatcherSet,
-  reading: Reading,
+  reading: HistoryRead,
   { bytesPerCallMax, pairsAtOnceMax }: WatchLimits,
-): Call | undefined {
-  const { events, handed } = reading;
+): EventBatch | undefined {
+  const { events, deliveredCount } = reading;
   const revisionAt = (at: number): number => events[at]?.keyValue.modRevision ?? 0;
   let bytes = 0;
-  let end = handed;
+  let end = deliveredCount;
   for (let event = events[end]; event !== undefined; event = events[end]) {
     const { keyValue, previous } = event;
     if (bytes >= bytesPerCallMax && keyValue.modRevision !== revisionAt(end - 1)) break;
@@ -442,11 +444,20 @@ function nextCall(
   }
   for (;;) {
     const isLast = end === events.length;
-    const matches = set.match(handed === 0 && isLast ? events : events.slice(handed, end), pairsAtOnceMax);
+    const matches = set.match(
+      deliveredCount === 0 && isLast ? events : events.slice(deliveredCount, end),
+      pairsAtOnceMax,
+    );
     if (typeof matches !== 'number')
-      return { matches, through: isLast ? reading.through : revisionAt(end - 1), end, match: 0, watchers: undefined };
-    end = handed + matches;
-    while (end > handed && revisionAt(end - 1) === revisionAt(end)) end--;
-    if (end === handed) return undefined;
+      return {
+        matches,
+        through: isLast ? reading.through : revisionAt(end - 1),
+        end,
+        matchIndex: 0,
+        watchers: undefined,
+      };
+    end = deliveredCount + matches;
+    while (end > deliveredCount && revisionAt(end - 1) === revisionAt(end)) end--;
+    if (end === deliveredCount) return undefined;
   }
 }

@@ -19,7 +19,7 @@ export class EventSelection {
   }
 
   /** Returns the events that pass the filter and whose revision is at least `from`. */
-  passing(filter: number, from: number): readonly WatchEvent[] {
+  eventsFor(filter: number, from: number): readonly WatchEvent[] {
     const events = this.#byFilter[filter] ?? this.#filtered(filter);
     const [first] = events;
     if (first === undefined || first.keyValue.modRevision >= from) return events;

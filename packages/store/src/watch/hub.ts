@@ -26,20 +26,20 @@ import {
   WATCH_LIMITS,
   type WatchEvent,
   type Watcher,
-  type WatchHubOwner,
+  type WatchHubDependencies,
   type WatchLimits,
   type WatchOptions,
   type WatchSink,
   type WatchStats,
 } from './types.js';
 import { WaitQueues } from './wait-queues.js';
-import { type GroupEvents, HubWatcher, type WatcherOwner, WatcherSet } from './watcher-set.js';
+import { type GroupEvents, HubWatcher, type WatcherDependencies, WatcherSet } from './watcher-set.js';
 
 /**
  * Maximum encoded size of a merged batch of events. Larger batches would span several HTTP/2 frames, which is slower than sending two
  * messages.
  */
-const JOINED_BYTES_MAX = 14 * 1024;
+const MERGED_BATCH_BYTES_MAX = 14 * 1024;
 /** Encoded size of an event, excluding its key and value. */
 const EVENT_BYTES = 48;
 
@@ -54,17 +54,17 @@ interface Publication {
 export class WatchHub {
   readonly limits: WatchLimits;
   readonly #source: () => Store;
-  readonly #owner: WatchHubOwner;
+  readonly #deps: WatchHubDependencies;
   readonly #catchUp: CatchUp;
-  readonly #watcherOwner: WatcherOwner;
+  readonly #watcherDeps: WatcherDependencies;
   readonly #waitQueues: WaitQueues;
   #synced: WatcherSet;
-  #frontier: number;
-  #watchers = 0;
+  #publishedRevision: number;
+  #watcherCount = 0;
   /** Watchers paused by backpressure from their sinks. */
   readonly #paused = new Set<HubWatcher>();
   /** The watchers that setSuspended() has paused. Undefined unless delivery is suspended. */
-  #held: Set<HubWatcher> | undefined;
+  #suspendedWatchers: Set<HubWatcher> | undefined;
   #eventsDelivered = 0;
   /**
    * Event batches that were published but not yet delivered. Batches wait here after a call of gather(), or when a sink applies a command
@@ -79,43 +79,43 @@ export class WatchHub {
    *
    * Each watcher maps to the store's revision at the time it became synced. Only revisions up to that one can be affected.
    */
-  readonly #early = new Map<HubWatcher, number>();
+  readonly #syncedBeforePublish = new Map<HubWatcher, number>();
   #isPolling = false;
 
   /** `source` is a function because installing a snapshot replaces the store object. */
-  constructor(source: () => Store, owner: WatchHubOwner, limits: Partial<WatchLimits> = {}) {
+  constructor(source: () => Store, deps: WatchHubDependencies, limits: Partial<WatchLimits> = {}) {
     this.limits = { ...WATCH_LIMITS, ...limits };
     for (const [name, limit] of Object.entries(this.limits)) {
       assert(Number.isSafeInteger(limit) && limit > 0, () => `a limit ${name} of ${limit}`);
     }
     this.#source = source;
-    this.#owner = owner;
-    this.#frontier = source().revision;
-    this.#synced = new WatcherSet(this.#frontier + 1, true);
+    this.#deps = deps;
+    this.#publishedRevision = source().revision;
+    this.#synced = new WatcherSet(this.#publishedRevision + 1, true);
     this.#catchUp = new CatchUp({
       limits: this.limits,
       store: source,
-      frontier: () => this.#frontier,
-      synced: () => this.#synced,
+      publishedRevision: () => this.#publishedRevision,
+      syncedWatchers: () => this.#synced,
       pauseIfFull: (watcher, isRetry) => this.#pauseIfFull(watcher, isRetry),
       prepare: (watcher, events) => this.#prepare(watcher, events),
-      give: (watcher, events, through) => this.#give(watcher, events, through),
-      hand: (watcher, match, through) => this.#hand(watcher, match, through),
-      caughtUp: (watcher) => this.#caughtUp(watcher),
+      sendEvents: (watcher, events, through) => this.#sendEvents(watcher, events, through),
+      deliverMatch: (watcher, match, through) => this.#deliverMatch(watcher, match, through),
+      caughtUp: (watcher) => this.#notifyCaughtUp(watcher),
       endCompacted: (watcher, revision) => this.#endCompacted(watcher, revision),
     });
-    this.#watcherOwner = {
+    this.#watcherDeps = {
       revision: () => this.revision,
-      frontier: () => this.#frontier,
-      isHeld: () => this.#held !== undefined,
+      publishedRevision: () => this.#publishedRevision,
+      isSuspended: () => this.#suspendedWatchers !== undefined,
       resume: (watcher) => this.#resume(watcher),
       close: (watcher) => this.#close(watcher),
     };
     this.#waitQueues = new WaitQueues({
       store: source,
       watch: (options, sink) => this.watch(options, sink),
-      requestTurn: () => owner.requestTurn(),
-      faulted: (error) => owner.faulted(error),
+      requestTurn: () => deps.requestTurn(),
+      faulted: (error) => deps.faulted(error),
     });
   }
 
@@ -126,7 +126,7 @@ export class WatchHub {
 
   /** Whether the hub has reached its maximum number of watchers. */
   get isFull(): boolean {
-    return this.#watchers + this.#waitQueues.waiters >= this.limits.watchersMax;
+    return this.#watcherCount + this.#waitQueues.waiters >= this.limits.watchersMax;
   }
 
   /** Whether poll() has something to do. */
@@ -141,8 +141,8 @@ export class WatchHub {
 
   get stats(): WatchStats {
     return {
-      watchers: this.#watchers + this.#waitQueues.waiters,
-      slowWatchers: this.#watchers - this.#synced.size,
+      watchers: this.#watcherCount + this.#waitQueues.waiters,
+      slowWatchers: this.#watcherCount - this.#synced.size,
       pendingWatchers: this.#catchUp.pending,
       eventsDelivered: this.#eventsDelivered,
     };
@@ -151,7 +151,7 @@ export class WatchHub {
   /** Number of revisions still to deliver, summed over all watchers that are behind. */
   get pendingRevisions(): number {
     let sum = this.#catchUp.pendingRevisions;
-    for (const { next } of this.#paused) sum += this.#frontier + 1 - next;
+    for (const { next } of this.#paused) sum += this.#publishedRevision + 1 - next;
     return sum;
   }
 
@@ -176,7 +176,7 @@ export class WatchHub {
   }
 
   /** Lists up to `count` watchers, beginning with those that are furthest behind. The waiters of one lock count as one watcher. */
-  worst(count: number): readonly ListedWatcher[] {
+  listSlowest(count: number): readonly ListedWatcher[] {
     const found = furthestBehind([this.#paused, this.#catchUp.watchers()], count);
     for (const watcher of this.#synced.all()) {
       if (found.length >= count) break;
@@ -185,7 +185,7 @@ export class WatchHub {
     return found.map((watcher) => ({
       key: watcher.key,
       rangeEnd: watcher.rangeEnd,
-      behind: this.#frontier - watcher.revision,
+      behind: this.#publishedRevision - watcher.revision,
       isPaused: this.#paused.has(watcher),
       client: watcher.sink.client,
     }));
@@ -205,16 +205,16 @@ export class WatchHub {
     const waiter = this.#waitQueues.wait(options, sink);
     if (waiter !== undefined) return waiter;
     const store = this.#source();
-    if (this.#watchers === 0) {
+    if (this.#watcherCount === 0) {
       // Nothing is published while there are no watchers, so skip ahead to the store's current revision.
       this.#skipTo(store.revision);
-      this.#collectFrom(store);
+      this.#enableEvents(store);
     }
     // A watch without a start revision must skip every applied change, including changes that have not been published yet.
-    const next = startRevision === 0 ? Math.max(store.revision, this.#frontier) + 1 : startRevision;
-    const watcher = new HubWatcher(this.#watcherOwner, options, next, sink);
-    this.#watchers++;
-    this.#enter(watcher);
+    const next = startRevision === 0 ? Math.max(store.revision, this.#publishedRevision) + 1 : startRevision;
+    const watcher = new HubWatcher(this.#watcherDeps, options, next, sink);
+    this.#watcherCount++;
+    this.#assignToSet(watcher);
     return watcher;
   }
 
@@ -226,7 +226,7 @@ export class WatchHub {
    */
   publish(events: readonly StoreEvent[], revision: number, isPartial = false, ranges?: readonly KeyRange[]): void {
     // Hold the history at once, because the next command may be a compaction.
-    const from = (this.#publications.at(-1)?.revision ?? this.#frontier) + 1;
+    const from = (this.#publications.at(-1)?.revision ?? this.#publishedRevision) + 1;
     const isDeferred = ranges !== undefined && ranges.length > 0;
     const deferred = isDeferred ? { ranges, history: this.#source().holdHistory(from) } : undefined;
     this.#publications.push({ events, revision, isPartial, deferred });
@@ -236,10 +236,10 @@ export class WatchHub {
   /**
    * Suspends or resumes delivery. While suspended, each watcher pauses before its next event. Afterwards it catches up from the history.
    */
-  hold(isHeld: boolean): void {
-    const held = this.#held;
-    this.#held = isHeld ? (held ?? new Set()) : undefined;
-    if (!isHeld) for (const watcher of held ?? []) this.#resume(watcher);
+  setSuspended(isSuspended: boolean): void {
+    const suspended = this.#suspendedWatchers;
+    this.#suspendedWatchers = isSuspended ? (suspended ?? new Set()) : undefined;
+    if (!isSuspended) for (const watcher of suspended ?? []) this.#resume(watcher);
   }
 
   /** Buffers published events until deliver(), so that the events of several commands are delivered together. */
@@ -253,7 +253,8 @@ export class WatchHub {
     if (this.#isPublishing) return;
     this.#isPublishing = true;
     try {
-      for (let next = this.#nextPublication(); next !== undefined; next = this.#nextPublication()) this.#handOut(next);
+      for (let next = this.#nextPublication(); next !== undefined; next = this.#nextPublication())
+        this.#deliverPublication(next);
     } finally {
       this.#isPublishing = false;
     }
@@ -266,21 +267,21 @@ export class WatchHub {
    * - Events that were already read from the old store are still delivered.
    * - All watchers that were up to date catch up together, as one group. This includes watchers with a future start revision [B80].
    */
-  replaced(): void {
+  onStoreReplaced(): void {
     assert(!this.#isPublishing && !this.#isPolling, () => 'the store is replaced from within a sink');
     this.deliver();
     const store = this.#source();
     assert(
-      store.revision >= this.#frontier,
-      () => `the revision goes back from ${this.#frontier} to ${store.revision}`,
+      store.revision >= this.#publishedRevision,
+      () => `the revision goes back from ${this.#publishedRevision} to ${store.revision}`,
     );
-    if (this.#watchers > 0) this.#collectFrom(store);
+    if (this.#watcherCount > 0) this.#enableEvents(store);
     else store.collectEvents = false;
-    this.#catchUp.endHolds();
-    if (store.revision === this.#frontier) return;
+    this.#catchUp.capHeldHistories();
+    if (store.revision === this.#publishedRevision) return;
     const set = this.#synced;
-    this.#frontier = store.revision;
-    this.#synced = new WatcherSet(this.#frontier + 1, true);
+    this.#publishedRevision = store.revision;
+    this.#synced = new WatcherSet(this.#publishedRevision + 1, true);
     if (set.size > 0) {
       set.isSynced = false;
       this.#requestTurnUnless(this.#catchUp.hasWork);
@@ -307,7 +308,7 @@ export class WatchHub {
     return this.hasWork;
   }
 
-  #collectFrom(store: Store): void {
+  #enableEvents(store: Store): void {
     store.collectEvents = true;
     store.eventsMax = this.limits.eventsPerRevisionMax;
     store.deferredKeysMin = this.limits.eventsAtOnceMax;
@@ -315,14 +316,14 @@ export class WatchHub {
   }
 
   /**
-   * Returns the next batch of events to deliver, merging queued batches where possible. A merged batch stays within JOINED_BYTES_MAX and
+   * Returns the next batch of events to deliver, merging queued batches where possible. A merged batch stays within MERGED_BATCH_BYTES_MAX and
    * within the size limits for catch-up batches.
    *
    * A batch that may omit events (`isPartial`) is never merged.
    */
   #nextPublication(): Publication | undefined {
     const waiting = this.#publications;
-    while (waiting[0] !== undefined && waiting[0].revision <= this.#frontier)
+    while (waiting[0] !== undefined && waiting[0].revision <= this.#publishedRevision)
       waiting.shift()?.deferred?.history.reader.release();
     const [first, second] = waiting;
     if (first === undefined || second === undefined || first.isPartial || second.isPartial) return waiting.shift();
@@ -339,7 +340,9 @@ export class WatchHub {
       }
       const changes = events.length + publication.events.length;
       const isFull =
-        changes > changesPerReadMax || bytes > bytesPerCallMax || bytes + EVENT_BYTES * changes > JOINED_BYTES_MAX;
+        changes > changesPerReadMax ||
+        bytes > bytesPerCallMax ||
+        bytes + EVENT_BYTES * changes > MERGED_BATCH_BYTES_MAX;
       if (joined > 0 && (isFull || publication.isPartial)) break;
       // Avoid push(...events): a large deletion could exceed the limit on the number of arguments.
       for (const event of publication.events) events.push(event);
@@ -353,8 +356,8 @@ export class WatchHub {
   /**
    * Delivers the events of one or more commands to the up-to-date watchers, then advances those watchers to the last command's revision.
    */
-  #handOut({ events, revision, isPartial, deferred }: Publication): void {
-    if (this.#watchers === 0) {
+  #deliverPublication({ events, revision, isPartial, deferred }: Publication): void {
+    if (this.#watcherCount === 0) {
       deferred?.history.reader.release();
       this.#skipTo(revision);
       return;
@@ -362,29 +365,32 @@ export class WatchHub {
     const first = events[0]?.keyValue.modRevision;
     // Check that no revision is skipped, because all watchers would miss its events. The check does not apply if `isPartial` is set: the
     // events of unwatched keys may then have been left out on purpose.
-    assert(isPartial || first === this.#frontier + 1, () => `published ${first} after ${this.#frontier}`);
+    assert(
+      isPartial || first === this.#publishedRevision + 1,
+      () => `published ${first} after ${this.#publishedRevision}`,
+    );
     assert(isPartial || events.at(-1)?.keyValue.modRevision === revision, () => `events end before ${revision}`);
-    let late = this.#early.size === 0 ? [] : this.#takeLate(revision, isPartial);
+    let late = this.#syncedBeforePublish.size === 0 ? [] : this.#removeWatchersMissingEvents(revision, isPartial);
     if (deferred !== undefined) {
       // A large deletion has too many events to deliver at once. Its watchers get them later, and all other watchers stay up to date.
       this.#requestTurnUnless(this.#catchUp.hasWork);
       const watchers = this.#synced.removeWatchersOf(deferred.ranges, revision);
-      this.#catchUp.delay(watchers, deferred.history, this.#frontier + 1);
+      this.#catchUp.addDeferred(watchers, deferred.history, this.#publishedRevision + 1);
     }
     let matches = this.#synced.match(events, this.limits.pairsAtOnceMax);
     if (typeof matches === 'number') {
       // These keys have too many watchers to serve at once, so those watchers catch up from the history.
-      late = [...late, ...this.#synced.removeWatchersOf([hullOf(events)], revision)];
+      late = [...late, ...this.#synced.removeWatchersOf([boundingRange(events)], revision)];
       matches = [];
     }
     // Record the revision as published before calling any sink. If a sink then opens a watcher at this revision, the new watcher reads the
     // revision's events from the history.
-    this.#frontier = revision;
+    this.#publishedRevision = revision;
     for (const match of matches) {
-      for (const watcher of match.group.watchers) this.#hand(watcher, match, revision);
+      for (const watcher of match.group.watchers) this.#deliverMatch(watcher, match, revision);
     }
-    this.#synced.position = this.#frontier + 1;
-    for (const watcher of late) if (!watcher.isClosed) this.#enter(watcher);
+    this.#synced.position = this.#publishedRevision + 1;
+    for (const watcher of late) if (!watcher.isClosed) this.#assignToSet(watcher);
   }
 
   /**
@@ -394,30 +400,30 @@ export class WatchHub {
    * A command may create events only for the keys that are watched when the command runs (`isPartial`). The events are published later, and
    * a watcher that joined the synced set in between may need the omitted events.
    */
-  #takeLate(revision: number, isPartial: boolean): readonly HubWatcher[] {
+  #removeWatchersMissingEvents(revision: number, isPartial: boolean): readonly HubWatcher[] {
     const late: HubWatcher[] = [];
-    for (const [watcher, through] of this.#early) {
+    for (const [watcher, through] of this.#syncedBeforePublish) {
       if (isPartial && watcher.set === this.#synced && watcher.next <= revision) {
         this.#synced.remove(watcher);
         late.push(watcher);
       }
-      if (through <= revision) this.#early.delete(watcher);
+      if (through <= revision) this.#syncedBeforePublish.delete(watcher);
     }
     return late;
   }
 
   /** Skips revisions that nobody watches. */
   #skipTo(revision: number): void {
-    this.#frontier = Math.max(this.#frontier, revision);
-    this.#synced.position = this.#frontier + 1;
+    this.#publishedRevision = Math.max(this.#publishedRevision, revision);
+    this.#synced.position = this.#publishedRevision + 1;
   }
 
   /** Assigns a watcher to the synced set or to a catch-up cohort. The watcher must not already be in a set. */
-  #enter(watcher: HubWatcher): void {
-    if (watcher.next > this.#frontier) {
+  #assignToSet(watcher: HubWatcher): void {
+    if (watcher.next > this.#publishedRevision) {
       this.#synced.add(watcher);
       const { revision } = this.#source();
-      if (watcher.next <= revision) this.#early.set(watcher, revision);
+      if (watcher.next <= revision) this.#syncedBeforePublish.set(watcher, revision);
       return;
     }
     this.#requestTurnUnless(this.#catchUp.hasWork);
@@ -425,7 +431,7 @@ export class WatchHub {
   }
 
   #requestTurnUnless(hadWork: boolean): void {
-    if (!hadWork) this.#owner.requestTurn();
+    if (!hadWork) this.#deps.requestTurn();
   }
 
   /**
@@ -434,15 +440,15 @@ export class WatchHub {
    * - The watcher's `next` revision is advanced before the call, so no event is repeated, whatever the sink does.
    * - If the sink is full, the watcher is paused. Its events are not buffered, so no buffer can overflow and lose them [B74].
    */
-  #hand(watcher: HubWatcher, { selection }: GroupEvents, through: number): void {
+  #deliverMatch(watcher: HubWatcher, { selection }: GroupEvents, through: number): void {
     if (watcher.next > through) return;
-    const events = selection.passing(watcher.filter, watcher.next);
-    if (events.length === 0 || !this.#pauseIfFull(watcher, false)) this.#give(watcher, events, through);
+    const events = selection.eventsFor(watcher.filter, watcher.next);
+    if (events.length === 0 || !this.#pauseIfFull(watcher, false)) this.#sendEvents(watcher, events, through);
   }
 
-  #give(watcher: HubWatcher, events: readonly WatchEvent[], through: number): void {
-    if (this.#held !== undefined && events.length > 0) {
-      this.#held.add(watcher);
+  #sendEvents(watcher: HubWatcher, events: readonly WatchEvent[], through: number): void {
+    if (this.#suspendedWatchers !== undefined && events.length > 0) {
+      this.#suspendedWatchers.add(watcher);
       this.#pause(watcher);
       return;
     }
@@ -490,7 +496,7 @@ export class WatchHub {
    * Notifies a watcher's sink that the watcher has caught up. Does nothing if another watcher's callback has meanwhile paused or closed
    * this watcher.
    */
-  #caughtUp(watcher: HubWatcher): void {
+  #notifyCaughtUp(watcher: HubWatcher): void {
     if (watcher.isBehind) return;
     try {
       watcher.sink.caughtUp?.(watcher.revision);
@@ -510,8 +516,8 @@ export class WatchHub {
 
   #resume(watcher: HubWatcher): void {
     if (this.#paused.delete(watcher)) {
-      this.#enter(watcher);
-      this.#caughtUp(watcher);
+      this.#assignToSet(watcher);
+      this.#notifyCaughtUp(watcher);
     }
   }
 
@@ -519,22 +525,22 @@ export class WatchHub {
     if (watcher.isClosed) return;
     watcher.isClosed = true;
     this.#paused.delete(watcher);
-    this.#held?.delete(watcher);
-    this.#early.delete(watcher);
+    this.#suspendedWatchers?.delete(watcher);
+    this.#syncedBeforePublish.delete(watcher);
     watcher.set?.remove(watcher);
     this.#catchUp.forget(watcher);
-    this.#watchers--;
-    if (this.#watchers === 0) this.#source().collectEvents = false;
+    this.#watcherCount--;
+    if (this.#watcherCount === 0) this.#source().collectEvents = false;
   }
 
   #fail(watcher: HubWatcher, error: unknown): void {
     this.#close(watcher);
-    this.#owner.faulted(error);
+    this.#deps.faulted(error);
   }
 }
 
 /** Returns the smallest range that contains the keys of all events. `events` must not be empty. */
-function hullOf(events: readonly WatchEvent[]): KeyRange {
+function boundingRange(events: readonly WatchEvent[]): KeyRange {
   const keys = events.map(({ keyValue }) => keyValue.key);
   const last = keys.reduce((one, other) => (one > other ? one : other));
   return { key: keys.reduce((one, other) => (one < other ? one : other)), rangeEnd: `${last}\0` };

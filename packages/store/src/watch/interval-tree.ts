@@ -68,37 +68,37 @@ function rotateLeft<Item>(node: Node<Item>): Node<Item> {
 /** Restores the balance after one insert or remove below `node`; returns the subtree's new root. */
 function balance<Item>(node: Node<Item>): Node<Item> {
   update(node);
-  const lean = heightOf(node.left) - heightOf(node.right);
-  if (lean > 1 && node.left !== undefined) {
+  const balanceFactor = heightOf(node.left) - heightOf(node.right);
+  if (balanceFactor > 1 && node.left !== undefined) {
     if (heightOf(node.left.left) < heightOf(node.left.right)) node.left = rotateLeft(node.left);
     return rotateRight(node);
   }
-  if (lean < -1 && node.right !== undefined) {
+  if (balanceFactor < -1 && node.right !== undefined) {
     if (heightOf(node.right.right) < heightOf(node.right.left)) node.right = rotateRight(node.right);
     return rotateLeft(node);
   }
   return node;
 }
 
-function insertBelow<Item>(node: Node<Item> | undefined, added: Node<Item>): Node<Item> {
+function insertInSubtree<Item>(node: Node<Item> | undefined, added: Node<Item>): Node<Item> {
   if (node === undefined) return added;
   const order = compare(added, node);
   assert(order !== 0, () => 'an interval is inserted twice');
-  if (order < 0) node.left = insertBelow(node.left, added);
-  else node.right = insertBelow(node.right, added);
+  if (order < 0) node.left = insertInSubtree(node.left, added);
+  else node.right = insertInSubtree(node.right, added);
   return balance(node);
 }
 
-function removeBelow<Item>(node: Node<Item> | undefined, interval: Interval): Node<Item> | undefined {
+function removeFromSubtree<Item>(node: Node<Item> | undefined, interval: Interval): Node<Item> | undefined {
   assert(node !== undefined, () => 'an interval to be removed is not there');
   const order = compare(interval, node);
-  if (order < 0) node.left = removeBelow(node.left, interval);
-  else if (order > 0) node.right = removeBelow(node.right, interval);
+  if (order < 0) node.left = removeFromSubtree(node.left, interval);
+  else if (order > 0) node.right = removeFromSubtree(node.right, interval);
   else if (node.left === undefined || node.right === undefined) return node.left ?? node.right;
   else {
     let successor = node.right;
     while (successor.left !== undefined) successor = successor.left;
-    node.right = removeBelow(node.right, successor);
+    node.right = removeFromSubtree(node.right, successor);
     node.start = successor.start;
     node.end = successor.end;
     node.item = successor.item;
@@ -106,26 +106,26 @@ function removeBelow<Item>(node: Node<Item> | undefined, interval: Interval): No
   return balance(node);
 }
 
-function findBelow<Item>(node: Node<Item> | undefined, key: Key, found: (item: Item) => void): void {
+function findInSubtree<Item>(node: Node<Item> | undefined, key: Key, found: (item: Item) => void): void {
   if (node === undefined || !isAfter(node.maxEnd, key)) return;
-  findBelow(node.left, key, found);
+  findInSubtree(node.left, key, found);
   // If this interval starts after the key, so does every interval in the right subtree. Skip them all.
   if (node.start > key) return;
   if (isAfter(node.end, key)) found(node.item);
-  findBelow(node.right, key, found);
+  findInSubtree(node.right, key, found);
 }
 
-function hasBelow<Item>(node: Node<Item> | undefined, key: Key): boolean {
+function hasInSubtree<Item>(node: Node<Item> | undefined, key: Key): boolean {
   if (node === undefined || !isAfter(node.maxEnd, key)) return false;
-  if (node.start > key) return hasBelow(node.left, key);
-  return isAfter(node.end, key) || hasBelow(node.left, key) || hasBelow(node.right, key);
+  if (node.start > key) return hasInSubtree(node.left, key);
+  return isAfter(node.end, key) || hasInSubtree(node.left, key) || hasInSubtree(node.right, key);
 }
 
 export class IntervalTree<Item> {
   #root: Node<Item> | undefined;
 
   insert(start: Key, end: Key | undefined, item: Item): void {
-    this.#root = insertBelow(this.#root, {
+    this.#root = insertInSubtree(this.#root, {
       start,
       end,
       item,
@@ -137,12 +137,12 @@ export class IntervalTree<Item> {
   }
 
   remove(start: Key, end: Key | undefined): void {
-    this.#root = removeBelow(this.#root, { start, end });
+    this.#root = removeFromSubtree(this.#root, { start, end });
   }
 
   /** Calls `found` for every item whose interval contains `key`. */
   find(key: Key, found: (item: Item) => void): void {
-    findBelow(this.#root, key, found);
+    findInSubtree(this.#root, key, found);
   }
 
   get(start: Key, end: Key | undefined): Item | undefined {
@@ -156,7 +156,7 @@ export class IntervalTree<Item> {
 
   /** Whether any interval contains the key. Unlike find(), this does not visit them all. */
   has(key: Key): boolean {
-    return hasBelow(this.#root, key);
+    return hasInSubtree(this.#root, key);
   }
 
   get height(): number {

@@ -17,14 +17,14 @@ import { RangeIndex } from './range-index.js';
 import type { WatchEvent, WatchLimits } from './types.js';
 import type { GroupEvents, HubWatcher, WatcherSet, WatchGroup } from './watcher-set.js';
 
-export interface LargeRevisionOwner {
+export interface LargeRevisionDependencies {
   readonly limits: WatchLimits;
   /** Pauses the watcher and returns true if its sink is full. See WatchSink.isFull(). */
   pauseIfFull(watcher: HubWatcher, isRetry: boolean): boolean;
   /** Runs one step of WatchSink.prepare(). Returns true if more remains. */
   prepare(watcher: HubWatcher, events: readonly WatchEvent[]): boolean;
   /** Advances the watcher past `through`, and calls its sink with the events, if there are any. */
-  give(watcher: HubWatcher, events: readonly WatchEvent[], through: number): void;
+  sendEvents(watcher: HubWatcher, events: readonly WatchEvent[], through: number): void;
   /**
    * Closes a watcher that cannot receive its next revision: that revision was compacted, or its events exceed `eventsPerRevisionMax`. Both
    * cases are reported as a compaction, and `compactRevision` is the revision at which a new watch can start.
@@ -36,27 +36,31 @@ export interface LargeRevisionOwner {
 const PAIRS_PER_EVENT = 16;
 
 /** A generator that yields after each batch of work, with the batch's cost in steps. */
-type Sliced<Result> = Generator<number, Result>;
+type IncrementalTask<Result> = Generator<number, Result>;
 
 /** Delivers the revision at the set's position, and advances the set. A watcher that joins meanwhile must start after that revision. */
-export function* deliverLargeRevision(owner: LargeRevisionOwner, history: HeldHistory, set: WatcherSet): Sliced<void> {
+export function* deliverLargeRevision(
+  deps: LargeRevisionDependencies,
+  history: HeldHistory,
+  set: WatcherSet,
+): IncrementalTask<void> {
   const revision = set.position;
-  let matches = yield* readMatches(owner.limits, history, set, undefined);
+  let matches = yield* readMatches(deps.limits, history, set, undefined);
   if (matches === undefined) {
-    const served = yield* chooseServed(owner, history, set);
-    matches = (yield* readMatches(owner.limits, history, set, served)) ?? [];
+    const served = yield* chooseGroupsThatFit(deps, history, set);
+    matches = (yield* readMatches(deps.limits, history, set, served)) ?? [];
   }
-  const { eventsAtOnceMax, sliceSteps } = owner.limits;
+  const { eventsAtOnceMax, sliceSteps } = deps.limits;
   for (const { group, selection } of matches) {
     for (const watcher of group.watchers) {
-      const events = watcher.next > revision ? [] : selection.passing(watcher.filter, revision);
+      const events = watcher.next > revision ? [] : selection.eventsFor(watcher.filter, revision);
       if (events.length === 0) continue;
-      if (owner.pauseIfFull(watcher, watcher.missedRevision === revision)) {
+      if (deps.pauseIfFull(watcher, watcher.missedRevision === revision)) {
         watcher.missedRevision = revision;
         continue;
       }
-      while (events.length > eventsAtOnceMax && watcher.set === set && owner.prepare(watcher, events)) yield sliceSteps;
-      if (watcher.set === set) owner.give(watcher, events, revision);
+      while (events.length > eventsAtOnceMax && watcher.set === set && deps.prepare(watcher, events)) yield sliceSteps;
+      if (watcher.set === set) deps.sendEvents(watcher, events, revision);
       yield Math.min(events.length, sliceSteps);
     }
   }
@@ -69,7 +73,7 @@ function* readMatches(
   history: HeldHistory,
   set: WatcherSet,
   served: RangeIndex<WatchGroup> | undefined,
-): Sliced<GroupEvents[] | undefined> {
+): IncrementalTask<GroupEvents[] | undefined> {
   const all: WatchEvent[] = [];
   const matched = new Map<WatchGroup, WatchEvent[]>();
   const isWanted = (key: Key): boolean => served?.covers(key) ?? set.isWatched(key);
@@ -101,12 +105,12 @@ function* readMatches(
 }
 
 /** Returns the groups whose events fit into memory together, and closes the watchers of the other groups. */
-function* chooseServed(
-  owner: LargeRevisionOwner,
+function* chooseGroupsThatFit(
+  deps: LargeRevisionDependencies,
   history: HeldHistory,
   set: WatcherSet,
-): Sliced<RangeIndex<WatchGroup>> {
-  const { changesPerReadMax, eventsPerRevisionMax, pairsAtOnceMax, sliceSteps } = owner.limits;
+): IncrementalTask<RangeIndex<WatchGroup>> {
+  const { changesPerReadMax, eventsPerRevisionMax, pairsAtOnceMax, sliceSteps } = deps.limits;
   const revision = set.position;
   const counts = new Map<WatchGroup, number>();
   let pairs = 0;
@@ -139,6 +143,6 @@ function* chooseServed(
     else for (const watcher of waiting) ended.push(watcher);
   }
   for (const watcher of ended) set.remove(watcher);
-  for (const watcher of ended) if (!watcher.isClosed) owner.endCompacted(watcher, revision + 1);
+  for (const watcher of ended) if (!watcher.isClosed) deps.endCompacted(watcher, revision + 1);
   return served;
 }

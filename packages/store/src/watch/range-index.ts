@@ -12,52 +12,52 @@ export class RangeIndex<Item extends KeyRange> {
   /** The single-key items whose keys exceed HASHED_CHARS_MAX, sorted. The tree would need an end key for each, which copies the key. */
   readonly #longKeys: Item[] = [];
   /** All items of #longKeys and #tree. Unlike those two, a Set allows removal during iteration. */
-  readonly #others: Set<Item> = new Set();
+  readonly #unhashedItems: Set<Item> = new Set();
   readonly #tree: IntervalTree<Item> = new IntervalTree();
 
   get size(): number {
-    return this.#keys.size + this.#others.size;
+    return this.#keys.size + this.#unhashedItems.size;
   }
 
   /** Returns the item whose range equals the given range, if any. */
   get(range: KeyRange): Item | undefined {
-    return range.rangeEnd === undefined ? this.#single(range.key) : this.#tree.get(range.key, endOf(range));
+    return range.rangeEnd === undefined ? this.#findSingleKey(range.key) : this.#tree.get(range.key, endOf(range));
   }
 
   /** Adds an item. Its range must be new. */
   add(item: Item): void {
     const { key, rangeEnd } = item;
     if (rangeEnd === undefined && key.length <= HASHED_CHARS_MAX) return void this.#keys.set(key, item);
-    this.#others.add(item);
+    this.#unhashedItems.add(item);
     if (rangeEnd === undefined) this.#longKeys.splice(this.#positionOf(key), 0, item);
     else this.#tree.insert(key, endOf(item), item);
   }
 
   remove(item: Item): void {
-    if (!this.#others.delete(item)) this.#keys.delete(item.key);
+    if (!this.#unhashedItems.delete(item)) this.#keys.delete(item.key);
     else if (item.rangeEnd === undefined) this.#longKeys.splice(this.#positionOf(item.key), 1);
     else this.#tree.remove(item.key, endOf(item));
   }
 
   /** Runs the callback for every item whose range contains the key. The callback must not change the index. */
   find(key: Key, found: (item: Item) => void): void {
-    const item = this.#single(key);
+    const item = this.#findSingleKey(key);
     if (item !== undefined) found(item);
     this.#tree.find(key, found);
   }
 
   /** Whether any item's range contains the key. */
   covers(key: Key): boolean {
-    return this.#single(key) !== undefined || this.#tree.has(key);
+    return this.#findSingleKey(key) !== undefined || this.#tree.has(key);
   }
 
   /** Yields all items. The caller may remove items while it iterates. */
   *all(): IterableIterator<Item> {
     yield* this.#keys.values();
-    yield* this.#others;
+    yield* this.#unhashedItems;
   }
 
-  #single(key: Key): Item | undefined {
+  #findSingleKey(key: Key): Item | undefined {
     if (key.length <= HASHED_CHARS_MAX) return this.#keys.get(key);
     const item = this.#longKeys[this.#positionOf(key)];
     return item?.key === key ? item : undefined;

@@ -101,7 +101,7 @@ export interface Watcher {
 }
 
 /** The callbacks that the hub needs from its member. */
-export interface WatchHubOwner {
+export interface WatchHubDependencies {
   /**
    * Asks the member's main loop to call poll() soon, because watchers need to catch up. This callback may run inside any method of the hub
    * or of a watcher.

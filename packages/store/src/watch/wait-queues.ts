@@ -16,7 +16,7 @@
 import { type Key, type KeyValue, NO_LEASE, rangeOf } from '../model/types.js';
 import type { Store } from '../store.js';
 import { HASHED_CHARS_MAX } from './range-index.js';
-import type { WatchEvent, Watcher, WatchHubOwner, WatchOptions, WatchSink } from './types.js';
+import type { WatchEvent, Watcher, WatchHubDependencies, WatchOptions, WatchSink } from './types.js';
 
 /** Maximum number of keys that are read to load a wait queue. The read is synchronous, so other requests wait for it. */
 const KEYS_MAX = 50_000;
@@ -24,12 +24,12 @@ const KEYS_MAX = 50_000;
 const HEAP_SHARE = 1 / 16;
 /** Estimated heap bytes of a queue with its watcher, and of a LockKey, without their key strings. */
 const QUEUE_BYTES = 2048;
-const PLACE_BYTES = 256;
+const LOCK_KEY_BYTES = 256;
 const LEASE_DIGITS_MAX = 16;
 const HEX_DIGITS = /^[0-9a-f]{1,16}$/;
 const NO_VALUE = new Uint8Array(0);
 
-export interface WaitQueuesOwner extends WatchHubOwner {
+export interface WaitQueuesDependencies extends WatchHubDependencies {
   store(): Store;
   /** Opens an ordinary watcher. */
   watch(options: WatchOptions, sink: WatchSink): Watcher;
@@ -38,28 +38,28 @@ export interface WaitQueuesOwner extends WatchHubOwner {
 export class WaitQueues {
   /** Number of open waiters. */
   waiters = 0;
-  readonly #owner: WaitQueuesOwner;
+  readonly #deps: WaitQueuesDependencies;
   /** The queues by prefix. A queue stays until it is empty or evicted, so that its lock keys are read only once. */
   readonly #queues = new Map<Key, WaitQueue>();
   /** The queues without a waiter. */
-  readonly #idle = new Set<WaitQueue>();
+  readonly #idleQueues = new Set<WaitQueue>();
   #bytes = 0;
   /** Deferred notifications for new waiters whose outcome was known at once. A sink must not be called before its watcher is returned. */
-  #due: (() => void)[] = [];
+  #pendingNotifications: (() => void)[] = [];
 
-  constructor(owner: WaitQueuesOwner) {
-    this.#owner = owner;
+  constructor(deps: WaitQueuesDependencies) {
+    this.#deps = deps;
   }
 
   get hasWork(): boolean {
-    return this.#due.length > 0;
+    return this.#pendingNotifications.length > 0;
   }
 
   poll(): void {
-    const due = this.#due;
-    if (due.length === 0) return;
-    this.#due = [];
-    for (const settle of due) settle();
+    const notifications = this.#pendingNotifications;
+    if (notifications.length === 0) return;
+    this.#pendingNotifications = [];
+    for (const notify of notifications) notify();
   }
 
   /** Opens a waiter. Returns undefined if the watch must be an ordinary one. */
@@ -71,37 +71,37 @@ export class WaitQueues {
     const queue = this.#queues.get(key) ?? this.#open(key, holdersMax);
     if (queue?.holdersMax !== holdersMax) return undefined;
     this.waiters += 1;
-    this.#idle.delete(queue);
-    const waiter = new Waiter(startRevision, sink, this.#owner, () => {
+    this.#idleQueues.delete(queue);
+    const waiter = new Waiter(startRevision, sink, this.#deps, () => {
       this.waiters -= 1;
       queue.remove(waiter);
     });
-    const settle = queue.add(waiter);
-    if (settle !== undefined && this.#due.push(settle) === 1) this.#owner.requestTurn();
+    const notify = queue.add(waiter);
+    if (notify !== undefined && this.#pendingNotifications.push(notify) === 1) this.#deps.requestTurn();
     return waiter;
   }
 
   #open(prefix: Key, holdersMax: number): WaitQueue | undefined {
-    const store = this.#owner.store();
+    const store = this.#deps.store();
     const range = { key: `${prefix}0`, rangeEnd: `${prefix}g` };
     const counted = store.range(rangeOf(range.key, range.rangeEnd, { countOnly: true }));
     if (counted.kind !== 'range' || counted.count > KEYS_MAX) return undefined;
-    if (!this.#hasRoom(bytesOf(prefix, counted.count))) return undefined;
+    if (!this.#ensureCapacity(bytesOf(prefix, counted.count))) return undefined;
     const read = store.range(rangeOf(range.key, range.rangeEnd, { keysOnly: true }));
     if (read.kind !== 'range') return undefined;
     // The closures below last as long as the queue, so they must not mention `read`.
     const startRevision = read.revision + 1;
     const queue = new WaitQueue(prefix, holdersMax, read, {
       watch: (sink) =>
-        this.#owner.watch({ ...range, startRevision, previous: false, noPut: false, noDelete: false }, sink),
-      resized: (bytes) => {
+        this.#deps.watch({ ...range, startRevision, previous: false, noPut: false, noDelete: false }, sink),
+      onResize: (bytes) => {
         this.#bytes += bytes;
-        return bytes <= 0 || this.#hasRoom(0);
+        return bytes <= 0 || this.#ensureCapacity(0);
       },
-      idle: () => this.#idle.add(queue),
-      ended: () => {
+      onIdle: () => this.#idleQueues.add(queue),
+      onEnd: () => {
         this.#queues.delete(prefix);
-        this.#idle.delete(queue);
+        this.#idleQueues.delete(queue);
       },
     });
     this.#queues.set(prefix, queue);
@@ -109,73 +109,73 @@ export class WaitQueues {
   }
 
   /** Whether `bytes` more fit into the queues' memory limit. Evicts the queues without a waiter if necessary. */
-  #hasRoom(bytes: number): boolean {
-    const bytesMax = HEAP_SHARE * this.#owner.store().keyspace.heapLimitBytes - bytes;
-    if (this.#bytes > bytesMax) for (const queue of this.#idle) queue.end();
+  #ensureCapacity(bytes: number): boolean {
+    const bytesMax = HEAP_SHARE * this.#deps.store().keyspace.heapLimitBytes - bytes;
+    if (this.#bytes > bytesMax) for (const queue of this.#idleQueues) queue.end();
     return this.#bytes <= bytesMax;
   }
 }
 
-function bytesOf(prefix: Key, places: number): number {
-  return QUEUE_BYTES + places * PLACE_BYTES + (places + 3) * prefix.length;
+function bytesOf(prefix: Key, lockKeys: number): number {
+  return QUEUE_BYTES + lockKeys * LOCK_KEY_BYTES + (lockKeys + 3) * prefix.length;
 }
 
-interface Place extends Pick<KeyValue, 'key' | 'createRevision' | 'lease'> {
+interface LockKey extends Pick<KeyValue, 'key' | 'createRevision' | 'lease'> {
   isHolder: boolean;
   /** The neighbours in the WaitingList, while this key is not a holder. */
-  ahead: Place | undefined;
-  behind: Place | undefined;
+  previous: LockKey | undefined;
+  next: LockKey | undefined;
 }
 
 /**
  * A linked list of the lock keys that are waiting, oldest first. A Set would not do: a new iterator passes every deleted entry again, and a
  * long-lived one keeps all of the Set's earlier tables in memory.
  */
-class Line {
+class WaitingList {
   size = 0;
-  first: Place | undefined;
-  #last: Place | undefined;
+  first: LockKey | undefined;
+  #last: LockKey | undefined;
 
-  add(place: Place): void {
-    place.ahead = this.#last;
-    if (this.#last === undefined) this.first = place;
-    else this.#last.behind = place;
-    this.#last = place;
+  add(lockKey: LockKey): void {
+    lockKey.previous = this.#last;
+    if (this.#last === undefined) this.first = lockKey;
+    else this.#last.next = lockKey;
+    this.#last = lockKey;
     this.size += 1;
   }
 
-  delete(place: Place): void {
-    const { ahead, behind } = place;
-    if (ahead === undefined) this.first = behind;
-    else ahead.behind = behind;
-    if (behind === undefined) this.#last = ahead;
-    else behind.ahead = ahead;
-    place.ahead = undefined;
-    place.behind = undefined;
+  delete(lockKey: LockKey): void {
+    const { previous, next } = lockKey;
+    if (previous === undefined) this.first = next;
+    else previous.next = next;
+    if (next === undefined) this.#last = previous;
+    else next.previous = previous;
+    lockKey.previous = undefined;
+    lockKey.next = undefined;
     this.size -= 1;
   }
 }
 
-interface WaitQueueOwner {
+interface WaitQueueDependencies {
   /** Watches the queue's keys from the revision after the read. */
   watch(sink: WatchSink): Watcher;
   /** Reports a change in the queue's size. Returns false if the growth exceeds the memory limit. */
-  resized(bytes: number): boolean;
-  idle(): void;
-  ended(): void;
+  onResize(bytes: number): boolean;
+  onIdle(): void;
+  onEnd(): void;
 }
 
 class WaitQueue implements WatchSink {
   readonly holdersMax: number;
   readonly #prefix: Key;
-  readonly #owner: WaitQueueOwner;
+  readonly #deps: WaitQueueDependencies;
   readonly #watcher: Watcher;
-  readonly #readAt: number;
-  readonly #places = new Map<Key, Place>();
+  readonly #loadedRevision: number;
+  readonly #lockKeys = new Map<Key, LockKey>();
   /** The lock keys by create revision. */
-  readonly #created = new Map<number, Place>();
+  readonly #byCreateRevision = new Map<number, LockKey>();
   /** The lock keys that are not holders. */
-  readonly #waiting = new Line();
+  readonly #waiting = new WaitingList();
   /** The waiters by the create revision of their lock key. A lock key has several while a client reconnects. */
   readonly #waiters = new Map<number, Set<Waiter>>();
   #bytes = 0;
@@ -185,40 +185,41 @@ class WaitQueue implements WatchSink {
     prefix: Key,
     holdersMax: number,
     read: { readonly keyValues: readonly KeyValue[]; readonly revision: number },
-    owner: WaitQueueOwner,
+    deps: WaitQueueDependencies,
   ) {
     this.holdersMax = holdersMax;
     this.#prefix = prefix;
-    this.#owner = owner;
-    this.#readAt = read.revision;
-    const places = read.keyValues.filter((found) => this.#isPlace(found));
-    for (const place of places.toSorted((one, other) => one.createRevision - other.createRevision)) this.#enter(place);
-    this.#admit();
-    this.#watcher = owner.watch(this);
-    this.#weigh();
+    this.#deps = deps;
+    this.#loadedRevision = read.revision;
+    const lockKeys = read.keyValues.filter((found) => this.#isLockKey(found));
+    for (const lockKey of lockKeys.toSorted((one, other) => one.createRevision - other.createRevision))
+      this.#addLockKey(lockKey);
+    this.#promoteWaiting();
+    this.#watcher = deps.watch(this);
+    this.#reportSize();
   }
 
   /** The last revision whose changes are in this queue. */
   get #revision(): number {
-    return Math.max(this.#readAt, this.#watcher.revision);
+    return Math.max(this.#loadedRevision, this.#watcher.revision);
   }
 
   /** Adds a waiter. If its outcome is known already, returns a function that reports the outcome. */
   add(waiter: Waiter): (() => void) | undefined {
     const { createRevision } = waiter;
     this.#waiters.set(createRevision, (this.#waiters.get(createRevision) ?? new Set<Waiter>()).add(waiter));
-    const place = this.#created.get(createRevision);
+    const lockKey = this.#byCreateRevision.get(createRevision);
     const revision = this.#revision;
-    if (place?.isHolder === true) return () => this.#wake(place);
+    if (lockKey?.isHolder === true) return () => this.#wake(lockKey);
     // The lock key is gone only if this member has reached its create revision. A lagging member has yet to see the key.
-    return place === undefined && createRevision <= revision ? () => waiter.compacted(revision + 1) : undefined;
+    return lockKey === undefined && createRevision <= revision ? () => waiter.compacted(revision + 1) : undefined;
   }
 
   remove(waiter: Waiter): void {
     const waiters = this.#waiters.get(waiter.createRevision);
     waiters?.delete(waiter);
     if (waiters?.size === 0) this.#waiters.delete(waiter.createRevision);
-    if (this.#waiters.size === 0 && !this.#isEnded) this.#owner.idle();
+    if (this.#waiters.size === 0 && !this.#isEnded) this.#deps.onIdle();
     this.#endIfEmpty();
   }
 
@@ -229,21 +230,21 @@ class WaitQueue implements WatchSink {
 
   events(events: readonly WatchEvent[]): boolean {
     // Update the whole queue before calling any sink, because a sink may open or close waiters.
-    const ends: (readonly [Place, WatchEvent])[] = [];
+    const ends: (readonly [LockKey, WatchEvent])[] = [];
     for (const event of events) {
-      const place = this.#places.get(event.keyValue.key);
-      const isPlace = event.type === 'put' && this.#isPlace(event.keyValue);
-      if (place === undefined && isPlace) this.#enter(event.keyValue);
-      if (place === undefined || isPlace) continue;
-      this.#leave(place);
-      ends.push([place, event]);
+      const lockKey = this.#lockKeys.get(event.keyValue.key);
+      const isLockKey = event.type === 'put' && this.#isLockKey(event.keyValue);
+      if (lockKey === undefined && isLockKey) this.#addLockKey(event.keyValue);
+      if (lockKey === undefined || isLockKey) continue;
+      this.#removeLockKey(lockKey);
+      ends.push([lockKey, event]);
     }
-    const admitted = this.#admit();
-    for (const [place, event] of ends) this.#tell(place, event);
-    for (const place of admitted) this.#wake(place);
+    const promoted = this.#promoteWaiting();
+    for (const [lockKey, event] of ends) this.#notify(lockKey, event);
+    for (const lockKey of promoted) this.#wake(lockKey);
     this.#endIfEmpty();
     // If the queue exceeds the memory limit, end its waiters as compacted. Their clients then read the queue themselves.
-    if (!this.#weigh()) this.compacted(this.#revision + 1);
+    if (!this.#reportSize()) this.compacted(this.#revision + 1);
     return true;
   }
 
@@ -252,66 +253,66 @@ class WaitQueue implements WatchSink {
     for (const waiters of this.#waiters.values()) for (const waiter of waiters) waiter.compacted(compactRevision);
   }
 
-  #isPlace({ key, lease }: KeyValue): boolean {
+  #isLockKey({ key, lease }: KeyValue): boolean {
     if (lease === NO_LEASE) return false;
     const digits = key.slice(this.#prefix.length);
     return HEX_DIGITS.test(digits) && BigInt(`0x${digits}`) === lease;
   }
 
-  #enter({ key, createRevision, lease }: KeyValue): void {
-    const place = { key, createRevision, lease, isHolder: false, ahead: undefined, behind: undefined };
-    this.#places.set(key, place);
-    this.#created.set(createRevision, place);
-    this.#waiting.add(place);
+  #addLockKey({ key, createRevision, lease }: KeyValue): void {
+    const lockKey = { key, createRevision, lease, isHolder: false, previous: undefined, next: undefined };
+    this.#lockKeys.set(key, lockKey);
+    this.#byCreateRevision.set(createRevision, lockKey);
+    this.#waiting.add(lockKey);
   }
 
-  #leave(place: Place): void {
-    if (!place.isHolder) this.#waiting.delete(place);
-    place.isHolder = false;
-    this.#places.delete(place.key);
-    this.#created.delete(place.createRevision);
+  #removeLockKey(lockKey: LockKey): void {
+    if (!lockKey.isHolder) this.#waiting.delete(lockKey);
+    lockKey.isHolder = false;
+    this.#lockKeys.delete(lockKey.key);
+    this.#byCreateRevision.delete(lockKey.createRevision);
   }
 
   /** Promotes the oldest waiting lock keys to holders, up to `holdersMax`, and returns them. */
-  #admit(): readonly Place[] {
-    const admitted: Place[] = [];
-    while (this.#waiting.first !== undefined && this.#places.size - this.#waiting.size < this.holdersMax) {
-      const place = this.#waiting.first;
-      this.#waiting.delete(place);
-      place.isHolder = true;
-      admitted.push(place);
+  #promoteWaiting(): readonly LockKey[] {
+    const promoted: LockKey[] = [];
+    while (this.#waiting.first !== undefined && this.#lockKeys.size - this.#waiting.size < this.holdersMax) {
+      const lockKey = this.#waiting.first;
+      this.#waiting.delete(lockKey);
+      lockKey.isHolder = true;
+      promoted.push(lockKey);
     }
-    return admitted;
+    return promoted;
   }
 
-  #wake(place: Place): void {
-    const { key, createRevision, lease, isHolder } = place;
+  #wake(lockKey: LockKey): void {
+    const { key, createRevision, lease, isHolder } = lockKey;
     if (!isHolder || !this.#waiters.has(createRevision)) return;
     const keyValue = { key, value: NO_VALUE, createRevision, modRevision: this.#revision, version: 0, lease };
-    this.#tell(place, { type: 'put', keyValue, previous: undefined });
+    this.#notify(lockKey, { type: 'put', keyValue, previous: undefined });
   }
 
-  #tell({ createRevision }: Place, event: WatchEvent): void {
-    for (const waiter of this.#waiters.get(createRevision) ?? []) waiter.tell(event);
+  #notify({ createRevision }: LockKey, event: WatchEvent): void {
+    for (const waiter of this.#waiters.get(createRevision) ?? []) waiter.notify(event);
   }
 
   #endIfEmpty(): void {
-    if (this.#places.size === 0 && this.#waiters.size === 0) this.end();
+    if (this.#lockKeys.size === 0 && this.#waiters.size === 0) this.end();
   }
 
   /** Reports the change in the queue's size, and returns whether the queue still fits into the memory limit. */
-  #weigh(): boolean {
+  #reportSize(): boolean {
     const before = this.#bytes;
-    this.#bytes = this.#isEnded ? 0 : bytesOf(this.#prefix, this.#places.size);
-    return this.#owner.resized(this.#bytes - before);
+    this.#bytes = this.#isEnded ? 0 : bytesOf(this.#prefix, this.#lockKeys.size);
+    return this.#deps.onResize(this.#bytes - before);
   }
 
   end(): void {
     if (this.#isEnded) return;
     this.#isEnded = true;
-    this.#weigh();
+    this.#reportSize();
     this.#watcher.close();
-    this.#owner.ended();
+    this.#deps.onEnd();
   }
 }
 
@@ -323,21 +324,21 @@ class Waiter implements Watcher {
   readonly createRevision: number;
   revision: number;
   readonly #sink: WatchSink;
-  readonly #owner: WatchHubOwner;
-  readonly #closed: () => void;
-  #isTold = false;
+  readonly #deps: WatchHubDependencies;
+  readonly #onClose: () => void;
+  #isNotified = false;
   #isClosed = false;
 
-  constructor(createRevision: number, sink: WatchSink, owner: WatchHubOwner, closed: () => void) {
+  constructor(createRevision: number, sink: WatchSink, deps: WatchHubDependencies, onClose: () => void) {
     this.createRevision = createRevision;
     this.revision = createRevision - 1;
     this.#sink = sink;
-    this.#owner = owner;
-    this.#closed = closed;
+    this.#deps = deps;
+    this.#onClose = onClose;
   }
 
   /** Delivers the outcome. The waiter counts towards the hub's limit until its client closes it. */
-  tell(event: WatchEvent): void {
+  notify(event: WatchEvent): void {
     this.#report(() => {
       this.revision = event.keyValue.modRevision;
       this.#sink.events([event], this.revision);
@@ -356,17 +357,17 @@ class Waiter implements Watcher {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#closed();
+    this.#onClose();
   }
 
   #report(callSink: () => void): void {
-    if (this.#isTold || this.#isClosed) return;
-    this.#isTold = true;
+    if (this.#isNotified || this.#isClosed) return;
+    this.#isNotified = true;
     try {
       callSink();
     } catch (error) {
       this.close();
-      this.#owner.faulted(error);
+      this.#deps.faulted(error);
     }
   }
 }

@@ -33,13 +33,13 @@ export class WatchGroup implements KeyRange {
 }
 
 /** The parts of the hub that a watcher needs. */
-export interface WatcherOwner {
+export interface WatcherDependencies {
   /** The last revision that all synced watchers have received. */
   revision(): number;
   /** The last published revision, which may still be on its way to watchers. */
-  frontier(): number;
+  publishedRevision(): number;
   /** Whether delivery is suspended because the member's state may be corrupt. Progress notifications cannot be trusted then either. */
-  isHeld(): boolean;
+  isSuspended(): boolean;
   resume(watcher: HubWatcher): void;
   close(watcher: HubWatcher): void;
 }
@@ -61,11 +61,11 @@ export class HubWatcher implements Watcher, KeyRange {
   isClosed = false;
   /** The last large revision that was read for this watcher in vain, because its sink was full. */
   missedRevision = 0;
-  readonly #owner: WatcherOwner;
+  readonly #deps: WatcherDependencies;
   readonly #startRevision: number;
 
-  constructor(owner: WatcherOwner, options: WatchOptions, next: number, sink: WatchSink) {
-    this.#owner = owner;
+  constructor(deps: WatcherDependencies, options: WatchOptions, next: number, sink: WatchSink) {
+    this.#deps = deps;
     this.key = options.key;
     this.rangeEnd = options.rangeEnd;
     this.sink = sink;
@@ -80,7 +80,7 @@ export class HubWatcher implements Watcher, KeyRange {
    * watcher gets none before its start revision [E19] [B80].
    */
   get isSynced(): boolean {
-    return this.set?.isSynced === true && this.#owner.revision() >= this.#startRevision && !this.#owner.isHeld();
+    return this.set?.isSynced === true && this.#deps.revision() >= this.#startRevision && !this.#deps.isSuspended();
   }
 
   get isBehind(): boolean {
@@ -93,7 +93,7 @@ export class HubWatcher implements Watcher, KeyRange {
    * The value never exceeds the last published revision, even if the watcher starts at a future revision.
    */
   get revision(): number {
-    return Math.min(this.position - 1, this.#owner.frontier());
+    return Math.min(this.position - 1, this.#deps.publishedRevision());
   }
 
   /** The next revision that the watcher needs. */
@@ -102,11 +102,11 @@ export class HubWatcher implements Watcher, KeyRange {
   }
 
   resume(): void {
-    this.#owner.resume(this);
+    this.#deps.resume(this);
   }
 
   close(): void {
-    this.#owner.close(this);
+    this.#deps.close(this);
   }
 }
 
@@ -122,7 +122,7 @@ export interface GroupEvents {
  */
 const COPIED_CHARS_MAX = 256;
 
-function withoutLongKey(range: KeyRange): KeyRange {
+function widenLongKey(range: KeyRange): KeyRange {
   const isLong = range.rangeEnd === undefined && range.key.length > COPIED_CHARS_MAX;
   return isLong ? keyRangeOf(prefixInterval(range.key.slice(0, COPIED_CHARS_MAX))) : range;
 }
@@ -137,7 +137,7 @@ export class WatcherSet {
   readonly #groups: RangeIndex<WatchGroup> = new RangeIndex();
   /** The keys of all groups, kept because one transaction may call within() thousands of times. */
   #watched: KeyRanges | undefined;
-  #wantingPrevious = 0;
+  #wantsPreviousCount = 0;
 
   constructor(position: number, isSynced: boolean) {
     this.position = position;
@@ -145,7 +145,7 @@ export class WatcherSet {
   }
 
   get wantsPrevious(): boolean {
-    return this.#wantingPrevious > 0;
+    return this.#wantsPreviousCount > 0;
   }
 
   /** A key range that covers all watchers: their common range if they all watch the same keys, otherwise the whole keyspace. */
@@ -156,7 +156,7 @@ export class WatcherSet {
 
   /** Returns the parts of `range` that this set watches, as sorted, disjoint ranges. A long single key is widened to a prefix. */
   within(range: KeyRange): readonly KeyRange[] {
-    this.#watched ??= new KeyRanges(Array.from(this.#groups.all(), withoutLongKey));
+    this.#watched ??= new KeyRanges(Array.from(this.#groups.all(), widenLongKey));
     return this.#watched.within(intervalOf(range)).map(keyRangeOf);
   }
 
@@ -170,7 +170,7 @@ export class WatcherSet {
   /** Removes and returns the watchers of keys in `ranges`, except for watchers that start after `revision`. */
   removeWatchersOf(ranges: readonly KeyRange[], revision: number): readonly HubWatcher[] {
     const keys = new KeyRanges(ranges);
-    const groups = [...this.#groups.all()].filter((group) => keys.meets(group));
+    const groups = [...this.#groups.all()].filter((group) => keys.overlaps(group));
     const removed = groups.flatMap(({ watchers }) => [...watchers]).filter(({ next }) => next <= revision);
     for (const watcher of removed) this.remove(watcher);
     return removed;
@@ -193,7 +193,7 @@ export class WatcherSet {
     group.watchers.add(watcher);
     watcher.set = this;
     this.size++;
-    this.#wantingPrevious += watcher.wantsPrevious ? 1 : 0;
+    this.#wantsPreviousCount += watcher.wantsPrevious ? 1 : 0;
   }
 
   /** Removes a watcher from the set. The watcher remembers its position. */
@@ -208,7 +208,7 @@ export class WatcherSet {
       this.#watched = undefined;
     }
     this.size--;
-    this.#wantingPrevious -= watcher.wantsPrevious ? 1 : 0;
+    this.#wantsPreviousCount -= watcher.wantsPrevious ? 1 : 0;
   }
 
   *all(): IterableIterator<HubWatcher> {

@@ -4,9 +4,9 @@
  */
 
 import type { KeyRange, Response, StoreEvent } from '../model/types.js';
-import type { LongAnswer } from '../read/long-response.js';
+import type { LongResponse } from '../read/long-response.js';
 
-export interface Applied {
+export interface ApplyResult {
   readonly response: Response;
   /** The command's changes, in order. Empty if nothing changed or if the store does not collect events. */
   readonly events: readonly StoreEvent[];
@@ -25,5 +25,5 @@ export interface Applied {
    */
   readonly hasTooManyEvents?: boolean | undefined;
   /** Defined if reads were postponed. `response` then lacks the key-values that these RangeWalks return. */
-  readonly walks?: LongAnswer['walks'] | undefined;
+  readonly walks?: LongResponse['walks'] | undefined;
 }

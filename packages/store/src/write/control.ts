@@ -4,7 +4,7 @@
  * Cluster time is a replicated, monotonic clock in milliseconds. It advances only through the timestamps of commands (even rejected ones),
  * so it stops while the whole cluster is down. The leader stamps commands with its estimate of the current time (stampTime).
  *
- * Key time is cluster time plus the outages that leaders have reported (DateMark). It measures the leases that puts with a TTL create, so a
+ * Key time is cluster time plus the outages that leaders have reported (WallClockSync). It measures the leases that puts with a TTL create, so a
  * key's TTL also runs while the cluster is down. Granted leases never depend on the wall clock. Callers see all deadlines in cluster time.
  *
  * A lease's deadline is the time of its last grant or renewal plus its TTL. The lease expires only when a `lease-expire` command for it is
@@ -16,11 +16,11 @@
  * succession therefore do not fill the log.
  */
 import type { Authors } from '../auth/authors.js';
-import type { Rights } from '../auth/permissions.js';
+import type { AuthStore } from '../auth/permissions.js';
 import { unreachable } from '../bytes/bytes.js';
 import { type ControlOperation, SKIPPED_MS_MAX } from '../codec/control.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
-import type { FrozenGrants } from '../keyspace/lease-rows.js';
+import type { FrozenLeases } from '../keyspace/lease-rows.js';
 import { compareByDeadline, LEASE_TTL_SECONDS_MAX, LEASES_MAX, type LeaseTable } from '../keyspace/leases.js';
 import { type AuthChange, type AuthErrorCode, type Author, type AuthState, SYSTEM } from '../model/auth-types.js';
 import { SINCE } from '../model/features.js';
@@ -30,7 +30,6 @@ import {
   type AlarmKind,
   type AlarmOperation,
   type Command,
-  type DateMark,
   type LeaseGrantOperation,
   type LeaseId,
   type LeaseInfo,
@@ -38,6 +37,7 @@ import {
   type Operation,
   type StoreErrorCode,
   usesReserve,
+  type WallClockSync,
 } from '../model/types.js';
 import { type DateColumns, RevisionDates } from './revision-dates.js';
 import { Sessions } from './sessions.js';
@@ -49,7 +49,7 @@ export const ALARMS_MAX = 1024;
 export const RENEWAL_SLACK_MS_MAX = 1_000;
 
 /** The initial value, before the store has applied any WallClockSync. */
-export const NO_DATE: DateMark = { epochMs: 0, skippedMs: 0 };
+export const NO_WALL_CLOCK_SYNC: WallClockSync = { epochMs: 0, skippedMs: 0 };
 
 /** Extra milliseconds that a renewal grants on top of the TTL: 10% of the TTL, capped at RENEWAL_SLACK_MS_MAX. */
 export function renewalSlackMs(ttlSeconds: number): number {
@@ -62,11 +62,11 @@ export interface ControlState {
   readonly clusterVersion: number;
   readonly timeMs: number;
   /** The latest offset of wall-clock time from cluster time, and the total time for which cluster time was stopped. */
-  readonly date: DateMark;
+  readonly date: WallClockSync;
   /** Sorted by member, then by kind. */
   readonly alarms: readonly Alarm[];
   /** Leases in the order in which they were granted. */
-  readonly leases: FrozenGrants;
+  readonly leases: FrozenLeases;
   readonly auth: AuthState;
   /** The record of which user wrote each revision (auth/authors.ts). */
   readonly authors: ReturnType<Authors['blocks']>;
@@ -83,10 +83,10 @@ export class Control {
   /** Cluster time, in milliseconds. */
   timeMs: number;
   /** See ControlState.date. */
-  date: DateMark;
+  date: WallClockSync;
   /** The active alarms. The array is replaced rather than modified, because read-only views of the store share it. */
   alarms: readonly Alarm[];
-  readonly rights: Rights;
+  readonly authStore: AuthStore;
   readonly revisionDates: RevisionDates;
   readonly sessions: Sessions;
   readonly #platform: Platform;
@@ -102,45 +102,45 @@ export class Control {
       revisionDates,
       sessions,
     }: Omit<ControlState, 'leases' | 'auth' | 'authors'>,
-    rights: Rights,
+    authStore: AuthStore,
   ) {
     this.leases = leases;
     this.clusterVersion = clusterVersion;
     this.timeMs = timeMs;
     this.date = date;
     this.alarms = alarms;
-    this.rights = rights;
+    this.authStore = authStore;
     this.revisionDates = new RevisionDates(revisionDates);
     this.sessions = Sessions.decode(platform, sessions);
     this.#platform = platform;
   }
 
   get state(): ControlState {
-    const { clusterVersion, timeMs, date, alarms, rights } = this;
-    const { state: auth, authors } = rights;
+    const { clusterVersion, timeMs, date, alarms, authStore } = this;
+    const { state: auth, authors } = authStore;
     const [leases, revisionDates] = [this.leases.freeze(), this.revisionDates.entries];
     const sessions = this.sessions.encode(this.#platform);
     return { clusterVersion, timeMs, date, alarms, auth, authors: authors.blocks(), leases, revisionDates, sessions };
   }
 
   /** Advances cluster time. Call this before applying any command or operation that may carry a timestamp. */
-  advance(timed: ControlOperation | Command): void {
+  advanceTime(timed: ControlOperation | Command): void {
     if ('timeMs' in timed && timed.timeMs !== undefined) this.timeMs = Math.max(this.timeMs, timed.timeMs);
   }
 
   /** Applies a change of users and roles. Returns an error code if the change is rejected. */
-  changeRights(change: AuthChange, revision: number): AuthErrorCode | undefined {
-    const { isEnabled } = this.rights.state;
-    const denied = this.rights.change(change, revision);
+  applyAuthChange(change: AuthChange, revision: number): AuthErrorCode | undefined {
+    const { isEnabled } = this.authStore.state;
+    const denied = this.authStore.change(change, revision);
     // Sessions are per user. After auth is turned on or off, a retry would arrive under another name, and would not be recognised.
-    if (this.rights.state.isEnabled !== isEnabled) this.sessions.clear();
+    if (this.authStore.state.isEnabled !== isEnabled) this.sessions.clear();
     // A later user of the same name must not get this user's results.
     if (denied === undefined && change.change === 'delete-user') this.sessions.endAllOf(change.user);
     return denied;
   }
 
   /** Does nothing below cluster version 5, whose snapshots cannot store the wall-clock time. */
-  mark({ epochMs, skippedMs }: DateMark): void {
+  syncWallClock({ epochMs, skippedMs }: WallClockSync): void {
     if (this.clusterVersion < SINCE.dateMarks) return;
     this.date = { epochMs, skippedMs: Math.min(SKIPPED_MS_MAX, this.date.skippedMs + skippedMs) };
   }
@@ -160,14 +160,16 @@ export class Control {
   }
 
   /** Returns the lease with its deadline in cluster time. */
-  shown(info: LeaseInfo): LeaseInfo {
+  inClusterTime(info: LeaseInfo): LeaseInfo {
     const aheadMs = this.#timeOf(info) - this.timeMs;
     return aheadMs === 0 ? info : { ...info, deadlineMs: info.deadlineMs - aheadMs };
   }
 
   /** Returns the leases of key TTLs that expired by `timeMs`, and granted leases that expired by `grantedMs`, in cluster time. */
-  due(timeMs: number, grantedMs: number, max: number): LeaseId[] {
-    const due = this.leases.due(grantedMs, timeMs + this.date.skippedMs, max).map((info) => this.shown(info));
+  expiredLeases(timeMs: number, grantedMs: number, max: number): LeaseId[] {
+    const due = this.leases
+      .findExpired(grantedMs, timeMs + this.date.skippedMs, max)
+      .map((info) => this.inClusterTime(info));
     return due.toSorted(compareByDeadline).map(({ lease }) => lease);
   }
 
@@ -177,7 +179,7 @@ export class Control {
     if (lease === NO_LEASE) return 'lease-not-found';
     if (operation.ttlSeconds > LEASE_TTL_SECONDS_MAX) return 'lease-ttl-too-large';
     if (this.leases.has(lease)) return 'lease-exists';
-    if (this.leases.countedAt(this.clusterVersion) >= LEASES_MAX) return 'no-space';
+    if (this.leases.countForLimit(this.clusterVersion) >= LEASES_MAX) return 'no-space';
     const ttlSeconds = Math.max(1, operation.ttlSeconds);
     const info = { lease, ttlSeconds, deadlineMs: this.timeMs + 1000 * ttlSeconds };
     const isNamed = author !== undefined && author !== SYSTEM && this.clusterVersion >= SINCE.leaseUsers;
@@ -230,7 +232,7 @@ export class Control {
   }
 
   /** The alarm that forbids the write, if any [E38]. */
-  alarmAgainst(operation: Exclude<Operation, { kind: 'range' }>): StoreErrorCode | undefined {
+  blockingAlarm(operation: Exclude<Operation, { kind: 'range' }>): StoreErrorCode | undefined {
     if (this.alarms.length === 0) return undefined;
     if (this.hasAlarm('corrupt')) return 'corrupt';
     return this.hasAlarm('no-space') && mayPut(operation) && !usesReserve(operation) ? 'no-space' : undefined;

@@ -11,18 +11,18 @@
  * of small puts.
  */
 
-import { commandIn } from '../codec/command.js';
+import { tryDecodeCommand } from '../codec/command.js';
 import { barePutKeyBytes, barePutKeyStartsWith, PlainPutReader } from '../codec/plain-put.js';
 import { PACKED_BYTES_MAX } from '../keyspace/key-table.js';
 import { ATTACHMENT_OVERHEAD_BYTES, LEASE_OVERHEAD_BYTES } from '../keyspace/leases.js';
-import { MARKERS, type MarkerUse, markerUseOf } from '../keyspace/marker-account.js';
+import { type MarkerUsage, markerUsageOf, ONCE_MARKER_PREFIX } from '../keyspace/marker-account.js';
 import { isSlot, LIMITS_PREFIX, SLOT_BYTES } from '../keyspace/slots.js';
 import { type NamedAuthor, SYSTEM } from '../model/auth-types.js';
 import { SINCE } from '../model/features.js';
 import type { Platform } from '../model/platform.js';
 import {
   type Command,
-  checksLimit,
+  isRateLimitCheck,
   type Key,
   type LeaseId,
   NO_LEASE,
@@ -47,7 +47,7 @@ const SMALL_VALUE_BYTES_MAX = 4096;
 const MERGE_WORK_BYTES = 8;
 
 /** The idempotency markers (`once`) that a user's command may put, in any branch. */
-export interface MarkerPuts extends MarkerUse {
+export interface MarkerPuts extends MarkerUsage {
   readonly author: NamedAuthor;
   readonly puts: PutOperation[];
 }
@@ -67,7 +67,7 @@ export class Cost {
   /** The JSON merge puts of a single command, in any branch. */
   merges: PutOperation[] | undefined = undefined;
   /** The puts of a single command that may count a call of a rate limit, in any branch. */
-  slots: PutOperation[] | undefined = undefined;
+  rateLimitPuts: PutOperation[] | undefined = undefined;
   /** The decoded command. Set only together with `rateLimitPuts`. */
   command: Command | undefined = undefined;
   /** The idempotency markers (`once`) that the command may put. Set only in the cost of a single command. */
@@ -88,7 +88,7 @@ export class Cost {
   }
 
   /** Raises this cost to cover an alternative write, such as a transaction's other branch. */
-  cover(other: Cost): void {
+  addAlternative(other: Cost): void {
     this.bytes = Math.max(this.bytes, other.bytes);
     this.heapBytes = Math.max(this.heapBytes, other.heapBytes);
     this.workBytes = Math.max(this.workBytes, other.workBytes);
@@ -104,26 +104,26 @@ export class Cost {
 }
 
 /** Returns an upper bound on the length of a key's value at the time when the command is applied. */
-export type PresentBytes = (key: Key) => number;
+export type ValueLengthBound = (key: Key) => number;
 
 /** Returns the most that an encoded command can cost. */
-export function costOf(platform: Platform, data: Uint8Array, presentBytes: PresentBytes, clusterVersion = 0): Cost {
+export function costOf(platform: Platform, data: Uint8Array, presentBytes: ValueLengthBound, clusterVersion = 0): Cost {
   const cost = new Cost();
   // The most common command is not decoded. Its length stands in for the lengths of its key and value.
   const keyBytes = barePutKeyBytes(data);
-  if (keyBytes >= 0 && data.length <= SMALL_VALUE_BYTES_MAX && !barePutKeyStartsWith(data, MARKERS)) {
+  if (keyBytes >= 0 && data.length <= SMALL_VALUE_BYTES_MAX && !barePutKeyStartsWith(data, ONCE_MARKER_PREFIX)) {
     cost.bytes = PUT_OVERHEAD_BYTES + data.length;
     cost.heapBytes = PUT_HEAP_BYTES + keyBytes;
     cost.sentValueBytes = data.length;
     return cost;
   }
-  const command = new PlainPutReader(platform).read(data, 0, data.length) ?? commandIn(platform, data);
+  const command = new PlainPutReader(platform).read(data, 0, data.length) ?? tryDecodeCommand(platform, data);
   const { operation, author } = command ?? {};
   cost.usesReserve = operation !== undefined && usesReserve(operation);
   if (operation?.kind === 'put' || operation?.kind === 'txn') {
     addOperation(cost, operation, presentBytes, clusterVersion);
-    addSlots(cost, operation);
-    if (cost.slots !== undefined) cost.command = command;
+    addRateLimitPuts(cost, operation);
+    if (cost.rateLimitPuts !== undefined) cost.command = command;
     if (cost.workBytes > 0) addMerges(cost, operation);
     if (author !== undefined && author !== SYSTEM) addMarkers(cost, operation, author);
   }
@@ -134,16 +134,16 @@ export function costOf(platform: Platform, data: Uint8Array, presentBytes: Prese
   return cost;
 }
 
-function addOperation(cost: Cost, operation: Operation, presentBytes: PresentBytes, clusterVersion: number): void {
+function addOperation(cost: Cost, operation: Operation, presentBytes: ValueLengthBound, clusterVersion: number): void {
   if (operation.kind === 'put') {
     addPut(cost, operation, presentBytes);
-    if (clusterVersion >= SINCE.lightKeyLeases) addPromotion(cost, operation);
+    if (clusterVersion >= SINCE.lightKeyLeases) addKeySetCost(cost, operation);
   }
   if (operation.kind !== 'txn') return;
   const [success, failure] = [new Cost(), new Cost()];
   for (const nested of operation.success) addOperation(success, nested, presentBytes, clusterVersion);
   for (const nested of operation.failure) addOperation(failure, nested, presentBytes, clusterVersion);
-  success.cover(failure);
+  success.addAlternative(failure);
   cost.add(success);
 }
 
@@ -156,16 +156,16 @@ function addMerges(cost: Cost, operation: Operation): void {
 }
 
 /** Collects the puts that count towards a rate limit, including those in which a client picks a slot key itself and puts it with a TTL. */
-function addSlots(cost: Cost, operation: Operation): void {
+function addRateLimitPuts(cost: Cost, operation: Operation): void {
   if (operation.kind === 'txn') {
-    for (const nested of operation.success) addSlots(cost, nested);
-    for (const nested of operation.failure) addSlots(cost, nested);
+    for (const nested of operation.success) addRateLimitPuts(cost, nested);
+    for (const nested of operation.failure) addRateLimitPuts(cost, nested);
   }
   if (operation.kind !== 'put' || operation.update === undefined) return;
   const isFixedWindow = operation.update.bounds !== undefined && operation.key.startsWith(LIMITS_PREFIX);
-  if (!checksLimit(operation.update) && !isSlot(operation.key) && !isFixedWindow) return;
-  cost.slots ??= [];
-  cost.slots.push(operation);
+  if (!isRateLimitCheck(operation.update) && !isSlot(operation.key) && !isFixedWindow) return;
+  cost.rateLimitPuts ??= [];
+  cost.rateLimitPuts.push(operation);
 }
 
 function addMarkers(cost: Cost, operation: Operation, author: NamedAuthor): void {
@@ -173,15 +173,15 @@ function addMarkers(cost: Cost, operation: Operation, author: NamedAuthor): void
     for (const nested of operation.success) addMarkers(cost, nested, author);
     for (const nested of operation.failure) addMarkers(cost, nested, author);
   }
-  if (operation.kind !== 'put' || !operation.key.startsWith(MARKERS)) return;
-  const { bytes, heapBytes } = markerUseOf(operation.key, operation.value.length);
+  if (operation.kind !== 'put' || !operation.key.startsWith(ONCE_MARKER_PREFIX)) return;
+  const { bytes, heapBytes } = markerUsageOf(operation.key, operation.value.length);
   cost.markers ??= { author, puts: [], bytes: 0, heapBytes: 0 };
   cost.markers.puts.push(operation);
   cost.markers.bytes += bytes;
   cost.markers.heapBytes += heapBytes;
 }
 
-function addPut(cost: Cost, operation: PutOperation, presentBytes: PresentBytes): void {
+function addPut(cost: Cost, operation: PutOperation, presentBytes: ValueLengthBound): void {
   const { key, value, ignoreValue, update, lease } = operation;
   const computation = update?.computation;
   const keptBytes = ignoreValue || computation === 'append' || computation === 'merge' ? presentBytes(key) : 0;
@@ -204,7 +204,7 @@ function addPut(cost: Cost, operation: PutOperation, presentBytes: PresentBytes)
 }
 
 /** A put may attach a second key to a lease that has no KeySet yet. Adds the cost of that set, with a copy of the first key. */
-function addPromotion(cost: Cost, { lease, update }: PutOperation): void {
+function addKeySetCost(cost: Cost, { lease, update }: PutOperation): void {
   if (lease === NO_LEASE || update !== undefined) return;
   addLease(cost);
   cost.heapBytes += ATTACHMENT_OVERHEAD_BYTES + PACKED_BYTES_MAX;

@@ -1,6 +1,6 @@
 /** Grants and renews the lease that implements a key's time to live. */
 import type { Keyspace } from '../keyspace/keyspace.js';
-import { LEASES_MAX, lastingMs } from '../keyspace/leases.js';
+import { keyTtlLease, LEASES_MAX } from '../keyspace/leases.js';
 import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
 import { SINCE } from '../model/features.js';
 import {
@@ -20,7 +20,7 @@ export interface LeaseUndo {
 }
 
 /** Returns an error code unless a command may grant `lease` as the last of `grants` new leases. */
-export function grantRefusal(
+export function checkLeaseGrant(
   { leases }: Keyspace,
   lease: LeaseId,
   grants: number,
@@ -47,26 +47,26 @@ export function updatedLease(
   isShared: boolean = false,
 ): LeaseId {
   const { leases, record } = keyspace;
-  const isThere = head !== NO_VERSION && !isTombstone(head);
-  if (isThere) record.read(head);
-  const present = isThere ? record.lease : NO_LEASE;
-  if ((isThere && computation !== undefined) || ttlMs === 0) return present;
+  const exists = head !== NO_VERSION && !isTombstone(head);
+  if (exists) record.read(head);
+  const present = exists ? record.lease : NO_LEASE;
+  if ((exists && computation !== undefined) || ttlMs === 0) return present;
   const before = present === NO_LEASE ? undefined : leases.get(present);
-  if (!isShared && before?.ttlMs !== undefined && isSole(keyspace, key, present)) {
+  if (!isShared && before?.ttlMs !== undefined && isOnlyLiveKey(keyspace, key, present)) {
     undo?.push({ lease: present, before });
-    leases.renew(lastingMs(present, ttlMs, keyTimeMs));
+    leases.renew(keyTtlLease(present, ttlMs, keyTimeMs));
     return present;
   }
   // An earlier put in this transaction may already have granted the lease.
   if (leases.has(lease)) return lease;
   undo?.push({ lease, before: undefined });
-  leases.grant(lastingMs(lease, ttlMs, keyTimeMs));
+  leases.grant(keyTtlLease(lease, ttlMs, keyTimeMs));
   return lease;
 }
 
 /** Returns true if `key`, which the lease holds, is its only live key. */
-function isSole(keyspace: Keyspace, key: Key, lease: LeaseId): boolean {
-  if (keyspace.leases.keyCountNow(lease) === 1) return true;
+function isOnlyLiveKey(keyspace: Keyspace, key: Key, lease: LeaseId): boolean {
+  if (keyspace.leases.attachedKeyCount(lease) === 1) return true;
   const isShared = keyspace.holdsLiveKey(lease, key);
   // The search may have invalidated the tree's saved position.
   keyspace.tree.locate(key);

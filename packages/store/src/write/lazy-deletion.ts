@@ -32,8 +32,8 @@
  */
 import { endOf, isBeforeEnd } from '../keyspace/cursor.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
-import type { ManyChanges } from '../keyspace/revision-index.js';
-import { childIndex, type DeletionMark, lowerBound, Node, opened, rank } from '../keyspace/tree.js';
+import type { BulkDeletion } from '../keyspace/revision-index.js';
+import { childIndex, type DeletionMark, lowerBound, materialize, Node, rank } from '../keyspace/tree.js';
 import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
 import { DELETE_WORK_BYTES } from '../model/options.js';
 import { countBelow } from '../model/search.js';
@@ -43,12 +43,12 @@ import type { Key, KeyRange } from '../model/types.js';
  * Minimum number of keys for a lazy deletion. Fewer keys are deleted one by one within a millisecond, and watchers get the events
  * immediately.
  */
-export const MARKED_DELETION_KEYS_MIN = 1000;
+export const LAZY_DELETION_KEYS_MIN = 1000;
 /**
  * The lower minimum that applies once a command reaches LAZY_DELETION_KEYS_MIN changes. A lazy deletion stays on the heap until compaction,
  * so a smaller one would take more memory than its keys.
  */
-export const FURTHER_DELETION_KEYS_MIN = 128;
+export const FURTHER_LAZY_DELETION_KEYS_MIN = 128;
 /** Marking a range as deleted takes as long as deleting this many keys one by one. */
 const MARKING_COST_KEYS = 8;
 /** Allocating the list of tombstones counts as work too, because a deletion that is rolled back can be repeated indefinitely. */
@@ -58,7 +58,7 @@ const LISTED_KEYS_PER_WORK_BYTE = 16;
 export type DeletedKeys = { readonly first: Key; readonly count: number } | readonly Key[];
 
 /** The deleted keys under one node. */
-interface Slice {
+interface DeletedInterval {
   /** The keys' indexes among all deleted keys are in [from, to). */
   readonly from: number;
   readonly to: number;
@@ -67,17 +67,17 @@ interface Slice {
 }
 
 /** A subtree that is marked as having deleted keys. */
-interface Part extends Slice {
+interface MarkedSubtree extends DeletedInterval {
   /**
    * Cleared once the deletion is applied to the node. Later writes replace the node, and thousands of deletions would otherwise each retain
    * a path of the tree.
    */
   node: Node | undefined;
   /** The marked children, in key order, once the deletion is applied to the node. */
-  readonly parts: Part[];
+  readonly subtrees: MarkedSubtree[];
 }
 
-export class LazyDeletion implements ManyChanges {
+export class LazyDeletion implements BulkDeletion {
   readonly revision: number;
   /** Whether the deletion was given a list of keys instead of a range. */
   readonly isScattered: boolean;
@@ -88,9 +88,9 @@ export class LazyDeletion implements ManyChanges {
   /** The tombstone of each deleted key, in key order, or NO_VERSION if the tombstone has not been written yet. */
   readonly #tombstones: Int32Array;
   /** The marked root. Empty once all tombstones exist. */
-  readonly #parts: Part[] = [];
+  readonly #subtrees: MarkedSubtree[] = [];
   /** Number of keys that writeTombstones() has visited. */
-  #expandedKeys = 0;
+  #visitedKeys = 0;
 
   /** Deletes the keys. */
   constructor(keyspace: Keyspace, keys: DeletedKeys, revision: number, order: number) {
@@ -104,68 +104,80 @@ export class LazyDeletion implements ManyChanges {
     this.#keys = isRange ? undefined : keys;
     this.#tombstones = new Int32Array(to);
     const skipped = isRange ? rank(tree.root, versions, keys.first) : 0;
-    tree.edit((root, edition) => this.#marked(root, edition, { from: 0, to, skipped }, this.#parts));
+    tree.edit((root, generation) => this.#markDeleted(root, generation, { from: 0, to, skipped }, this.#subtrees));
     changes.pushDeletion(this);
     keyspace.workBytes += MARKING_COST_KEYS * DELETE_WORK_BYTES + Math.floor(to / LISTED_KEYS_PER_WORK_BYTE);
   }
 
   /** Number of keys that writeTombstones() has yet to visit. */
   get keysLeft(): number {
-    return this.#tombstones.length - this.#expandedKeys;
+    return this.#tombstones.length - this.#visitedKeys;
   }
 
   /** Rolls back this deletion, which must be the latest change. The caller must first roll the tree back to an earlier root. */
   undo(): void {
-    this.#unbury({ from: 0, to: this.#tombstones.length, skipped: 0, node: undefined, parts: this.#parts });
+    this.#undoTombstones({
+      from: 0,
+      to: this.#tombstones.length,
+      skipped: 0,
+      node: undefined,
+      subtrees: this.#subtrees,
+    });
     this.#keyspace.changes.pop();
   }
 
   /** Frees the tombstones written so far. Visits only the leaves to which the deletion has been applied. */
-  #unbury({ from, to, node, parts }: Part): void {
+  #undoTombstones({ from, to, node, subtrees }: MarkedSubtree): void {
     if (node !== undefined) return;
-    for (const part of parts) this.#unbury(part);
-    if (parts.length === 0) for (let at = from; at < to; at++) this.#keyspace.unbury(this.#tombstones[at] as Version);
+    for (const subtree of subtrees) this.#undoTombstones(subtree);
+    if (subtrees.length === 0)
+      for (let at = from; at < to; at++) this.#keyspace.undoLazyTombstone(this.#tombstones[at] as Version);
   }
 
   /** Returns a replacement for `source` in which the interval's keys are marked as deleted, and adds its MarkedSubtree to `siblings`. */
-  #marked(source: Node, edition: number, { from, to, skipped }: Slice, siblings: Part[]): Node {
+  #markDeleted(
+    source: Node,
+    generation: number,
+    { from, to, skipped }: DeletedInterval,
+    siblings: MarkedSubtree[],
+  ): Node {
     const { live, separators, children, versions } = source;
-    const mark: DeletionMark = { source, open: () => this.#open(part, node, opened(source)) };
-    const node = new Node(edition, live - (to - from), separators, children, versions, mark);
-    const part: Part = { from, to, skipped, node, parts: [] };
-    siblings.push(part);
-    // A range shares at most two nodes of each level with other keys. Applying the deletion to those nodes at once lets stillLive() see the
+    const mark: DeletionMark = { source, apply: () => this.#applyToNode(subtree, node, materialize(source)) };
+    const node = new Node(generation, live - (to - from), separators, children, versions, mark);
+    const subtree: MarkedSubtree = { from, to, skipped, node, subtrees: [] };
+    siblings.push(subtree);
+    // A range shares at most two nodes of each level with other keys. Applying the deletion to those nodes at once lets filterLiveKeys() see the
     // whole range.
-    return this.isScattered || node.live === 0 ? node : opened(node);
+    return this.isScattered || node.live === 0 ? node : materialize(node);
   }
 
-  #open(part: Part, node: Node, { separators, children, versions }: Node): void {
-    part.node = undefined;
-    node.mark = undefined;
+  #applyToNode(subtree: MarkedSubtree, node: Node, { separators, children, versions }: Node): void {
+    subtree.node = undefined;
+    node.deletionMark = undefined;
     if (children === undefined) {
       node.versions = versions.slice();
-      this.#bury(node.versions, part);
+      this.#writeLeafTombstones(node.versions, subtree);
       return;
     }
     const keys = this.#keys;
-    let { from: to, skipped: skippedLeft } = part;
+    let { from: to, skipped: skippedLeft } = subtree;
     node.separators = separators.slice();
     node.children = children.map((child, index) => {
       const from = to;
       const skipped = Math.min(skippedLeft, child.live);
       const end = separators[index];
       skippedLeft -= skipped;
-      if (keys === undefined) to = Math.min(part.to, from + child.live - skipped);
-      else to = end === undefined ? part.to : lowerBound(keys, end, from, part.to);
+      if (keys === undefined) to = Math.min(subtree.to, from + child.live - skipped);
+      else to = end === undefined ? subtree.to : lowerBound(keys, end, from, subtree.to);
       if (from === to) return child;
       // Each new child gets its parent's copy-on-write generation. If a frozen view shares the parent, the view shares these children too,
       // so a later write must copy them.
-      return this.#marked(child, node.edition, { from, to, skipped }, part.parts);
+      return this.#markDeleted(child, node.generation, { from, to, skipped }, subtree.subtrees);
     });
   }
 
   /** Writes the tombstones of the interval's keys into their leaf. */
-  #bury(leaf: Version[], { from, to, skipped }: Slice): void {
+  #writeLeafTombstones(leaf: Version[], { from, to, skipped }: DeletedInterval): void {
     const keyspace = this.#keyspace;
     const keys = this.#keys;
     let index = -1;
@@ -174,7 +186,7 @@ export class LazyDeletion implements ManyChanges {
       index = keys === undefined ? nextLive(leaf, index) : keyspace.versions.search(leaf, keys[at] as Key);
       const head = leaf[index];
       if (head === undefined || isTombstone(head)) throw new Error('a key to be deleted is not there');
-      const tombstone = keyspace.bury(head, this.revision, this.#order);
+      const tombstone = keyspace.createLazyTombstone(head, this.revision, this.#order);
       leaf[index] = tombstone;
       this.#tombstones[at] = tombstone;
     }
@@ -185,22 +197,22 @@ export class LazyDeletion implements ManyChanges {
    * search from the tree's root would be much slower, because it would also carry out every later deletion on its path.
    */
   #tombstoneAt(at: number): Version {
-    for (let parts = this.#parts; this.#tombstones[at] === NO_VERSION; ) {
-      const part = parts.findLast(({ from }) => from <= at) as Part;
-      if (part.node !== undefined) opened(part.node);
-      ({ parts } = part);
+    for (let subtrees = this.#subtrees; this.#tombstones[at] === NO_VERSION; ) {
+      const subtree = subtrees.findLast(({ from }) => from <= at) as MarkedSubtree;
+      if (subtree.node !== undefined) materialize(subtree.node);
+      ({ subtrees } = subtree);
     }
     return this.#tombstones[at] as Version;
   }
 
   /** Writes the tombstones of the next keys, about `keysMax` of them. Returns true if keys remain. */
-  expand(keysMax: number): boolean {
+  writeTombstones(keysMax: number): boolean {
     const { length } = this.#tombstones;
-    for (const end = Math.min(length, this.#expandedKeys + keysMax); this.#expandedKeys < end; ) {
-      this.#tombstoneAt(this.#expandedKeys++);
+    for (const end = Math.min(length, this.#visitedKeys + keysMax); this.#visitedKeys < end; ) {
+      this.#tombstoneAt(this.#visitedKeys++);
     }
-    if (this.#expandedKeys < length) return true;
-    this.#parts.length = 0;
+    if (this.#visitedKeys < length) return true;
+    this.#subtrees.length = 0;
     this.#keys = undefined;
     return false;
   }
@@ -241,7 +253,7 @@ function nextLive(leaf: readonly Version[], after: number): number {
  * - Those deletions never delete this lease's keys.
  * - They cannot hide a range deletion, because a range deletion opens every node that keeps live keys.
  */
-export function stillLive(root: Node, keys: readonly Key[], span: KeyRange): readonly Key[] {
+export function filterLiveKeys(root: Node, keys: readonly Key[], span: KeyRange): readonly Key[] {
   // Start and end keys of the ranges that contain no live keys, in alternation: [start, end, start, end, ...].
   const borders: Key[] = [];
   const visit = (node: Node, low: Key): void => {

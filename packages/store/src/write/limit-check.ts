@@ -3,31 +3,31 @@ import type { Keyspace } from '../keyspace/keyspace.js';
 import { INDEXING_WORK_BYTES } from '../keyspace/slots.js';
 import type { Alarm, Command, LeaseId, LeaseInfo, Operation, PutOperation, Response } from '../model/types.js';
 import type { Control } from './control.js';
-import { decideSlot, type LimitDecision } from './take-slot.js';
-import { decideToken } from './take-token.js';
+import { evaluateSlidingWindow, type RateLimitDecision } from './take-slot.js';
+import { evaluateTokenBucket } from './take-token.js';
 import { TXN_OPERATIONS_MAX, validateOperation } from './txn.js';
 
 /** Maximum work that the leader spends on pre-checking a command. That work cannot pause, so a costlier command goes to the log. */
-const EARLY_WORK_BYTES_MAX = 512 * INDEXING_WORK_BYTES;
+const PRECHECK_WORK_BYTES_MAX = 512 * INDEXING_WORK_BYTES;
 
 /** Returns undefined if the put is not a rate limit check, or if `lookUp` does not find the limit's index. */
-export function decideLimit(
+export function evaluateRateLimit(
   keyspace: Keyspace,
   time: Pick<Control, 'leftMs'>,
   put: PutOperation,
   lookUp: 'of' | 'atHand' = 'of',
-): LimitDecision | undefined {
+): RateLimitDecision | undefined {
   if (put.update === undefined) return undefined;
   const { slots, tokens, ttlMs } = put.update;
   if (slots !== undefined) {
     const index = keyspace.slots[lookUp](put.key);
-    return index && decideSlot(keyspace, time, put, { slots, ttlMs }, index);
+    return index && evaluateSlidingWindow(keyspace, time, put, { slots, ttlMs }, index);
   }
-  return tokens === undefined ? undefined : decideToken(keyspace, time, put, { tokens, ttlMs });
+  return tokens === undefined ? undefined : evaluateTokenBucket(keyspace, time, put, { tokens, ttlMs });
 }
 
-/** The part of Store that limitReached() reads. */
-interface Limited {
+/** The part of Store that precheckRateLimits() reads. */
+interface RateLimitStore {
   readonly keyspace: Keyspace;
   readonly revision: number;
   readonly timeMs: number;
@@ -37,7 +37,11 @@ interface Limited {
 }
 
 /** Returns the response that a command would get at `timeMs` if it only checks rate limits, and all of them are reached. Changes nothing. */
-export function limitReached(store: Limited, { operation, author }: Command, timeMs: number): Response | undefined {
+export function precheckRateLimits(
+  store: RateLimitStore,
+  { operation, author }: Command,
+  timeMs: number,
+): Response | undefined {
   if (
     store.refusalOf(author, operation, 'denied') !== undefined ||
     store.alarms().some(({ alarm }) => alarm === 'corrupt')
@@ -47,14 +51,14 @@ export function limitReached(store: Limited, { operation, author }: Command, tim
   const nowMs = Math.max(timeMs, store.timeMs);
   const time = { leftMs: ({ lease }: LeaseInfo): number => (store.lease(lease)?.deadlineMs ?? 0) - nowMs };
   const refusalOf = (put: Command['operation'] | Operation): Response | undefined => {
-    const decision = put.kind === 'put' ? decideLimit(keyspace, time, put, 'atHand') : undefined;
+    const decision = put.kind === 'put' ? evaluateRateLimit(keyspace, time, put, 'atHand') : undefined;
     if (decision === undefined || decision.put !== undefined) return undefined;
     return { kind: 'put', revision, previous: undefined, value: decision.value };
   };
   if (operation.kind !== 'txn') return refusalOf(operation);
   if (operation.compares.length > 0 || operation.failure.length > 0) return undefined;
   const responses: Response[] = [];
-  const endBytes = keyspace.workBytes + EARLY_WORK_BYTES_MAX;
+  const endBytes = keyspace.workBytes + PRECHECK_WORK_BYTES_MAX;
   for (const put of operation.success) {
     if (keyspace.workBytes > endBytes) return undefined;
     const response = refusalOf(put);

@@ -9,53 +9,53 @@
  * A client always names the default keys, and the leader replaces them before it proposes the check. Applying an entry therefore knows
  * nothing of periods, and members of every release apply it alike. A name with one period has the same keys under every leader.
  */
-import { arePeriodsApart, BUCKET_KEY, numberIn, periodPrefix, periodsRange } from '@quorate/proto/updates';
+import { areSeparateLimits, BUCKET_KEY, parseDecimal, periodPrefix, periodsRange } from '@quorate/proto/updates';
 import { Cursor } from '../keyspace/cursor.js';
 import { DIGITS_MAX } from '../keyspace/found-slots.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
-import { mayKeepIndex } from '../keyspace/slots.js';
-import { type Command, checksLimit, type Key, type PutOperation, type PutUpdate } from '../model/types.js';
+import { mayCacheIndex } from '../keyspace/slots.js';
+import { type Command, isRateLimitCheck, type Key, type PutOperation, type PutUpdate } from '../model/types.js';
 import {
-  findsLiveKey,
   followsShorterLimit,
   isCountdownAt,
-  type LimitState,
   periodPrefixes,
+  type RateLimitState,
+  skipToLiveKey,
 } from './limit-countdowns.js';
-import { slotLease, withoutCount } from './take-slot.js';
+import { leaseIdWithCount, leaseIdWithoutCount } from './take-slot.js';
 import { bucketPeriod } from './take-token.js';
 
 /** Redirects each rate limit check in the command to the keys of its period. Returns the same object if nothing changes. */
-export function withPeriodKeys(state: LimitState, command: Command): Command {
+export function withPeriodKeys(state: RateLimitState, command: Command): Command {
   const { operation } = command;
   if (operation.kind === 'put') {
-    const put = atPeriodKey(state, operation);
+    const put = redirectToPeriodKey(state, operation);
     return put === operation ? command : { ...command, operation: put };
   }
   // Leave a transaction with compares unchanged, because a compare may refer to the check's original key.
   if (operation.kind !== 'txn' || operation.compares.length > 0) return command;
-  const success = operation.success.map((one) => (one.kind === 'put' ? atPeriodKey(state, one) : one));
+  const success = operation.success.map((one) => (one.kind === 'put' ? redirectToPeriodKey(state, one) : one));
   const isSame = success.every((one, at) => one === operation.success[at]);
   return isSame ? command : { ...command, operation: { ...operation, success } };
 }
 
-function atPeriodKey(state: LimitState, put: PutOperation): PutOperation {
+function redirectToPeriodKey(state: RateLimitState, put: PutOperation): PutOperation {
   const { key, update } = put;
-  if (update === undefined || !checksLimit(update)) return put;
+  if (update === undefined || !isRateLimitCheck(update)) return put;
   const isBucket = update.tokens !== undefined;
   const suffix = isBucket ? BUCKET_KEY : '';
   const prefix = key.slice(0, key.length - suffix.length);
-  if (!key.endsWith(suffix) || !mayKeepIndex(prefix)) return put;
+  if (!key.endsWith(suffix) || !mayCacheIndex(prefix)) return put;
   const chosen = periodKey(state, prefix, suffix, update);
   const isSecond = chosen !== key && followsShorterLimit(state, prefix, suffix, update);
-  let lease = isSecond ? withoutCount(put.lease) : put.lease;
+  let lease = isSecond ? leaseIdWithoutCount(put.lease) : put.lease;
   // The lease id of a rate limit check encodes the limit's count, so only 52 of its bits are random. Among a million slots, one check in
   // five billion draws an id that is in use. That check would fail, so it gets another id.
-  if (state.store.keyspace.leases.has(lease)) lease = slotLease(lease, update.slots ?? update.tokens ?? 0);
+  if (state.store.keyspace.leases.has(lease)) lease = leaseIdWithCount(lease, update.slots ?? update.tokens ?? 0);
   return chosen === key && lease === put.lease ? put : { ...put, key: chosen, lease };
 }
 
-function periodKey(state: LimitState, prefix: Key, suffix: string, check: PutUpdate): Key {
+function periodKey(state: RateLimitState, prefix: Key, suffix: string, check: PutUpdate): Key {
   const { keyspace } = state.store;
   const periodAt = (at: Key): number | undefined =>
     state.pending?.(at)?.ttlMs ??
@@ -67,15 +67,15 @@ function periodKey(state: LimitState, prefix: Key, suffix: string, check: PutUpd
   if (plainMs === check.ttlMs || (plainMs !== undefined && isCountdownAt(state, plain, check))) return plain;
   for (const other of periodPrefixes(keyspace, prefix))
     if (isCountdownAt(state, other + suffix, check)) return other + suffix;
-  return plainMs !== undefined && arePeriodsApart(plainMs, check.ttlMs) ? own : plain;
+  return plainMs !== undefined && areSeparateLimits(plainMs, check.ttlMs) ? own : plain;
 }
 
 /** Most rate limits have one period. A busy limit's index caches that, which saves each check a search of the tree. */
 function mayHavePeriods({ tree, versions, slots }: Keyspace, prefix: Key): boolean {
-  const index = slots.kept(prefix);
+  const index = slots.getCached(prefix);
   if (index !== undefined && index.hasPeriods === undefined) {
     const { from, to } = periodsRange(prefix);
-    index.hasPeriods = findsLiveKey(new Cursor(tree.root, versions, { key: from, rangeEnd: to }, true));
+    index.hasPeriods = skipToLiveKey(new Cursor(tree.root, versions, { key: from, rangeEnd: to }, true));
   }
   return index?.hasPeriods ?? true;
 }
@@ -84,13 +84,13 @@ function mayHavePeriods({ tree, versions, slots }: Keyspace, prefix: Key): boole
  * Returns a sliding window's period, which each slot stores as its value. The oldest clients write empty values, which match any period.
  */
 function windowPeriod({ slots, record }: Keyspace, prefix: Key): number | undefined {
-  const index = slots.kept(prefix);
+  const index = slots.getCached(prefix);
   if (index?.periodMs !== undefined) return index.periodMs;
   const slot = slots.anySlot(prefix);
   if (slot === undefined) return undefined;
   record.read(slot);
   const value = record.value(slot);
-  const periodMs = value.length > DIGITS_MAX ? undefined : numberIn(value) || undefined;
+  const periodMs = value.length > DIGITS_MAX ? undefined : parseDecimal(value) || undefined;
   if (index !== undefined) index.periodMs = periodMs;
   return periodMs;
 }

@@ -6,19 +6,20 @@ import type { PlainPut } from '../codec/plain-put.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { isTombstone, NO_VERSION } from '../keyspace/versions.js';
 import type { PutOperation } from '../model/types.js';
-import type { Applied } from './applied.js';
+import type { ApplyResult } from './applied.js';
 import type { Control } from './control.js';
-import { grantRefusal, updatedLease } from './key-ttl.js';
+import { checkLeaseGrant, updatedLease } from './key-ttl.js';
 import { validateOperation } from './txn.js';
 import { NO_EVENTS } from './writer.js';
 
 /** Whether the put passes all checks, apart from the check of its request id. */
-export function isUnhindered(keyspace: Keyspace, control: Control, { operation, author }: PlainPut): boolean {
-  const { rights } = control;
-  if ((validateOperation(operation, 0) ?? control.alarmAgainst(operation)) !== undefined) return false;
-  if (rights.state.isEnabled && rights.refusalOf(author, operation) !== undefined) return false;
+export function passesAllChecks(keyspace: Keyspace, control: Control, { operation, author }: PlainPut): boolean {
+  const { authStore } = control;
+  if ((validateOperation(operation, 0) ?? control.blockingAlarm(operation)) !== undefined) return false;
+  if (authStore.state.isEnabled && authStore.refusalOf(author, operation) !== undefined) return false;
   return (
-    operation.update === undefined || grantRefusal(keyspace, operation.lease, 1, control.clusterVersion) === undefined
+    operation.update === undefined ||
+    checkLeaseGrant(keyspace, operation.lease, 1, control.clusterVersion) === undefined
   );
 }
 
@@ -30,7 +31,7 @@ export function runPlainPut(
   revision: number,
   isRead: boolean,
   hasEvents: boolean,
-): Applied {
+): ApplyResult {
   const { key, value, update } = operation;
   const head = keyspace.tree.locate(key);
   const returnsPrevious = isRead && operation.returnPrevious;
@@ -39,7 +40,7 @@ export function runPlainPut(
   const lease =
     update === undefined ? operation.lease : updatedLease(keyspace, operation, update, head, control.keyTimeMs);
   const version = keyspace.put(key, head, value, lease, revision, 0);
-  if (keyspace.leases.left.length > 0) keyspace.endLeft();
+  if (keyspace.leases.detachedFrom.length > 0) keyspace.endEmptyLeases();
   return {
     response: { kind: 'put', revision, previous: returnsPrevious ? previous : undefined },
     events: hasEvents ? [{ type: 'put', keyValue: keyspace.keyValue(key, version), previous }] : NO_EVENTS,

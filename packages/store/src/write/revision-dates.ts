@@ -26,13 +26,16 @@ export interface DateColumns {
 export const NO_DATE_ENTRIES: DateColumns = { revisions: [], seconds: [] };
 
 /** The read-only part of RevisionDates. */
-export type Dates = Pick<RevisionDates, 'dateOf' | 'revisionAt' | 'earliestMs' | 'latestMs' | 'doubtOf'>;
+export type ReadonlyRevisionDates = Pick<
+  RevisionDates,
+  'dateOf' | 'revisionAt' | 'earliestMs' | 'latestMs' | 'doubtOf'
+>;
 
 /**
  * Evidence of clock skew: a clock showed the second `from` when revisions already had the later time `until`. Revisions with a time between
  * the two may be older than recorded.
  */
-export interface Doubt {
+export interface ClockSkew {
   readonly from: number;
   readonly until: number;
 }
@@ -41,7 +44,7 @@ export class RevisionDates {
   readonly #revisions: number[];
   readonly #seconds: number[];
   /** Observed clock skews, in ascending order. They are local to this member, and not part of the replicated state or of a snapshot. */
-  #doubts: Doubt[] = [];
+  #skews: ClockSkew[] = [];
 
   constructor({ revisions, seconds }: DateColumns = NO_DATE_ENTRIES) {
     this.#revisions = [...revisions];
@@ -66,7 +69,7 @@ export class RevisionDates {
   }
 
   /** Records that the next revisions are made in `second`. Times never go back: an earlier second leaves the latest in effect. */
-  note(
+  record(
     second: number,
     { revision, compactRevision }: { readonly revision: number; readonly compactRevision: number },
   ): void {
@@ -96,13 +99,13 @@ export class RevisionDates {
     const until = this.#seconds.at(-1) ?? -1;
     if (second >= until - 1) return;
     let from = second;
-    while ((this.#doubts.at(-1)?.until ?? -1) >= from) from = Math.min(from, (this.#doubts.pop() as Doubt).from);
-    this.#doubts.push({ from, until });
+    while ((this.#skews.at(-1)?.until ?? -1) >= from) from = Math.min(from, (this.#skews.pop() as ClockSkew).from);
+    this.#skews.push({ from, until });
   }
 
   /** Returns the clock skew that makes this time unreliable, if this member has seen one. */
-  doubtOf(dateMs: number): Doubt | undefined {
-    return this.#doubts.find(({ from, until }) => 1000 * from < dateMs && dateMs <= 1000 * until);
+  doubtOf(dateMs: number): ClockSkew | undefined {
+    return this.#skews.find(({ from, until }) => 1000 * from < dateMs && dateMs <= 1000 * until);
   }
 
   /** Drops the times of the revisions before `compactRevision`. */
@@ -138,7 +141,7 @@ export class RevisionDates {
   #dropOldest(count: number): void {
     this.#revisions.splice(0, count);
     this.#seconds.splice(0, count);
-    this.#doubts = this.#doubts.filter(({ until }) => until >= (this.#seconds[0] ?? Number.POSITIVE_INFINITY));
+    this.#skews = this.#skews.filter(({ until }) => until >= (this.#seconds[0] ?? Number.POSITIVE_INFINITY));
   }
 }
 

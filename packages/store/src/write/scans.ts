@@ -3,7 +3,7 @@
  * a few kilobytes may name the same keys thousands of times.
  */
 import type { Keyspace } from '../keyspace/keyspace.js';
-import { mayKeepIndex, slotRange } from '../keyspace/slots.js';
+import { mayCacheIndex, slotRange } from '../keyspace/slots.js';
 import { SINCE } from '../model/features.js';
 import type { Key, KeyRange, Operation, TxnOperation } from '../model/types.js';
 import { countLatest } from '../read/read-view.js';
@@ -21,7 +21,7 @@ const SLOT_WEIGHT = 4;
 /** Maximum keys in one write's rate limits with no cacheable index. Each check indexes them, in memory that no quota counts. */
 const UNINDEXED_KEYS_MAX = 16_384;
 /** Comparing this many bytes of a value takes as long as visiting one key. */
-const VALUE_BYTES = 256;
+const VALUE_BYTES_PER_VISIT = 256;
 
 export interface Scan {
   readonly range: KeyRange;
@@ -33,7 +33,7 @@ export function scansOf(txn: TxnOperation): Scan[] {
   const limits: Key[] = [];
   const visit = ({ compares, success, failure }: TxnOperation): void => {
     for (const compare of compares) {
-      const weight = compare.target === 'value' ? 1 + compare.operand.length / VALUE_BYTES : 1;
+      const weight = compare.target === 'value' ? 1 + compare.operand.length / VALUE_BYTES_PER_VISIT : 1;
       if (compare.rangeEnd !== undefined) scans.push({ range: compare, weight });
     }
     for (const branch of [success, failure]) {
@@ -74,12 +74,12 @@ function unindexedKeys(operation: Operation, keyspace: Keyspace): number {
     for (const nested of operation.failure) keys += unindexedKeys(nested, keyspace);
     return keys;
   }
-  if (operation.kind !== 'put' || operation.update?.slots === undefined || mayKeepIndex(operation.key)) return 0;
+  if (operation.kind !== 'put' || operation.update?.slots === undefined || mayCacheIndex(operation.key)) return 0;
   return countLatest(keyspace.tree.root, keyspace.versions, slotRange(operation.key));
 }
 
 /** Only live keys count here, because members differ in the deleted keys that they still hold. */
-export function scansTooMuch(operation: Operation, keyspace: Keyspace, clusterVersion: number): boolean {
+export function exceedsScanLimit(operation: Operation, keyspace: Keyspace, clusterVersion: number): boolean {
   if (clusterVersion < SINCE.scanLimit) return false;
   if (unindexedKeys(operation, keyspace) > UNINDEXED_KEYS_MAX) return true;
   if (operation.kind !== 'txn') return false;

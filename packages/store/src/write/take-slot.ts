@@ -7,7 +7,7 @@ import type { SlotIndex } from '../keyspace/slots.js';
 import { type Key, type LeaseId, type PutOperation, putOf } from '../model/types.js';
 import type { Control } from './control.js';
 
-export interface LimitDecision {
+export interface RateLimitDecision {
   /** The put that takes a slot or a token, or undefined if the call is refused. */
   readonly put: PutOperation | undefined;
   /** The response's value: the number of calls that are still allowed, or the negated milliseconds until the next one is. */
@@ -29,28 +29,28 @@ const COUNT_MODULUS = 1_021;
  * Makes the lease id of a slot or a bucket from a random one. The id records the limit's count for limit-countdowns.ts. A slot's value
  * cannot, because members of every release must compute the same value, whereas the id comes with the command.
  */
-export function slotLease(random: LeaseId, count: number): LeaseId {
+export function leaseIdWithCount(random: LeaseId, count: number): LeaseId {
   return BigInt.asUintN(63, random << COUNT_BITS) | BigInt(1 + (count % COUNT_MODULUS));
 }
 
 /** Clears the count from a lease id, which marks the call as belonging to the longer of two fixed-period rate limits. */
-export function withoutCount(lease: LeaseId): LeaseId {
+export function leaseIdWithoutCount(lease: LeaseId): LeaseId {
   return (lease >> COUNT_BITS) << COUNT_BITS;
 }
 
-export function recordsCount(lease: LeaseId, count: number): boolean {
-  return slotLease(lease >> COUNT_BITS, count) === lease;
+export function leaseIdHasCount(lease: LeaseId, count: number): boolean {
+  return leaseIdWithCount(lease >> COUNT_BITS, count) === lease;
 }
 
-export function decideSlot(
+export function evaluateSlidingWindow(
   keyspace: Keyspace,
   time: Pick<Control, 'leftMs'>,
   { key: prefix, lease }: PutOperation,
   { slots, ttlMs }: { readonly slots: number; readonly ttlMs: number },
   { size, oldest, lowestFree }: SlotIndex,
-): LimitDecision {
+): RateLimitDecision {
   // A slot's value is its TTL, from which clients without this operation compute how long to wait.
-  const take = (key: Key, free: number): LimitDecision => ({
+  const take = (key: Key, free: number): RateLimitDecision => ({
     put: putOf(key, textBytes(ttlMs), { lease, update: { computation: undefined, ttlMs } }),
     value: textBytes(free),
   });

@@ -12,11 +12,11 @@ import type { Keyspace } from '../keyspace/keyspace.js';
 import { isTombstone, NO_VERSION } from '../keyspace/versions.js';
 import { type Key, type LeaseInfo, type PutOperation, putOf } from '../model/types.js';
 import type { Control } from './control.js';
-import { type LimitDecision, textBytes } from './take-slot.js';
+import { type RateLimitDecision, textBytes } from './take-slot.js';
 
 /** Length of the longest value: three safe integers and two slashes. */
 export const BUCKET_BYTES_MAX = 50;
-const BUCKET = /^([1-9]\d*)\/([1-9]\d*)\/(\d+)$/;
+const BUCKET_VALUE_PATTERN = /^([1-9]\d*)\/([1-9]\d*)\/(\d+)$/;
 
 interface Bucket {
   readonly perMs: bigint;
@@ -32,7 +32,7 @@ interface StoredBucket {
   readonly lease: LeaseInfo;
   readonly tokens: string;
   readonly ms: string;
-  readonly spare: string;
+  readonly roundingExcess: string;
 }
 
 /** Returns the lease of a bucket and the parts of its value, or undefined if the key is not a token bucket. */
@@ -45,9 +45,9 @@ export function storedBucket({ tree, record, leases }: Keyspace, key: Key): Stor
   if (lease === undefined || value.length > BUCKET_BYTES_MAX) return undefined;
   let text = '';
   for (const byte of value) text += String.fromCharCode(byte);
-  const [, tokens, ms, spare] = BUCKET.exec(text) ?? [];
-  if (tokens === undefined || ms === undefined || spare === undefined) return undefined;
-  return { lease, tokens, ms, spare };
+  const [, tokens, ms, roundingExcess] = BUCKET_VALUE_PATTERN.exec(text) ?? [];
+  if (tokens === undefined || ms === undefined || roundingExcess === undefined) return undefined;
+  return { lease, tokens, ms, roundingExcess };
 }
 
 export function bucketPeriod(keyspace: Keyspace, key: Key): number | undefined {
@@ -59,18 +59,18 @@ export function bucketPeriod(keyspace: Keyspace, key: Key): number | undefined {
 function bucketAt(keyspace: Keyspace, time: Pick<Control, 'leftMs'>, key: Key): Bucket | undefined {
   const stored = storedBucket(keyspace, key);
   if (stored === undefined) return undefined;
-  const { lease, tokens, ms, spare } = stored;
+  const { lease, tokens, ms, roundingExcess } = stored;
   const perMs = BigInt(tokens);
-  const missing = BigInt(time.leftMs(lease)) * perMs - BigInt(spare);
+  const missing = BigInt(time.leftMs(lease)) * perMs - BigInt(roundingExcess);
   return missing > 0n ? { perMs, perToken: BigInt(ms), missing } : undefined;
 }
 
-export function decideToken(
+export function evaluateTokenBucket(
   keyspace: Keyspace,
   time: Pick<Control, 'leftMs'>,
   { key, lease }: PutOperation,
   { tokens, ttlMs }: { readonly tokens: number; readonly ttlMs: number },
-): LimitDecision {
+): RateLimitDecision {
   const size = BigInt(tokens);
   const perToken = BigInt(ttlMs);
   const bucket = bucketAt(keyspace, time, key);

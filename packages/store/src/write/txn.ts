@@ -71,10 +71,10 @@ function validateTxnShape(txn: TxnOperation, operationsMax: number): StoreErrorC
 }
 
 function validateWrites({ success, failure }: TxnOperation): StoreErrorCode | undefined {
-  return overlaps(success) || overlaps(failure) ? 'duplicate-key' : undefined;
+  return hasConflictingWrites(success) || hasConflictingWrites(failure) ? 'duplicate-key' : undefined;
 }
 
-function overlaps(branch: readonly Operation[]): boolean {
+function hasConflictingWrites(branch: readonly Operation[]): boolean {
   // Skip the conflict check in two common cases. A single operation cannot conflict with itself, unless it is a nested transaction. Puts
   // in ascending order of keys, as in a bulk import, cannot repeat a key.
   if (branch.length <= 1 && branch[0]?.kind !== 'txn') return false;
@@ -167,7 +167,7 @@ function isSatisfied(compare: Compare, keyspace: Keyspace): boolean {
   const { root } = keyspace.tree;
   if (compare.rangeEnd === undefined) {
     const version = newestVersion(root, record.versions, compare.key);
-    if (version === NO_VERSION || isTombstone(version)) return isSatisfiedByNothing(compare);
+    if (version === NO_VERSION || isTombstone(version)) return isSatisfiedByMissingKey(compare);
     return satisfies(compare.result, compareVersion(compare, version, keyspace));
   }
   let isEmpty = true;
@@ -179,10 +179,10 @@ function isSatisfied(compare: Compare, keyspace: Keyspace): boolean {
       if (!satisfies(compare.result, compareVersion(compare, version, keyspace))) return false;
     }
   }
-  return !isEmpty || isSatisfiedByNothing(compare);
+  return !isEmpty || isSatisfiedByMissingKey(compare);
 }
 
-function isSatisfiedByNothing(compare: Compare): boolean {
+function isSatisfiedByMissingKey(compare: Compare): boolean {
   if (compare.target === 'value') return false;
   return satisfies(
     compare.result,

@@ -23,12 +23,12 @@ export class UndoLog {
   readonly #historyBytes: number;
   readonly #changes: Change[] = [];
   /** The tree before the first lazy deletion, and the number of changes in it. */
-  #kept: { readonly root: Node; readonly changes: number } | undefined;
+  #checkpoint: { readonly root: Node; readonly changes: number } | undefined;
 
   constructor(keyspace: Keyspace) {
     this.#keyspace = keyspace;
-    this.#bytes = keyspace.bytes - keyspace.chargedBytes;
-    this.#historyBytes = keyspace.historyBytes - keyspace.chargedHistoryBytes;
+    this.#bytes = keyspace.bytes - keyspace.lazyTombstoneBytes;
+    this.#historyBytes = keyspace.historyBytes - keyspace.lazyHistoryBytes;
   }
 
   add(change: Change): void {
@@ -36,30 +36,30 @@ export class UndoLog {
   }
 
   /** Call this before each lazy deletion. */
-  keepTree(): void {
-    this.#kept ??= { root: this.#keyspace.tree.freeze(), changes: this.#changes.length };
+  checkpointTree(): void {
+    this.#checkpoint ??= { root: this.#keyspace.tree.freeze(), changes: this.#changes.length };
   }
 
   rollBack(): void {
     const keyspace = this.#keyspace;
-    if (this.#kept !== undefined) {
-      keyspace.tree.returnTo(this.#kept.root);
-      for (const change of this.#changes.splice(this.#kept.changes).toReversed()) {
+    if (this.#checkpoint !== undefined) {
+      keyspace.tree.rollBackTo(this.#checkpoint.root);
+      for (const change of this.#changes.splice(this.#checkpoint.changes).toReversed()) {
         if (typeof change === 'number') {
           keyspace.discard(change);
         } else {
           change.deletion.undo();
-          keyspace.slots.forget(change.span);
+          keyspace.slots.invalidate(change.span);
         }
       }
     }
-    for (const version of this.#changes.toReversed()) keyspace.restore(version as Version);
+    for (const version of this.#changes.toReversed()) keyspace.undoChange(version as Version);
     for (const { lease, before } of this.leases.toReversed()) {
       if (before === undefined) keyspace.leases.end(lease);
       else keyspace.leases.renew(before);
     }
-    keyspace.leases.left.length = 0;
-    keyspace.bytes = this.#bytes + keyspace.chargedBytes;
-    keyspace.historyBytes = this.#historyBytes + keyspace.chargedHistoryBytes;
+    keyspace.leases.detachedFrom.length = 0;
+    keyspace.bytes = this.#bytes + keyspace.lazyTombstoneBytes;
+    keyspace.historyBytes = this.#historyBytes + keyspace.lazyHistoryBytes;
   }
 }

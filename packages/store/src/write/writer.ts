@@ -12,11 +12,11 @@ import type { Keyspace } from '../keyspace/keyspace.js';
 import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
 import { COMPARE_WORK_BYTES } from '../model/options.js';
 import {
-  checksLimit,
   type DeleteOperation,
   type DeleteResponse,
   deletedKeyValue,
   type ErrorResponse,
+  isRateLimitCheck,
   type Key,
   type KeyRange,
   type KeyValue,
@@ -35,16 +35,16 @@ import {
   type TxnOperation,
   type WriteLimits,
 } from '../model/types.js';
-import { CommandReads, type LongAnswer, unreadRange, type WalkNow } from '../read/long-response.js';
-import { checkRevision, isLookup, readRange } from '../read/range.js';
+import { CommandReads, type LongResponse, postponedRangeResponse, type StartWalk } from '../read/long-response.js';
+import { checkRevision, isPointLookup, readRange } from '../read/range.js';
 import { countLatest, type ReadView } from '../read/read-view.js';
-import type { Applied } from './applied.js';
+import type { ApplyResult } from './applied.js';
 import type { Control } from './control.js';
 import { workOfPut } from './cost.js';
-import type { KeptReads } from './kept-results.js';
-import { grantRefusal, updatedLease } from './key-ttl.js';
-import { type DeletedKeys, FURTHER_DELETION_KEYS_MIN, LazyDeletion, stillLive } from './lazy-deletion.js';
-import { decideLimit } from './limit-check.js';
+import type { CachedReads } from './kept-results.js';
+import { checkLeaseGrant, updatedLease } from './key-ttl.js';
+import { type DeletedKeys, FURTHER_LAZY_DELETION_KEYS_MIN, filterLiveKeys, LazyDeletion } from './lazy-deletion.js';
+import { evaluateRateLimit } from './limit-check.js';
 import { UndoLog } from './undo-log.js';
 
 export const NO_EVENTS: readonly StoreEvent[] = Object.freeze([]);
@@ -53,7 +53,7 @@ export function refusal(code: StoreErrorCode): ErrorResponse {
   return { kind: 'error', code };
 }
 
-export function refused(code: StoreErrorCode): Applied {
+export function refused(code: StoreErrorCode): ApplyResult {
   return { response: refusal(code), events: NO_EVENTS };
 }
 
@@ -65,10 +65,10 @@ export const COMPUTED_BYTES_MAX: number = 1.5 * 1024 * 1024;
 
 const NO_RANGES: readonly KeyRange[] = Object.freeze([]);
 
-type Time = Pick<Control, 'keyTimeMs' | 'leftMs' | 'clusterVersion' | 'sharedKeyLeasesSince'>;
+type WriterControl = Pick<Control, 'keyTimeMs' | 'leftMs' | 'clusterVersion' | 'sharedKeyLeasesSince'>;
 
 /** A value precomputed during validation, and the key version that it was computed from. */
-interface Computed {
+interface ComputedValue {
   readonly head: Version;
   readonly value: Uint8Array;
 }
@@ -79,7 +79,7 @@ const SCAN_STEPS_MAX = 1_000_000;
 const RESULT_KEY_BYTES = 256;
 
 /** Settings that limit the events and results that a command returns. See Store.watchedWithin, Store.eventsMax, Store.deferredKeysMin and Store.apply(). */
-export interface OutputDemand {
+export interface OutputOptions {
   /** Returns the watched parts of a range. Undefined if the caller wants no events. */
   readonly watchedWithin: ((range: KeyRange) => readonly KeyRange[]) | undefined;
   readonly eventsMax: number;
@@ -87,21 +87,21 @@ export interface OutputDemand {
   /** Maximum number of key-values in the response; 0 on a member where no caller awaits the response. */
   readonly resultsMax: number;
   /** Defined if large reads may be postponed (long-response.ts). */
-  readonly walkNow: WalkNow | undefined;
+  readonly startWalk: StartWalk | undefined;
   /** Defined if the command has a request id. Its small reads are then done whatever the other fields say. */
-  readonly kept: KeptReads | undefined;
+  readonly cachedReads: CachedReads | undefined;
 }
 
 export class KeyspaceWriter {
   readonly #keyspace: Keyspace;
-  readonly #demand: OutputDemand;
+  readonly #output: OutputOptions;
   /** See Applied.deferred. */
   readonly deferred: KeyRange[] = [];
   /** Number of key-values that range reads and deletions may still add to the response. Negative once the limit has been exceeded. */
   #resultsLeft: number;
   #reads: CommandReads | undefined;
   /** Steps of the reads that were not postponed, and of the longest of them. */
-  #scanned = 0;
+  #scannedSteps = 0;
   #longestScan = 0;
   /** True if the command's deletions exceeded Store.eventsMax. The list of events is then incomplete. */
   hasTooManyEvents = false;
@@ -116,12 +116,12 @@ export class KeyspaceWriter {
   readonly #events: StoreEvent[] = [];
   /** Undefined if the command cannot fail halfway. */
   #undo: UndoLog | undefined;
-  #computed: Map<PutOperation, Computed> | undefined;
+  #computedValues: Map<PutOperation, ComputedValue> | undefined;
   #computedBytes = 0;
   /** Maximum number of leases that the command can grant. */
   #grantsMax = 0;
   /** For each lease id that the command may grant, whether several puts specify it. */
-  #isShared: Map<LeaseId, boolean> | undefined;
+  #isLeaseShared: Map<LeaseId, boolean> | undefined;
   /**
    * True if a put may fail in the middle of a transaction: it may exceed its bounds, or an earlier operation may delete the key that the
    * put requires, or take the key as the slot of a rate limit.
@@ -138,8 +138,8 @@ export class KeyspaceWriter {
    * Deleting a range or a lease with at least this many keys may be lazy: the keys are marked as deleted, and their tombstones are written
    * later.
    */
-  readonly #markedKeysMin: number;
-  readonly #time: Time;
+  readonly #lazyDeletionKeysMin: number;
+  readonly #control: WriterControl;
   /** The deletions whose tombstones are written later. */
   readonly deletions: LazyDeletion[] = [];
 
@@ -148,18 +148,18 @@ export class KeyspaceWriter {
     revision: number,
     compactRevision: number,
     limits: WriteLimits | undefined,
-    demand: OutputDemand,
-    markedKeysMin: number,
-    time: Time,
+    output: OutputOptions,
+    lazyDeletionKeysMin: number,
+    control: WriterControl,
   ) {
     this.#keyspace = keyspace;
     this.#revision = revision;
     this.#compactRevision = compactRevision;
     this.#limits = limits;
-    this.#demand = demand;
-    this.#resultsLeft = demand.resultsMax;
-    this.#markedKeysMin = markedKeysMin;
-    this.#time = time;
+    this.#output = output;
+    this.#resultsLeft = output.resultsMax;
+    this.#lazyDeletionKeysMin = lazyDeletionKeysMin;
+    this.#control = control;
   }
 
   /** The store's revision including this command's changes so far: the old revision, plus one if anything has changed. */
@@ -173,7 +173,7 @@ export class KeyspaceWriter {
   }
 
   /** The walks of the command's postponed reads; undefined if there are none. */
-  get walks(): LongAnswer['walks'] | undefined {
+  get walks(): LongResponse['walks'] | undefined {
     const walks = this.#reads?.walks;
     return walks?.size === 0 ? undefined : walks;
   }
@@ -187,7 +187,7 @@ export class KeyspaceWriter {
   transaction(txn: TxnOperation, path: readonly boolean[]): Response {
     this.#txn = txn;
     this.#undo = this.#limits === undefined && !this.#mayFail ? undefined : new UndoLog(this.#keyspace);
-    const response = this.#branch(txn, path.values(), 0);
+    const response = this.#runBranch(txn, path.values(), 0);
     if (response.kind === 'error') {
       this.#undo?.rollBack();
       this.deletions.length = 0;
@@ -210,7 +210,7 @@ export class KeyspaceWriter {
   }
 
   #checkBranch(txn: TxnOperation, path: IterableIterator<boolean>, kind: 'put' | 'range'): ErrorResponse | undefined {
-    for (const operation of taken(txn, path.next().value)) {
+    for (const operation of chosenBranch(txn, path.next().value)) {
       let refused: ErrorResponse | undefined;
       if (operation.kind === 'txn') {
         refused = this.#checkBranch(operation, path, kind);
@@ -223,7 +223,7 @@ export class KeyspaceWriter {
   }
 
   #checkRange(operation: RangeOperation): ErrorResponse | undefined {
-    if (isBelowAll(operation.revision, this.#compactRevision)) return refusal('compacted');
+    if (isRejectedNegativeRevision(operation.revision, this.#compactRevision)) return refusal('compacted');
     // A range read may not ask for the revision that this transaction will create: that counts as a future revision [B81].
     return checkRevision(operation.revision, this.#revision, this.#compactRevision);
   }
@@ -261,11 +261,11 @@ export class KeyspaceWriter {
     const { leases } = this.#keyspace;
     if (update === undefined) return leases.has(lease) ? undefined : refusal('lease-not-found');
     this.#grantsMax++;
-    if (this.#time.clusterVersion >= this.#time.sharedKeyLeasesSince) {
-      this.#isShared ??= new Map();
-      this.#isShared.set(lease, this.#isShared.has(lease));
+    if (this.#control.clusterVersion >= this.#control.sharedKeyLeasesSince) {
+      this.#isLeaseShared ??= new Map();
+      this.#isLeaseShared.set(lease, this.#isLeaseShared.has(lease));
     }
-    const code = grantRefusal(this.#keyspace, lease, this.#grantsMax, this.#time.clusterVersion);
+    const code = checkLeaseGrant(this.#keyspace, lease, this.#grantsMax, this.#control.clusterVersion);
     return code && refusal(code);
   }
 
@@ -274,7 +274,7 @@ export class KeyspaceWriter {
    * correct unless the transaction deletes the key before the put.
    */
   #checkUpdate(operation: PutOperation): ErrorResponse | undefined {
-    if (checksLimit(operation.update)) {
+    if (isRateLimitCheck(operation.update)) {
       this.#mayFail = true;
       this.#putKeys ??= new Set();
     }
@@ -289,8 +289,8 @@ export class KeyspaceWriter {
     this.#computedBytes += value.length;
     const valueBytesMax = this.#limits?.valueBytesMax ?? COMPUTED_BYTES_MAX;
     if (value.length > valueBytesMax || this.#computedBytes > COMPUTED_BYTES_MAX) return refusal('value-too-long');
-    this.#computed ??= new Map();
-    this.#computed.set(operation, { head, value });
+    this.#computedValues ??= new Map();
+    this.#computedValues.set(operation, { head, value });
     return undefined;
   }
 
@@ -308,11 +308,11 @@ export class KeyspaceWriter {
     return head === NO_VERSION || isTombstone(head) ? refusal('key-not-found') : undefined;
   }
 
-  #branch(txn: TxnOperation, path: IterableIterator<boolean>, depth: number): Response {
+  #runBranch(txn: TxnOperation, path: IterableIterator<boolean>, depth: number): Response {
     const succeeded = path.next().value;
     const responses: Response[] = [];
-    for (const operation of taken(txn, succeeded)) {
-      const response = operation.kind === 'txn' ? this.#branch(operation, path, depth + 1) : this.#run(operation);
+    for (const operation of chosenBranch(txn, succeeded)) {
+      const response = operation.kind === 'txn' ? this.#runBranch(operation, path, depth + 1) : this.#run(operation);
       if (response.kind === 'error') return response;
       responses.push(response);
     }
@@ -329,23 +329,26 @@ export class KeyspaceWriter {
   }
 
   #range(operation: RangeOperation): RangeResponse | ErrorResponse {
-    const kept = this.#demand.kept?.read(this.#view, operation);
-    if (kept !== undefined) return kept;
+    const cached = this.#output.cachedReads?.read(this.#view, operation);
+    if (cached !== undefined) return cached;
     // Even a range with one result may visit a million keys to select that result.
-    if (!isLookup(operation) && (this.#demand.resultsMax <= 0 || this.#scanned - this.#longestScan > SCAN_STEPS_MAX)) {
-      this.#takeResults(this.#demand.resultsMax + 1);
-      return unreadRange(this.revisionNow);
+    if (
+      !isPointLookup(operation) &&
+      (this.#output.resultsMax <= 0 || this.#scannedSteps - this.#longestScan > SCAN_STEPS_MAX)
+    ) {
+      this.#countResults(this.#output.resultsMax + 1);
+      return postponedRangeResponse(this.revisionNow);
     }
-    const reads = this.#readsFor(isLookup(operation));
+    const reads = this.#readsFor(isPointLookup(operation));
     const read =
       reads?.read(this.#view, operation) ??
       readRange(this.#view, operation, this.#resultsLeft + 1, (steps) => this.#countScan(steps));
     if ('kind' in read) {
       if (read.kind === 'range')
-        for (const { key } of read.keyValues) this.#takeResults(1 + Math.floor(key.length / RESULT_KEY_BYTES));
+        for (const { key } of read.keyValues) this.#countResults(1 + Math.floor(key.length / RESULT_KEY_BYTES));
       return read;
     }
-    const response = unreadRange(this.revisionNow);
+    const response = postponedRangeResponse(this.revisionNow);
     reads?.walks.set(response, read);
     return response;
   }
@@ -353,8 +356,8 @@ export class KeyspaceWriter {
   #countScan(steps: number): void {
     this.#keyspace.workBytes += COMPARE_WORK_BYTES * Math.ceil(steps);
     // A caller without a limit on results does not expect an incomplete response.
-    if (this.#demand.resultsMax === Number.POSITIVE_INFINITY) return;
-    this.#scanned += steps;
+    if (this.#output.resultsMax === Number.POSITIVE_INFINITY) return;
+    this.#scannedSteps += steps;
     this.#longestScan = Math.max(this.#longestScan, steps);
   }
 
@@ -365,14 +368,14 @@ export class KeyspaceWriter {
 
   /** Returns undefined if reading the range cannot be postponed. */
   #readsFor(isShort: boolean): CommandReads | undefined {
-    const { walkNow } = this.#demand;
-    if (isShort || walkNow === undefined) return undefined;
-    this.#reads ??= new CommandReads(walkNow);
+    const { startWalk } = this.#output;
+    if (isShort || startWalk === undefined) return undefined;
+    this.#reads ??= new CommandReads(startWalk);
     return this.#reads;
   }
 
   put(operation: PutOperation): PutResponse | ErrorResponse {
-    const decision = decideLimit(this.#keyspace, this.#time, operation);
+    const decision = evaluateRateLimit(this.#keyspace, this.#control, operation);
     if (decision === undefined) return this.#put(operation);
     const { put, value } = decision;
     const response = put && (this.#checkBytes(put) ?? this.#put(put));
@@ -412,16 +415,20 @@ export class KeyspaceWriter {
       if (bounds !== undefined && !isWithin(bounds, updated))
         return { ...refusal('out-of-bounds'), position: boundedPuts(this.#txn ?? operation).indexOf(operation) };
       value = updated;
-      const { keyTimeMs } = this.#time;
-      const isShared = this.#isShared?.get(operation.lease);
+      const { keyTimeMs } = this.#control;
+      const isShared = this.#isLeaseShared?.get(operation.lease);
       lease = updatedLease(keyspace, operation, operation.update, head, keyTimeMs, this.#undo?.leases, isShared);
     }
     this.#changes++;
     const revision = this.#revision + 1;
     const version = keyspace.put(key, head, value, lease, revision, this.#order);
     this.#undo?.add(version);
-    if (this.#demand.watchedWithin !== undefined) {
-      this.#events.push({ type: 'put', keyValue: keyspace.keyValue(key, version), previous: this.#before(key, head) });
+    if (this.#output.watchedWithin !== undefined) {
+      this.#events.push({
+        type: 'put',
+        keyValue: keyspace.keyValue(key, version),
+        previous: this.#previousValue(key, head),
+      });
     }
     if (operation.update?.computation !== undefined) return { kind: 'put', revision, previous, value };
     return { kind: 'put', revision, previous };
@@ -429,7 +436,7 @@ export class KeyspaceWriter {
 
   #updatedValue(operation: PutOperation, { computation }: PutUpdate, head: Version): Uint8Array | UpdateRefusal {
     if (computation === undefined) return operation.value;
-    const known = this.#computed?.get(operation);
+    const known = this.#computedValues?.get(operation);
     return known?.head === head ? known.value : updatedValue(computation, this.#valueOf(head), operation.value);
   }
 
@@ -437,7 +444,7 @@ export class KeyspaceWriter {
     if (!operation.returnPrevious) return this.#delete(operation);
     const range = rangeOf(operation.key, operation.rangeEnd);
     const reads = this.#readsFor(operation.rangeEnd === undefined);
-    const read = this.#demand.kept?.read(this.#view, range) ?? reads?.read(this.#view, range);
+    const read = this.#output.cachedReads?.read(this.#view, range) ?? reads?.read(this.#view, range);
     if (read === undefined) return this.#delete(operation);
     const response = this.#delete({ ...operation, returnPrevious: false });
     if ('kind' in read) return { ...response, previous: read.keyValues };
@@ -450,21 +457,21 @@ export class KeyspaceWriter {
     const previous: KeyValue[] = [];
     if (operation.rangeEnd !== undefined) {
       const count = countLatest(tree.root, versions, operation);
-      if (this.#isWorthMarking(count)) {
-        if (operation.returnPrevious && this.#takeResults(count)) {
+      if (this.#shouldDeleteLazily(count)) {
+        if (operation.returnPrevious && this.#countResults(count)) {
           this.#visitLive(operation, (head) => previous.push(this.#keyspace.keyValue(versions.key(head), head)));
         }
         this.#deleteRange(operation, count);
         return { kind: 'delete', revision: this.revisionNow, deleted: count, previous };
       }
     }
-    const { left } = this.#keyspace.leases;
+    const { detachedFrom: left } = this.#keyspace.leases;
     const { length } = left;
     let deleted = 0;
     for (const key of this.#keysToDelete(operation)) {
       const head = tree.locate(key);
       if (head === NO_VERSION || isTombstone(head)) continue;
-      if (operation.returnPrevious && this.#takeResults(1)) previous.push(this.#keyspace.keyValue(key, head));
+      if (operation.returnPrevious && this.#countResults(1)) previous.push(this.#keyspace.keyValue(key, head));
       this.#deleteKey(key, head);
       deleted++;
     }
@@ -473,15 +480,15 @@ export class KeyspaceWriter {
   }
 
   /** The threshold counts the command's earlier changes too, because a transaction may delete thousands of ranges just below it. */
-  #isWorthMarking(count: number): boolean {
+  #shouldDeleteLazily(count: number): boolean {
     return (
-      count >= this.#markedKeysMin ||
-      (count >= FURTHER_DELETION_KEYS_MIN && this.#changes + count >= this.#markedKeysMin)
+      count >= this.#lazyDeletionKeysMin ||
+      (count >= FURTHER_LAZY_DELETION_KEYS_MIN && this.#changes + count >= this.#lazyDeletionKeysMin)
     );
   }
 
   /** Counts `count` more key-values towards the response's limit. Returns false if the limit is exceeded. */
-  #takeResults(count: number): boolean {
+  #countResults(count: number): boolean {
     this.#resultsLeft -= count;
     return this.#resultsLeft >= 0;
   }
@@ -506,8 +513,8 @@ export class KeyspaceWriter {
   }
 
   #deleteLazily(keys: DeletedKeys, span: KeyRange): LazyDeletion {
-    this.#keyspace.slots.forget(span);
-    this.#undo?.keepTree();
+    this.#keyspace.slots.invalidate(span);
+    this.#undo?.checkpointTree();
     const deletion = new LazyDeletion(this.#keyspace, keys, this.#revision + 1, this.#order);
     this.#undo?.add({ deletion, span });
     this.#changes++;
@@ -521,8 +528,8 @@ export class KeyspaceWriter {
    */
   #partsWithEvents(range: KeyRange, deleted: number): readonly KeyRange[] {
     const { tree, versions } = this.#keyspace;
-    const parts = this.#demand.watchedWithin?.(range) ?? NO_RANGES;
-    let keysLeft = this.#demand.deferredKeysMin - this.#events.length;
+    const parts = this.#output.watchedWithin?.(range) ?? NO_RANGES;
+    let keysLeft = this.#output.deferredKeysMin - this.#events.length;
     if (deleted < keysLeft) return parts;
     for (const part of parts) {
       keysLeft -= countLatest(tree.root, versions, part);
@@ -536,14 +543,14 @@ export class KeyspaceWriter {
   /** Deletes the keys of a revoked or expired lease, in key order [E28]. */
   deleteLeased(lease: LeaseId): void {
     const { leases, tree } = this.#keyspace;
-    if (leases.keyCountNow(lease) < this.#markedKeysMin) {
+    if (leases.attachedKeyCount(lease) < this.#lazyDeletionKeysMin) {
       for (const key of leases.keysOf(lease).toArray()) this.#deleteLive(key);
       return;
     }
     const span = leases.span(lease);
     if (span === undefined) return;
-    const all = leases.keysNow(lease).toArray();
-    const keys = leases.expandAt === undefined ? all : stillLive(tree.root, all, span);
+    const all = leases.attachedKeys(lease).toArray();
+    const keys = leases.detachIfDeleted === undefined ? all : filterLiveKeys(tree.root, all, span);
     leases.clear(lease);
     if (keys.length > 0) this.#deleteLargeLease(keys, span);
   }
@@ -576,7 +583,7 @@ export class KeyspaceWriter {
     this.#changes++;
     const tombstone = this.#keyspace.delete(key, head, this.#revision + 1, this.#order);
     this.#undo?.add(tombstone);
-    if (this.#demand.watchedWithin !== undefined) this.#addDeleteEvent(head);
+    if (this.#output.watchedWithin !== undefined) this.#addDeleteEvent(head);
   }
 
   /** Collects the versions up front, because deleting would invalidate the cursor. Strings for all keys at once might not fit the heap. */
@@ -591,15 +598,15 @@ export class KeyspaceWriter {
   }
 
   #addDeleteEvent(head: Version): void {
-    this.hasTooManyEvents ||= this.#events.length >= this.#demand.eventsMax;
+    this.hasTooManyEvents ||= this.#events.length >= this.#output.eventsMax;
     if (this.hasTooManyEvents) return;
     const key = this.#keyspace.versions.key(head);
     const keyValue = deletedKeyValue(key, this.#revision + 1);
-    this.#events.push({ type: 'delete', keyValue, previous: this.#before(key, head) });
+    this.#events.push({ type: 'delete', keyValue, previous: this.#previousValue(key, head) });
   }
 
   /** Returns the key's state before this command, which events report as `previous` [E21]. */
-  #before(key: Key, head: Version): KeyValue | undefined {
+  #previousValue(key: Key, head: Version): KeyValue | undefined {
     const version = this.#keyspace.versions.at(head, this.#revision);
     return version === NO_VERSION || isTombstone(version) ? undefined : this.#keyspace.keyValue(key, version);
   }
@@ -610,7 +617,7 @@ function boundedPuts(operation: Operation): readonly Operation[] {
   return operation.kind === 'put' && operation.update?.bounds !== undefined ? [operation] : [];
 }
 
-function taken(txn: TxnOperation, succeeded: boolean | undefined): readonly Operation[] {
+function chosenBranch(txn: TxnOperation, succeeded: boolean | undefined): readonly Operation[] {
   if (succeeded === undefined) throw new Error('the path of a transaction is too short');
   return succeeded ? txn.success : txn.failure;
 }
@@ -624,6 +631,6 @@ function taken(txn: TxnOperation, succeeded: boolean | undefined): readonly Oper
  * - Revision -1 means the latest revision until the first compaction, and fails afterwards.
  * - Every other negative revision always fails.
  */
-function isBelowAll(revision: number, compactRevision: number): boolean {
+function isRejectedNegativeRevision(revision: number, compactRevision: number): boolean {
   return revision < 0 && (compactRevision > 0 || revision < -1);
 }

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { load, platform, serialise } from '@quorate/testkit/common/store';
 import { Authors } from '../../src/auth/authors.js';
-import { Judge } from '../../src/auth/judge.js';
+import { Authorizer } from '../../src/auth/judge.js';
 import { StoreCodecError } from '../../src/bytes/bytes.js';
 import { type AuthChange, type Author, putOf, Store, SYSTEM } from '../../src/index.js';
 import { type AuthState, FIRST_AUTH_REVISION } from '../../src/model/auth-types.js';
@@ -84,7 +84,7 @@ test('many changes of users are found again, the oldest are dropped, and blocks 
   const last = 1_200_000;
   for (let revision = 2; revision <= last; revision += 1) {
     const user = userAt(revision);
-    authors.note(revision, user === undefined ? SYSTEM : { user, revision: 1 });
+    authors.record(revision, user === undefined ? SYSTEM : { user, revision: 1 });
   }
   const blocks = authors.blocks();
   const [oldest] = blocks;
@@ -97,10 +97,10 @@ test('many changes of users are found again, the oldest are dropped, and blocks 
   const revisions: number[] = [];
   for (let revision: number = oldest.revision; revision <= last; revision += 997) revisions.push(revision);
   for (const one of [authors, copy]) {
-    assert.deepEqual(one.of([oldest.revision - 1]), [undefined]);
-    assert.deepEqual(one.of(revisions), revisions.map(userAt));
-    one.note(last + 1, { user: 'new', revision: 1 });
-    assert.deepEqual(one.of([last + 5]), ['new']);
+    assert.deepEqual(one.usersOf([oldest.revision - 1]), [undefined]);
+    assert.deepEqual(one.usersOf(revisions), revisions.map(userAt));
+    one.record(last + 1, { user: 'new', revision: 1 });
+    assert.deepEqual(one.usersOf([last + 5]), ['new']);
   }
   assert.deepEqual(copy.blocks(), authors.blocks());
 });
@@ -111,11 +111,11 @@ test('the oldest entry left may be one without a user', () => {
   // and no user, so every block after the first begins with a "no user" record.
   const anna = { user: 'a'.repeat(4096), revision: 1 };
   const last = 1200;
-  for (let revision = 2; revision <= last; revision += 1) authors.note(revision, revision % 2 === 0 ? anna : SYSTEM);
+  for (let revision = 2; revision <= last; revision += 1) authors.record(revision, revision % 2 === 0 ? anna : SYSTEM);
   const blocks = authors.blocks();
   const [oldest] = blocks;
   assert.ok(oldest !== undefined && blocks.length === 512);
-  assert.deepEqual(authors.of([oldest.revision, oldest.revision + 1]), [undefined, anna.user]);
+  assert.deepEqual(authors.usersOf([oldest.revision, oldest.revision + 1]), [undefined, anna.user]);
   const bytes = blocks.map((block) => block.bytes);
   assert.deepEqual(Authors.load(platform, bytes, last).blocks(), blocks);
 });
@@ -125,7 +125,7 @@ test('blocks that no store has written are refused', () => {
   for (const block of wrong) {
     assert.throws(() => Authors.load(platform, [Uint8Array.from(block)], 7), StoreCodecError, block.join());
   }
-  assert.deepEqual(Authors.load(platform, [Uint8Array.of(2, 0, 1, 97)], 7).of([3]), ['a']);
+  assert.deepEqual(Authors.load(platform, [Uint8Array.of(2, 0, 1, 97)], 7).usersOf([3]), ['a']);
 });
 
 test('to use a lease whose keys are all within a range of the user, no key is visited', () => {
@@ -138,7 +138,7 @@ test('to use a lease whose keys are all within a range of the user, no key is vi
   };
   let visits = 0;
   let last = 'jobs/9';
-  const judge = new Judge(
+  const judge = new Authorizer(
     state,
     {
       *keysOf() {

@@ -1,13 +1,13 @@
 /** Tests the permissions `backup` and `monitor`. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { changed } from '../../src/auth/changes.js';
+import { applyAuthChange } from '../../src/auth/changes.js';
 import { grantOf } from '../../src/auth/cluster-permissions.js';
-import { type Demand, Judge } from '../../src/auth/judge.js';
+import { type AccessRequest, Authorizer } from '../../src/auth/judge.js';
 import { type AuthChange, type AuthState, NO_AUTH, type Permission } from '../../src/model/auth-types.js';
 
 const BACKUP: Permission = { type: 'readwrite', key: 'quorate:backup', rangeEnd: 'quorate:backup' };
-const DEMANDS: readonly Demand[] = [
+const DEMANDS: readonly AccessRequest[] = [
   { kind: 'backup' },
   { kind: 'monitor' },
   { kind: 'root' },
@@ -24,11 +24,11 @@ function allowedAfter(grant: AuthChange): readonly string[] | string {
     grant,
   ];
   for (const change of changes) {
-    const next = changed(state, change);
+    const next = applyAuthChange(state, change);
     if (typeof next === 'string') return next;
     state = next;
   }
-  const judge = new Judge(state, { ids: () => [], keysOf: () => [], span: () => undefined }, () => 6);
+  const judge = new Authorizer(state, { ids: () => [], keysOf: () => [], span: () => undefined }, () => 6);
   return DEMANDS.filter(
     (demand) => judge.refusalOf({ user: 'anna', revision: state.revision }, demand) === undefined,
   ).map(({ kind }) => kind);

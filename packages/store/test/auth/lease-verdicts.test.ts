@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { apply, platform, put } from '@quorate/testkit/common/store';
-import { Judge } from '../../src/auth/judge.js';
-import { UNITED_RANGES_MAX, Unions } from '../../src/auth/unions.js';
-import { type AuthState, type Demand, NO_AUTH, Store } from '../../src/index.js';
+import { Authorizer } from '../../src/auth/judge.js';
+import { CACHED_RANGES_MAX, RoleUnionCache } from '../../src/auth/unions.js';
+import { type AccessRequest, type AuthState, NO_AUTH, Store } from '../../src/index.js';
 import { KeyRanges } from '../../src/keyspace/key-ranges.js';
 
 const MARKERS = 3_000;
-const RENEW: Demand = { kind: 'lease-renew', lease: 7n, timeMs: 0 };
+const RENEW: AccessRequest = { kind: 'lease-renew', lease: 7n, timeMs: 0 };
 const STATE: AuthState = {
   ...NO_AUTH,
   isEnabled: true,
@@ -23,8 +23,8 @@ function setUp() {
   const attach = (key: string): unknown => apply(store, { ...put(key, ''), lease: 7n });
   apply(store, { kind: 'lease-grant', lease: 7n, ttlSeconds: 60, timeMs: 0 });
   for (let at = 0; at < MARKERS; at++) attach(`quorate/once/a/b#${at}`);
-  const judge = new Judge(STATE, keyspace.judgedLeases, () => 7);
-  const check = (demand: Demand, ifCostly?: 'allowed' | 'denied'): string => {
+  const judge = new Authorizer(STATE, keyspace.leasesForAuth, () => 7);
+  const check = (demand: AccessRequest, ifCostly?: 'allowed' | 'denied'): string => {
     const before = keyspace.workBytes;
     const code = judge.refusalOf({ user: 'anna', revision: STATE.revision }, demand, ifCostly);
     const work = keyspace.workBytes - before;
@@ -33,7 +33,7 @@ function setUp() {
   const deleteLazily = (key: string, rangeEnd: string): void => {
     for (let at = 0; at < 5_000; at++) apply(store, put(`${key}${at}`, ''));
     apply(store, { kind: 'delete', key, rangeEnd, returnPrevious: false });
-    assert.notEqual(keyspace.leases.expandAt, undefined);
+    assert.notEqual(keyspace.leases.detachIfDeleted, undefined);
   };
   return { attach, check, deleteLazily };
 }
@@ -44,7 +44,7 @@ test('a check on arrival leaves a large lease to the check on apply, and then us
   assert.equal(check(RENEW), 'allowed after all');
   assert.equal(check(RENEW, 'denied'), 'allowed after none');
   attach('z');
-  const demands: Demand[] = [RENEW, { kind: 'lease-revoke', lease: 7n }];
+  const demands: AccessRequest[] = [RENEW, { kind: 'lease-revoke', lease: 7n }];
   for (const demand of demands) assert.equal(check(demand, 'allowed'), 'allowed after few');
   assert.match(check({ ...put('b', ''), lease: 7n }, 'allowed'), /^permission-denied/);
   assert.equal(check(RENEW), 'permission-denied after all');
@@ -73,7 +73,7 @@ test('users share the ranges of a role, whatever other roles they have', (t) => 
     ),
     roles: new Map([roleOf('shared', 'a', 'b'), ...names.map((name) => roleOf(name, 'b', `b${name}`))]),
   };
-  const judge = new Judge(state, new Store(platform).keyspace.judgedLeases, () => 7);
+  const judge = new Authorizer(state, new Store(platform).keyspace.leasesForAuth, () => 7);
   const { mock } = t.mock.method(KeyRanges.prototype, 'add');
   const demand = { kind: 'watch', key: 'a', rangeEnd: 'bben' } as const;
   assert.deepEqual(
@@ -84,8 +84,8 @@ test('users share the ranges of a role, whatever other roles they have', (t) => 
 });
 
 test('roles are merged only once their searches have cost as much, and only the latest unions are kept', (t) => {
-  const unions = new Unions();
-  const keys = Array.from({ length: UNITED_RANGES_MAX }, (_, at) => ({ key: `k${at}`, rangeEnd: undefined }));
+  const unions = new RoleUnionCache();
+  const keys = Array.from({ length: CACHED_RANGES_MAX }, (_, at) => ({ key: `k${at}`, rangeEnd: undefined }));
   const large = new KeyRanges(keys);
   const users = [0, 1, 2].map(() => [large, new KeyRanges()]);
   const { mock } = t.mock.method(KeyRanges.prototype, 'addAll');

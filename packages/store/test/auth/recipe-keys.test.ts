@@ -1,8 +1,8 @@
 /** The permissions that the records of recipes inherit from the keys in their names. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Judge } from '../../src/auth/judge.js';
-import { type AuthState, type Demand, NO_AUTH, putOf, rangeOf } from '../../src/index.js';
+import { Authorizer } from '../../src/auth/judge.js';
+import { type AccessRequest, type AuthState, NO_AUTH, putOf, rangeOf } from '../../src/index.js';
 
 const VALUE = new Uint8Array(1);
 
@@ -30,7 +30,7 @@ function judgeAt(
   clusterVersion: number,
   leased: readonly string[] = [],
   visits = { count: 0 },
-): (demand: Demand) => boolean {
+): (demand: AccessRequest) => boolean {
   const leases = {
     *keysOf(): Generator<string> {
       for (const key of leased) {
@@ -41,7 +41,7 @@ function judgeAt(
     span: () => (leased[0] === undefined ? undefined : { key: leased[0], rangeEnd: `${leased.at(-1)}\0` }),
     ids: () => [7n],
   };
-  const judge = new Judge(STATE, leases, () => clusterVersion);
+  const judge = new Authorizer(STATE, leases, () => clusterVersion);
   return (demand) => judge.refusalOf({ user: 'anna', revision: STATE.revision }, demand) === undefined;
 }
 
@@ -109,7 +109,7 @@ test('a lease whose keys were all deleted takes any key, even while its span sti
     const leases = { keysOf: () => [], span: () => ({ key, rangeEnd: `${key}\0` }), ids: () => [7n] };
     const put = putOf('app/new', VALUE, { lease: 7n });
     assert.equal(
-      new Judge(STATE, leases, () => 4).refusalOf({ user: 'anna', revision: STATE.revision }, put),
+      new Authorizer(STATE, leases, () => 4).refusalOf({ user: 'anna', revision: STATE.revision }, put),
       undefined,
     );
   }

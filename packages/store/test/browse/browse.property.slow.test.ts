@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { bytes, del, platform, put, sweepAll, text, txn } from '@quorate/testkit/common/store';
 import * as fc from 'fast-check';
-import { changesBelow, changesOfKey, compareRevisions } from '../../src/browse/changes.js';
+import { changesOfKey, changesUnderPrefix, compareRevisions } from '../../src/browse/changes.js';
 import { listChildren, measureFolders } from '../../src/browse/folders.js';
 import { search } from '../../src/browse/search.js';
-import type { BrowseView, Sliced } from '../../src/browse/view.js';
+import type { BrowseView, IncrementalTask } from '../../src/browse/view.js';
 import { type AuthChange, type Command, rangeOf, Store, SYSTEM } from '../../src/index.js';
 import { prefixInterval } from '../../src/keyspace/key-ranges.js';
 
@@ -48,7 +48,7 @@ function run(store: Store, operation: Command['operation']): void {
   store.apply({ operation, limits: undefined, author: SYSTEM });
 }
 
-function finish<Result>(work: Sliced<Result>): Result {
+function finish<Result>(work: IncrementalTask<Result>): Result {
   for (;;) {
     const step = work.next();
     if (step.done === true) return step.value;
@@ -127,7 +127,7 @@ function check(
       const pick = (number: number): number => oldest + (number % (store.revision - oldest + 1));
       const [revision, other] = [isLatest ? store.revision : pick(first), pick(second)];
       const view = world.overtakenView();
-      view.isLate = second % 5 === 0;
+      view.isPastDeadline = second % 5 === 0;
       property({ ...given, world, view, revision, other });
       view.release();
       sweepAll(store);
@@ -141,7 +141,7 @@ function check(
 function pagesOf<Page extends { readonly next: string | undefined }>(
   world: World,
   view: BrowseView,
-  call: (from: string) => Sliced<Page>,
+  call: (from: string) => IncrementalTask<Page>,
 ): Page[] {
   const pages: Page[] = [];
   for (let from: string | undefined = ''; from !== undefined; from = pages.at(-1)?.next) {
@@ -239,7 +239,12 @@ test('the changes of a prefix and of a key are those of its readable keys, newes
     }
     const found = [];
     for (let through: number | undefined = view.revision; through !== undefined; ) {
-      const page: ReturnType<typeof changesBelow> = changesBelow(view, prefix, { through, after: 0, limit, workMax });
+      const page: ReturnType<typeof changesUnderPrefix> = changesUnderPrefix(view, prefix, {
+        through,
+        after: 0,
+        limit,
+        workMax,
+      });
       const { revisions, next } = finish(page);
       found.push(...revisions);
       through = next;

@@ -1,7 +1,7 @@
 /** Tests that commands, responses and snapshots survive encoding and decoding unchanged, and that the decoders reject damaged bytes. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { isOwnFailure, spoilt } from '@quorate/testkit';
+import { corruptedCopy, isUserCodeError } from '@quorate/testkit';
 import { apply, del, hashOf, load, platform, put, serialise, txn } from '@quorate/testkit/common/store';
 import * as fc from 'fast-check';
 import {
@@ -109,7 +109,7 @@ function strictly<Result>(decode: () => Result): Result | undefined {
   try {
     return decode();
   } catch (error) {
-    assert.ok(error instanceof StoreCodecError || isOwnFailure(error), String(error));
+    assert.ok(error instanceof StoreCodecError || isUserCodeError(error), String(error));
     return undefined;
   }
 }
@@ -130,14 +130,14 @@ test('commands and responses come back as they were', () => {
 test('any value in any field of a command or response reads back unchanged or is refused', () => {
   fc.assert(
     fc.property(anyCommand, fc.nat(), fc.nat(), (command, where, what) => {
-      const bytes = strictly(() => encodeCommand(platform, spoilt(command, where, what)));
+      const bytes = strictly(() => encodeCommand(platform, corruptedCopy(command, where, what)));
       if (bytes !== undefined) assert.deepEqual(encodeCommand(platform, decodeCommand(platform, bytes)), bytes);
     }),
     { numRuns: SPOILT_RUNS },
   );
   fc.assert(
     fc.property(anyResponse, fc.nat(), fc.nat(), (response, where, what) => {
-      const bytes = strictly(() => encodeResponse(platform, spoilt(response, where, what)));
+      const bytes = strictly(() => encodeResponse(platform, corruptedCopy(response, where, what)));
       if (bytes !== undefined) assert.deepEqual(encodeResponse(platform, decodeResponse(platform, bytes)), bytes);
     }),
     { numRuns: SPOILT_RUNS },

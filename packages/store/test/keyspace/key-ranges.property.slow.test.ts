@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
-import { Unions } from '../../src/auth/unions.js';
+import { RoleUnionCache } from '../../src/auth/unions.js';
 import { EVERY_KEY_FROM, isInRange } from '../../src/keyspace/cursor.js';
 import { KeyRanges } from '../../src/keyspace/key-ranges.js';
 import { type KeyRange, type Operation, putOf, type TxnOperation } from '../../src/model/types.js';
@@ -51,10 +51,13 @@ test('a range is covered if each of its keys is in some range of the set', () =>
       const isCovered = [asked.key, ...gaps].every((gap) => added.some((one) => isInRange(gap, one)));
       assert.equal(new KeyRanges(added).covers(asked), isCovered);
       // The first checks search each role, and later ones their union.
-      const [unions, roles] = [new Unions(), [added.slice(0, 5), added.slice(5)].map((part) => new KeyRanges(part))];
+      const [unions, roles] = [
+        new RoleUnionCache(),
+        [added.slice(0, 5), added.slice(5)].map((part) => new KeyRanges(part)),
+      ];
       for (let check = 0; check < 6; check++) assert.equal(unions.cover(roles, asked), isCovered);
       const isMet = added.some((one) => [one.key, asked.key].some((at) => isInRange(at, one) && isInRange(at, asked)));
-      assert.equal(new KeyRanges(added).meets(asked), isMet);
+      assert.equal(new KeyRanges(added).overlaps(asked), isMet);
     }),
     { numRuns: 1000 },
   );

@@ -211,8 +211,8 @@ test('the heap of deadlines stays in order through grants, renewals and ends, an
         leases.check();
       }
       const due = [...leases.freeze()].filter(({ deadlineMs }) => deadlineMs <= timeMs);
-      assert.deepEqual(new Set(leases.due(timeMs, timeMs, 1000)), new Set(due));
-      assert.equal(leases.due(timeMs, timeMs, 3).length, Math.min(3, due.length));
+      assert.deepEqual(new Set(leases.findExpired(timeMs, timeMs, 1000)), new Set(due));
+      assert.equal(leases.findExpired(timeMs, timeMs, 3).length, Math.min(3, due.length));
     }),
   );
 });

@@ -13,7 +13,7 @@ import {
   Store,
 } from '../../src/index.js';
 import { LeaseRows } from '../../src/keyspace/lease-rows.js';
-import { compareByDeadline, lastingMs, PACKED_LEASE_BYTES } from '../../src/keyspace/leases.js';
+import { compareByDeadline, keyTtlLease, PACKED_LEASE_BYTES } from '../../src/keyspace/leases.js';
 
 const lasting = (key: string, lease: LeaseId, ttlMs = 60_000) =>
   put(key, '', { lease, update: { computation: undefined, ttlMs } });
@@ -52,10 +52,10 @@ class Pair {
     this.#run(lasting(key, id, ttlMs));
     const own = this.#leases.get(this.#leaseOf.get(key) ?? 0n);
     if (own?.info.ttlMs !== undefined && own.keys.size === 1) {
-      own.info = lastingMs(own.info.lease, ttlMs, this.#timeMs);
+      own.info = keyTtlLease(own.info.lease, ttlMs, this.#timeMs);
       return;
     }
-    this.#leases.set(id, { info: lastingMs(id, ttlMs, this.#timeMs), keys: new Set() });
+    this.#leases.set(id, { info: keyTtlLease(id, ttlMs, this.#timeMs), keys: new Set() });
     this.#move(key, id);
   }
 
@@ -207,7 +207,7 @@ test('leases find their keys after the sweep has moved them', () => {
 test('packed leases take no more memory than they are charged, whichever of them last', () => {
   const { leases } = open(7).keyspace;
   const count = 60_000;
-  for (let number = 1; number <= count; number++) leases.grant(lastingMs(BigInt(number), 1_000, 0));
+  for (let number = 1; number <= count; number++) leases.grant(keyTtlLease(BigInt(number), 1_000, 0));
   for (const kept of [2, 4, 16]) {
     for (let number = 1; number <= count; number++) {
       if (number % kept !== 0 && leases.has(BigInt(number))) leases.end(BigInt(number));
@@ -227,7 +227,7 @@ function collidingId(high: number): LeaseId {
 /** Counts the fields that a search for the last of 1,000 such ids reads. */
 function readsWith(hashSeed: number): number {
   const rows = new LeaseRows({ ...platform, hashSeed });
-  for (let high = 1; high <= 1_000; high++) rows.add(lastingMs(collidingId(high), 1_000, 0));
+  for (let high = 1; high <= 1_000; high++) rows.add(keyTtlLease(collidingId(high), 1_000, 0));
   const field = mock.method(rows, 'field');
   assert.equal(rows.id(rows.find(collidingId(1_000))), collidingId(1_000));
   return field.mock.callCount();
@@ -262,7 +262,7 @@ test('the cost of a put covers the promotion of its lease', () => {
 test('a million leases of keys leave no room at cluster version 6, and do not count from version 7 on', () => {
   const store = open(6);
   const { leases } = store.keyspace;
-  for (let number = 1; number <= LEASES_MAX; number++) leases.grant(lastingMs(BigInt(number), 1_000, 0));
+  for (let number = 1; number <= LEASES_MAX; number++) leases.grant(keyTtlLease(BigInt(number), 1_000, 0));
   const attempts = () => [grant(-1n), lasting('session', -2n)].map((operation) => apply(store, operation).kind);
   assert.deepEqual(attempts(), ['error', 'error']);
   store.raiseClusterVersion(7);

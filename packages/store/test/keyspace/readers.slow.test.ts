@@ -24,7 +24,7 @@ function writeRound(store: Store, round: number, keys = KEYS): void {
 function stalledList(store: Store, operation = ALL): RangeWalk {
   const walk = store.walkRange(operation);
   assert.ok(!('kind' in walk));
-  walk.keep();
+  walk.retain();
   return walk;
 }
 
@@ -109,11 +109,11 @@ test('the costliest reader is aborted, and the others go on', () => {
   writeRound(store, 1);
   const cheap = stalledList(store);
   compactAll(store);
-  assert.equal(costly.isGivenUp, false);
+  assert.equal(costly.isAborted, false);
   writeRound(store, 2, KEYS / 4);
   const fresh = stalledList(store);
   compactAll(store);
-  assert.deepEqual([costly.isGivenUp, cheap.isGivenUp, fresh.isGivenUp], [true, false, false]);
+  assert.deepEqual([costly.isAborted, cheap.isAborted, fresh.isAborted], [true, false, false]);
   assert.ok(store.pinnedBytes < ROUND_BYTES / 3, `${store.pinnedBytes} bytes`);
   assert.throws(() => costly.step(), /aborted/);
   assert.deepEqual(roundsIn(cheap), [[1], KEYS]);
@@ -172,7 +172,7 @@ test('an aborted list or backup does not keep the store in memory', async () => 
   const { walk, backup, versions } = abortedReaders();
   await setImmediate();
   (runInNewContext('gc') as () => void)();
-  assert.deepEqual([walk.isGivenUp, backup.keyCount, versions.deref() === undefined], [true, KEYS, true]);
+  assert.deepEqual([walk.isAborted, backup.keyCount, versions.deref() === undefined], [true, KEYS, true]);
 });
 
 test('a large deletion is read and completed without visiting the keys that were deleted before', (t) => {

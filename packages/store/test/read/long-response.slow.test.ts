@@ -5,7 +5,7 @@ import { ALL, apply, del, platform, put, range, sweepAll, txn } from '@quorate/t
 import * as fc from 'fast-check';
 import {
   type Command,
-  type LongAnswer,
+  type LongResponse,
   nextSlice,
   putOf,
   type RangeWalk,
@@ -16,7 +16,7 @@ import { POSTPONING_OPERATIONS_MAX } from '../../src/read/long-response.js';
 import { anyCommand, anyDelete, anyKey, anyPut, anyRangeOperation, anyTxn } from '../arbitraries.js';
 
 /** Reads the walks, and returns the response with its key-values. */
-function completed({ response, walks }: LongAnswer): Response {
+function completed({ response, walks }: LongResponse): Response {
   if (response.kind === 'txn') {
     return { ...response, responses: response.responses.map((one) => completed({ response: one, walks })) };
   }
@@ -115,7 +115,7 @@ test('a transaction of very many operations postpones nothing', () => {
 function stall(store: Store, operation: Command['operation']): RangeWalk {
   const [walk] = store.apply({ operation, limits: undefined }, Number.POSITIVE_INFINITY, true).walks?.values() ?? [];
   assert.ok(walk !== undefined);
-  walk.keep();
+  walk.retain();
   return walk;
 }
 
@@ -145,9 +145,9 @@ test('a list is not given up for the history that a snapshot ties up', () => {
   overwrite(store, 'k', 0, 5000);
   const list = store.walkRange(ALL);
   assert.ok(!('kind' in list));
-  list.keep();
+  list.retain();
   overwrite(store, 'k', 0, 1);
-  assert.equal(list.isGivenUp, false);
+  assert.equal(list.isAborted, false);
   snapshot.release();
 });
 
@@ -157,7 +157,7 @@ test('history is freed while a series of slow lists is open', () => {
   for (let step = 0; step < 50; step++) {
     const list = store.walkRange(ALL);
     assert.ok(!('kind' in list));
-    list.keep();
+    list.retain();
     if (lists.push(list) > 3) lists.shift()?.release();
     apply(store, put('hot', 'value'));
     apply(store, { kind: 'compact', revision: store.revision });

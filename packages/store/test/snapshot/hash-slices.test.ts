@@ -86,7 +86,7 @@ describe('a hash in slices', () => {
   });
 
   test('keeps memory until it is finished or given up', () => {
-    for (const end of ['finish', 'giveUp'] as const) {
+    for (const end of ['finish', 'release'] as const) {
       const store = filled();
       const hashing = begun(store);
       while (hashing.step());

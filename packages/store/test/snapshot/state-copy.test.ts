@@ -77,7 +77,7 @@ test('a loaded store uses the memory that was preallocated for later writes, unt
     return platform.allocate(bytes);
   };
   const loader = Store.loader({ ...platform, allocate }, { slabBytes });
-  loader.expect(10 * slabBytes, 3 * slabBytes);
+  loader.preallocate(10 * slabBytes, 3 * slabBytes);
   loader.push(serialise(new Store(platform).freeze()));
   const store = loader.finish();
   const fillSlab = (): void => {
@@ -86,14 +86,14 @@ test('a loaded store uses the memory that was preallocated for later writes, unt
   fillSlab();
   fillSlab();
   assert.equal(slabs, 13);
-  store.endExpecting();
+  store.releasePreallocated();
   fillSlab();
   assert.equal(slabs, 14);
 });
 
 test('a large value, which has a slab of its own, releases as much of the preallocated memory', () => {
   const slabs = new Slabs(platform, 4096);
-  slabs.expect(3 * 4096);
+  slabs.preallocate(3 * 4096);
   const allocate = mock.method(platform, 'allocate');
   slabs.reserve(3 * 4096);
   slabs.reserve(100);

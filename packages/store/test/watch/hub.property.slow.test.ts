@@ -391,7 +391,7 @@ class World {
   #apply(command: Command): void {
     this.#happen(command);
     const { events, isPartial, deferred } = this.store.apply(command);
-    if (command.operation.kind === 'raise-revision') this.hub.replaced();
+    if (command.operation.kind === 'raise-revision') this.hub.onStoreReplaced();
     if (events.length > 0 || isPartial === true) this.hub.publish(events, this.store.revision, isPartial, deferred);
   }
 
@@ -424,7 +424,7 @@ class World {
     leader.apply(compact);
     this.truth.apply(compact);
     this.store = load(serialise(leader.freeze()), 1000, STORE_OPTIONS);
-    this.hub.replaced();
+    this.hub.onStoreReplaced();
   }
 
   #pick(pick: number): Client | undefined {

@@ -65,7 +65,7 @@ test('a start in the future keeps its silence when a lagging member gets a snaps
   const leader = load(serialise(bench.store.freeze()));
   for (const value of ['1', '2', '3', '4']) leader.apply({ operation: put('a', value), limits: undefined });
   bench.store = load(serialise(leader.freeze()), 1000, { collectEvents: false });
-  bench.hub.replaced();
+  bench.hub.onStoreReplaced();
   assert.equal(early.watcher.isSynced, false);
   bench.poll();
   assert.deepEqual(
@@ -90,7 +90,7 @@ test('after a snapshot, watchers continue without repetition or gap [B73]', () =
   leader.apply({ operation: del('a'), limits: undefined });
   leader.apply({ operation: put('c', '1'), limits: undefined });
   bench.store = load(serialise(leader.freeze()), 1000, { collectEvents: false });
-  bench.hub.replaced();
+  bench.hub.onStoreReplaced();
   assert.equal(watcher.isSynced, false);
   assert.equal(watcher.revision, 3);
   bench.poll();
@@ -110,7 +110,7 @@ test('a snapshot whose history does not reach back ends the watchers that need i
   leader.apply({ operation: put('b', '1'), limits: undefined });
   leader.apply({ operation: { kind: 'compact', revision: 4 }, limits: undefined });
   bench.store = load(serialise(leader.freeze()), 1000, { collectEvents: false });
-  bench.hub.replaced();
+  bench.hub.onStoreReplaced();
   bench.poll();
   assert.equal(sink.compactedAt, 4);
   assert.equal(watcher.isSynced, false);
@@ -409,7 +409,7 @@ test('a gap in the publications, a snapshot of the past and one watcher too many
   watcher.close();
   bench.watch(watchOf('a')).watcher.resume();
   bench.store = new Store(platform);
-  assert.throws(() => bench.hub.replaced(), /the revision goes back/);
+  assert.throws(() => bench.hub.onStoreReplaced(), /the revision goes back/);
   const other = new Bench();
   assert.throws(() => other.watch(watchOf('b', 'a')), /empty range/);
   assert.throws(() => other.watch(watchOf('b', undefined, { startRevision: -1 })), /a watch from -1/);
@@ -649,8 +649,8 @@ test('previous values count towards the limit of a call if a watcher wants them'
 test('a watcher may report no progress while the hub is held', () => {
   const bench = new Bench();
   const { watcher } = bench.watch(watchOf('a'));
-  bench.hub.hold(true);
+  bench.hub.setSuspended(true);
   assert.equal(watcher.isSynced, false);
-  bench.hub.hold(false);
+  bench.hub.setSuspended(false);
   assert.equal(watcher.isSynced, true);
 });

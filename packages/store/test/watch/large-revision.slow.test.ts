@@ -96,7 +96,7 @@ test('a large revision from the old store is completed after a snapshot has repl
   bench.hub.poll(1);
   bench.store = load(serialise(bench.store.freeze()));
   bench.store.apply({ operation: put('k', 'new'), limits: undefined });
-  bench.hub.replaced();
+  bench.hub.onStoreReplaced();
   bench.poll();
   assert.deepEqual([sink.lines.length, sink.lines.at(-1)], [KEYS + 1, `put k=new @${bench.store.revision}`]);
 });
@@ -219,7 +219,7 @@ test('delayed watchers learn that the revision was raised', () => {
   const { sink } = bench.watch(watchOf('k', 'l'));
   bench.apply(del('k', 'l'));
   bench.apply({ kind: 'raise-revision', revision: 5_000 });
-  bench.hub.replaced();
+  bench.hub.onStoreReplaced();
   bench.poll();
   assert.deepEqual([sink.lines.length, sink.compactedAt], [KEYS, bench.store.revision]);
 });

@@ -13,11 +13,11 @@ test('the list begins with the watchers that are furthest behind, and is bounded
   for (const index of order) bench.apply(put(`key${index}`, 'v'));
   const client = { address: '10.0.0.1:5000', user: 'ann' };
   bench.hub.watch(watchOf('old/', 'old0', { startRevision: 2 }), Object.assign(new Recorder(), { client }));
-  assert.deepEqual(bench.hub.worst(3), [
+  assert.deepEqual(bench.hub.listSlowest(3), [
     { key: 'old/', rangeEnd: 'old0', behind: 20, isPaused: false, client },
     { key: 'key0', rangeEnd: undefined, behind: 19, isPaused: true, client: undefined },
     { key: 'key7', rangeEnd: undefined, behind: 18, isPaused: true, client: undefined },
   ]);
-  const all = bench.hub.worst(100);
+  const all = bench.hub.listSlowest(100);
   assert.deepEqual([all.length, all.at(-1)?.key, all.at(-1)?.behind], [22, 'live', 0]);
 });

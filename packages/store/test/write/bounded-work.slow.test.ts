@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { apply, del, platform, put, sweepAll, txn } from '@quorate/testkit/common/store';
 import { type Command, type Operation, type PutOperation, rangeOf, Store } from '../../src/index.js';
 import { KEY_OVERHEAD_BYTES } from '../../src/keyspace/keyspace.js';
-import { limitReached } from '../../src/write/limit-check.js';
+import { precheckRateLimits } from '../../src/write/limit-check.js';
 import { validateOperation } from '../../src/write/txn.js';
 
 const KEYS = 16_000;
@@ -118,7 +118,7 @@ test("deleted keys count towards an index's work, and the leader's early checks 
   const store = filled((at) => `a/${at % 250}x/${100 + Math.floor(at / 250)}`);
   const checks = times(250, (at) => check(`a/${at}x/`, at + 2));
   const early = (count: number) =>
-    limitReached(store, { operation: txn([], checks.slice(0, count)), limits: undefined }, 0);
+    precheckRateLimits(store, { operation: txn([], checks.slice(0, count)), limits: undefined }, 0);
   assert.deepEqual([early(2)?.kind, early(40)], ['txn', undefined]);
   apply(store, del('a/0x/101', 'a/0x0'));
   const [sparse, single] = ['a/0x/', 'a/1x/16'].map((prefix) => {

@@ -9,7 +9,7 @@ import {
   Store,
   stampTime,
   withAuthor,
-  withTicket,
+  withRequestId,
 } from '../../src/index.js';
 
 const NOW_MS = 1_800_000_000_000;
@@ -26,7 +26,7 @@ function commandOf(operation: Command['operation']): Command {
 test('a refused increment undoes the writes before it, and its repetition is refused even after a refill', () => {
   let store = new Store(platform);
   store.raiseClusterVersion(9);
-  store.dates.note(NOW_MS / 1000, store);
+  store.dates.record(NOW_MS / 1000, store);
   store.apply(commandOf(put('full', '1')));
   const sale = { ...commandOf(txn([], [put('order', ''), take('full'), take('empty')])), ticket: TICKET };
   const refusal = { response: { kind: 'error', code: 'out-of-bounds', position: 1, isFinal: true }, events: [] };
@@ -43,7 +43,7 @@ test('a command with a bound in any branch needs version 9, also with a ticket, 
   const author = { user: 'anna', revision: 1 };
   const bytes = withAuthor(
     platform,
-    withTicket(platform, encodeCommand(platform, commandOf(operation)), TICKET),
+    withRequestId(platform, encodeCommand(platform, commandOf(operation)), TICKET),
     author,
   );
   assert.deepEqual([bytes[0], stampTime(bytes, 17)], [9, true]);

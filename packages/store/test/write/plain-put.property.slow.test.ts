@@ -5,13 +5,13 @@ import { rounds } from '@quorate/testkit/common/rounds';
 import { del, platform, put } from '@quorate/testkit/common/store';
 import * as fc from 'fast-check';
 import {
-  type Applied,
+  type ApplyResult,
   type Command,
-  commandIn,
   encodeCommand,
   PlainPutReader,
   Store,
   SYSTEM,
+  tryDecodeCommand,
 } from '../../src/index.js';
 
 const NOW_MS = 1_800_000_000_000;
@@ -68,8 +68,8 @@ const other: fc.Arbitrary<Command> = fc
 function newStore(collectEvents: boolean): Store {
   const store = new Store(platform, { collectEvents, markedKeysMin: 2 });
   store.raiseClusterVersion(7);
-  store.dates.note(NOW_MS / 1000, store);
-  store.numbered.expire();
+  store.dates.record(NOW_MS / 1000, store);
+  store.deduplicator.expire();
   for (const operation of [
     { kind: 'auth', change: 'add-role', role: 'root' },
     { kind: 'auth', change: 'add-user', user: 'root', passwordHash: '' },
@@ -87,7 +87,7 @@ function comparable(value: unknown): string | undefined {
   });
 }
 
-const outcomeOf = ({ response, events }: Applied): string | undefined => comparable([response, events]);
+const outcomeOf = ({ response, events }: ApplyResult): string | undefined => comparable([response, events]);
 
 test('the fast path and the general path give the same results, events and state', () => {
   const taken = new Set<string>();
@@ -96,7 +96,7 @@ test('the fast path and the general path give the same results, events and state
     const [general, leader, follower] = [newStore(hasEvents), newStore(hasEvents), newStore(false)];
     for (const sent of all) {
       const bytes = encodeCommand(platform, sent);
-      const command = commandIn(platform, bytes) as Command;
+      const command = tryDecodeCommand(platform, bytes) as Command;
       const fast = leader.applyPlainPut(bytes, 0, bytes.length);
       if (fast !== undefined) taken.add(`${bytes[1]} ${bytes[command.timeMs === undefined ? 3 : 11]}`);
       assert.equal(outcomeOf(fast ?? leader.apply(command)), outcomeOf(general.apply(command)));
@@ -128,7 +128,8 @@ test('the reader takes every plain put, and no damaged one that the decoder read
     for (const [at, byte] of damages) bytes[at < 0 ? bytes.length + at : at] = byte;
     const end = Math.max(0, bytes.length - cut);
     const read = reader.read(bytes, 0, end);
-    if (read !== undefined) assert.equal(comparable(read), comparable(commandIn(platform, bytes.subarray(0, end))));
+    if (read !== undefined)
+      assert.equal(comparable(read), comparable(tryDecodeCommand(platform, bytes.subarray(0, end))));
   });
   fc.assert(property, { numRuns: rounds(3_000) });
 });

@@ -11,7 +11,7 @@ function dated(clusterVersion = 6): Store {
   store.raiseClusterVersion(clusterVersion);
   for (const step of ['put', 8, 10, 'put', 'put', 15, 20, 'put', 30] as const) {
     if (step === 'put') apply(store, put('key', ''));
-    else store.dates.note(step, store);
+    else store.dates.record(step, store);
   }
   return store;
 }
@@ -52,11 +52,11 @@ test('a compaction drops the dates of the revisions that can no longer be read',
 
 test('dates never go back, and a date in the future ends with the history that has it', () => {
   const store = dated();
-  store.dates.note(25, store);
+  store.dates.record(25, store);
   apply(store, put('key', ''));
   assert.equal(store.dates.dateOf(6), 30_000);
   apply(store, { kind: 'compact', revision: 6 });
-  store.dates.note(26, store);
+  store.dates.record(26, store);
   apply(store, put('key', ''));
   assert.deepEqual([store.dates.dateOf(6), store.dates.dateOf(7)], [undefined, 26_000]);
 });
@@ -83,6 +83,6 @@ test('dates that no store could have written are refused', () => {
 test('the record forgets its oldest dates', () => {
   const dates = new RevisionDates();
   for (let revision = 1; revision <= 140_000; revision++)
-    dates.note(revision, { revision: revision - 1, compactRevision: 0 });
+    dates.record(revision, { revision: revision - 1, compactRevision: 0 });
   assert.deepEqual([dates.dateOf(32_768), dates.dateOf(32_769)], [undefined, 32_769_000]);
 });

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { apply, platform, put, txn } from '@quorate/testkit/common/store';
-import { LeaseVerdicts } from '../../src/auth/lease-verdicts.js';
-import { holdsForOwners } from '../../src/auth/recipe-keys.js';
+import { LeaseCheckCache } from '../../src/auth/lease-verdicts.js';
+import { everyOwningRange } from '../../src/auth/recipe-keys.js';
 import { type Operation, rangeOf, Store } from '../../src/index.js';
 import { KeyRanges } from '../../src/keyspace/key-ranges.js';
 import { SortedKeys } from '../../src/keyspace/sorted-keys.js';
@@ -97,18 +97,18 @@ test("a marker's name is parsed only as far as its first denied range", () => {
   const owners: string[] = [];
   const marker = { key: 'quorate/once/a%2c%2|b%,,c,d#1', rangeEnd: undefined };
   assert.equal(
-    holdsForOwners(marker, 7, ({ key, rangeEnd }) => owners.push(`${key} ${rangeEnd}`) < 3),
+    everyOwningRange(marker, 7, ({ key, rangeEnd }) => owners.push(`${key} ${rangeEnd}`) < 3),
     false,
   );
   assert.deepEqual(owners, ['a,%2 b%', ' undefined', 'c undefined']);
 });
 
 test('a costly verdict on a lease is kept until its keys or the cluster version change', () => {
-  const [verdicts, keys, ranges] = [new LeaseVerdicts(() => 0), new SortedKeys(), [new KeyRanges()]];
-  verdicts.note(keys, 4, ranges, false, 100);
+  const [verdicts, keys, ranges] = [new LeaseCheckCache(() => 0), new SortedKeys(), [new KeyRanges()]];
+  verdicts.set(keys, 4, ranges, false, 100);
   assert.equal(verdicts.get(keys, 4, ranges), undefined);
   for (const change of [() => keys.add('a'), () => keys.delete('a'), () => keys.clear()]) {
-    verdicts.note(keys, 4, ranges, false, 100_000);
+    verdicts.set(keys, 4, ranges, false, 100_000);
     assert.deepEqual([verdicts.get(keys, 4, ranges), verdicts.get(keys, 5, ranges)], [false, undefined]);
     change();
     assert.equal(verdicts.get(keys, 4, ranges), undefined);

@@ -6,20 +6,20 @@ import { apply, bytes, del, load, platform, put, range, serialise, text, txn } f
 import * as fc from 'fast-check';
 import {
   type Command,
-  carriesTime,
   decodeCommand,
   decodeResponse,
   encodeCommand,
   encodeResponse,
+  hasTimestamp,
+  type RequestId,
   type Response,
   Store,
   stampTime,
-  type Ticket,
   withAuthor,
-  withTicket,
+  withRequestId,
 } from '../../src/index.js';
-import { KEPT_BYTES_MAX, KEPT_KEYS_MAX } from '../../src/write/kept-results.js';
-import { SESSION_BYTES_MAX, SESSION_MS, SESSIONS_BYTES_MAX } from '../../src/write/sessions.js';
+import { CACHED_RESULT_BYTES_MAX, CACHED_RESULT_KEYS_MAX } from '../../src/write/kept-results.js';
+import { SESSION_BYTES_MAX, SESSION_IDLE_TIMEOUT_MS, SESSIONS_BYTES_MAX } from '../../src/write/sessions.js';
 import { anyCommand, atTime } from '../arbitraries.js';
 
 const NOW_MS = 1_800_000_000_000;
@@ -27,8 +27,8 @@ const INCREMENT = put('count', '1', { update: { computation: 'increment', ttlMs:
 const LOST = { kind: 'error', code: 'session-lost' };
 
 function date(store: Store, second: number): void {
-  store.dates.note(second, store);
-  store.numbered.expire();
+  store.dates.record(second, store);
+  store.deduplicator.expire();
 }
 
 function newStore(): Store {
@@ -38,11 +38,11 @@ function newStore(): Store {
   return store;
 }
 
-function ticketOf(fields: Partial<Ticket> = {}): Ticket {
+function ticketOf(fields: Partial<RequestId> = {}): RequestId {
   return { session: 1, sinceMs: NOW_MS, number: 0, lowest: 0, nonce: 7, ...fields };
 }
 
-function send(store: Store, operation: Command['operation'], fields?: Partial<Ticket>, user?: string): Response {
+function send(store: Store, operation: Command['operation'], fields?: Partial<RequestId>, user?: string): Response {
   const author = user === undefined ? undefined : { user, revision: store.auth.revision };
   return store.apply({ operation, limits: undefined, ticket: ticketOf(fields), author }).response;
 }
@@ -90,13 +90,16 @@ test('a number that the client has passed is refused, whether or not it was appl
 test('an idle session ends, and never returns', () => {
   const store = newStore();
   send(store, INCREMENT);
-  date(store, (NOW_MS + SESSION_MS) / 1000 - 1);
-  assert.equal(store.numbered.sessions.count, 1);
-  for (const laterMs of [SESSION_MS, 100 * SESSION_MS]) {
+  date(store, (NOW_MS + SESSION_IDLE_TIMEOUT_MS) / 1000 - 1);
+  assert.equal(store.deduplicator.sessions.count, 1);
+  for (const laterMs of [SESSION_IDLE_TIMEOUT_MS, 100 * SESSION_IDLE_TIMEOUT_MS]) {
     date(store, (NOW_MS + laterMs) / 1000);
-    assert.deepEqual([store.numbered.sessions.bytes, send(copyOf(store), INCREMENT)], [0, LOST]);
+    assert.deepEqual([store.deduplicator.sessions.bytes, send(copyOf(store), INCREMENT)], [0, LOST]);
   }
-  assert.equal(send(store, INCREMENT, { session: 2, sinceMs: store.numbered.openingMs(undefined) }).kind, 'put');
+  assert.equal(
+    send(store, INCREMENT, { session: 2, sinceMs: store.deduplicator.newSessionStartMs(undefined) }).kind,
+    'put',
+  );
 });
 
 test('a session that starts far ahead is refused, because its end would lock out all others', () => {
@@ -114,8 +117,8 @@ test('another write under a used number is refused instead of dropped', () => {
 
 test('a result that is too large is not kept, and its write is still applied once', () => {
   const store = newStore();
-  for (let at = 0; at <= KEPT_KEYS_MAX; at++) apply(store, put(`many/${at}`, ''));
-  apply(store, put('large', 'x'.repeat(KEPT_BYTES_MAX)));
+  for (let at = 0; at <= CACHED_RESULT_KEYS_MAX; at++) apply(store, put(`many/${at}`, ''));
+  apply(store, put('large', 'x'.repeat(CACHED_RESULT_BYTES_MAX)));
   for (const [number, read] of [
     range('many/', 'many0'),
     range('large'),
@@ -132,7 +135,7 @@ test('a client that never acknowledges loses its oldest results', () => {
   const store = newStore();
   const write = put('key', 'x'.repeat(50_000), { returnPrevious: true });
   for (let number = 0; number < 100; number++) send(store, write, { number });
-  assert.ok(store.numbered.sessions.bytes <= SESSION_BYTES_MAX);
+  assert.ok(store.deduplicator.sessions.bytes <= SESSION_BYTES_MAX);
   assert.deepEqual([send(store, write).kind, send(store, write, { number: 99 }).kind], ['error', 'put']);
   assert.equal(store.revision, 101);
 });
@@ -143,7 +146,7 @@ test("a flood of sessions stays bounded, and costs only its own user's", () => {
   const first = send(store, INCREMENT, {}, 'other');
   const write = put('key', 'x'.repeat(50_000), { returnPrevious: true });
   for (let session = 1; session < 400; session++) send(store, write, { session, sinceMs: NOW_MS + session }, 'root');
-  assert.ok(store.numbered.sessions.bytes <= SESSIONS_BYTES_MAX);
+  assert.ok(store.deduplicator.sessions.bytes <= SESSIONS_BYTES_MAX);
   assert.deepEqual(send(store, write, { session: 1, sinceMs: NOW_MS + 1 }, 'root'), LOST);
   assert.deepEqual(encoded(send(store, INCREMENT, {}, 'other')), encoded(first));
   assert.equal(send(store, INCREMENT, { session: 2 }, 'other').kind, 'put');
@@ -171,7 +174,7 @@ test('a user who is deleted and created again gets no result of the old user, an
   for (const member of [copyOf(store), store]) {
     assert.deepEqual([send(member, INCREMENT, {}, 'other'), countOf(member)], [LOST, '2']);
     assert.deepEqual(encoded(send(member, INCREMENT, {}, 'root')), encoded(first));
-    send(member, INCREMENT, { sinceMs: member.numbered.openingMs('other') }, 'other');
+    send(member, INCREMENT, { sinceMs: member.deduplicator.newSessionStartMs('other') }, 'other');
     assert.equal(countOf(member), '3');
   }
 });
@@ -180,7 +183,7 @@ test('a numbered command that deletes its own user keeps no result', () => {
   const store = newStore();
   enableAuth(store);
   assert.equal(send(store, { kind: 'auth', change: 'delete-user', user: 'other' }, {}, 'other').kind, 'auth');
-  assert.deepEqual([store.numbered.sessions.count, store.numbered.sessions.bytes], [0, 0]);
+  assert.deepEqual([store.deduplicator.sessions.count, store.deduplicator.sessions.bytes], [0, 0]);
 });
 
 test('a numbered deletion works in a full store', () => {
@@ -201,9 +204,9 @@ test('a ticket can be added to any encoded command, and leaves its timestamp in 
   const property = fc.property(anyCommand, (command) => {
     const [ticket, author] = [ticketOf({ number: 300, lowest: 2 }), { user: 'name', revision: 3 }];
     const plain = encodeCommand(platform, command);
-    const numbered = withAuthor(platform, withTicket(platform, plain, ticket), author);
+    const numbered = withAuthor(platform, withRequestId(platform, plain, ticket), author);
     assert.deepEqual([...numbered], [...encodeCommand(platform, { ...command, ticket, author })]);
-    assert.equal(carriesTime(numbered), carriesTime(plain));
+    assert.equal(hasTimestamp(numbered), hasTimestamp(plain));
     stampTime(numbered, 99);
     const stamped = encodeCommand(platform, { ...(atTime(command, 99) ?? command), ticket, author });
     assert.deepEqual(decodeCommand(platform, numbered), decodeCommand(platform, stamped));

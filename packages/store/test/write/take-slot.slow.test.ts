@@ -7,7 +7,7 @@ import * as fc from 'fast-check';
 import { type Command, costOf, decodeCommand, encodeCommand, type PutOperation, Store } from '../../src/index.js';
 import { comparable } from '../../src/reference/model-format.js';
 import { StoreModel } from '../../src/reference/store-model.js';
-import { limitReached } from '../../src/write/limit-check.js';
+import { precheckRateLimits } from '../../src/write/limit-check.js';
 
 const LIMIT = 'quorate/limits/a/';
 let lastLease = 0n;
@@ -205,7 +205,7 @@ test('the leader builds no large index before it proposes, and a limit that keep
   const store = newStore();
   store.raiseClusterVersion(7);
   const apply = (operation: Command['operation']) => store.apply({ operation, limits: undefined, timeMs: 0 }).response;
-  const early = () => limitReached(store, { operation: take(1), limits: undefined }, 0);
+  const early = () => precheckRateLimits(store, { operation: take(1), limits: undefined }, 0);
   for (let slot = 0; slot < 100; slot++) apply(put(`${LIMIT}${slot}`, ''));
   assert.equal(early(), undefined);
   assert.ok(check(store, take(1)) < 0 && early() !== undefined);

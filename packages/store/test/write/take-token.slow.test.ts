@@ -5,7 +5,7 @@ import { rounds } from '@quorate/testkit/common/rounds';
 import { load, platform, put, serialise, text } from '@quorate/testkit/common/store';
 import * as fc from 'fast-check';
 import { type Command, costOf, decodeCommand, encodeCommand, type Response, Store } from '../../src/index.js';
-import { limitReached } from '../../src/write/limit-check.js';
+import { precheckRateLimits } from '../../src/write/limit-check.js';
 
 const KEY = 'quorate/limits/a/bucket';
 let lastLease = 0n;
@@ -43,7 +43,7 @@ test('a bucket answers as a counter of tokens does, also across snapshots and be
         const isAllowed = parts >= perMs;
         if (isAllowed) parts -= perMs;
         const command = decodeCommand(platform, encodeCommand(platform, take(count, perMs, timeMs)));
-        const [early, revision] = [limitReached(store, command, timeMs), store.revision];
+        const [early, revision] = [precheckRateLimits(store, command, timeMs), store.revision];
         const { response } = store.apply(command);
         assert.equal(answerIn(response), isAllowed ? Math.floor(parts / perMs) : -Math.ceil((perMs - parts) / count));
         assert.deepEqual(early, isAllowed ? undefined : response);

@@ -8,7 +8,7 @@ import * as client from '@quorate/client';
 import * as raft from '@quorate/raft';
 import * as replica from '@quorate/replica';
 import type { Stream } from '@quorate/simulator';
-import { isOwnFailure, spoil } from '@quorate/testkit';
+import { corruptField, isUserCodeError } from '@quorate/testkit';
 import { type Fit, fits } from './fits.js';
 import type { Field, Shape, Signature, Surface } from './public-types.js';
 import { RightValues, type Surroundings } from './right-values.js';
@@ -147,7 +147,7 @@ export class Caller {
     const one = this.#choose(mayWrite && random.chance(WRITES_CHANCE));
     const signature = random.pick(one.signatures);
     const values = this.#right.listFor(one.name, signature);
-    if (random.chance(0.5)) spoil(values, random.integer(ANY_PLACE), random.integer(ANY_PLACE));
+    if (random.chance(0.5)) corruptField(values, random.integer(ANY_PLACE), random.integer(ANY_PLACE));
     const fit = fitOf(surface, signature, values);
     if (fit !== 'no' && one.owner !== undefined && this.#isHarmful(one.name, one.owner, values)) return;
     const changes = isWrite(one.name) && one.owner?.isCluster === true && fit !== 'no';
@@ -390,7 +390,7 @@ function fitOf(surface: Surface, { parameters, hasRest }: Signature, values: rea
 
 /** Returns the outcome of a failed call if the error is a documented one. Returns undefined for any other error. */
 function outcomeOf(name: string, error: unknown, fit: Fit): replica.Outcome | undefined {
-  if (isOwnFailure(error)) return 'invalid';
+  if (isUserCodeError(error)) return 'invalid';
   if (/^(?:replica|store)\./.test(name)) return error instanceof replica.QuorateError ? error.outcome : undefined;
   if (name.startsWith('client.')) return error instanceof client.ClientError ? error.outcome : undefined;
   if (

@@ -12,7 +12,7 @@ import { loadMemberModules } from '@quorate/cli/serve/open-member';
 import { Client } from '@quorate/client';
 import { type Member, openStandalone } from '@quorate/replica';
 import { SeededRandom } from '@quorate/simulator';
-import { isOwnFailure } from '@quorate/testkit';
+import { isUserCodeError } from '@quorate/testkit';
 import { Caller, type Journal } from './caller.js';
 import type { Surface } from './public-types.js';
 
@@ -126,7 +126,7 @@ async function takeOrders(member: Member, { seed, restarts, surface, endpoints }
 // Ignore uncaught exceptions that come from the fuzzer's own test values. They are expected, because a member without an `onFault` option
 // rethrows errors from user callbacks.
 process.on('uncaughtException', (error) => {
-  if (isOwnFailure(error)) return;
+  if (isUserCodeError(error)) return;
   process.stderr.write(`uncaught: ${detailsOf(error)}\n`);
   process.exit(1);
 });

@@ -4,7 +4,7 @@ import { nodePlatform } from '@quorate/io/node';
 import { SERVICES } from '@quorate/proto';
 import { encodeCommand, putOf } from '@quorate/replica';
 import type { Stream } from '@quorate/simulator';
-import { OWN_FAILURE } from '@quorate/testkit';
+import { USER_CODE_ERROR } from '@quorate/testkit';
 import type { Field, Shape, Signature, Surface } from './public-types.js';
 
 /** The cluster and directories that generated arguments refer to. */
@@ -238,7 +238,7 @@ export class RightValues {
     const fate = this.#random.fraction();
     const answer = depth > DEPTH_MAX ? undefined : this.of(returns, depth);
     return () => {
-      if (fate < 0.1) throw new Error(OWN_FAILURE);
+      if (fate < 0.1) throw new Error(USER_CODE_ERROR);
       return fate < 0.2 ? Symbol('a response of no use') : answer;
     };
   }

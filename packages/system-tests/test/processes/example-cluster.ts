@@ -9,7 +9,7 @@ import type { TestContext } from 'node:test';
 import type { MemberStatus } from '@quorate/replica';
 import { freePorts, STEADY_ENV, shortLived, waitUntil } from '@quorate/testkit';
 import { WITHOUT_SHELL } from '@quorate/testkit/common/abilities';
-import { quorate, type Ran } from '@quorate/testkit/servers/command-line';
+import { type CliResult, quorate } from '@quorate/testkit/servers/command-line';
 
 export const NAMES = ['node1', 'node2', 'node3'] as const;
 export const WITH_SHELL = { skip: WITHOUT_SHELL };
@@ -106,7 +106,7 @@ export class ExampleCluster {
   }
 
   /** Runs a command in this process, which is cheaper, at the member with the given index. */
-  ask(at: number, ...words: readonly string[]): Promise<Ran> {
+  ask(at: number, ...words: readonly string[]): Promise<CliResult> {
     const dir = path.join(this.folder, 'certificates');
     return quorate([...words, '-e', this.#endpoint(at)], existsSync(dir) ? { QUORATE_TLS_DIR: dir } : {});
   }

@@ -4,7 +4,7 @@ import { after, before, describe, it, type TestContext } from 'node:test';
 import { Client } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
 import { type ProcessCluster, type ProcessMember, waitUntil } from '@quorate/testkit';
-import { Doors } from '@quorate/testkit/servers/entrances';
+import { ProtocolClients } from '@quorate/testkit/servers/entrances';
 import { PASSWORD } from '@quorate/testkit/servers/guarded-server';
 import { type PermissionRow, ROWS, type RouteCall } from '@quorate/testkit/servers/permission-table';
 import { startCluster } from './support.js';
@@ -75,7 +75,7 @@ describe('a restarted member', () => {
     await laggard.kill('SIGTERM');
     await clientOf(t, others[0]).auth.enable();
     await restartAlone();
-    const doors = new Doors(t, { address: laggard.address });
+    const doors = new ProtocolClients(t, { address: laggard.address });
     const ask = (): Promise<readonly (string | number)[]> =>
       Promise.all([
         ...ANONYMOUS_CALLS.map((one) => doors.keyApi(one)),
@@ -91,8 +91,8 @@ describe('a restarted member', () => {
   it('gives its status and a backup to root without a majority, and nothing else to anybody', async (t) => {
     await laggard.kill('SIGTERM');
     await restartAlone();
-    const root = new Doors(t, { address: laggard.address, token: await tokenOf(t, laggard, 'root') });
-    const nobody = new Doors(t, { address: laggard.address });
+    const root = new ProtocolClients(t, { address: laggard.address, token: await tokenOf(t, laggard, 'root') });
+    const nobody = new ProtocolClients(t, { address: laggard.address });
     assert.deepEqual([await root.grpc(rowOf('Status')), await root.grpc(rowOf('Snapshot'))], ['ok', 'ok']);
     assert.equal(await root.keyApi(['GET', '/cluster/status']), 200);
     assert.equal(await root.grpc(rowOf('Range, serializable')), NO_LEADER);
@@ -104,7 +104,7 @@ describe('a restarted member', () => {
   });
 
   it('lets no deleted administrator remove a member', async (t) => {
-    const anna = new Doors(t, { address: laggard.address, token: await tokenOf(t, laggard, 'anna') });
+    const anna = new ProtocolClients(t, { address: laggard.address, token: await tokenOf(t, laggard, 'anna') });
     await laggard.kill('SIGTERM');
     const root = clientOf(t, others[0], 'root');
     await root.auth.deleteUser('anna');

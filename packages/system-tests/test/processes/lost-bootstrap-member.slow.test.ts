@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { it } from 'node:test';
-import { nobodyAt, quorate } from '@quorate/testkit/servers/command-line';
+import { quorate, unusedAddress } from '@quorate/testkit/servers/command-line';
 import { expectStatus, startCluster } from './support.js';
 
 it('a bootstrap member that lost its directory waits for the others, bootstraps alone, and is not ready once they are back', async () => {
@@ -80,7 +80,7 @@ it('a first member without join addresses bootstraps no second cluster while its
   assert.match((await quorate(['status', '-e', first.address])).out, /^node1 has no join address/m);
   await first.kill('SIGKILL');
   first.wipe();
-  const outdated = `${first.address},${await nobodyAt()}`;
+  const outdated = `${first.address},${await unusedAddress()}`;
   for (const flags of [[], ['--service-raft-join-addr', outdated, '--service-raft-timeout', '2s']]) {
     first.start(...flags);
     await first.waitLog(/a running cluster dials this peer address.*--join/);

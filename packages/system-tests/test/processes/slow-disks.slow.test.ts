@@ -15,7 +15,7 @@ describe('with every sync at 1.1 s', { skip: withoutSlowSyncs(), concurrency: tr
   for (const size of [1, 3]) {
     it(`a cluster of ${size} fails no call, and keeps its leader and a lock`, async (t) => {
       const syncs = new SlowSyncs();
-      const cluster = await ProcessCluster.start({ size, command: () => syncs.around(shortLivedCommand()) });
+      const cluster = await ProcessCluster.start({ size, command: () => syncs.wrap(shortLivedCommand()) });
       t.after(() => Promise.all(cluster.members.map((member) => member.kill())).then(() => cluster.stop()));
       const store = await connect(cluster.addresses());
       const lock = await store.lock('held');

@@ -4,12 +4,12 @@ import path from 'node:path';
 import { describe, test } from 'node:test';
 import { Client } from '@quorate/client';
 import { waitUntil } from '@quorate/testkit';
-import type { Ran } from '@quorate/testkit/servers/command-line';
+import type { CliResult } from '@quorate/testkit/servers/command-line';
 import { PROCESS_MODES } from '@quorate/testkit/servers/modes';
 
 const KEYS = 10;
 
-const keysOf = ({ out }: Ran): number => (JSON.parse(out) as { readonly keys: number }).keys;
+const keysOf = ({ out }: CliResult): number => (JSON.parse(out) as { readonly keys: number }).keys;
 
 describe('the survivor', { concurrency: true }, () => {
   for (const mode of PROCESS_MODES) {
@@ -17,10 +17,10 @@ describe('the survivor', { concurrency: true }, () => {
       const servers = await mode.startServers({ members: 3 });
       t.after(() => servers.stop());
       const endpoint = servers.endpoints[2] ?? '';
-      const run = (...argv: readonly string[]): Promise<Ran> => mode.quorate([...argv, '-e', endpoint]);
-      const save = (...flags: readonly string[]): Promise<Ran> =>
+      const run = (...argv: readonly string[]): Promise<CliResult> => mode.quorate([...argv, '-e', endpoint]);
+      const save = (...flags: readonly string[]): Promise<CliResult> =>
         run('snapshot', 'save', path.join(servers.folder, 'backup.db'), '--overwrite', '--json', ...flags);
-      let status: Ran | undefined;
+      let status: CliResult | undefined;
       const isNamed = (): Promise<unknown> =>
         waitUntil(async () => (status = await run('status')).out.includes('keep m2:'), 'status names the survivor', {
           evidence: () => JSON.stringify(status),

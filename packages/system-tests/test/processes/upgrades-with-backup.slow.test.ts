@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { it } from 'node:test';
-import { openArchive, readCatalog, rebuild, type Target } from '@quorate/backup';
+import { openArchive, type RestoreTarget, readCatalog, rebuild } from '@quorate/backup';
 import { connect } from '@quorate/client';
 import { type ProcessMember, STEADY_ENV } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
@@ -96,7 +96,7 @@ it('a backup of 0.6.0 restores to moments before, during and after an upgrade', 
     [[[], [], []]],
   );
   for (const [at, { revision, timeMs }] of moments.entries()) {
-    const targets: Target[] = [
+    const targets: RestoreTarget[] = [
       { kind: 'revision', revision },
       { kind: 'time', timeMs },
     ];

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { Client, connect } from '@quorate/client';
 import { type ProcessMember, STEADY_ENV, waitUntil } from '@quorate/testkit';
-import { quorate, type Ran } from '@quorate/testkit/servers/command-line';
+import { type CliResult, quorate } from '@quorate/testkit/servers/command-line';
 import { VERSIONS } from '@quorate/transport/wire';
 import { Programs } from './programs.js';
 import { SteadyWriter } from './steady-writer.js';
@@ -66,7 +66,7 @@ it('a cluster of 0.3.0 keeps its users, jobs, expiring keys and writes through a
   for (const member of cluster.members) {
     await waitUntil(async () => (await versionAt(member)) === VERSIONS.highest, `${member.name} has the new version`);
   }
-  const checkAs = ({ user, password }: typeof ROOT): Promise<Ran> =>
+  const checkAs = ({ user, password }: typeof ROOT): Promise<CliResult> =>
     quorate(['check', '-e', first.address], { QUORATE_USER: `${user}:${password}` });
   assert.match((await checkAs(ANNA)).err, /permission denied/);
   assert.match((await checkAs(ROOT)).out, /all 3 members are equal/);

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Client } from '@quorate/client';
-import { quorate, type Ran } from '@quorate/testkit/servers/command-line';
+import { type CliResult, quorate } from '@quorate/testkit/servers/command-line';
 import { startCluster } from './support.js';
 
 const PASSWORD = 'correct horse battery';
@@ -16,7 +16,7 @@ test("a user's leases stop at the limit, and root finds and revokes them after d
     t.after(() => client.close());
     return client;
   };
-  const as = (user: string, ...argv: string[]): Promise<Ran> =>
+  const as = (user: string, ...argv: string[]): Promise<CliResult> =>
     quorate(['user', ...argv, '-e', address], { QUORATE_USER: `${user}:${PASSWORD}` });
   const { auth } = clientOf();
   for (const user of ['root', 'anna', 'jörg']) await auth.addUser(user, PASSWORD);

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { it } from 'node:test';
 import { pathToFileURL } from 'node:url';
-import { noteLatest, openArchive, readCatalog, rebuild } from '@quorate/backup';
+import { openArchive, readCatalog, rebuild, recordLatestRestore } from '@quorate/backup';
 import { connect } from '@quorate/client';
 import type { ProcessMember } from '@quorate/testkit';
 import { Programs } from '../processes/programs.js';
@@ -36,7 +36,7 @@ it('a backup of 0.7.0 restores to moments before and after an upgrade', async (t
     await cluster.waitFor(async () => Date.now() > timeMs, 'the next second');
     await member.kill('SIGTERM');
     // Release 0.7.0 does not know this form of the note, and must pass over it.
-    assert.deepEqual(await noteLatest(archive, await rebuild(archive, { kind: 'latest' }), 1), []);
+    assert.deepEqual(await recordLatestRestore(archive, await rebuild(archive, { kind: 'latest' }), 1), []);
   }
   const { timelines } = await readCatalog(archive);
   assert.deepEqual(

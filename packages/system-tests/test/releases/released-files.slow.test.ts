@@ -6,7 +6,7 @@ import path from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { type ClientStore, connect, type Queue } from '@quorate/client';
-import { systemCalendar } from '@quorate/io/node';
+import { systemWallClock } from '@quorate/io/node';
 import { type MemberStore, open } from '@quorate/replica';
 import { ProcessCluster, waitUntil } from '@quorate/testkit';
 import { frozenVersions, type ReleaseVersion, unpack } from '@quorate/testkit/releases/frozen';
@@ -84,7 +84,7 @@ for (const version of frozenVersions('data')) {
     // A key's TTL runs while the files lie in the repository, so a short one would fail these tests only after the freeze.
     it('the data directory is still whole in twenty years', async (t) => {
       const site = new Site(t, version, 'plain');
-      t.mock.method(systemCalendar, 'dateMs', () => Date.now() + CENTURY_MS / 5);
+      t.mock.method(systemWallClock, 'dateMs', () => Date.now() + CENTURY_MS / 5);
       assert.deepEqual(await site.member('data', momentOf), site.expected.latest);
     });
 

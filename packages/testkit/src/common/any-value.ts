@@ -11,7 +11,7 @@ import { types } from 'node:util';
  */
 const FIELD_WEIGHT = 6;
 
-function detached(): Uint8Array {
+function detachedBytes(): Uint8Array {
   const bytes = new Uint8Array(4);
   structuredClone(bytes, { transfer: [bytes.buffer] });
   return bytes;
@@ -24,23 +24,23 @@ function cyclic(): object {
 }
 
 /** Message of the errors thrown by stubs of user code. */
-export const OWN_FAILURE = 'a caller’s own code fails';
+export const USER_CODE_ERROR = 'a caller’s own code fails';
 
 function fail(): never {
-  throw new Error(OWN_FAILURE);
+  throw new Error(USER_CODE_ERROR);
 }
 
 /** Returns true if the error was thrown by the test value itself. Some of the values in ANY_VALUES throw when they are read or called. */
-export function isOwnFailure(error: unknown): boolean {
+export function isUserCodeError(error: unknown): boolean {
   if (!(error instanceof Error)) return false;
-  return error.message === OWN_FAILURE || /proxy that has been revoked|^Class constructor Some/.test(error.message);
+  return error.message === USER_CODE_ERROR || /proxy that has been revoked|^Class constructor Some/.test(error.message);
 }
 
-function hostile(): object {
+function throwingProxy(): object {
   return new Proxy({}, { get: fail, has: fail, ownKeys: fail, getPrototypeOf: fail, getOwnPropertyDescriptor: fail });
 }
 
-function revoked(): object {
+function revokedProxy(): object {
   const { proxy, revoke } = Proxy.revocable({}, {});
   revoke();
   return proxy;
@@ -98,7 +98,7 @@ export const ANY_VALUES: readonly (() => unknown)[] = [
   () => 'x'.repeat(70_000),
   () => Symbol('s'),
   () => () => 1,
-  () => async () => await Promise.reject(new Error(OWN_FAILURE)),
+  () => async () => await Promise.reject(new Error(USER_CODE_ERROR)),
   () => generator,
   () => Some,
   () => [],
@@ -128,7 +128,7 @@ export const ANY_VALUES: readonly (() => unknown)[] = [
   () => new Uint16Array([1000]),
   () => new Float64Array(1),
   () => new BigInt64Array(1),
-  () => detached(),
+  () => detachedBytes(),
   () => Object(1) as unknown,
   () => Object('a') as unknown,
   () => new AbortController(),
@@ -136,13 +136,13 @@ export const ANY_VALUES: readonly (() => unknown)[] = [
   () => AbortSignal.abort(),
   () => new EventTarget(),
   () => cyclic(),
-  () => hostile(),
-  () => revoked(),
+  () => throwingProxy(),
+  () => revokedProxy(),
   () => globalThis,
 ];
 
 interface Field {
-  readonly within: Record<string, unknown>;
+  readonly parent: Record<string, unknown>;
   readonly name: string;
 }
 
@@ -153,13 +153,13 @@ function fieldsIn(value: unknown, depth = 0): Field[] {
   const isStructure = Array.isArray(value) || [Object.prototype, null].includes(Object.getPrototypeOf(value) as null);
   if (!isStructure || Object.isFrozen(value)) return [];
   const within = value as Record<string, unknown>;
-  return Object.keys(within).flatMap((name) => [{ within, name }, ...fieldsIn(within[name], depth + 1)]);
+  return Object.keys(within).flatMap((name) => [{ parent: within, name }, ...fieldsIn(within[name], depth + 1)]);
 }
 
 /** Returns a deep copy of `value` with one field corrupted by corruptField(). */
-export function spoilt<Value extends object>(value: Value, where: number, what: number): Value {
+export function corruptedCopy<Value extends object>(value: Value, where: number, what: number): Value {
   const copy = structuredClone(value);
-  spoil(copy, where, what);
+  corruptField(copy, where, what);
   return copy;
 }
 
@@ -167,9 +167,12 @@ export function spoilt<Value extends object>(value: Value, where: number, what: 
  * Corrupts one field of an object or array, at any depth. The corruption replaces the field's value, removes the field, or misspells its
  * name. `where` selects the field and `what` selects the corruption; both are non-negative integers. Frozen objects are not changed.
  */
-export function spoil(value: object, where: number, what: number): void {
+export function corruptField(value: object, where: number, what: number): void {
   const fields = fieldsIn(value);
-  const { within, name } = fields[where % fields.length] ?? { within: value as Record<string, unknown>, name: '0' };
+  const { parent: within, name } = fields[where % fields.length] ?? {
+    parent: value as Record<string, unknown>,
+    name: '0',
+  };
   const way = what % (ANY_VALUES.length + 2 * FIELD_WEIGHT);
   if (way < ANY_VALUES.length || Array.isArray(within)) {
     within[name] = ANY_VALUES[way % ANY_VALUES.length]?.();

@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 const ROOT = fileURLToPath(new URL('../../../../..', import.meta.url));
 
 /** Returns the compiler's diagnostics for a source file in this repository, or '' if it compiles. */
-export function compiled(file: string): string {
+export function compileErrorsOf(file: string): string {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-types-'));
   try {
     const modules = path.join(ROOT, 'node_modules');

@@ -4,9 +4,9 @@
  */
 const HAS_FEWER_ROUNDS = process.env['FEWER_ROUNDS'] === 'true';
 
-const FEWER_SHARE = 1 / 3;
+const REDUCED_ROUNDS_FRACTION = 1 / 3;
 
 /** Returns the number of rounds that a randomized test should run: `all`, or a fraction of it if FEWER_ROUNDS is set. */
 export function rounds(all: number): number {
-  return HAS_FEWER_ROUNDS ? Math.ceil(all * FEWER_SHARE) : all;
+  return HAS_FEWER_ROUNDS ? Math.ceil(all * REDUCED_ROUNDS_FRACTION) : all;
 }

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { nodePlatform } from '@quorate/io/node';
 import {
   type LongWaiter,
-  ownerDoor,
+  privilegedDoor,
   type ServedDoor,
   type TestWorld,
   testWorld,
@@ -14,17 +14,17 @@ import { type AuthChange, decodeCommand, type KeyRange, ROOT } from '@quorate/st
 const USER = 'anna';
 
 /** Executes the embedding application's commands as USER. Compaction requires root, so it keeps the application's full permissions. */
-class DemotingDoor extends UserDoor {
-  readonly #owner: ServedDoor;
+class UnprivilegedDoor extends UserDoor {
+  readonly #privilegedDoor: ServedDoor;
 
   constructor(door: ServedDoor) {
     super(door, { user: USER, revision: undefined });
-    this.#owner = ownerDoor(door);
+    this.#privilegedDoor = privilegedDoor(door);
   }
 
   override put(command: Uint8Array, waiter: LongWaiter): void {
     const { operation, limits } = decodeCommand(nodePlatform, command);
-    const door = operation.kind === 'compact' ? this.#owner : this;
+    const door = operation.kind === 'compact' ? this.#privilegedDoor : this;
     door.execute({ operation, limits }, (result) => waiter.done(result), waiter.long);
   }
 }
@@ -47,5 +47,5 @@ export function userWorld(ranges: readonly KeyRange[]): TestWorld {
       assert.equal(result.ok && result.value.kind, 'auth'),
     );
   }
-  return { ...world, member: { door: new DemotingDoor(door) } };
+  return { ...world, member: { door: new UnprivilegedDoor(door) } };
 }

@@ -9,14 +9,14 @@ export interface ContractClock {
   readonly pass: () => Promise<void>;
 }
 
-const LOOKS = 1000;
+const CLOCK_READS = 1000;
 
 export function clockContract(name: string, open: () => ContractClock): void {
   describe(`clock contract: ${name}`, () => {
     test('it returns finite milliseconds that never go back', () => {
       const { clock } = open();
       let before = clock.nowMs();
-      for (let i = 0; i < LOOKS; i += 1) {
+      for (let i = 0; i < CLOCK_READS; i += 1) {
         const nowMs = clock.nowMs();
         assert.ok(Number.isFinite(nowMs) && nowMs >= before, `${nowMs} after ${before}`);
         before = nowMs;

@@ -16,11 +16,11 @@ function bytes(...values: readonly number[]): Uint8Array {
 function finish(operation: (done: DiskDone) => void): Promise<DiskError | undefined> {
   return new Promise((resolve, reject) => {
     let returned = false;
-    let answers = 0;
+    let callbacks = 0;
     operation((error) => {
-      answers += 1;
+      callbacks += 1;
       if (!returned) reject(new Error('answered from within the call'));
-      else if (answers > 1) reject(new Error('answered twice'));
+      else if (callbacks > 1) reject(new Error('answered twice'));
       else resolve(error);
     });
     returned = true;

@@ -34,7 +34,7 @@ type Case = (cluster: ContractCluster) => Promise<void>;
 
 const CASES: Readonly<Record<string, Case>> = {
   'frames arrive whole, whatever the chunks, and in order within a channel': async (cluster) => {
-    const [one, two] = await pair(cluster);
+    const [one, two] = await startConnectedPair(cluster);
     const expected = new Map<Channel, string[]>(CHANNELS_MIXED.map((channel) => [channel, []]));
     for (let number = 0; number < 300; number += 1) {
       // Wait for earlier frames to arrive, so that the send queue never overflows and drops a frame.
@@ -53,7 +53,7 @@ const CASES: Readonly<Record<string, Case>> = {
   },
 
   'both directions work at once': async (cluster) => {
-    const [one, two] = await pair(cluster);
+    const [one, two] = await startConnectedPair(cluster);
     one.network.send(2, 'control', [bytesOf('to two')]);
     two.network.send(1, 'control', [bytesOf('to one')]);
     await cluster.until(() => one.received.length + two.received.length === 2, 'both have heard');
@@ -70,7 +70,7 @@ const CASES: Readonly<Record<string, Case>> = {
   },
 
   'a frame to an unknown member is dropped': async (cluster) => {
-    const [one, two] = await pair(cluster);
+    const [one, two] = await startConnectedPair(cluster);
     one.network.send(9, 'control', [bytesOf('nobody')]);
     one.network.send(2, 'control', [bytesOf('somebody')]);
     await cluster.until(() => two.received.length > 0, 'the other frame has arrived');
@@ -78,7 +78,7 @@ const CASES: Readonly<Record<string, Case>> = {
   },
 
   'past the bound the oldest waiting frames are dropped, and the others keep their order': async (cluster) => {
-    const [one, two] = await pair(cluster);
+    const [one, two] = await startConnectedPair(cluster);
     const count = cluster.queueFrames * 3;
     for (let number = 0; number < count; number += 1) one.network.send(2, 'append', [bytesOf(`${number}`)]);
     await cluster.until(() => two.received.at(-1)?.text === `${count - 1}`, 'the newest frame has arrived');
@@ -90,7 +90,7 @@ const CASES: Readonly<Record<string, Case>> = {
   },
 
   'a stopped peer is reported as unreachable, and reached again after its restart': async (cluster) => {
-    const [one, two] = await pair(cluster);
+    const [one, two] = await startConnectedPair(cluster);
     await two.stop();
     await cluster.until(() => {
       one.network.send(2, 'control', [bytesOf('into the void')]);
@@ -104,7 +104,7 @@ const CASES: Readonly<Record<string, Case>> = {
   },
 
   'setPeers disconnects members that left': async (cluster) => {
-    const [one, two] = await pair(cluster);
+    const [one, two] = await startConnectedPair(cluster);
     one.network.send(2, 'control', [bytesOf('before')]);
     await cluster.until(() => two.received.length > 0, 'the first frame has arrived');
     one.network.setPeers([]);
@@ -135,7 +135,7 @@ export function networkContract(name: string, make: () => Promise<ContractCluste
 }
 
 /** Starts members 1 and 2, and waits until each can send to the other. */
-async function pair(cluster: ContractCluster): Promise<readonly [ContractMember, ContractMember]> {
+async function startConnectedPair(cluster: ContractCluster): Promise<readonly [ContractMember, ContractMember]> {
   const one = await cluster.member(1);
   const two = await cluster.member(2);
   one.network.setPeers([one, two]);
@@ -148,14 +148,17 @@ async function pair(cluster: ContractCluster): Promise<readonly [ContractMember,
     if (two.received.length === 0) one.network.send(2, 'control', [bytesOf('hello')]);
     return one.received.length > 0 && two.received.length > 0;
   }, 'both hear each other');
-  await quiet(cluster, [one, two]);
+  await drainControlChannel(cluster, [one, two]);
   one.received.length = 0;
   two.received.length = 0;
   return [one, two];
 }
 
 /** Waits for the `control` channel to drain, by sending a marker frame and waiting for it to arrive. */
-async function quiet(cluster: ContractCluster, [one, two]: readonly [ContractMember, ContractMember]): Promise<void> {
+async function drainControlChannel(
+  cluster: ContractCluster,
+  [one, two]: readonly [ContractMember, ContractMember],
+): Promise<void> {
   one.network.send(2, 'control', [bytesOf('end')]);
   two.network.send(1, 'control', [bytesOf('end')]);
   const ended = (member: ContractMember): boolean => member.received.at(-1)?.text === 'end';

@@ -4,9 +4,9 @@ import { describe, test } from 'node:test';
 import type { Random } from '@quorate/io';
 
 const BOUNDS: readonly number[] = [1, 2, 7, 2 ** 16, 2 ** 32, 2 ** 32 + 1, 2 ** 48, Number.MAX_SAFE_INTEGER];
-const NO_BOUNDS: readonly number[] = [0, -1, 1.5, Number.NaN];
+const INVALID_BOUNDS: readonly number[] = [0, -1, 1.5, Number.NaN];
 /** Number of dice rolls. With this many, every face is almost certain to appear. */
-const THROWS = 1000;
+const DICE_ROLLS = 1000;
 const FACES = 6;
 
 export function randomContract(name: string, open: () => Random): void {
@@ -28,21 +28,21 @@ export function randomContract(name: string, open: () => Random): void {
 
     test('every number below the bound is drawn', () => {
       const stream = open().stream('a');
-      const drawn = new Set(Array.from({ length: THROWS }, () => stream.integer(FACES)));
+      const drawn = new Set(Array.from({ length: DICE_ROLLS }, () => stream.integer(FACES)));
       assert.equal(drawn.size, FACES);
     });
 
     test('a draw above 32 bits uses all of them', () => {
       const stream = open().stream('a');
-      const drawn = Array.from({ length: THROWS }, () => stream.integer(Number.MAX_SAFE_INTEGER));
+      const drawn = Array.from({ length: DICE_ROLLS }, () => stream.integer(Number.MAX_SAFE_INTEGER));
       assert.ok(drawn.some((number) => number > 2 ** 52));
       assert.ok(drawn.some((number) => number % 2 === 1) && drawn.some((number) => number % 2 === 0));
-      assert.equal(new Set(drawn).size, THROWS);
+      assert.equal(new Set(drawn).size, DICE_ROLLS);
     });
 
     test('an invalid bound is refused', () => {
       const stream = open().stream('a');
-      for (const bound of NO_BOUNDS) assert.throws(() => stream.integer(bound));
+      for (const bound of INVALID_BOUNDS) assert.throws(() => stream.integer(bound));
     });
   });
 }

@@ -9,12 +9,12 @@ import path from 'node:path';
 import { STEADY_ELECTION_MS, waitUntil } from '../common/waiting.js';
 import { freePorts } from './free-ports.js';
 import { sendRequest } from './http-call.js';
-import { keepTemporaryFolder, ProcessMember, removeTemporaryFolder } from './process-member.js';
+import { ProcessMember, removeFolderOnExit, removeTemporaryFolder } from './process-member.js';
 
-const ASK_TIMEOUT_MS = 2_000;
+const HEALTH_TIMEOUT_MS = 2_000;
 const LOG_LINES = 40;
 /** etcd needs this environment variable to start on architectures other than x64. */
-const ANY_PROCESSOR = { ETCD_UNSUPPORTED_ARCH: process.arch };
+const ANY_ARCH_ENV = { ETCD_UNSUPPORTED_ARCH: process.arch };
 
 /** Flag values by flag name, without the leading dashes. */
 export type EtcdFlags = Readonly<Record<string, string>>;
@@ -65,7 +65,7 @@ export class EtcdServers {
     ports: readonly number[],
   ) {
     this.folder = mkdtempSync(path.join(tmpdir(), 'quorate-etcd-'));
-    keepTemporaryFolder(this.folder);
+    removeFolderOnExit(this.folder);
     const specs = Array.from({ length: members }, (_, index) => ({
       name: `m${index}`,
       address: `127.0.0.1:${ports[2 * index]}`,
@@ -89,7 +89,7 @@ export class EtcdServers {
     this.members = specs.map((spec, index) => {
       const words = Object.entries(this.flagsOf(index)).map(([flag, value]) => `--${flag}=${value}`);
       const all = [...command, ...words, ...(isList(flags) ? flags : [])];
-      return new ProcessMember({ ...spec, command: all, workingFolder: this.folder, env: ANY_PROCESSOR, hasIpc });
+      return new ProcessMember({ ...spec, command: all, workingFolder: this.folder, env: ANY_ARCH_ENV, hasIpc });
     });
     this.endpoints = specs.map(({ address }) => (scheme === 'http' ? address : `${scheme}://${address}`));
   }
@@ -107,7 +107,7 @@ export class EtcdServers {
         await options.prepare?.(name, dir, list);
       }
       for (const member of servers.members) member.start();
-      for (const [index, endpoint] of servers.endpoints.entries()) await servers.#healthy(endpoint, index);
+      for (const [index, endpoint] of servers.endpoints.entries()) await servers.#waitHealthy(endpoint, index);
     } catch (error) {
       await servers.stop();
       throw error;
@@ -146,7 +146,7 @@ export class EtcdServers {
     removeTemporaryFolder(this.folder);
   }
 
-  async #healthy(endpoint: string, index: number): Promise<void> {
+  async #waitHealthy(endpoint: string, index: number): Promise<void> {
     const url = `${endpoint.startsWith('https') ? '' : 'http://'}${endpoint}/health`;
     await waitUntil(() => isOk(url), `${endpoint} is healthy`, {
       evidence: () => this.member(index).logText(LOG_LINES),
@@ -155,7 +155,7 @@ export class EtcdServers {
 }
 
 async function isOk(url: string): Promise<boolean> {
-  const signal = AbortSignal.timeout(ASK_TIMEOUT_MS);
+  const signal = AbortSignal.timeout(HEALTH_TIMEOUT_MS);
   const response = await sendRequest(url, { agent: false, signal, rejectUnauthorized: false });
   return response.resume().statusCode === 200;
 }

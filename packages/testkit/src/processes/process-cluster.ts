@@ -19,7 +19,7 @@ import path from 'node:path';
 import type { MemberStatus } from '@quorate/replica';
 import { CONDITION_TIMEOUT_MS, STEADY_ELECTION_MS, waitUntil } from '../common/waiting.js';
 import { freePorts } from './free-ports.js';
-import { keepTemporaryFolder, ProcessMember, removeTemporaryFolder } from './process-member.js';
+import { ProcessMember, removeFolderOnExit, removeTemporaryFolder } from './process-member.js';
 
 export interface ProcessClusterOptions {
   readonly size: number;
@@ -62,7 +62,7 @@ export class ProcessCluster {
     this.#options = options;
     this.#isTemporary = options.folder === undefined;
     this.folder = options.folder ?? mkdtempSync(path.join(tmpdir(), 'quorate-cluster-'));
-    if (this.#isTemporary) keepTemporaryFolder(this.folder);
+    if (this.#isTemporary) removeFolderOnExit(this.folder);
   }
 
   /** Writes the env files of all members without starting any member. */
@@ -79,7 +79,7 @@ export class ProcessCluster {
     for (const [index, spec] of specs.entries()) {
       cluster.#addMember({
         ...spec,
-        isFounder: index === 0,
+        isInitialMember: index === 0,
         join: addresses.filter((_, other) => other !== index),
         env: {},
       });
@@ -108,7 +108,7 @@ export class ProcessCluster {
 
   /** HTTP addresses of the running members. */
   addresses(): string[] {
-    return this.#up().map((member) => member.address);
+    return this.#upMembers().map((member) => member.address);
   }
 
   /** Adds a member that is configured to join the cluster. The member is not started. */
@@ -118,7 +118,7 @@ export class ProcessCluster {
       name: options.name ?? `node${this.members.length + 1}`,
       httpPort,
       peerPort,
-      isFounder: false,
+      isInitialMember: false,
       join: this.members.map((member) => member.address),
       env: options.env ?? {},
     });
@@ -146,14 +146,14 @@ export class ProcessCluster {
   /** Returns a running member that is not the leader. */
   async follower(): Promise<ProcessMember> {
     const leader = await this.leader();
-    const follower = this.#up().find((member) => member !== leader);
+    const follower = this.#upMembers().find((member) => member !== leader);
     if (follower === undefined) throw new Error('no follower is up');
     return follower;
   }
 
   /** Resolves when all running members are ready voters that follow one leader. */
   async waitReady(timeoutMs: number = CONDITION_TIMEOUT_MS): Promise<void> {
-    await Promise.all(this.#up().map((member) => member.waitReady(timeoutMs)));
+    await Promise.all(this.#upMembers().map((member) => member.waitReady(timeoutMs)));
     await this.leader(timeoutMs);
     await this.waitFor(
       async () => {
@@ -187,7 +187,7 @@ export class ProcessCluster {
 
   /** Status of each running member; undefined if it does not respond. */
   async statuses(): Promise<Map<ProcessMember, MemberStatus | undefined>> {
-    const up = this.#up();
+    const up = this.#upMembers();
     const statuses = await Promise.all(up.map((member) => member.status()));
     return new Map(up.map((member, index) => [member, statuses[index]]));
   }
@@ -228,7 +228,7 @@ export class ProcessCluster {
     if (this.#isTemporary) removeTemporaryFolder(this.folder);
   }
 
-  #up(): ProcessMember[] {
+  #upMembers(): ProcessMember[] {
     return this.members.filter((member) => member.isUp);
   }
 
@@ -236,11 +236,11 @@ export class ProcessCluster {
     readonly name: string;
     readonly httpPort: number;
     readonly peerPort: number;
-    readonly isFounder: boolean;
+    readonly isInitialMember: boolean;
     readonly join: readonly string[];
     readonly env: Readonly<Record<string, string>>;
   }): ProcessMember {
-    const { name, isFounder, join } = spec;
+    const { name, isInitialMember, join } = spec;
     const address = `127.0.0.1:${spec.httpPort}`;
     const peerAddress = `127.0.0.1:${spec.peerPort}`;
     const dataDirectory = path.join(this.folder, name);
@@ -249,7 +249,7 @@ export class ProcessCluster {
     const env: Record<string, string> = {
       ...HARNESS_ENV,
       SERVER_ADDRESS: address,
-      SERVICE_RAFT_LEADER: String(isFounder),
+      SERVICE_RAFT_LEADER: String(isInitialMember),
       SERVICE_RAFT_STORE_DIR: dataDirectory,
       SERVICE_RAFT_ADDR: peerAddress,
       SERVICE_RAFT_NODE_ID: name,

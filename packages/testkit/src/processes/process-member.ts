@@ -37,7 +37,7 @@ const STATUS_TIMEOUT_MS = 5000;
 /** Child processes to kill and directories to remove when this process exits. */
 const running = new Set<ChildProcess>();
 const temporaryFolders = new Set<string>();
-let isGuarded = false;
+let hasExitHandlers = false;
 
 export class ProcessMember {
   readonly name: string;
@@ -84,7 +84,7 @@ export class ProcessMember {
   /** Starts the process without waiting until it is ready. `more` are further arguments, for this start only. */
   start(...more: readonly string[]): void {
     if (this.#process !== undefined) throw new Error(`${this.name} is running already`);
-    guard();
+    installExitHandlers();
     const [program = '', ...words] = this.#options.command;
     const child = spawn(program, [...words, ...more], {
       cwd: this.#options.workingFolder,
@@ -95,15 +95,15 @@ export class ProcessMember {
     this.#isPaused = false;
     running.add(child);
     this.#startPosition = this.logPosition;
-    this.#keep(`--- started, process ${child.pid ?? '?'}`);
+    this.#appendLog(`--- started, process ${child.pid ?? '?'}`);
     for (const stream of [child.stdout, child.stderr] as Readable[]) {
-      createInterface({ input: stream }).on('line', (line) => this.#keep(line));
+      createInterface({ input: stream }).on('line', (line) => this.#appendLog(line));
     }
     this.#exited = new Promise((resolve) => {
       const end = (exit: ProcessExit, how: string): void => {
         running.delete(child);
         if (this.#process === child) this.#process = undefined;
-        this.#keep(`--- ended: ${how}`);
+        this.#appendLog(`--- ended: ${how}`);
         resolve(exit);
       };
       child.once('error', (error) => end({ code: null, signal: null }, String(error)));
@@ -115,7 +115,7 @@ export class ProcessMember {
   /** Sends a signal and resolves when the process has ended, or at once if there is none. */
   async kill(signal: NodeJS.Signals = 'SIGKILL'): Promise<ProcessExit> {
     if (this.#process === undefined) return this.#exited;
-    this.#keep(`--- sending ${signal}`);
+    this.#appendLog(`--- sending ${signal}`);
     this.#process.kill(signal);
     if (this.#isPaused && signal !== 'SIGKILL') this.resume();
     return this.#exited;
@@ -124,14 +124,14 @@ export class ProcessMember {
   /** Stops the process with SIGSTOP, as on a machine that hangs. */
   pause(): void {
     if (this.#process === undefined) throw new Error(`${this.name} is not running`);
-    this.#keep('--- sending SIGSTOP');
+    this.#appendLog('--- sending SIGSTOP');
     this.#process.kill('SIGSTOP');
     this.#isPaused = true;
   }
 
   resume(): void {
     if (this.#process === undefined) throw new Error(`${this.name} is not running`);
-    this.#keep('--- sending SIGCONT');
+    this.#appendLog('--- sending SIGCONT');
     this.#process.kill('SIGCONT');
     this.#isPaused = false;
   }
@@ -216,7 +216,7 @@ export class ProcessMember {
       .join('\n');
   }
 
-  #keep(line: string): void {
+  #appendLog(line: string): void {
     this.#lines.push(line);
     if (this.#lines.length <= LOG_LINES_MAX) return;
     this.#linesDropped += 1;
@@ -233,14 +233,14 @@ function cleanEnvironment(): NodeJS.ProcessEnv {
   );
 }
 
-function leaveNothing(): void {
+function cleanUp(): void {
   for (const child of running) child.kill('SIGKILL');
   for (const folder of temporaryFolders) removeTemporaryFolder(folder);
 }
 
 /** Removes the directory when this process ends. */
-export function keepTemporaryFolder(folder: string): void {
-  guard();
+export function removeFolderOnExit(folder: string): void {
+  installExitHandlers();
   temporaryFolders.add(folder);
 }
 
@@ -251,13 +251,13 @@ export function removeTemporaryFolder(folder: string): void {
 }
 
 /** Installs handlers that kill the members when this process exits. The handlers cannot run on SIGKILL. */
-function guard(): void {
-  if (isGuarded) return;
-  isGuarded = true;
-  process.once('exit', leaveNothing);
+function installExitHandlers(): void {
+  if (hasExitHandlers) return;
+  hasExitHandlers = true;
+  process.once('exit', cleanUp);
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
     process.once(signal, () => {
-      leaveNothing();
+      cleanUp();
       // Re-raise the signal. The handler is gone now, so the default action terminates this process.
       process.kill(process.pid, signal);
     });

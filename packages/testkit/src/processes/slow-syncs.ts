@@ -12,7 +12,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { keepTemporaryFolder } from './process-member.js';
+import { removeFolderOnExit } from './process-member.js';
 
 /** C source of the preloaded library. It reads the delay in milliseconds from a file's size, because a size changes atomically. */
 const SOURCE = String.raw`
@@ -60,7 +60,7 @@ export class SlowSyncs {
   /** Compiles the library into a directory that is removed when this process exits. */
   constructor() {
     const folder = mkdtempSync(path.join(tmpdir(), 'quorate-syncs-'));
-    keepTemporaryFolder(folder);
+    removeFolderOnExit(folder);
     this.#library = path.join(folder, 'slow-syncs.so');
     this.#delayFile = path.join(folder, 'delay');
     writeFileSync(this.#delayFile, '');
@@ -69,7 +69,7 @@ export class SlowSyncs {
   }
 
   /** Returns a command that runs `command` with slowed syncs. It turns off io_uring, which bypasses the C library. */
-  around(command: readonly string[]): readonly string[] {
+  wrap(command: readonly string[]): readonly string[] {
     return ['env', `LD_PRELOAD=${this.#library}`, 'UV_USE_IO_URING=0', ...command];
   }
 

@@ -66,7 +66,7 @@ export class Workload {
   #sequence = 0;
   #acknowledgedWrites = 0;
   /** The first error that stopped a client. A client throws when it gets an undocumented HTTP response. */
-  #fault: unknown;
+  #clientError: unknown;
 
   constructor(options: WorkloadOptions) {
     this.#options = {
@@ -89,7 +89,7 @@ export class Workload {
   start(): this {
     this.#clients = Array.from({ length: this.#options.clients }, (_, client) =>
       this.#run(client).catch((error: unknown) => {
-        this.#fault ??= error;
+        this.#clientError ??= error;
       }),
     );
     return this;
@@ -100,18 +100,18 @@ export class Workload {
     this.#isStopping = true;
     await Promise.all(this.#clients);
     this.#agent.destroy();
-    this.#throwFault();
+    this.#throwClientError();
   }
 
   /** Resolves once `count` new writes have been acknowledged. Ignores writes that started before this call. */
   async waitWrites(count: number, evidence?: () => Promise<string>, timeoutMs?: number): Promise<void> {
     const fromMs = performance.now();
-    const isDone = (): boolean => this.#fault !== undefined || this.#writesSince(fromMs) >= count;
+    const isDone = (): boolean => this.#clientError !== undefined || this.#writesSince(fromMs) >= count;
     await waitUntil(isDone, `${count} more writes are acknowledged`, {
       ...(timeoutMs === undefined ? {} : { timeoutMs }),
       evidence: async () => `${this.#describeLatest()}\n${(await evidence?.()) ?? ''}`,
     });
-    this.#throwFault();
+    this.#throwClientError();
   }
 
   /** Earliest completion time among the acknowledged writes that started after `momentMs`; undefined if there are none. */
@@ -128,7 +128,7 @@ export class Workload {
    * Stops the clients, reads all keys through each member, and throws if the history is not linearizable. The error names a file with the
    * history.
    */
-  async verify(addresses: readonly string[], judge: LinearizabilityCheck): Promise<void> {
+  async verify(addresses: readonly string[], check: LinearizabilityCheck): Promise<void> {
     await this.stop();
     const agent = new Agent({ keepAlive: true });
     try {
@@ -137,7 +137,7 @@ export class Workload {
       agent.destroy();
     }
     const history = historyLines(this.#operations);
-    const violations = judge(history);
+    const violations = check(history);
     if (violations.length === 0) return;
     const file = path.join(tmpdir(), `quorate-history-${process.pid}-${Date.now()}.jsonl`);
     writeFileSync(file, history);
@@ -179,7 +179,7 @@ export class Workload {
     const key = this.#keys[Math.floor(Math.random() * this.#keys.length)] ?? '';
     const kind = drawKind();
     const value = kind === 'create' || kind === 'put' ? this.#nextValue(client) : null;
-    const operation = await this.#ask(client, kind, key, value, address, this.#agent);
+    const operation = await this.#sendRequest(client, kind, key, value, address, this.#agent);
     if (hasWritten(operation)) this.#acknowledgedWrites += 1;
     return operation;
   }
@@ -189,7 +189,7 @@ export class Workload {
     return `${client}.${this.#sequence}.`.padEnd(this.#options.valueBytes, 'x');
   }
 
-  async #ask(
+  async #sendRequest(
     client: number,
     kind: RecordedKind,
     key: string,
@@ -228,7 +228,7 @@ export class Workload {
     const read = async (): Promise<void> => {
       for (const key of left) {
         await waitUntil(
-          async () => (await this.#ask(VERIFIER, 'read', key, null, address, agent)).outcome === 'acknowledged',
+          async () => (await this.#sendRequest(VERIFIER, 'read', key, null, address, agent)).outcome === 'acknowledged',
           `${address} answers a linearizable read of ${key}`,
           { evidence: () => this.#describeLatest() },
         );
@@ -237,9 +237,9 @@ export class Workload {
     await Promise.all(Array.from({ length: READS_AT_ONCE }, read));
   }
 
-  #throwFault(): void {
-    if (this.#fault !== undefined)
-      throw new Error('a client got a response that it does not know', { cause: this.#fault });
+  #throwClientError(): void {
+    if (this.#clientError !== undefined)
+      throw new Error('a client got a response that it does not know', { cause: this.#clientError });
   }
 
   #writesSince(fromMs: number): number {

@@ -6,7 +6,7 @@ import { createServer as createTlsServer, type TlsOptions } from 'node:tls';
 import type { CliIo } from '@quorate/cli/common/io';
 import { runCli } from '@quorate/cli/program';
 
-export interface Ran {
+export interface CliResult {
   readonly code: number;
   readonly out: string;
   readonly err: string;
@@ -16,7 +16,7 @@ export async function quorate(
   argv: readonly string[],
   env: Record<string, string> = {},
   more: Partial<CliIo> = {},
-): Promise<Ran> {
+): Promise<CliResult> {
   let out = '';
   let err = '';
   const io = { env, out: (text: string) => void (out += text), err: (text: string) => void (err += text), ...more };
@@ -30,7 +30,7 @@ const hangUp = (socket: Socket): void => {
 };
 
 /** Starts a server that closes each connection as soon as data arrives, without responding. */
-export async function runHangingUp(t: TestContext, tls?: TlsOptions): Promise<string> {
+export async function startHangUpServer(t: TestContext, tls?: TlsOptions): Promise<string> {
   const server = tls === undefined ? createServer(hangUp) : createTlsServer(tls, hangUp);
   await new Promise<void>((resolve) => server.listen(0, 'localhost', resolve));
   t.after(() => new Promise((resolve) => server.close(resolve)));
@@ -38,7 +38,7 @@ export async function runHangingUp(t: TestContext, tls?: TlsOptions): Promise<st
 }
 
 /** Returns an address on which nothing is listening. */
-export async function nobodyAt(): Promise<string> {
+export async function unusedAddress(): Promise<string> {
   const server = createServer();
   await new Promise<void>((resolve) => server.listen(0, 'localhost', resolve));
   const { port } = server.address() as AddressInfo;

@@ -22,7 +22,7 @@ export interface TestLogin {
 }
 
 /** Calls each of a server's APIs as one caller. Calls to etcd's API return `ok`, or the gRPC status name and message. */
-export class Doors {
+export class ProtocolClients {
   readonly #login: TestLogin;
   readonly #client: Client;
 

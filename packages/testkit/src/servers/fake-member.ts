@@ -22,14 +22,14 @@ import {
   QuorateError,
 } from '@quorate/replica';
 
-export type Trouble = 'none' | 'no-leader' | 'outcome-unknown' | 'busy' | 'slow' | 'fault';
+export type FailureMode = 'none' | 'no-leader' | 'outcome-unknown' | 'busy' | 'slow' | 'fault';
 
 const toKey = (key: Bytes): string => Buffer.from(key as string).toString('latin1');
 
 export class FakeMember implements Member {
-  trouble: Trouble = 'none';
+  failureMode: FailureMode = 'none';
   /** Number of calls that the fake is holding back to simulate a slow member (`failureMode` is 'slow'). */
-  waiting = 0;
+  delayedCalls = 0;
   /** Releases the most recently delayed call. */
   release: () => void = () => {};
   readonly entries: Map<string, KeyValue> = new Map();
@@ -37,7 +37,7 @@ export class FakeMember implements Member {
   readonly lastReads: string[] = [];
   members: MemberInfo[];
   role: MemberStatus['role'] = 'leader';
-  closed = 0;
+  closeCount = 0;
   clusterId = 77;
   quotaBytes = -1;
   alarms: MemberStatus['alarms'] = [];
@@ -55,26 +55,26 @@ export class FakeMember implements Member {
    * The callback-based API that protocol servers use. It obeys `failureMode` too, but has a store of its own: writes through `door` do not
    * appear in `entries`.
    */
-  readonly door: MemberDoor = this.#troubled(directDoor(openStandalone().door));
+  readonly door: MemberDoor = this.#withFailures(directDoor(openStandalone().door));
   readonly kv: Kv = {
     get: async (key, options = {}) => {
       this.lastReads.push(options.consistency ?? 'linearizable');
-      if (options.consistency !== 'serializable') await this.#meet('read');
+      if (options.consistency !== 'serializable') await this.#injectFailure('read');
       return this.entries.get(toKey(key));
     },
     range: () => Promise.reject(new Error('not used')),
     put: async (key, value, options = {}) => {
-      await this.#meet('write');
+      await this.#injectFailure('write');
       return this.#put(key, value, options.limits);
     },
     create: async (key, value, options = {}) => {
-      await this.#meet('write');
+      await this.#injectFailure('write');
       if (this.entries.has(toKey(key))) return { revision: this.#revision, created: false };
       return this.#put(key, value, options.limits);
     },
     compareAndSet: () => Promise.reject(new Error('not used')),
     delete: async (key) => {
-      await this.#meet('write');
+      await this.#injectFailure('write');
       return { revision: this.#revision, deleted: this.entries.delete(toKey(key)) ? 1 : 0 };
     },
     compact: () => Promise.reject(new Error('not used')),
@@ -84,29 +84,29 @@ export class FakeMember implements Member {
   readonly cluster: Cluster = {
     status: () => this.#status(),
     members: async (options = {}) => {
-      if (options.consistency !== 'serializable') await this.#meet('read');
+      if (options.consistency !== 'serializable') await this.#injectFailure('read');
       return this.members;
     },
     join: (request) => this.#add(request, true),
     add: (request) => {
-      if ('peerUrls' in request) return this.#admit(request);
+      if ('peerUrls' in request) return this.#addByUrls(request);
       return this.#add(request, request.promoteWhenCaughtUp === true);
     },
     update: () => Promise.reject(new Error('not used')),
     check: () => Promise.reject(new Error('not used')),
     promote: async (id) => {
-      await this.#meet('write');
+      await this.#injectFailure('write');
       this.members = this.members.map((one) => (one.id === id ? { ...one, voter: true } : one));
     },
     remove: async (id) => {
-      await this.#meet('write');
+      await this.#injectFailure('write');
       if (this.members.length === 1) {
         throw new QuorateError('configuration-refused', 'rejected', 'the last member cannot be removed');
       }
       this.members = this.members.filter((one) => one.id !== id);
     },
     transferLeadership: async (target) => {
-      await this.#meet('write');
+      await this.#injectFailure('write');
       this.#leaderId = target ?? this.members.at(-1)?.id ?? 0;
     },
   };
@@ -149,17 +149,17 @@ export class FakeMember implements Member {
   }
 
   close(): Promise<void> {
-    this.closed += 1;
+    this.closeCount += 1;
     this.release();
     this.settleStopped(undefined);
     return Promise.resolve();
   }
 
-  #troubled(door: MemberDoor): MemberDoor {
+  #withFailures(door: MemberDoor): MemberDoor {
     const after = (kind: 'read' | 'write', failed: (failure: Failure) => void, then: () => void): void => {
-      if (this.trouble === 'none') then();
+      if (this.failureMode === 'none') then();
       else
-        this.#meet(kind).then(then, ({ code, outcome, message }: Failure) =>
+        this.#injectFailure(kind).then(then, ({ code, outcome, message }: Failure) =>
           failed({ ok: false, code, outcome, message }),
         );
     };
@@ -187,7 +187,7 @@ export class FakeMember implements Member {
   }
 
   async #add(request: JoinRequest, promoteWhenCaughtUp: boolean): Promise<JoinResult> {
-    await this.#meet('write');
+    await this.#injectFailure('write');
     this.joins.push(request);
     const known = this.members.find((one) => one.name === request.name);
     if (!request.peerAddress.includes(':')) {
@@ -204,16 +204,16 @@ export class FakeMember implements Member {
     return { clusterId: 77, memberId: id, members: this.members };
   }
 
-  async #admit({ peerUrls, isLearner = false }: AddByUrls): Promise<JoinResult> {
-    await this.#meet('write');
+  async #addByUrls({ peerUrls, isLearner = false }: AddByUrls): Promise<JoinResult> {
+    await this.#injectFailure('write');
     const id = this.members.length + 1;
     const address = peerUrls[0]?.replace('http://', '') ?? '';
     this.members = [...this.members, { ...info(id, '', address, ''), peerUrls, voter: !isLearner }];
     return { clusterId: 77, memberId: id, members: this.members };
   }
 
-  async #meet(kind: 'read' | 'write'): Promise<void> {
-    switch (this.trouble) {
+  async #injectFailure(kind: 'read' | 'write'): Promise<void> {
+    switch (this.failureMode) {
       case 'no-leader':
         throw new QuorateError('no-leader', 'rejected', 'no leader');
       case 'outcome-unknown':
@@ -222,9 +222,9 @@ export class FakeMember implements Member {
       case 'busy':
         throw new QuorateError('busy', 'rejected', 'busy');
       case 'slow':
-        this.waiting += 1;
+        this.delayedCalls += 1;
         await new Promise<void>((resolve) => (this.release = resolve));
-        this.waiting -= 1;
+        this.delayedCalls -= 1;
         return;
       case 'fault':
         throw new TypeError('a fault');
@@ -239,7 +239,7 @@ export class FakeMember implements Member {
       name: this.members[0]?.name ?? '',
       role: this.role,
       term: 3,
-      leaderId: this.trouble === 'no-leader' ? 0 : this.#leaderId,
+      leaderId: this.failureMode === 'no-leader' ? 0 : this.#leaderId,
       commitIndex: 12,
       appliedIndex: 11,
       lastIndex: 12,

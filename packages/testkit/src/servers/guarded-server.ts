@@ -7,7 +7,7 @@ import { SERVICES } from '@quorate/proto';
 import type { Member } from '@quorate/replica';
 import { Jwt } from '@quorate/server/internal';
 import { EtcdServers, freePorts, TestCa } from '../index.js';
-import { Doors } from './entrances.js';
+import { ProtocolClients } from './entrances.js';
 import { type CallerName, LEASE, LOCK_LEASE, TOKEN_CALLERS, type TokenCaller } from './permission-table.js';
 
 const AUTH = SERVICES['etcdserverpb.Auth'];
@@ -16,9 +16,9 @@ export const PASSWORD = 'correct horse battery';
 export const CHEAP_HASH: string = `scrypt$1$1$1$$${scryptSync(PASSWORD, '', 32, { N: 2, r: 1, p: 1 }).toString('base64')}`;
 
 export type TokensByCaller = Readonly<Record<TokenCaller, string>>;
-export type DoorsByCaller = ReadonlyMap<CallerName, Doors>;
+export type ClientsByCaller = ReadonlyMap<CallerName, ProtocolClients>;
 
-async function enable(client: Client, addUser: (name: string) => Promise<unknown>): Promise<void> {
+async function addUsersAndEnableAuth(client: Client, addUser: (name: string) => Promise<unknown>): Promise<void> {
   const { auth } = client;
   for (const id of [LEASE, LOCK_LEASE]) await client.leases.grant(1000, { id, keepAlive: false });
   const mine = { key: Buffer.from('mine'), value: Buffer.from('0'), lease: LEASE };
@@ -53,7 +53,7 @@ async function logInAndDeleteFormer(client: Client): Promise<TokensByCaller> {
 }
 
 /** Creates the users from servers/permission-table.ts and enables authentication. Returns each caller's token. */
-export async function guard({
+export async function setUpAuth({
   address,
   member,
 }: {
@@ -62,7 +62,7 @@ export async function guard({
 }): Promise<TokensByCaller> {
   const client = new Client({ endpoints: [address] });
   try {
-    await enable(client, (user) => {
+    await addUsersAndEnableAuth(client, (user) => {
       const operation = { kind: 'auth', change: 'add-user', user, passwordHash: CHEAP_HASH } as const;
       return new Promise((resolve) => member.door.execute({ operation, limits: undefined }, resolve));
     });
@@ -72,28 +72,28 @@ export async function guard({
   }
 }
 
-export function doorsOf(t: TestContext, address: string, tokens: TokensByCaller): DoorsByCaller {
-  return new Map(TOKEN_CALLERS.map((name) => [name, new Doors(t, { address, token: tokens[name] })]));
+export function clientsOf(t: TestContext, address: string, tokens: TokensByCaller): ClientsByCaller {
+  return new Map(TOKEN_CALLERS.map((name) => [name, new ProtocolClients(t, { address, token: tokens[name] })]));
 }
 
-export interface GuardedProcess {
-  readonly callers: DoorsByCaller;
+export interface AuthServerProcess {
+  readonly callers: ClientsByCaller;
   /** The auth revision after the setup. */
   readonly revision: number;
 }
 
 /** Starts etcd or `quorate-etcd`. Returns test clients that have logged in with passwords and hold etcd's "simple" tokens. */
-export async function startWithPasswords(t: TestContext, command: readonly string[]): Promise<GuardedProcess> {
+export async function startWithPasswords(t: TestContext, command: readonly string[]): Promise<AuthServerProcess> {
   const servers = await EtcdServers.start({ command, flags: { 'bcrypt-cost': '4' } });
   const client = new Client({ endpoints: servers.endpoints });
   t.after(() => Promise.all([client.close(), servers.stop()]));
-  await enable(client, (name) => client.auth.addUser(name, PASSWORD));
-  const callers = doorsOf(t, servers.member(0).address, await logInAndDeleteFormer(client));
+  await addUsersAndEnableAuth(client, (name) => client.auth.addUser(name, PASSWORD));
+  const callers = clientsOf(t, servers.member(0).address, await logInAndDeleteFormer(client));
   return { callers, revision: (await client.auth.status()).revision };
 }
 
 /** Starts etcd or `quorate-etcd`. Returns test clients that authenticate with client certificates or JSON Web Tokens. */
-export async function startWithCertificates(t: TestContext, command: readonly string[]): Promise<GuardedProcess> {
+export async function startWithCertificates(t: TestContext, command: readonly string[]): Promise<AuthServerProcess> {
   const ca = new TestCa(t);
   // Give the server's certificate the name "root". If the JSON gateway wrongly authenticated with that certificate, every caller would
   // become root, and the tests would notice.
@@ -114,15 +114,16 @@ export async function startWithCertificates(t: TestContext, command: readonly st
   t.after(() => Promise.all([client.close(), servers.stop()]));
   servers.run(0);
   await client.kv.get('ready', { deadlineMs: 60_000 });
-  await enable(client, (name) => client.call(AUTH.UserAdd, { name, options: { noPassword: true } }));
+  await addUsersAndEnableAuth(client, (name) => client.call(AUTH.UserAdd, { name, options: { noPassword: true } }));
   const { revision } = await client.auth.status();
   const jwt = new Jwt({ method: 'HS256', publicKey: undefined, privateKey: Buffer.from(secret), ttlMs: 3_600_000 });
-  const byJwt = (at: number): Doors => new Doors(t, { address: plain, token: jwt.issue('root', at) ?? assert.fail() });
-  const byCertificate = (user: string): Doors => {
+  const byJwt = (at: number): ProtocolClients =>
+    new ProtocolClients(t, { address: plain, token: jwt.issue('root', at) ?? assert.fail() });
+  const byCertificate = (user: string): ProtocolClients => {
     const { cert, key } = ca.issue(user, 'client');
-    return new Doors(t, { address: secure, tls: { ca: ca.pair.cert, cert, key } });
+    return new ProtocolClients(t, { address: secure, tls: { ca: ca.pair.cert, cert, key } });
   };
-  const callers: DoorsByCaller = new Map([
+  const callers: ClientsByCaller = new Map([
     ['certificate of reader', byCertificate('reader')],
     ['certificate of writer', byCertificate('writer')],
     ['JWT of root', byJwt(revision)],

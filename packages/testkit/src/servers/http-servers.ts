@@ -6,19 +6,19 @@ import { FakeMember } from './fake-member.js';
 
 const LIMITS = { keyBytesMax: 100, valueBytesMax: 200, keysMax: 1000 };
 
-export interface Running {
+export interface RunningHttpServer {
   readonly member: FakeMember;
   readonly server: HttpServer;
   readonly address: string;
   readonly observed: string[];
   /** The requests that node:http handled instead of the fast path. */
-  readonly ordinary: string[];
+  readonly slowPathRequests: string[];
 }
 
-export async function run(t: TestContext, options: Partial<HttpServerOptions> = {}): Promise<Running> {
+export async function run(t: TestContext, options: Partial<HttpServerOptions> = {}): Promise<RunningHttpServer> {
   const member = new FakeMember();
   const observed: string[] = [];
-  const ordinary: string[] = [];
+  const slowPathRequests: string[] = [];
   const server = new HttpServer(new HttpApi(member, { limits: LIMITS, version: {} }), {
     bodyBytesMax: 2048,
     requestTimeoutMs: 30_000,
@@ -27,7 +27,7 @@ export async function run(t: TestContext, options: Partial<HttpServerOptions> = 
     connectionsMax: 100,
     observe: (method, path, status) => observed.push(`${method} ${path} ${status}`),
     gateway: ({ method, url }) => {
-      ordinary.push(`${method} ${url}`);
+      slowPathRequests.push(`${method} ${url}`);
       return false;
     },
     ...options,
@@ -37,5 +37,5 @@ export async function run(t: TestContext, options: Partial<HttpServerOptions> = 
     server.destroyConnections();
     await server.drain().catch(() => {});
   });
-  return { member, server, address, observed, ordinary };
+  return { member, server, address, observed, slowPathRequests };
 }

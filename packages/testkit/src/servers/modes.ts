@@ -10,7 +10,7 @@ import { makeCertificate } from '@quorate/io/tls';
 import type { MemberDoor } from '@quorate/replica';
 import { type HttpTlsOptions, ServerTls } from '@quorate/server/internal';
 import { EtcdServers, type EtcdServersOptions, QUORATE_ETCD } from '../index.js';
-import { quorate, type Ran } from './command-line.js';
+import { type CliResult, quorate } from './command-line.js';
 import { CHEAP_HASH, PASSWORD } from './guarded-server.js';
 import { type RunningEtcd, runEtcd, type TestEtcdOptions } from './server.js';
 
@@ -61,8 +61,11 @@ export class Mode {
     this.env = ENVS[login];
   }
 
-  readonly quorate = (argv: readonly string[], env: Record<string, string> = {}, more?: Partial<CliIo>): Promise<Ran> =>
-    quorate(argv, { ...this.env, ...env }, more);
+  readonly quorate = (
+    argv: readonly string[],
+    env: Record<string, string> = {},
+    more?: Partial<CliIo>,
+  ): Promise<CliResult> => quorate(argv, { ...this.env, ...env }, more);
 
   /** Starts a server in this process. */
   readonly runEtcd = async (t: TestContext, options: TestEtcdOptions = {}): Promise<RunningEtcd> => {

@@ -7,7 +7,7 @@ import { text } from 'node:stream/consumers';
 import type { TestContext } from 'node:test';
 import { directDoor, type MemberStore, openStandalone } from '@quorate/replica';
 import { createLog, parseConfig } from '@quorate/server';
-import { nameOf } from '@quorate/server/internal';
+import { toStoredName } from '@quorate/server/internal';
 import { startServer } from '@quorate/server/running';
 import { sendRequest } from '../processes/http-call.js';
 import { CHEAP_HASH, PASSWORD } from './guarded-server.js';
@@ -101,7 +101,7 @@ export type PrefixGrants = Readonly<Record<string, 'read' | 'write' | 'readwrite
 /** Adds root and the given users, each with PASSWORD and a role of the same name, and enables authentication. */
 export async function addUsers(store: MemberStore, users: Readonly<Record<string, PrefixGrants>> = {}): Promise<void> {
   for (const [user, grants] of Object.entries<PrefixGrants>({ root: {}, ...users })) {
-    const operation = { kind: 'auth', change: 'add-user', user: nameOf(user), passwordHash: CHEAP_HASH } as const;
+    const operation = { kind: 'auth', change: 'add-user', user: toStoredName(user), passwordHash: CHEAP_HASH } as const;
     await new Promise((resolve) => directDoor(store.door).execute({ operation, limits: undefined }, resolve));
     await store.auth.addRole(user);
     for (const [prefix, access] of Object.entries(grants)) await store.auth.grantPermission(user, access, { prefix });

@@ -25,7 +25,7 @@ export interface PermissionRow {
   readonly method: AnyMethod;
   readonly request: object;
   /** Callers who have permission to make this call. */
-  readonly may: readonly CallerName[];
+  readonly allowedCallers: readonly CallerName[];
   readonly name?: string;
   /** Set if the row cannot be tested against a real etcd, because etcd lacks the method or does not check its permissions. */
   readonly isOurs?: true;
@@ -38,12 +38,12 @@ const ROOT: readonly CallerName[] = ['root', 'JWT of root'];
 const ADMIN: readonly CallerName[] = [...ROOT, 'old JWT of root'];
 const READER: readonly CallerName[] = ['reader', 'certificate of reader', ...ROOT];
 const WRITER: readonly CallerName[] = ['writer', 'certificate of writer', ...ROOT];
-const SHARERS: readonly CallerName[] = [...READER, ...WRITER];
-const USERS: readonly CallerName[] = ['outsider', ...SHARERS];
+const READERS_AND_WRITERS: readonly CallerName[] = [...READER, ...WRITER];
+const USERS: readonly CallerName[] = ['outsider', ...READERS_AND_WRITERS];
 
 const bytes = (text: string): Uint8Array => Buffer.from(text);
-const MINE = bytes('mine');
-const OTHER = bytes('other');
+const GRANTED_KEY = bytes('mine');
+const FORBIDDEN_KEY = bytes('other');
 /** The lease that the key `mine` is attached to. */
 export const LEASE = 77n;
 /**
@@ -54,10 +54,10 @@ export const LOCK_LEASE = 78n;
 function row<Request, Response>(
   method: Method<Request, Response>,
   request: MessageInit<Request>,
-  may: readonly CallerName[],
+  allowedCallers: readonly CallerName[],
   more: Pick<PermissionRow, 'name' | 'isOurs' | 'http'> = {},
 ): PermissionRow {
-  return { method, request: request as object, may, ...more };
+  return { method, request: request as object, allowedCallers, ...more };
 }
 
 const KV = SERVICES['etcdserverpb.KV'];
@@ -69,38 +69,38 @@ const WATCH = SERVICES['etcdserverpb.Watch'];
 const LOCK = SERVICES['v3lockpb.Lock'];
 const ELECTION = SERVICES['v3electionpb.Election'];
 
-const POST = bytes('shared/post');
-const pastLeader = { name: POST, key: bytes('shared/post/1'), rev: 1, lease: LOCK_LEASE };
-const putMine = { requestPut: { key: MINE, value: bytes('1') } };
-const putOther = { requestPut: { key: OTHER, value: bytes('1') } };
+const ELECTION_NAME = bytes('shared/post');
+const pastLeader = { name: ELECTION_NAME, key: bytes('shared/post/1'), rev: 1, lease: LOCK_LEASE };
+const putMine = { requestPut: { key: GRANTED_KEY, value: bytes('1') } };
+const putOther = { requestPut: { key: FORBIDDEN_KEY, value: bytes('1') } };
 
 /** The requests to test. No request changes state that later requests depend on. */
 export const ROWS: readonly PermissionRow[] = [
   // The lease requests must come first. They need the key `mine` to be attached to its lease, and later requests detach the key.
-  row(KV.Put, { key: MINE, value: bytes('1'), lease: LEASE }, WRITER, { name: 'Put, with a lease' }),
+  row(KV.Put, { key: GRANTED_KEY, value: bytes('1'), lease: LEASE }, WRITER, { name: 'Put, with a lease' }),
   row(LEASES.LeaseGrant, { TTL: 100 }, USERS),
   row(LEASES.LeaseTimeToLive, { ID: LEASE }, USERS),
   row(LEASES.LeaseTimeToLive, { ID: LEASE, keys: true }, READER, { name: 'LeaseTimeToLive, with keys' }),
   row(LEASES.LeaseKeepAlive, { ID: LEASE }, WRITER),
   row(LEASES.LeaseLeases, {}, READER),
   row(LEASES.LeaseRevoke, { ID: 4711n }, USERS, { name: 'LeaseRevoke, without keys' }),
-  row(KV.Range, { key: MINE }, READER, {
+  row(KV.Range, { key: GRANTED_KEY }, READER, {
     http: [
       ['GET', '/key/mine'],
       ['GET', '/key/mine?history=true'],
     ],
   }),
-  row(KV.Range, { key: OTHER }, ROOT, { name: 'Range, another key', http: [['GET', '/key/other']] }),
-  row(KV.RangeStream, { key: MINE }, READER),
-  row(KV.RangeStream, { key: MINE, rangeEnd: bytes('\0') }, ROOT, { name: 'RangeStream, to the end' }),
-  row(WATCH.Watch, { createRequest: { key: MINE } }, READER),
-  row(WATCH.Watch, { createRequest: { key: MINE, rangeEnd: bytes('\0') } }, ROOT, { name: 'Watch, to the end' }),
-  row(KV.Range, { key: MINE, serializable: true }, READER, { name: 'Range, serializable' }),
+  row(KV.Range, { key: FORBIDDEN_KEY }, ROOT, { name: 'Range, another key', http: [['GET', '/key/other']] }),
+  row(KV.RangeStream, { key: GRANTED_KEY }, READER),
+  row(KV.RangeStream, { key: GRANTED_KEY, rangeEnd: bytes('\0') }, ROOT, { name: 'RangeStream, to the end' }),
+  row(WATCH.Watch, { createRequest: { key: GRANTED_KEY } }, READER),
+  row(WATCH.Watch, { createRequest: { key: GRANTED_KEY, rangeEnd: bytes('\0') } }, ROOT, { name: 'Watch, to the end' }),
+  row(KV.Range, { key: GRANTED_KEY, serializable: true }, READER, { name: 'Range, serializable' }),
   row(KV.Range, { key: bytes('m'), rangeEnd: bytes('n') }, ROOT, { name: 'Range, wider than the right' }),
-  row(KV.Range, { key: MINE, rangeEnd: bytes('\0') }, ROOT, { name: 'Range, to the end' }),
-  row(KV.Put, { key: MINE, value: bytes('1') }, WRITER),
-  row(KV.Put, { key: OTHER, value: bytes('1') }, ROOT, { name: 'Put, another key' }),
-  row(KV.Put, { key: MINE, value: bytes('1'), prevKv: true }, ROOT, {
+  row(KV.Range, { key: GRANTED_KEY, rangeEnd: bytes('\0') }, ROOT, { name: 'Range, to the end' }),
+  row(KV.Put, { key: GRANTED_KEY, value: bytes('1') }, WRITER),
+  row(KV.Put, { key: FORBIDDEN_KEY, value: bytes('1') }, ROOT, { name: 'Put, another key' }),
+  row(KV.Put, { key: GRANTED_KEY, value: bytes('1'), prevKv: true }, ROOT, {
     name: 'Put, with prev_kv',
     http: [
       ['PUT', '/key/mine', { value: '1' }],
@@ -114,11 +114,14 @@ export const ROWS: readonly PermissionRow[] = [
       ['POST', '/key', { key: 'shared', value: '1' }],
     ],
   }),
-  row(KV.Put, { key: MINE, value: bytes('1'), change: 'APPEND' }, ROOT, { name: 'Put, with a change', isOurs: true }),
-  row(KV.Put, { key: MINE, value: bytes('1'), ttlMs: 60_000 }, WRITER, { name: 'Put, with a time to live' }),
-  row(KV.DeleteRange, { key: MINE }, WRITER, { http: [['DELETE', '/key/mine']] }),
+  row(KV.Put, { key: GRANTED_KEY, value: bytes('1'), change: 'APPEND' }, ROOT, {
+    name: 'Put, with a change',
+    isOurs: true,
+  }),
+  row(KV.Put, { key: GRANTED_KEY, value: bytes('1'), ttlMs: 60_000 }, WRITER, { name: 'Put, with a time to live' }),
+  row(KV.DeleteRange, { key: GRANTED_KEY }, WRITER, { http: [['DELETE', '/key/mine']] }),
   row(KV.DeleteRange, { key: bytes('mine\0') }, ROOT, { name: 'DeleteRange, another key' }),
-  row(KV.Txn, { failure: [{ requestDeleteRange: { key: MINE, prevKv: true } }] }, ROOT, {
+  row(KV.Txn, { failure: [{ requestDeleteRange: { key: GRANTED_KEY, prevKv: true } }] }, ROOT, {
     name: 'Txn, delete with prev_kv',
   }),
   row(KV.Txn, { success: [putMine] }, WRITER),
@@ -132,17 +135,17 @@ export const ROWS: readonly PermissionRow[] = [
       name: 'Txn, nested with prev_kv',
     },
   ),
-  row(KV.Txn, { compare: [{ key: MINE, target: 'VERSION', result: 'EQUAL', version: 99 }] }, READER, {
+  row(KV.Txn, { compare: [{ key: GRANTED_KEY, target: 'VERSION', result: 'EQUAL', version: 99 }] }, READER, {
     name: 'Txn, a comparison',
   }),
-  row(KV.Txn, { success: [{ requestRange: { key: MINE } }] }, READER, { name: 'Txn, reading' }),
+  row(KV.Txn, { success: [{ requestRange: { key: GRANTED_KEY } }] }, READER, { name: 'Txn, reading' }),
   row(KV.Compact, { revision: 1_000_000 }, ADMIN, { http: [['POST', '/cluster/raise-revision', {}]] }),
   row(LOCK.Lock, { name: bytes('shared/lock'), lease: LOCK_LEASE }, WRITER),
   row(LOCK.Unlock, { key: bytes('shared/lock/1') }, WRITER),
-  row(ELECTION.Campaign, { name: POST, lease: LOCK_LEASE, value: MINE }, WRITER),
-  row(ELECTION.Leader, { name: POST }, SHARERS),
-  row(ELECTION.Observe, { name: POST }, SHARERS),
-  row(ELECTION.Proclaim, { leader: pastLeader, value: MINE }, WRITER),
+  row(ELECTION.Campaign, { name: ELECTION_NAME, lease: LOCK_LEASE, value: GRANTED_KEY }, WRITER),
+  row(ELECTION.Leader, { name: ELECTION_NAME }, READERS_AND_WRITERS),
+  row(ELECTION.Observe, { name: ELECTION_NAME }, READERS_AND_WRITERS),
+  row(ELECTION.Proclaim, { leader: pastLeader, value: GRANTED_KEY }, WRITER),
   row(ELECTION.Resign, { leader: pastLeader }, WRITER),
   row(CLUSTER.MemberList, {}, USERS, { http: [['GET', '/cluster/members']] }),
   row(CLUSTER.MemberAdd, { peerURLs: ['nonsense'] }, ADMIN, { isOurs: true, http: [['POST', '/cluster/members', {}]] }),
@@ -175,8 +178,8 @@ export const ROWS: readonly PermissionRow[] = [
   row(AUTH.RoleList, {}, ADMIN),
   row(AUTH.RoleGet, { role: 'reads' }, [...READER, ...ADMIN]),
   row(AUTH.RoleDelete, { role: 'missing' }, ADMIN),
-  row(AUTH.RoleGrantPermission, { name: 'missing', perm: { key: MINE } }, ADMIN),
-  row(AUTH.RoleRevokePermission, { role: 'missing', key: MINE }, ADMIN),
+  row(AUTH.RoleGrantPermission, { name: 'missing', perm: { key: GRANTED_KEY } }, ADMIN),
+  row(AUTH.RoleRevokePermission, { role: 'missing', key: GRANTED_KEY }, ADMIN),
   // This request must come last, because it disables authentication. For the same reason, root must be the last caller to send it.
   row(AUTH.AuthDisable, {}, ADMIN),
 ];

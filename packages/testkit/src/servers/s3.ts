@@ -9,7 +9,7 @@ import { type BackupTarget, openArchive } from '@quorate/backup';
 import { skipWithout } from '../common/tools.js';
 import { waitUntil } from '../common/waiting.js';
 import { freePorts } from '../processes/free-ports.js';
-import { keepTemporaryFolder, ProcessMember, removeTemporaryFolder } from '../processes/process-member.js';
+import { ProcessMember, removeFolderOnExit, removeTemporaryFolder } from '../processes/process-member.js';
 
 const PROGRAM = 'weed';
 const BUCKET = 'backups';
@@ -77,7 +77,7 @@ async function prepare(filerPort: number | undefined, target: BackupTarget): Pro
 export async function startS3Server(): Promise<S3Server> {
   const ports = await freePorts(2 * SERVICES.length);
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-s3-'));
-  keepTemporaryFolder(folder);
+  removeFolderOnExit(folder);
   const address = `127.0.0.1:${ports[0]}`;
   const s3 = { endpoint: `http://${address}`, accessKeyId: 'quorate-tests', secretAccessKey: 'secret/of+the-tests' };
   const credentials = [{ accessKey: s3.accessKeyId, secretKey: s3.secretAccessKey }];

@@ -21,12 +21,12 @@ import {
   type AuditEntry,
   Budget,
   type BudgetOptions,
+  budgetUserLookup,
   Callers,
   EtcdEndpoint,
   HttpApi,
   HttpServer,
   type HttpTlsOptions,
-  provenUsers,
   type RequestLimits,
 } from '@quorate/server/internal';
 import { CONDITION_TIMEOUT_MS } from '../index.js';
@@ -77,24 +77,24 @@ export async function runEtcd(t: TestContext, options: TestEtcdOptions = {}): Pr
     tls,
     ...settings
   } = options;
-  const alone = openStandalone();
+  const standalone = openStandalone();
   const member: RunningEtcd['member'] = {
-    door: door(directDoor(alone.door)) as ServedDoor,
-    cluster: cluster ?? alone.cluster,
-    kv: alone.kv,
-    stopped: alone.stopped,
-    metrics: () => alone.metrics(),
-    ready: () => alone.ready(),
-    close: () => alone.close(),
+    door: door(directDoor(standalone.door)) as ServedDoor,
+    cluster: cluster ?? standalone.cluster,
+    kv: standalone.kv,
+    stopped: standalone.stopped,
+    metrics: () => standalone.metrics(),
+    ready: () => standalone.ready(),
+    close: () => standalone.close(),
   };
   const faults: unknown[] = [];
-  const callers = new Callers(() => alone.door.rights());
+  const callers = new Callers(() => standalone.door.rights());
   if (isYielding !== undefined) callers.isYielding = isYielding;
   const requestLimits = limits?.(callers);
   const entries: AuditEntry[] = [];
   const audit = auditLog ?? { record: (entry: AuditEntry) => entries.push(entry) };
   const counts = { requestsMax: 200, connectionsMax: 100 };
-  const budget = new Budget({ ...counts, receiveTimeoutMs, userOf: provenUsers(callers), ...budgeted });
+  const budget = new Budget({ ...counts, receiveTimeoutMs, userOf: budgetUserLookup(callers), ...budgeted });
   const etcd = new EtcdEndpoint({
     settings: { ...ETCD_DEFAULTS, ...settings },
     budget,
@@ -125,7 +125,7 @@ export async function runEtcd(t: TestContext, options: TestEtcdOptions = {}): Pr
     await etcd.close(0);
     http.destroyConnections();
     await http.drain();
-    await alone.close();
+    await standalone.close();
     assert.deepEqual(faults, []);
   });
   return { member, etcd, budget, address, client, faults, entries };
@@ -140,7 +140,7 @@ export function doorWith<Door extends MemberDoor>(door: Door, changes: Partial<M
  * Makes the member build a write's whole response at once instead of incrementally, as a follower does while it asks the leader about lost
  * responses.
  */
-export const WRITES_AT_ONCE: TestEtcdOptions = {
+export const UNSLICED_WRITE_RESPONSES: TestEtcdOptions = {
   door: (door) => doorWith(door, { execute: (command, done) => door.execute(command, done) }),
 };
 
@@ -186,8 +186,8 @@ export function call<Request, Response>(
 }
 
 /** Asserts that a call fails with the named etcd error. `code` overrides that error's usual status code. */
-export async function refuses(answer: Promise<unknown>, name: EtcdErrorName, code?: number): Promise<void> {
-  const error = await answer.then(
+export async function assertEtcdError(response: Promise<unknown>, name: EtcdErrorName, code?: number): Promise<void> {
+  const error = await response.then(
     () => assert.fail(`not refused: ${name}`),
     (failure: unknown) => failure as ServiceError,
   );
@@ -196,12 +196,12 @@ export async function refuses(answer: Promise<unknown>, name: EtcdErrorName, cod
 }
 
 /** A bidirectional stream whose responses the test can read one by one or leave unread. */
-export class Conversation<Request, Response> {
+export class DuplexCall<Request, Response> {
   readonly stream: ClientDuplexStream<MessageInit<Request>, Response>;
   readonly received: Response[] = [];
   error: ServiceError | undefined;
   isEnded = false;
-  #waiting: (() => void) | undefined;
+  #wakeWaiter: (() => void) | undefined;
 
   constructor(
     { client }: RunningEtcd,
@@ -216,14 +216,14 @@ export class Conversation<Request, Response> {
     );
     this.stream.on('data', (response: Response) => {
       this.received.push(response);
-      this.#waiting?.();
+      this.#wakeWaiter?.();
     });
     this.stream.on('error', (error: ServiceError) => {
       this.error = error;
     });
     this.stream.on('status', () => {
       this.isEnded = true;
-      this.#waiting?.();
+      this.#wakeWaiter?.();
     });
   }
 
@@ -246,13 +246,13 @@ export class Conversation<Request, Response> {
   async until(condition: () => boolean): Promise<void> {
     while (!condition() && !this.isEnded) {
       await new Promise<void>((resolve) => {
-        this.#waiting = resolve;
+        this.#wakeWaiter = resolve;
       });
     }
   }
 }
 
-export class Watching extends Conversation<WatchRequest, WatchResponse> {
+export class WatchCall extends DuplexCall<WatchRequest, WatchResponse> {
   constructor(server: RunningEtcd, fields: Readonly<Record<string, string>> = {}) {
     super(server, SERVICES['etcdserverpb.Watch'].Watch, fields);
   }
@@ -287,7 +287,7 @@ const isProgress = ({ watchId, canceled }: WatchResponse): boolean => watchId ==
 // oxlint-disable-next-line typescript/no-explicit-any -- what the server sends is what is tested
 export type AnyJson = any;
 
-export interface JsonAnswer {
+export interface JsonResponse {
   readonly status: number;
   readonly type: string | null;
   readonly body: AnyJson;
@@ -298,7 +298,7 @@ export async function postJson(
   path: string,
   body: unknown,
   headers: Readonly<Record<string, string>> = {},
-): Promise<JsonAnswer> {
+): Promise<JsonResponse> {
   const response = await fetch(`http://${address}${path}`, {
     method: 'POST',
     body: typeof body === 'string' ? body : JSON.stringify(body),
@@ -314,7 +314,7 @@ export class JsonStream {
   isEnded = false;
   readonly received: AnyJson[] = [];
   #partial = '';
-  #waiting: (() => void) | undefined;
+  #wakeWaiter: (() => void) | undefined;
 
   constructor({ address }: RunningEtcd, path: string, headers: Readonly<Record<string, string>> = {}) {
     this.request = httpRequest(`http://${address}${path}`, { method: 'POST', headers, agent: false });
@@ -346,7 +346,7 @@ export class JsonStream {
   async until(condition: () => boolean): Promise<void> {
     while (!condition() && !this.isEnded) {
       await new Promise<void>((resolve) => {
-        this.#waiting = resolve;
+        this.#wakeWaiter = resolve;
       });
     }
   }
@@ -355,12 +355,12 @@ export class JsonStream {
     const lines = (this.#partial + chunk).split('\n');
     this.#partial = lines.pop() ?? '';
     for (const line of lines) this.received.push(JSON.parse(line));
-    this.#waiting?.();
+    this.#wakeWaiter?.();
   }
 
   #end(): void {
     this.isEnded = true;
-    this.#waiting?.();
+    this.#wakeWaiter?.();
   }
 }
 
@@ -369,7 +369,7 @@ export const base64 = (text: string): string => Buffer.from(text, 'latin1').toSt
 export const text = (value: Uint8Array | undefined): string => Buffer.from(value ?? []).toString('latin1');
 
 /** Waits for some iterations of the event loop, to check that nothing happens. */
-export async function turns(count = 20): Promise<void> {
+export async function yieldEventLoop(count = 20): Promise<void> {
   for (let turn = 0; turn < count; turn += 1) await new Promise((resolve) => setImmediate(resolve));
 }
 

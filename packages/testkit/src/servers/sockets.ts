@@ -7,16 +7,16 @@ export class RawConnection {
   /** All text received so far. */
   received = '';
   readonly ended: Promise<unknown>;
-  #waiting: (() => void) | undefined;
+  #wakeWaiter: (() => void) | undefined;
 
   private constructor(socket: Socket) {
     this.socket = socket;
     socket.on('data', (chunk: Buffer) => {
       this.received += chunk.toString('latin1');
-      this.#waiting?.();
+      this.#wakeWaiter?.();
     });
     socket.on('error', () => {});
-    this.ended = once(socket, 'close').then(() => this.#waiting?.());
+    this.ended = once(socket, 'close').then(() => this.#wakeWaiter?.());
   }
 
   static async open(address: string): Promise<RawConnection> {
@@ -33,7 +33,7 @@ export class RawConnection {
   async until(pattern: RegExp): Promise<string> {
     while (!pattern.test(this.received)) {
       if (this.socket.destroyed) throw new Error(`closed after: ${this.received}`);
-      await new Promise<void>((resolve) => (this.#waiting = resolve));
+      await new Promise<void>((resolve) => (this.#wakeWaiter = resolve));
     }
     return this.received;
   }

@@ -7,14 +7,14 @@
  * Behind a NAT or a proxy, the IP address is not the peer's. So the host name is dialled first, and never waits for a dial-back.
  */
 import type { Socket } from 'node:net';
-import { forget, later } from '@quorate/io/node';
+import { clearTimer, realSetTimeout } from '@quorate/io/node';
 
 /** Milliseconds that a dial by host name gets to connect before the peer's source IP is dialled in parallel. */
 const HEAD_START_MS = 250;
 
 export interface DialBackOptions {
   /** Returns the IP address of the peer's newest open connection to this member, if the peer has a host name. */
-  readonly callerIp: () => string | undefined;
+  readonly peerSourceIp: () => string | undefined;
   readonly dial: (ip: string) => Socket;
   readonly timeoutMs: number;
   /** Takes over a socket that has just connected. */
@@ -36,35 +36,35 @@ export class DialBack {
 
   /** Dials the peer's source IP too, unless the socket `byName` connects within HEAD_START_MS. */
   race(byName: Socket): void {
-    forget(this.#headStart);
-    this.#headStart = later(() => {
+    clearTimer(this.#headStart);
+    this.#headStart = realSetTimeout(() => {
       if (byName.connecting) this.start();
     }, HEAD_START_MS).unref();
   }
 
   start(): void {
-    const { callerIp, dial, timeoutMs, onConnected } = this.#options;
-    const ip = callerIp();
+    const { peerSourceIp, dial, timeoutMs, onConnected } = this.#options;
+    const ip = peerSourceIp();
     if (ip === undefined || ip === this.wrongIp) return;
     if (ip === this.#ip && this.#socket?.destroyed === false) return;
     this.#socket?.destroy();
     this.#ip = ip;
     const socket = dial(ip);
     this.#socket = socket;
-    const timer = later(() => socket.destroy(), timeoutMs).unref();
+    const timer = realSetTimeout(() => socket.destroy(), timeoutMs).unref();
     // Ignore errors. The link reports the failure of its dial by host name, which is the one that an operator can fix.
     socket.on('error', () => {});
-    socket.once('close', () => forget(timer));
+    socket.once('close', () => clearTimer(timer));
     socket.once('connect', () => {
       if (socket.destroyed) return;
-      forget(timer);
+      clearTimer(timer);
       this.#socket = undefined;
       onConnected(socket, ip);
     });
   }
 
   cancel(): void {
-    forget(this.#headStart);
+    clearTimer(this.#headStart);
     this.#socket?.destroy();
   }
 }

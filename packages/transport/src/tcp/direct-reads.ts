@@ -31,7 +31,7 @@ interface Internals extends Pushable {
  */
 const CHUNK_BYTES_MAX = { small: 64 * 1024, large: 512 * 1024 };
 /** All sockets share this buffer, because each read is handled before the next one begins. */
-const shared = Buffer.allocUnsafeSlow(CHUNK_BYTES_MAX.large);
+const sharedBuffer = Buffer.allocUnsafeSlow(CHUNK_BYTES_MAX.large);
 /**
  * Node's internal symbols for two socket fields: the buffer and the callback of the `onread` option. The symbols are the same for all
  * sockets.
@@ -46,9 +46,9 @@ let fields: readonly (symbol | undefined)[] | undefined;
  */
 export function readDirectly(socket: Pushable, chunks: 'small' | 'large' = 'small'): void {
   // The socket's owner may have replaced push() too, to bound what a paused socket keeps.
-  const keep = socket.push.bind(socket);
+  const originalPush = socket.push.bind(socket);
   socket.push = function (this: Readable, chunk) {
-    if (chunk === null || !isFlowing(this)) return keep(chunk);
+    if (chunk === null || !isFlowing(this)) return originalPush(chunk);
     this.emit('data', chunk);
     return true;
   };
@@ -62,7 +62,7 @@ export function readDirectly(socket: Pushable, chunks: 'small' | 'large' = 'smal
   // Do not use the shared read buffer for TLS sockets. A TLS socket can deliver incoming data during a write call, and so overwrite a chunk
   // that another socket's listener is still reading.
   if (internals.encrypted === true) return;
-  const target = shared.subarray(0, CHUNK_BYTES_MAX[chunks]);
+  const target = sharedBuffer.subarray(0, CHUNK_BYTES_MAX[chunks]);
   internals[buffer] = target;
   internals[callback] = onRead;
   handle.useUserBuffer(target);
@@ -73,7 +73,7 @@ function isFlowing(socket: Readable): boolean {
 }
 
 function onRead(this: Readable, length: number): boolean {
-  const chunk = shared.subarray(0, length);
+  const chunk = sharedBuffer.subarray(0, length);
   // Copy a chunk that must wait in the stream's buffer, because the next read overwrites the shared buffer.
   if (!isFlowing(this)) return this.push(Buffer.from(chunk));
   this.emit('data', chunk);

@@ -75,7 +75,7 @@ export class FrameParser {
   /** Payload of a frame that is split over several chunks. */
   #payload: Uint8Array | undefined;
   #payloadBytes = 0;
-  #memory: Uint8Array = new Uint8Array(0);
+  #reusedBuffer: Uint8Array = new Uint8Array(0);
 
   constructor(platform: Platform, frameBytesMax: number) {
     this.#platform = platform;
@@ -87,7 +87,7 @@ export class FrameParser {
    * only during the call. After a FrameError the parser must not be used again.
    */
   push(chunk: Uint8Array, deliver: (frame: Uint8Array) => boolean): void {
-    let offset = this.#continue(chunk, deliver);
+    let offset = this.#resumeFrame(chunk, deliver);
     while (offset >= 0 && chunk.length - offset >= FRAME_HEADER_BYTES) {
       const length = this.#length(chunk, offset);
       const start = offset + FRAME_HEADER_BYTES;
@@ -95,11 +95,11 @@ export class FrameParser {
       if (!this.#deliver(chunk.subarray(start, start + length), readU32(chunk, offset + 4), deliver)) return;
       offset = start + length;
     }
-    if (offset >= 0 && offset < chunk.length) this.#keep(chunk.subarray(offset));
+    if (offset >= 0 && offset < chunk.length) this.#bufferPartialFrame(chunk.subarray(offset));
   }
 
   /** Resumes parsing a frame that began in an earlier chunk. Returns the next frame's offset, or -1 if this chunk is exhausted. */
-  #continue(chunk: Uint8Array, deliver: (frame: Uint8Array) => boolean): number {
+  #resumeFrame(chunk: Uint8Array, deliver: (frame: Uint8Array) => boolean): number {
     let offset = 0;
     if (this.#headerBytes === 0) return offset;
     if (this.#headerBytes < FRAME_HEADER_BYTES) {
@@ -121,7 +121,7 @@ export class FrameParser {
   }
 
   /** Buffers the beginning of an incomplete frame. */
-  #keep(rest: Uint8Array): void {
+  #bufferPartialFrame(rest: Uint8Array): void {
     this.#headerBytes = Math.min(rest.length, FRAME_HEADER_BYTES);
     this.#header.set(rest.subarray(0, this.#headerBytes));
     if (this.#headerBytes < FRAME_HEADER_BYTES) return;
@@ -136,8 +136,9 @@ export class FrameParser {
    */
   #payloadBuffer(bytes: number): Uint8Array {
     if (bytes > REUSED_BYTES_MAX) return Buffer.allocUnsafe(bytes);
-    if (this.#memory.length < bytes) this.#memory = Buffer.allocUnsafeSlow(Math.min(REUSED_BYTES_MAX, 2 * bytes));
-    return this.#memory.subarray(0, bytes);
+    if (this.#reusedBuffer.length < bytes)
+      this.#reusedBuffer = Buffer.allocUnsafeSlow(Math.min(REUSED_BYTES_MAX, 2 * bytes));
+    return this.#reusedBuffer.subarray(0, bytes);
   }
 
   #length(bytes: Uint8Array, offset: number): number {

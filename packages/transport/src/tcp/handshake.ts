@@ -19,10 +19,10 @@ import { readU32 } from '@quorate/common/integers';
 import { CHANNELS, type Channel } from '@quorate/io';
 import type { Platform } from '@quorate/store';
 import { SINCE } from '@quorate/store/model/features';
-import { MARKS_CODE } from '../wire/codes.js';
-import type { DirectoryMark } from '../wire/directory-ids.js';
+import { DIRECTORY_IDS_CODE } from '../wire/codes.js';
+import type { DirectoryId } from '../wire/directory-ids.js';
 import { WireError } from '../wire/error.js';
-import { ADDRESS_CHARS_MAX, DIRECTORY_BYTES_MAX } from '../wire/limits.js';
+import { ADDRESS_CHARS_MAX, MEMBER_LIST_BYTES_MAX } from '../wire/limits.js';
 import type { ReplaceRequest } from '../wire/messages.js';
 import { frameReader, readShortString } from '../wire/reader.js';
 import { commonVersion, FIRST_VERSION, type VersionRange } from '../wire/versions.js';
@@ -41,11 +41,11 @@ export interface Hello {
   /**
    * The ids of the members' data directories, as far as the dialling member knows them (wire/directory-ids.ts). Absent if it knows none.
    */
-  readonly marks?: readonly DirectoryMark[];
+  readonly marks?: readonly DirectoryId[];
 }
 
 /** Maximum number of data directory ids in a hello message, whose size is limited. */
-export const HELLO_MARKS_MAX = 9;
+export const HELLO_DIRECTORY_IDS_MAX = 9;
 
 /**
  * Why a connection was refused. `other-member` means that the address belongs to a different member than the one dialled.
@@ -53,7 +53,7 @@ export const HELLO_MARKS_MAX = 9;
  */
 export type RefusalReason = 'version' | 'other-cluster' | 'other-member' | 'removed';
 
-export interface HandshakeAnswer {
+export interface HandshakeResponse {
   readonly speaks: VersionRange;
   /** Id of the responding member. */
   readonly from: number;
@@ -86,32 +86,32 @@ export interface ReplacementRequest extends ReplaceRequest {
 /** A number asks for the peer's view of the cluster. That number is the sender's prospective member id, or 0 if unknown. */
 export type Query = number | ReplacementRequest;
 
-export type HandshakeSide = 'hello' | 'answer' | 'query' | 'view' | 'challenge' | 'proof' | 'confirmation';
+export type HandshakeMessageType = 'hello' | 'answer' | 'query' | 'view' | 'challenge' | 'proof' | 'confirmation';
 
 export interface HandshakeMessage {
-  readonly side: HandshakeSide;
+  readonly type: HandshakeMessageType;
   readonly body: Uint8Array;
   /** The bytes that arrived after the message. */
   readonly rest: Uint8Array;
 }
 
-interface Kind {
+interface MessageFormat {
   readonly magic: readonly number[];
   readonly bytesMax: number;
 }
 
-function kind(magic: string, bytesMax = HANDSHAKE_BYTES_MAX): Kind {
+function messageFormat(magic: string, bytesMax = HANDSHAKE_BYTES_MAX): MessageFormat {
   return { magic: [...Buffer.from(magic, 'latin1')], bytesMax };
 }
 
-const SIDES: Readonly<Record<HandshakeSide, Kind>> = {
-  hello: kind('QRT1'),
-  answer: kind('QRT2'),
-  query: kind('QRT3'),
-  view: kind('QRT4', DIRECTORY_BYTES_MAX),
-  challenge: kind('QRT5'),
-  proof: kind('QRT6'),
-  confirmation: kind('QRT7'),
+const FORMATS: Readonly<Record<HandshakeMessageType, MessageFormat>> = {
+  hello: messageFormat('QRT1'),
+  answer: messageFormat('QRT2'),
+  query: messageFormat('QRT3'),
+  view: messageFormat('QRT4', MEMBER_LIST_BYTES_MAX),
+  challenge: messageFormat('QRT5'),
+  proof: messageFormat('QRT6'),
+  confirmation: messageFormat('QRT7'),
 };
 
 /** Returns a member's address in a form that a handshake message can carry, or '' if the address has no such form. */
@@ -130,7 +130,7 @@ export function encodeHello(platform: Platform, hello: Hello): Uint8Array {
   writer.u8(CHANNELS.indexOf(hello.channel));
   writer.shortString(hello.address, ADDRESS_CHARS_MAX);
   if (hello.speaks.highest >= SINCE.directoryMarks)
-    writeMarks(writer, hello.marks?.slice(0, HELLO_MARKS_MAX) ?? [], hello.speaks.highest);
+    writeDirectoryIds(writer, hello.marks?.slice(0, HELLO_DIRECTORY_IDS_MAX) ?? [], hello.speaks.highest);
   return envelope(platform, 'hello', writer.take());
 }
 
@@ -155,12 +155,12 @@ export function decodeHello(
   const channel = CHANNELS[reader.byte()];
   if (channel === undefined) throw new WireError('no such channel');
   const address = readShortString(reader, platform, ADDRESS_CHARS_MAX, 'address');
-  const marks = speaks.highest >= SINCE.directoryMarks ? readMarks(reader, speaks.highest) : [];
-  endOf(reader, speaks);
+  const marks = speaks.highest >= SINCE.directoryMarks ? readDirectoryIds(reader, speaks.highest) : [];
+  checkTrailingBytes(reader, speaks);
   return { speaks, clusterId, from, to, channel, address, ...(marks.length > 0 && { marks }) };
 }
 
-function writeMarks(writer: WireWriter, marks: readonly DirectoryMark[], version: number): void {
+function writeDirectoryIds(writer: WireWriter, marks: readonly DirectoryId[], version: number): void {
   writer.varint(marks.length);
   for (const { id, mark } of marks) {
     writer.varint(id);
@@ -169,7 +169,7 @@ function writeMarks(writer: WireWriter, marks: readonly DirectoryMark[], version
   if (version >= SINCE.directoryMarkUpdates) for (const { listedAt = 0 } of marks) writer.varint(listedAt);
 }
 
-function readMarks(reader: ByteReader, version: number): readonly DirectoryMark[] {
+function readDirectoryIds(reader: ByteReader, version: number): readonly DirectoryId[] {
   const length = reader.count(5, 'data directories');
   const marks = Array.from({ length }, () => ({ id: reader.varint(), mark: reader.u32() }));
   if (version < SINCE.directoryMarkUpdates || reader.remaining === 0) return marks;
@@ -180,43 +180,43 @@ function readMarks(reader: ByteReader, version: number): readonly DirectoryMark[
 }
 
 /** Encodes the payload of a frame that replaces the data directory ids sent in the handshake. */
-export function encodeMarksFrame(platform: Platform, marks: readonly DirectoryMark[]): Uint8Array {
+export function encodeDirectoryIdsFrame(platform: Platform, marks: readonly DirectoryId[]): Uint8Array {
   const writer = new WireWriter(platform);
-  writer.u8(MARKS_CODE);
-  writeMarks(writer, marks, SINCE.directoryMarkUpdates);
+  writer.u8(DIRECTORY_IDS_CODE);
+  writeDirectoryIds(writer, marks, SINCE.directoryMarkUpdates);
   return writer.take();
 }
 
 /** Returns undefined for any other frame. Throws a WireError if the frame is malformed. */
-export function decodeMarksFrame(frame: Uint8Array): readonly DirectoryMark[] | undefined {
-  if (frame[0] !== MARKS_CODE) return undefined;
+export function decodeDirectoryIdsFrame(frame: Uint8Array): readonly DirectoryId[] | undefined {
+  if (frame[0] !== DIRECTORY_IDS_CODE) return undefined;
   const reader = frameReader(frame.subarray(1));
-  const marks = readMarks(reader, SINCE.directoryMarkUpdates);
+  const marks = readDirectoryIds(reader, SINCE.directoryMarkUpdates);
   reader.finish();
   return marks;
 }
 
-export function encodeAnswer(platform: Platform, answer: HandshakeAnswer): Uint8Array {
+export function encodeHandshakeResponse(platform: Platform, response: HandshakeResponse): Uint8Array {
   const writer = new WireWriter(platform);
-  writeVersions(writer, answer.speaks);
-  writer.varint(answer.from);
-  writer.u8(REFUSALS.indexOf(answer.refusal));
+  writeVersions(writer, response.speaks);
+  writer.varint(response.from);
+  writer.u8(REFUSALS.indexOf(response.refusal));
   return envelope(platform, 'answer', writer.take());
 }
 
 /** Throws a WireError if the body is malformed. */
-export function decodeAnswer(body: Uint8Array): HandshakeAnswer {
+export function decodeHandshakeResponse(body: Uint8Array): HandshakeResponse {
   const reader = frameReader(body);
   const speaks = readVersions(reader);
   const from = reader.varint();
   const code = reader.byte();
   if (code >= REFUSALS.length) throw new WireError(`no refusal has the code ${code}`);
-  endOf(reader, speaks);
+  checkTrailingBytes(reader, speaks);
   return { speaks, from, refusal: REFUSALS[code] };
 }
 
 /** Returns the versions that the body of a hello or a response offers. Throws a WireError if the body is malformed. */
-export function offerOf(body: Uint8Array): VersionRange {
+export function offeredVersions(body: Uint8Array): VersionRange {
   return readVersions(frameReader(body));
 }
 
@@ -237,7 +237,7 @@ function readVersions(reader: ByteReader): VersionRange {
  * Rejects trailing bytes in a handshake message from a sender that supports only protocol version 1. Newer senders may append fields that
  * this member does not know, so their trailing bytes are ignored.
  */
-function endOf(reader: ByteReader, { highest }: VersionRange): void {
+function checkTrailingBytes(reader: ByteReader, { highest }: VersionRange): void {
   if (highest <= FIRST_VERSION.highest) reader.finish();
 }
 
@@ -259,9 +259,9 @@ export function encodeQuery(platform: Platform, query: Query): Uint8Array {
 export function decodeQuery(body: Uint8Array): number | undefined {
   const reader = frameReader(body);
   if (reader.varint() !== QUERY_VERSION) return undefined;
-  const about = reader.varint();
+  const senderId = reader.varint();
   reader.finish();
-  return about;
+  return senderId;
 }
 
 /** Returns undefined for any other query. Throws a WireError if the query is malformed. */
@@ -275,7 +275,7 @@ export function decodeReplacement(platform: Platform, body: Uint8Array): Replace
   return { clusterId, id, instance };
 }
 
-/** Encodes the response to a membership query. Throws a RangeError if the response exceeds DIRECTORY_BYTES_MAX. */
+/** Encodes the response to a membership query. Throws a RangeError if the response exceeds MEMBER_LIST_BYTES_MAX. */
 export function encodeView(platform: Platform, json: Uint8Array): Uint8Array {
   const writer = new WireWriter(platform);
   writer.varint(QUERY_VERSION);
@@ -296,48 +296,48 @@ export function decodeView(body: Uint8Array): Uint8Array | undefined {
 export class HandshakeReader {
   readonly #platform: Platform;
   /** The kinds of handshake message whose magic number matches the bytes received so far. */
-  #sides: readonly HandshakeSide[];
-  #gathered: Uint8Array = new Uint8Array(0);
-  #gatheredBytes = 0;
+  #candidateTypes: readonly HandshakeMessageType[];
+  #buffer: Uint8Array = new Uint8Array(0);
+  #bufferedBytes = 0;
 
-  constructor(platform: Platform, ...sides: readonly HandshakeSide[]) {
+  constructor(platform: Platform, ...types: readonly HandshakeMessageType[]) {
     this.#platform = platform;
-    this.#sides = sides;
+    this.#candidateTypes = types;
   }
 
   /** Returns the message and the bytes after it, or undefined if more bytes are needed. Throws a WireError at the first wrong byte. */
   push(chunk: Uint8Array): HandshakeMessage | undefined {
-    const before = this.#gatheredBytes;
-    const bytesMax = Math.max(...this.#sides.map((side) => SIDES[side].bytesMax));
+    const before = this.#bufferedBytes;
+    const bytesMax = Math.max(...this.#candidateTypes.map((type) => FORMATS[type].bytesMax));
     // Copy no more than the maximum message size. Any remaining bytes stay in the chunk.
     const wanted = chunk.subarray(0, ENVELOPE_BYTES + bytesMax - before);
-    this.#gatheredBytes += wanted.length;
-    if (this.#gatheredBytes > this.#gathered.length) {
-      const grown = new Uint8Array(2 * this.#gatheredBytes);
-      grown.set(this.#gathered);
-      this.#gathered = grown;
+    this.#bufferedBytes += wanted.length;
+    if (this.#bufferedBytes > this.#buffer.length) {
+      const grown = new Uint8Array(2 * this.#bufferedBytes);
+      grown.set(this.#buffer);
+      this.#buffer = grown;
     }
-    this.#gathered.set(wanted, before);
-    const bytes = this.#gathered.subarray(0, this.#gatheredBytes);
-    this.#sides = this.#sides.filter((side) =>
-      SIDES[side].magic.every((byte, position) => position >= bytes.length || bytes[position] === byte),
+    this.#buffer.set(wanted, before);
+    const bytes = this.#buffer.subarray(0, this.#bufferedBytes);
+    this.#candidateTypes = this.#candidateTypes.filter((type) =>
+      FORMATS[type].magic.every((byte, position) => position >= bytes.length || bytes[position] === byte),
     );
-    const [side] = this.#sides;
-    if (side === undefined) throw new WireError('not a member: wrong magic');
+    const [type] = this.#candidateTypes;
+    if (type === undefined) throw new WireError('not a member: wrong magic');
     if (bytes.length < ENVELOPE_BYTES) return undefined;
     const length = readU32(bytes, 4);
-    if (length > SIDES[side].bytesMax) throw new WireError(`a handshake of ${length} bytes`);
+    if (length > FORMATS[type].bytesMax) throw new WireError(`a handshake of ${length} bytes`);
     const end = ENVELOPE_BYTES + length;
     if (bytes.length < end) return undefined;
     const body = bytes.subarray(ENVELOPE_BYTES, end);
     if (this.#platform.crc32(body, 0) !== readU32(bytes, 8)) throw new WireError('handshake with a wrong checksum');
-    return { side, body, rest: chunk.subarray(end - before) };
+    return { type, body, rest: chunk.subarray(end - before) };
   }
 }
 
 /** Throws a RangeError if the body is too long for this kind of message. */
-export function envelope(platform: Platform, side: HandshakeSide, body: Uint8Array): Uint8Array {
-  const { magic, bytesMax } = SIDES[side];
+export function envelope(platform: Platform, type: HandshakeMessageType, body: Uint8Array): Uint8Array {
+  const { magic, bytesMax } = FORMATS[type];
   if (body.length > bytesMax) throw new RangeError(`a handshake of ${body.length} bytes`);
   const writer = new WireWriter(platform);
   for (const byte of magic) writer.u8(byte);

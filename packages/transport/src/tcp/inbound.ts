@@ -7,11 +7,11 @@
  */
 
 import type { Socket } from 'node:net';
-import { forget, later } from '@quorate/io/node';
+import { clearTimer, realSetTimeout } from '@quorate/io/node';
 import type { Platform } from '@quorate/store';
-import type { DirectoryMark } from '../wire/directory-ids.js';
+import type { DirectoryId } from '../wire/directory-ids.js';
 import { WireError } from '../wire/error.js';
-import { DIRECTORY_BYTES_MAX } from '../wire/limits.js';
+import { MEMBER_LIST_BYTES_MAX } from '../wire/limits.js';
 import { commonVersion, FIRST_VERSION, type VersionRange } from '../wire/versions.js';
 import { readDirectly } from './direct-reads.js';
 import { FRAME_HEADER_BYTES, FrameError, FrameParser } from './framing.js';
@@ -19,19 +19,19 @@ import {
   decodeHello,
   decodeQuery,
   decodeReplacement,
-  encodeAnswer,
+  encodeHandshakeResponse,
   encodeView,
-  type HandshakeAnswer,
+  type HandshakeResponse,
   type Hello,
   type ReplacementRequest,
 } from './handshake.js';
 import type { JoinToken } from './join-token.js';
 import type { PeerCounters, TcpLimits } from './limits.js';
-import { AcceptingHandshake, type Received } from './proof.js';
+import { type AcceptedMessage, AcceptingHandshake } from './proof.js';
 import { remoteIp } from './sockets.js';
 
 /** A one-byte acknowledgement that tells the sender its data is arriving. */
-const RECEIPT: Uint8Array = new Uint8Array([0x06]);
+const ACK: Uint8Array = new Uint8Array([0x06]);
 /** Milliseconds to wait before closing the connection, so that the other side can read the reply. */
 const LINGER_MS = 1000;
 
@@ -42,9 +42,9 @@ export interface TcpInboundOptions {
   readonly versions: VersionRange;
   readonly token: JoinToken | undefined;
   /** Decides whether to accept a peer, given its handshake message. Called only if the protocol versions are compatible. */
-  readonly judge: (hello: Hello) => HandshakeAnswer['refusal'];
+  readonly checkHello: (hello: Hello) => HandshakeResponse['refusal'];
   /** Returns this member's view of the cluster, for a query from a process that is not a member yet. */
-  readonly view: (about: number) => Uint8Array;
+  readonly view: (senderId: number) => Uint8Array;
   /** Handles a member's request for a new id. */
   readonly replace: ((request: ReplacementRequest, respond: (json: Uint8Array) => void) => void) | undefined;
   readonly memberId: number;
@@ -65,18 +65,18 @@ export class TcpInbound {
   readonly remoteAddress: string;
   readonly remoteIp: string | undefined;
   /** The data directory ids that the peer knows, from its hello or a later frame. */
-  marks: readonly DirectoryMark[] = [];
+  directoryIds: readonly DirectoryId[] = [];
   /** This member's list of data directory ids when it was last compared with the peer's. */
-  comparedWith: readonly DirectoryMark[] | undefined;
+  lastComparedIds: readonly DirectoryId[] | undefined;
   #hello: Hello | undefined;
   #counters: PeerCounters | undefined;
   /** True if the peer runs an old release, and has not proved the join token. */
-  #isExcused = false;
+  #isTokenExempt = false;
   #ended = false;
-  #received = false;
-  #sweepsSilent = 0;
-  #reason = 'closed by the peer';
-  #bad = false;
+  #hasUnackedData = false;
+  #silentTicks = 0;
+  #closeReason = 'closed by the peer';
+  #isBadConnection = false;
 
   constructor(options: TcpInboundOptions) {
     const { socket, platform, limits } = options;
@@ -85,16 +85,16 @@ export class TcpInbound {
     this.remoteAddress = `${socket.remoteAddress ?? '?'}:${socket.remotePort ?? '?'}`;
     this.remoteIp = remoteIp(socket);
     this.#parser = new FrameParser(platform, limits.frameBytesMax);
-    this.#timer = later(() => this.#abort('no hello in time', true), limits.handshakeTimeoutMs).unref();
+    this.#timer = realSetTimeout(() => this.#abort('no hello in time', true), limits.handshakeTimeoutMs).unref();
     const handshake = new AcceptingHandshake(options, options.versions);
     readDirectly(socket, 'large');
-    socket.on('data', (chunk: Uint8Array) => this.#data(handshake, chunk));
+    socket.on('data', (chunk: Uint8Array) => this.#onData(handshake, chunk));
     socket.on('error', (error) => {
-      this.#reason = error.message;
+      this.#closeReason = error.message;
     });
     socket.on('close', () => {
-      forget(this.#timer);
-      options.onClosed(this, this.#reason, this.#bad);
+      clearTimer(this.#timer);
+      options.onClosed(this, this.#closeReason, this.#isBadConnection);
     });
   }
 
@@ -106,32 +106,32 @@ export class TcpInbound {
   /**
    * Acknowledges received data, or closes a connection that is silent or no longer exempt from the join token. Called every keepaliveMs.
    */
-  sweep(): void {
+  tick(): void {
     if (this.#hello === undefined) return;
-    if (this.#isExcused && this.#options.token?.admitsOldCallers !== true) {
+    if (this.#isTokenExempt && this.#options.token?.admitsOldCallers !== true) {
       this.#abort('it has not proved the join token', false);
       return;
     }
-    if (this.#received) {
-      this.#received = false;
-      this.#sweepsSilent = 0;
-      this.#socket.write(RECEIPT);
+    if (this.#hasUnackedData) {
+      this.#hasUnackedData = false;
+      this.#silentTicks = 0;
+      this.#socket.write(ACK);
       return;
     }
     const { keepaliveMs, silenceMs } = this.#options.limits;
-    this.#sweepsSilent += 1;
-    if (this.#sweepsSilent * keepaliveMs > silenceMs) this.#abort(`silent for ${silenceMs} ms`, false);
+    this.#silentTicks += 1;
+    if (this.#silentTicks * keepaliveMs > silenceMs) this.#abort(`silent for ${silenceMs} ms`, false);
   }
 
   close(reason: string): void {
     this.#abort(reason, false);
   }
 
-  #data(handshake: AcceptingHandshake, chunk: Uint8Array): void {
+  #onData(handshake: AcceptingHandshake, chunk: Uint8Array): void {
     if (this.#ended || this.#socket.destroyed) return;
     try {
-      if (this.#hello === undefined) this.#greet(handshake, chunk);
-      else this.#frames(this.#hello, chunk);
+      if (this.#hello === undefined) this.#readHandshake(handshake, chunk);
+      else this.#readFrames(this.#hello, chunk);
     } catch (error) {
       // A protocol error closes the connection. Any other error is a bug in this program, so rethrow it.
       if (!(error instanceof WireError || error instanceof FrameError)) throw error;
@@ -139,37 +139,37 @@ export class TcpInbound {
     }
   }
 
-  #greet(handshake: AcceptingHandshake, chunk: Uint8Array): void {
-    const { platform, memberId, versions, judge, onAccepted } = this.#options;
+  #readHandshake(handshake: AcceptingHandshake, chunk: Uint8Array): void {
+    const { platform, memberId, versions, checkHello, onAccepted } = this.#options;
     const complete = handshake.push(chunk);
     if (complete === undefined) return;
-    forget(this.#timer);
-    if (complete.side === 'query') {
-      this.#answerQuery(complete);
+    clearTimer(this.#timer);
+    if (complete.type === 'query') {
+      this.#handleQuery(complete);
       return;
     }
     const hello = decodeHello(platform, complete.body, versions);
-    const refusal = 'from' in hello ? judge(hello) : 'version';
+    const refusal = 'from' in hello ? checkHello(hello) : 'version';
     // Reply in protocol version 1 if that is all the peer supports.
     const speaks = commonVersion(versions, hello.speaks) === FIRST_VERSION.highest ? FIRST_VERSION : versions;
-    this.#socket.write(encodeAnswer(platform, { speaks, from: memberId, refusal }));
+    this.#socket.write(encodeHandshakeResponse(platform, { speaks, from: memberId, refusal }));
     if (refusal !== undefined || !('from' in hello)) {
-      this.#bad = true;
+      this.#isBadConnection = true;
       this.#finish(`refused: ${refusal ?? 'version'}`);
       return;
     }
     this.#hello = hello;
-    this.marks = hello.marks ?? [];
-    this.#isExcused = complete.isExcused;
+    this.directoryIds = hello.marks ?? [];
+    this.#isTokenExempt = complete.isTokenExempt;
     this.#counters = onAccepted(this, hello);
-    if (complete.rest.length > 0) this.#frames(hello, complete.rest);
+    if (complete.rest.length > 0) this.#readFrames(hello, complete.rest);
   }
 
-  #answerQuery({ body, isExcused }: Received): void {
+  #handleQuery({ body, isTokenExempt }: AcceptedMessage): void {
     const { platform, view, replace } = this.#options;
     const respond = (json: Uint8Array): void => {
       if (this.#socket.destroyed) return;
-      if (json.length >= DIRECTORY_BYTES_MAX) {
+      if (json.length >= MEMBER_LIST_BYTES_MAX) {
         this.#abort(`a view of ${json.length} bytes cannot be sent`, true);
         return;
       }
@@ -177,7 +177,7 @@ export class TcpInbound {
       this.#finish('answered a query');
     };
     // A caller that has not proved the join token may read the membership, but not change it.
-    const replacement = isExcused ? undefined : decodeReplacement(platform, body);
+    const replacement = isTokenExempt ? undefined : decodeReplacement(platform, body);
     if (replacement !== undefined && replace !== undefined) {
       this.#ended = true;
       replace(replacement, respond);
@@ -185,22 +185,22 @@ export class TcpInbound {
     }
     // If the query's version is unsupported, send a response without content. That response still tells the sender which query version
     // this member uses.
-    const about = decodeQuery(body);
-    respond(about === undefined ? new Uint8Array(0) : view(about));
+    const senderId = decodeQuery(body);
+    respond(senderId === undefined ? new Uint8Array(0) : view(senderId));
   }
 
   /** Stops reading, and closes the connection after giving the peer time to read the reply. */
   #finish(reason: string): void {
     this.#ended = true;
-    this.#reason = reason;
+    this.#closeReason = reason;
     this.#socket.end();
-    later(() => this.#socket.destroy(), LINGER_MS).unref();
+    realSetTimeout(() => this.#socket.destroy(), LINGER_MS).unref();
   }
 
-  #frames(hello: Hello, chunk: Uint8Array): void {
+  #readFrames(hello: Hello, chunk: Uint8Array): void {
     const { onFrame } = this.#options;
     const counters = this.#counters as PeerCounters;
-    this.#received = true;
+    this.#hasUnackedData = true;
     this.#parser.push(chunk, (frame) => {
       counters.receivedFrames += 1;
       counters.receivedBytes += frame.length + FRAME_HEADER_BYTES;
@@ -211,8 +211,8 @@ export class TcpInbound {
 
   #abort(reason: string, bad: boolean): void {
     if (this.#socket.destroyed) return;
-    this.#reason = reason;
-    this.#bad = bad;
+    this.#closeReason = reason;
+    this.#isBadConnection = bad;
     this.#socket.destroy();
   }
 }

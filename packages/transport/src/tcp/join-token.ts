@@ -7,7 +7,7 @@
  */
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import type { Socket } from 'node:net';
-import { RareReports } from '@quorate/io/node';
+import { LogRateLimiter } from '@quorate/io/node';
 import { SINCE } from '@quorate/store/model/features';
 
 export const PROOF_BYTES = 32;
@@ -30,7 +30,7 @@ export class JoinToken {
   readonly #options: JoinTokenOptions;
   /** Ids of the dialled members whose last response came from an old release. */
   readonly #oldPeers = new Set<number>();
-  readonly #reports = new RareReports(() => performance.now());
+  readonly #logLimiter = new LogRateLimiter(() => performance.now());
 
   constructor(options: JoinTokenOptions) {
     this.#options = options;
@@ -72,12 +72,12 @@ export class JoinToken {
     return hmac.digest();
   }
 
-  isProof(given: Uint8Array, prover: Prover, transcript: readonly Uint8Array[]): boolean {
+  verifyProof(given: Uint8Array, prover: Prover, transcript: readonly Uint8Array[]): boolean {
     return given.length === PROOF_BYTES && timingSafeEqual(given, this.proof(prover, transcript));
   }
 
   report({ remoteAddress = '?', remotePort }: Socket, reason: string): void {
-    if (!this.#reports.passes(`${remoteAddress} ${reason}`)) return;
+    if (!this.#logLimiter.allows(`${remoteAddress} ${reason}`)) return;
     this.#options.onRefused(`${remoteAddress}:${remotePort ?? '?'}`, reason);
   }
 }

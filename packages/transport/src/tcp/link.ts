@@ -26,19 +26,19 @@
 import type { Socket } from 'node:net';
 import { backoffMs } from '@quorate/api/common';
 import type { Channel, PeerAddress, RandomStream, Tracer } from '@quorate/io';
-import { forget, later } from '@quorate/io/node';
+import { clearTimer, realSetTimeout } from '@quorate/io/node';
 import type { Platform } from '@quorate/store';
 import { SINCE } from '@quorate/store/model/features';
-import type { DirectoryMark } from '../wire/directory-ids.js';
+import type { DirectoryId } from '../wire/directory-ids.js';
 import { commonVersion, describeMismatch, nextOffer, type VersionRange } from '../wire/versions.js';
 import { DialBack, type DialBackOptions } from './dial-back.js';
 import { FrameQueue, frameBytes } from './frame-queue.js';
 import { FRAME_HEADER_BYTES, frameBatch, KEEPALIVE_FRAME } from './framing.js';
 import {
-  decodeAnswer,
-  encodeMarksFrame,
-  type HandshakeAnswer,
-  HELLO_MARKS_MAX,
+  decodeHandshakeResponse,
+  encodeDirectoryIdsFrame,
+  type HandshakeResponse,
+  HELLO_DIRECTORY_IDS_MAX,
   type RefusalReason,
 } from './handshake.js';
 import { type JoinToken } from './join-token.js';
@@ -46,13 +46,13 @@ import type { PeerCounters, TcpLimits } from './limits.js';
 import { DiallingHandshake } from './proof.js';
 import { remoteIp } from './sockets.js';
 
-export interface TcpLinkOptions extends Pick<DialBackOptions, 'callerIp'> {
+export interface TcpLinkOptions extends Pick<DialBackOptions, 'peerSourceIp'> {
   readonly peer: PeerAddress;
   readonly channel: Channel;
   /** Dials the peer's address. If given, `ip` replaces the DNS lookup. */
   readonly dial: (ip: string | undefined) => Socket;
   /** Returns the IP address at which another link has reached the peer without DNS (dial-back.ts), while that link is open. */
-  readonly provenIp: () => string | undefined;
+  readonly verifiedIp: () => string | undefined;
   readonly token: JoinToken | undefined;
   readonly platform: Platform;
   readonly limits: TcpLimits;
@@ -61,15 +61,15 @@ export interface TcpLinkOptions extends Pick<DialBackOptions, 'callerIp'> {
   /** The protocol versions that this member supports. */
   readonly versions: VersionRange;
   /** Encodes a handshake message that offers the given protocol versions. */
-  readonly hello: (speaks: VersionRange, marks: readonly DirectoryMark[]) => Uint8Array;
+  readonly hello: (speaks: VersionRange, directoryIds: readonly DirectoryId[]) => Uint8Array;
   /** Returns the data directory ids that this member knows, as the same array until they change. */
-  readonly marks: () => readonly DirectoryMark[];
+  readonly directoryIds: () => readonly DirectoryId[];
   /** Called when a connection was lost or could not be made. */
   readonly onUnreachable: () => void;
   /** Called when an open connection was lost. */
   readonly onLost: () => void;
   /** Called when the peer's address has refused a connection, or closed it without a byte. A timeout does not count. */
-  readonly onVacant: () => void;
+  readonly onNoListener: () => void;
   /** Called when the peer refuses the connection. If the reason is incompatible protocol versions, `why` describes the mismatch. */
   readonly onRefused: (reason: RefusalReason, why: string | undefined) => void;
   readonly trace: Tracer;
@@ -78,10 +78,10 @@ export interface TcpLinkOptions extends Pick<DialBackOptions, 'callerIp'> {
 /**
  * Connection errors meaning that no process listens at the address. A dying process, or a proxy in front of it, accepts and then resets.
  */
-const VACANT_CODES: ReadonlySet<string | undefined> = new Set(['ECONNREFUSED', 'ECONNRESET', 'EPIPE']);
+const NO_LISTENER_CODES: ReadonlySet<string | undefined> = new Set(['ECONNREFUSED', 'ECONNRESET', 'EPIPE']);
 
 /** Keepalive intervals without an ack before the link reconnects, if its peer has connected from another IP address. */
-const MOVED_SWEEPS = 2;
+const MOVED_PEER_TIMEOUT_TICKS = 2;
 
 type LinkState = 'idle' | 'dialling' | 'open' | 'waiting' | 'closed';
 
@@ -98,31 +98,31 @@ export class TcpLink {
   #timer: NodeJS.Timeout | undefined;
   #failures = 0;
   /** The protocol versions that this link offered in its last handshake. */
-  #offer: VersionRange;
+  #offeredVersions: VersionRange;
   #version: number | undefined;
   /** True if the peer runs an old release, and has not proved the join token. */
-  #isExcused = false;
+  #isTokenExempt = false;
   /** The complete list of data directory ids that was last sent on this connection, if any. */
-  #marksSent: readonly DirectoryMark[] | undefined;
-  #takesMarks = false;
-  #sweepsSilent = 0;
-  #sweepsIdle = 0;
+  #sentDirectoryIds: readonly DirectoryId[] | undefined;
+  #supportsDirectoryIdUpdates = false;
+  #silentTicks = 0;
+  #idleTicks = 0;
   #hasProbed = false;
 
   constructor(options: TcpLinkOptions) {
     this.#options = options;
     this.#queue = new FrameQueue(options.limits.queues[options.channel]);
-    this.#offer = options.versions;
+    this.#offeredVersions = options.versions;
     this.#dialBack = new DialBack({
-      callerIp: options.callerIp,
+      peerSourceIp: options.peerSourceIp,
       dial: options.dial,
       timeoutMs: options.limits.handshakeTimeoutMs,
-      onConnected: (socket, ip) => this.#dialledBack(socket, ip),
+      onConnected: (socket, ip) => this.#onDialBackConnected(socket, ip),
     });
   }
 
   /** The peer's IP address if this link is open and has bypassed DNS (dial-back.ts); otherwise undefined. */
-  get provenIp(): string | undefined {
+  get verifiedIp(): string | undefined {
     return this.open ? this.#ip : undefined;
   }
 
@@ -148,7 +148,7 @@ export class TcpLink {
   enqueue(chunks: readonly Uint8Array[]): void {
     if (this.#state === 'closed') return;
     this.#options.counters.droppedFrames += this.#queue.push({ chunks, bytes: frameBytes(chunks) });
-    this.#sweepsIdle = 0;
+    this.#idleTicks = 0;
     if (this.#state === 'idle') this.dial();
   }
 
@@ -160,25 +160,25 @@ export class TcpLink {
     if (this.#state !== 'idle' && this.#state !== 'waiting') return;
     // After a failed dial by IP address, dial the host name alone. Otherwise a wrong IP address that connects faster would win every race.
     const mayRace = this.#ip === undefined;
-    this.#dial(this.#options.versions, mayRace ? this.#options.provenIp() : undefined);
+    this.#dial(this.#options.versions, mayRace ? this.#options.verifiedIp() : undefined);
     if (mayRace && this.#socket !== undefined) this.#dialBack.race(this.#socket);
   }
 
   /** Called when the peer has connected to this member, and so is alive. The link stops waiting for its backoff or for a dead address. */
-  called(): void {
+  onPeerConnected(): void {
     const socket = this.#socket;
     this.#dialBack.wrongIp = undefined;
     if (socket === undefined) {
       this.#ip = undefined;
       if (!this.onDemand) this.dial();
     } else if (this.open) {
-      const ip = this.#options.callerIp();
+      const ip = this.#options.peerSourceIp();
       this.#mayHaveMoved = ip !== undefined && ip !== remoteIp(socket);
     } else this.#dialBack.race(socket);
   }
 
   /** Adopts a socket that has connected to the peer's source IP, unless the dial by host name has connected first. */
-  #dialledBack(socket: Socket, ip: string): void {
+  #onDialBackConnected(socket: Socket, ip: string): void {
     if (this.#socket?.connecting === false) {
       socket.destroy();
       return;
@@ -198,46 +198,46 @@ export class TcpLink {
   }
 
   #dial(offer: VersionRange, ip: string | undefined, connected?: Socket): void {
-    forget(this.#timer);
+    clearTimer(this.#timer);
     this.#state = 'dialling';
-    this.#offer = offer;
+    this.#offeredVersions = offer;
     this.#ip = ip;
     let socket: Socket;
     try {
       socket = connected ?? this.#options.dial(ip);
     } catch (error) {
       // Report the failure asynchronously: callers of send() and setPeers() do not expect reentrant callbacks.
-      this.#timer = later(() => this.#fail((error as Error).message), 0).unref();
+      this.#timer = realSetTimeout(() => this.#fail((error as Error).message), 0).unref();
       return;
     }
     this.#socket = socket;
     let reason = 'closed by the peer';
-    let isVacant = ip === undefined;
-    this.#timer = later(() => {
+    let hasNoListener = ip === undefined;
+    this.#timer = realSetTimeout(() => {
       reason = 'no response in time';
-      isVacant = false;
+      hasNoListener = false;
       socket.destroy();
     }, this.#options.limits.handshakeTimeoutMs).unref();
     socket.on('error', (error: NodeJS.ErrnoException) => {
       reason = error.message;
-      isVacant &&= VACANT_CODES.has(error.code);
+      hasNoListener &&= NO_LISTENER_CODES.has(error.code);
     });
     socket.on('close', () => {
       if (socket !== this.#socket) return;
-      this.#lost(reason);
-      if (isVacant) this.#options.onVacant();
+      this.#onSocketClosed(reason);
+      if (hasNoListener) this.#options.onNoListener();
     });
     const { platform, token, hello } = this.#options;
-    const marks = this.#options.marks();
-    this.#marksSent = marks.length > HELLO_MARKS_MAX ? undefined : marks;
-    const handshake = new DiallingHandshake({ platform, socket, token }, hello(offer, marks), 'answer');
+    const directoryIds = this.#options.directoryIds();
+    this.#sentDirectoryIds = directoryIds.length > HELLO_DIRECTORY_IDS_MAX ? undefined : directoryIds;
+    const handshake = new DiallingHandshake({ platform, socket, token }, hello(offer, directoryIds), 'answer');
     socket.on('data', (chunk: Uint8Array) => {
       if (socket !== this.#socket) return;
-      isVacant = false;
+      hasNoListener = false;
       this.#mayHaveMoved = false;
       // After the handshake, any incoming byte is an acknowledgement that the peer is receiving.
-      if (this.#state === 'open') this.#sweepsSilent = 0;
-      else this.#answered(socket, handshake, chunk);
+      if (this.#state === 'open') this.#silentTicks = 0;
+      else this.#readHandshake(socket, handshake, chunk);
     });
     socket.on('drain', () => this.flush());
   }
@@ -246,13 +246,13 @@ export class TcpLink {
   flush(): void {
     const socket = this.#socket;
     if (this.#state !== 'open' || socket === undefined) return;
-    this.#sendMarks(socket);
+    this.#sendDirectoryIds(socket);
     while (this.#queue.length > 0 && socket.writable) {
       const freeBytes = this.#options.limits.handoverBytes - socket.writableLength;
       // A full buffer is not enough reason to stop: the socket must also be due to emit `drain`, or writing would never resume. A socket
       // emits `drain` only after reaching its high-water mark, which may be higher than handoverBytes.
       if (freeBytes <= 0 && socket.writableNeedDrain) return;
-      this.#handOver(socket, freeBytes);
+      this.#writeBatch(socket, freeBytes);
     }
   }
 
@@ -260,38 +260,38 @@ export class TcpLink {
    * Sends the data directory ids that this member knows, if they have changed. The frame bypasses the queue, so that no later frame can
    * arrive without it [M9].
    */
-  #sendMarks(socket: Socket): void {
-    const marks = this.#options.marks();
-    if (marks === this.#marksSent || !this.#takesMarks || !socket.writable) return;
-    this.#marksSent = marks;
+  #sendDirectoryIds(socket: Socket): void {
+    const directoryIds = this.#options.directoryIds();
+    if (directoryIds === this.#sentDirectoryIds || !this.#supportsDirectoryIdUpdates || !socket.writable) return;
+    this.#sentDirectoryIds = directoryIds;
     const { platform } = this.#options;
-    const payload = encodeMarksFrame(platform, marks);
+    const payload = encodeDirectoryIdsFrame(platform, directoryIds);
     for (const buffer of frameBatch(platform, [{ chunks: [payload], bytes: payload.length }])) socket.write(buffer);
   }
 
   /** Sends keepalives and closes the connection if the peer has gone silent. Called every keepaliveMs. */
-  sweep(): void {
+  tick(): void {
     const { limits, channel } = this.#options;
     this.#hasProbed = false;
     const socket = this.#socket;
     if (this.#state !== 'open' || socket === undefined) return;
-    if (this.#isExcused && this.#options.token?.mayHaveOldPeers !== true) {
+    if (this.#isTokenExempt && this.#options.token?.mayHaveOldPeers !== true) {
       socket.destroy(new Error('it has not proved the join token'));
       return;
     }
     // Reset the backoff only after the peer acknowledges data, not when it merely accepts the connection.
-    if (this.#sweepsSilent === 0) this.#failures = 0;
-    this.#sweepsSilent += 1;
-    this.#sweepsIdle += 1;
-    const silenceMs = this.#mayHaveMoved ? MOVED_SWEEPS * limits.keepaliveMs : limits.silenceMs;
-    if (this.#sweepsSilent * limits.keepaliveMs > silenceMs) {
+    if (this.#silentTicks === 0) this.#failures = 0;
+    this.#silentTicks += 1;
+    this.#idleTicks += 1;
+    const silenceMs = this.#mayHaveMoved ? MOVED_PEER_TIMEOUT_TICKS * limits.keepaliveMs : limits.silenceMs;
+    if (this.#silentTicks * limits.keepaliveMs > silenceMs) {
       socket.destroy(new Error(`silent for ${silenceMs} ms`));
       return;
     }
-    this.#sendMarks(socket);
+    this.#sendDirectoryIds(socket);
     const idle = this.#queue.length === 0 && socket.writableLength === 0;
     if (!idle) return;
-    if (channel === 'snapshot' && this.#sweepsIdle * limits.keepaliveMs > limits.snapshotIdleMs) {
+    if (channel === 'snapshot' && this.#idleTicks * limits.keepaliveMs > limits.snapshotIdleMs) {
       this.#becomeIdle(socket);
       return;
     }
@@ -309,7 +309,7 @@ export class TcpLink {
     this.#state = 'closed';
     this.#dialBack.cancel();
     this.#options.counters.droppedFrames += this.#queue.clear();
-    forget(this.#timer);
+    clearTimer(this.#timer);
     const socket = this.#socket;
     this.#socket = undefined;
     if (socket === undefined) return;
@@ -317,35 +317,36 @@ export class TcpLink {
       socket.destroy();
       return;
     }
-    const timer = later(() => socket.destroy(), this.#options.limits.closeGraceMs);
-    socket.on('close', () => forget(timer));
+    const timer = realSetTimeout(() => socket.destroy(), this.#options.limits.closeGraceMs);
+    socket.on('close', () => clearTimer(timer));
     socket.destroySoon();
   }
 
-  #answered(socket: Socket, handshake: DiallingHandshake, chunk: Uint8Array): void {
+  #readHandshake(socket: Socket, handshake: DiallingHandshake, chunk: Uint8Array): void {
     try {
       const complete = handshake.push(chunk);
       if (complete === undefined) return;
-      const answer = decodeAnswer(complete.body);
-      const offer = answer.refusal === 'version' ? nextOffer(this.#offer, answer.speaks) : undefined;
-      if (answer.refusal === undefined && answer.from === this.#options.peer.id)
-        this.#opened(answer, complete.isExcused);
-      else if (offer === undefined) this.#refused(socket, answer);
+      const response = decodeHandshakeResponse(complete.body);
+      const offer = response.refusal === 'version' ? nextOffer(this.#offeredVersions, response.speaks) : undefined;
+      if (response.refusal === undefined && response.from === this.#options.peer.id)
+        this.#onAccepted(response, complete.isTokenExempt);
+      else if (offer === undefined) this.#onRefused(socket, response);
       else this.#dialAgain(socket, offer);
     } catch (error) {
       socket.destroy(error as Error);
     }
   }
 
-  #opened({ speaks }: HandshakeAnswer, isExcused: boolean): void {
-    forget(this.#timer);
+  #onAccepted({ speaks }: HandshakeResponse, isTokenExempt: boolean): void {
+    clearTimer(this.#timer);
     this.#state = 'open';
     this.#dialBack.cancel();
-    this.#version = commonVersion(this.#offer, speaks);
-    this.#isExcused = isExcused;
-    this.#takesMarks = Math.min(this.#offer.highest, speaks.highest) >= SINCE.directoryMarkUpdates;
-    this.#sweepsSilent = 1;
-    this.#sweepsIdle = 0;
+    this.#version = commonVersion(this.#offeredVersions, speaks);
+    this.#isTokenExempt = isTokenExempt;
+    this.#supportsDirectoryIdUpdates =
+      Math.min(this.#offeredVersions.highest, speaks.highest) >= SINCE.directoryMarkUpdates;
+    this.#silentTicks = 1;
+    this.#idleTicks = 0;
     const { trace, peer, channel, token } = this.#options;
     token?.notePeer(peer.id, speaks.highest < SINCE.joinTokenProof);
     trace.event('network.connected', { peer: peer.id, channel, address: peer.address });
@@ -362,10 +363,10 @@ export class TcpLink {
     this.#dial(offer, this.#ip);
   }
 
-  #refused(socket: Socket, { refusal, speaks, from }: HandshakeAnswer): void {
-    const isStranger = this.#ip !== undefined && from !== this.#options.peer.id;
-    if (isStranger) this.#dialBack.wrongIp = this.#ip;
-    const reason = isStranger || refusal === undefined ? 'other-member' : refusal;
+  #onRefused(socket: Socket, { refusal, speaks, from }: HandshakeResponse): void {
+    const isWrongPeer = this.#ip !== undefined && from !== this.#options.peer.id;
+    if (isWrongPeer) this.#dialBack.wrongIp = this.#ip;
+    const reason = isWrongPeer || refusal === undefined ? 'other-member' : refusal;
     this.#socket = undefined;
     socket.destroy();
     // Retry with the maximum backoff, because a refusal usually persists. Keep retrying, because the peer may be upgraded, or another
@@ -376,9 +377,9 @@ export class TcpLink {
     this.#options.onRefused(reason, why);
   }
 
-  #lost(reason: string): void {
+  #onSocketClosed(reason: string): void {
     this.#socket = undefined;
-    forget(this.#timer);
+    clearTimer(this.#timer);
     if (this.#state === 'closed' || this.#state === 'idle') return;
     if (this.#state === 'dialling') {
       this.#fail(reason);
@@ -391,33 +392,33 @@ export class TcpLink {
     this.#options.counters.disconnects += 1;
     const { trace, peer, channel } = this.#options;
     trace.event('network.disconnected', { peer: peer.id, channel, reason });
-    this.#pause();
+    this.#scheduleReconnect();
     this.#options.onUnreachable();
     this.#options.onLost();
   }
 
   #fail(reason: string): void {
-    forget(this.#timer);
+    clearTimer(this.#timer);
     this.#socket = undefined;
     this.#options.counters.dialFailures += 1;
     const dropped = this.#queue.clear();
     this.#options.counters.droppedFrames += dropped;
     const { trace, peer, channel } = this.#options;
     trace.event('network.dial-failed', { peer: peer.id, channel, address: peer.address, reason, dropped });
-    this.#pause();
+    this.#scheduleReconnect();
     if (this.#ip === undefined) this.#dialBack.start();
     this.#options.onUnreachable();
   }
 
   /** Backs off, then reconnects. A snapshot link with nothing to send stays disconnected. */
-  #pause(): void {
+  #scheduleReconnect(): void {
     const { limits, jitter, channel } = this.#options;
     const longestMs = backoffMs(this.#failures, limits.backoffFirstMs, limits.backoffMaxMs);
     this.#failures += 1;
     // Add jitter, so that members that lost the same peer do not all reconnect at once.
     const halfMs = Math.ceil(longestMs / 2);
     this.#state = 'waiting';
-    this.#timer = later(
+    this.#timer = realSetTimeout(
       () => {
         if (channel === 'snapshot' && this.#queue.length === 0) this.#state = 'idle';
         else this.dial();
@@ -434,7 +435,7 @@ export class TcpLink {
   }
 
   /** Writes about `bytesMax` bytes of queued frames in one system call. Always writes at least one frame. */
-  #handOver(socket: Socket, bytesMax: number): void {
+  #writeBatch(socket: Socket, bytesMax: number): void {
     const { platform, counters } = this.#options;
     const frames = [];
     let bytes = 0;

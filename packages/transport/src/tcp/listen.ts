@@ -19,7 +19,7 @@ export interface Listener {
   close(): unknown;
 }
 
-export interface Listening<AnyListener extends Listener> {
+export interface BoundServers<AnyListener extends Listener> {
   readonly port: number;
   /** One server for each address. */
   readonly servers: readonly AnyListener[];
@@ -29,7 +29,7 @@ export interface Listening<AnyListener extends Listener> {
  * Error codes meaning that an IP address, or its whole family (IPv4 or IPv6), is unavailable on this machine. A host name may resolve to
  * such addresses.
  */
-const NOT_HERE: ReadonlySet<string | undefined> = new Set(['EADDRNOTAVAIL', 'EAFNOSUPPORT', 'EINVAL']);
+const UNAVAILABLE_ADDRESS_CODES: ReadonlySet<string | undefined> = new Set(['EADDRNOTAVAIL', 'EAFNOSUPPORT', 'EINVAL']);
 /** Maximum number of attempts to find a port that is free on all of the host's addresses. */
 const PORTS_TRIED_MAX = 20;
 
@@ -41,7 +41,7 @@ export async function listenAtHost<AnyListener extends Listener>(
   create: () => AnyListener,
   { host, port }: ListenAddress,
   search: (name: string) => Promise<readonly string[]> = addressesOf,
-): Promise<Listening<AnyListener>> {
+): Promise<BoundServers<AnyListener>> {
   const isName = host !== '' && isIP(host) === 0 && !host.includes('%');
   const addresses = isName ? await search(host) : [host];
   for (let tried = 1; ; tried += 1) {
@@ -60,7 +60,7 @@ export async function listenAtHost<AnyListener extends Listener>(
  * Replaces port 0 in an address with a free port. This is done in advance because peers must be told the port before this member starts
  * listening.
  */
-export async function withPort(address: string): Promise<string> {
+export async function withFreePort(address: string): Promise<string> {
   const host = /^(.+):0$/.exec(address)?.[1];
   if (host === undefined) return address;
   const { port, servers } = await listenAtHost(() => createServer(), {
@@ -82,25 +82,25 @@ async function listenAtAll<AnyListener extends Listener>(
   addresses: readonly string[],
   port: number,
   servers: AnyListener[],
-): Promise<Listening<AnyListener>> {
-  let taken = port;
+): Promise<BoundServers<AnyListener>> {
+  let boundPort = port;
   let missing: unknown;
   for (const address of addresses) {
     const server = create();
-    server.listen(address === '' ? { port: taken } : { host: address, port: taken });
+    server.listen(address === '' ? { port: boundPort } : { host: address, port: boundPort });
     try {
       await once(server as unknown as Server, 'listening');
     } catch (error) {
-      if (!NOT_HERE.has(codeOf(error))) throw error;
+      if (!UNAVAILABLE_ADDRESS_CODES.has(codeOf(error))) throw error;
       missing = error;
       continue;
     }
     servers.push(server);
     const bound = (server as unknown as Server).address();
-    if (typeof bound === 'object' && bound !== null) taken = bound.port;
+    if (typeof bound === 'object' && bound !== null) boundPort = bound.port;
   }
   if (servers.length === 0) throw missing;
-  return { port: taken, servers };
+  return { port: boundPort, servers };
 }
 
 function codeOf(error: unknown): string | undefined {

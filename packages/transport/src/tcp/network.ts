@@ -22,19 +22,19 @@ import {
   type RandomStream,
   type Tracer,
 } from '@quorate/io';
-import { forget, next, repeatedly } from '@quorate/io/node';
+import { clearTimer, inMicrotask, realSetInterval } from '@quorate/io/node';
 import type { Platform } from '@quorate/store';
-import { type DirectoryMark, type HistoryJudge, isDisputed, isOtherHistory } from '../wire/directory-ids.js';
+import { type DirectoryId, type HistoryChecker, hasDirectoryMismatch, isOtherHistory } from '../wire/directory-ids.js';
 import { VERSIONS, type VersionRange } from '../wire/versions.js';
 import { frameBytes } from './frame-queue.js';
-import { decodeMarksFrame, encodeHello, type Hello, helloAddress, type RefusalReason } from './handshake.js';
+import { decodeDirectoryIdsFrame, encodeHello, type Hello, helloAddress, type RefusalReason } from './handshake.js';
 import { TcpInbound, type TcpInboundOptions } from './inbound.js';
 import { checkTcpLimits, type PeerCounters, peerCounters, TCP_LIMITS, type TcpLimits } from './limits.js';
 import { TcpLink } from './link.js';
 import {
   formatAddress,
   type HostPort,
-  hasName,
+  hasHostName,
   listenAt,
   parseAddress,
   plainTransport,
@@ -48,11 +48,11 @@ export interface TcpNetworkOptions {
   /** The address (host:port) that other members use to reach this one. Default: the listening address. */
   readonly advertisedAddress?: string | undefined;
   /** Returns this member's current address, which overrides `advertisedAddress`. A result of undefined means no override. */
-  readonly presentAddress?: (() => string | undefined) | undefined;
+  readonly currentAddress?: (() => string | undefined) | undefined;
   /** More addresses to listen on. */
   readonly alsoListen?: readonly HostPort[] | undefined;
   /** Responds to membership queries from processes that are not members yet (tcp/query.ts); default: an empty response. */
-  readonly view?: ((about: number) => Uint8Array) | undefined;
+  readonly view?: ((senderId: number) => Uint8Array) | undefined;
   /** Handles a member's request for a new id; default: an empty response. */
   readonly replace?: TcpInboundOptions['replace'];
   /** Creates the connections between members. Default: plain TCP. */
@@ -64,7 +64,7 @@ export interface TcpNetworkOptions {
   /** Returns the cluster version, which decides whether old releases get in without the join token. Default: they do not. */
   readonly clusterVersion?: (() => number) | undefined;
   /** Returns the checker that detects peers with the same cluster id but another history, such as another restore. Default: no check. */
-  readonly history?: (() => HistoryJudge) | undefined;
+  readonly history?: (() => HistoryChecker) | undefined;
   readonly platform: Platform;
   /** Source of random numbers for the jitter of the reconnect backoff. Only its random stream named `network` is used. */
   readonly random: Random;
@@ -93,7 +93,7 @@ export interface TcpNetworkStats {
   readonly undeliverableFrames: number;
 }
 
-const NO_MARKS: readonly DirectoryMark[] = [];
+const NO_DIRECTORY_IDS: readonly DirectoryId[] = [];
 
 interface Peer {
   readonly address: PeerAddress;
@@ -113,10 +113,10 @@ export class TcpNetwork implements Network {
   readonly #counters = new Map<number, PeerCounters>();
   readonly #inbound = new Set<TcpInbound>();
   /** Outgoing connections that have frames waiting to be flushed. */
-  #dirty: TcpLink[] = [];
+  #linksToFlush: TcpLink[] = [];
   #input: NetworkInput | undefined;
   #address: string;
-  #sweeper: NodeJS.Timeout | undefined;
+  #tickTimer: NodeJS.Timeout | undefined;
   #state: 'new' | 'started' | 'closed' = 'new';
   #badConnections = 0;
   #undeliverableFrames = 0;
@@ -135,7 +135,7 @@ export class TcpNetwork implements Network {
     this.#jitter = options.random.stream('network');
   }
 
-  #server(): Server {
+  #createServer(): Server {
     const server = this.#transport.server((socket) => this.#accept(socket), this.#limits.connectionsMax);
     server.on('error', (error) => this.#trace.event('network.listen-error', { reason: error.message }));
     server.on('drop', () => {
@@ -155,7 +155,7 @@ export class TcpNetwork implements Network {
     this.#input = input;
     const { listenHost, listenPort } = this.#options;
     const addresses = [{ host: listenHost, port: listenPort }, ...(this.#options.alsoListen ?? [])];
-    const outcomes = await Promise.allSettled(addresses.map((at) => listenAt(() => this.#server(), at)));
+    const outcomes = await Promise.allSettled(addresses.map((at) => listenAt(() => this.#createServer(), at)));
     const listening = outcomes.flatMap((outcome) => (outcome.status === 'fulfilled' ? [outcome.value] : []));
     this.#servers = listening.flatMap(({ servers }) => servers);
     const failed = outcomes.find((outcome) => outcome.status === 'rejected');
@@ -167,7 +167,7 @@ export class TcpNetwork implements Network {
     const [{ port } = { port: 0 }] = listening;
     // Advertise the host name rather than its IP address, because the name may resolve differently on other machines.
     if (this.#address === '') this.#address = formatAddress({ host: listenHost, port });
-    this.#sweeper = repeatedly(() => this.#sweep(), this.#limits.keepaliveMs).unref();
+    this.#tickTimer = realSetInterval(() => this.#tick(), this.#limits.keepaliveMs).unref();
     for (const peer of this.#peers.values()) for (const link of peer.links.values()) dialUnlessOnDemand(link);
     return { address: this.#address, port };
   }
@@ -188,8 +188,8 @@ export class TcpNetwork implements Network {
       const peer: Peer = { address, links: new Map() };
       this.#peers.set(id, peer);
       for (const channel of ['control', 'append'] as const) {
-        const link = this.#link(peer, channel);
-        if (this.#sweeper !== undefined) link.dial();
+        const link = this.#createLink(peer, channel);
+        if (this.#tickTimer !== undefined) link.dial();
       }
     }
     this.#closeRemoved();
@@ -200,21 +200,21 @@ export class TcpNetwork implements Network {
     const peer = this.#peers.get(to);
     const bytes = frameBytes(chunks);
     // An empty frame is also undeliverable, because the receiver would take it for a keepalive.
-    if (peer === undefined || bytes > this.#limits.frameBytesMax || bytes === 0 || this.#sweeper === undefined) {
+    if (peer === undefined || bytes > this.#limits.frameBytesMax || bytes === 0 || this.#tickTimer === undefined) {
       this.#undeliverableFrames += 1;
       if (peer !== undefined) this.#trace.event('network.undeliverable', { peer: to, channel, bytes });
       return;
     }
-    const link = peer.links.get(channel) ?? this.#link(peer, channel);
+    const link = peer.links.get(channel) ?? this.#createLink(peer, channel);
     link.enqueue(chunks);
-    if (this.#dirty.length === 0) next(this.#flushLater);
-    if (!this.#dirty.includes(link)) this.#dirty.push(link);
+    if (this.#linksToFlush.length === 0) inMicrotask(this.#flushLater);
+    if (!this.#linksToFlush.includes(link)) this.#linksToFlush.push(link);
   }
 
   /** Sends the queued frames now, without waiting for the scheduled microtask. */
   flush(): void {
-    const dirty = this.#dirty;
-    this.#dirty = [];
+    const dirty = this.#linksToFlush;
+    this.#linksToFlush = [];
     for (const link of dirty) link.flush();
   }
 
@@ -247,42 +247,42 @@ export class TcpNetwork implements Network {
   close(): Promise<void> {
     if (this.#state !== 'closed') {
       this.#state = 'closed';
-      forget(this.#sweeper);
-      this.#sweeper = undefined;
+      clearTimer(this.#tickTimer);
+      this.#tickTimer = undefined;
       for (const peer of this.#peers.values()) for (const link of peer.links.values()) link.close(true);
       this.#peers.clear();
-      this.#dirty = [];
+      this.#linksToFlush = [];
       for (const inbound of this.#inbound) inbound.close('this member stops');
-      this.#transport.closeGreeting();
+      this.#transport.closeHandshaking();
     }
     const listening = this.#servers.filter((server) => server.listening);
     return Promise.all(listening.map((server) => new Promise((resolve) => void server.close(resolve)))).then(() => {});
   }
 
-  #link(peer: Peer, channel: Channel): TcpLink {
+  #createLink(peer: Peer, channel: Channel): TcpLink {
     const { id, address } = peer.address;
     const { platform, clusterId, memberId } = this.#options;
     const link = new TcpLink({
       peer: peer.address,
       channel,
       dial: (ip) => this.#transport.dial(address, ip),
-      callerIp: () => (hasName(address) ? this.#newestFrom(id)?.remoteIp : undefined),
-      provenIp: () => peer.links.get('control')?.provenIp,
+      peerSourceIp: () => (hasHostName(address) ? this.#newestInboundFrom(id)?.remoteIp : undefined),
+      verifiedIp: () => peer.links.get('control')?.verifiedIp,
       token: this.#transport.token,
       platform,
       limits: this.#limits,
       jitter: this.#jitter,
       counters: this.#countersOf(id),
       versions: this.#versions,
-      marks: () => this.#marks,
+      directoryIds: () => this.#directoryIds,
       hello: (speaks, marks) => {
-        const own = helloAddress(this.#options.presentAddress?.() ?? this.#address);
+        const own = helloAddress(this.#options.currentAddress?.() ?? this.#address);
         return encodeHello(platform, { speaks, clusterId, from: memberId, to: id, channel, address: own, marks });
       },
       onUnreachable: () => this.#input?.unreachable(id),
       onLost: () => this.#probe(id),
-      onVacant: () => {
-        if (channel === 'control' && !this.#hearsFrom(id)) this.#input?.gone?.(id);
+      onNoListener: () => {
+        if (channel === 'control' && !this.#hasInboundFrom(id)) this.#input?.gone?.(id);
       },
       onRefused: (reason, why) => {
         // Do not report a refusal if a different member responded at this address. The intended peer is merely unreachable.
@@ -296,18 +296,18 @@ export class TcpNetwork implements Network {
 
   /** Dials a peer at once when its connections have closed, because a refusal then starts an election if the peer was the leader. */
   #probe(id: number): void {
-    if (!this.#hearsFrom(id)) this.#peers.get(id)?.links.get('control')?.probe();
+    if (!this.#hasInboundFrom(id)) this.#peers.get(id)?.links.get('control')?.probe();
   }
 
   /**
    * Whether a connection from the peer is open. A leader is reported gone only without one, so that no late frame makes it seem alive
    * again.
    */
-  #hearsFrom(id: number): boolean {
-    return this.#newestFrom(id) !== undefined;
+  #hasInboundFrom(id: number): boolean {
+    return this.#newestInboundFrom(id) !== undefined;
   }
 
-  #newestFrom(id: number): TcpInbound | undefined {
+  #newestInboundFrom(id: number): TcpInbound | undefined {
     return [...this.#inbound].findLast(({ hello }) => hello?.from === id);
   }
 
@@ -324,10 +324,10 @@ export class TcpNetwork implements Network {
       memberId,
       versions: this.#versions,
       token: this.#transport.token,
-      judge: (hello) => this.#judge(hello),
-      view: (about) => this.#options.view?.(about) ?? new Uint8Array(0),
+      checkHello: (hello) => this.#checkHello(hello),
+      view: (senderId) => this.#options.view?.(senderId) ?? new Uint8Array(0),
       replace: this.#options.replace,
-      onAccepted: (accepted, hello) => this.#accepted(accepted, hello),
+      onAccepted: (accepted, hello) => this.#onAccepted(accepted, hello),
       onFrame: (from, hello, frame) => this.#receive(from, hello, frame),
       onClosed: (closed, reason, bad) => {
         this.#inbound.delete(closed);
@@ -348,8 +348,8 @@ export class TcpNetwork implements Network {
    * member may have become the leader. This member learns of the addition only from that leader's log entries. Raft decides whether to
    * accept an unknown peer's messages.
    */
-  #judge(hello: Hello): RefusalReason | undefined {
-    const theirs = hello.marks ?? NO_MARKS;
+  #checkHello(hello: Hello): RefusalReason | undefined {
+    const theirs = hello.marks ?? NO_DIRECTORY_IDS;
     if (this.#isOtherCluster(hello, theirs)) return 'other-cluster';
     // Also refuse a peer that claims this member's own id. Such a peer can only be running on a copy of this member's data directory.
     if (hello.to !== this.#options.memberId || hello.from === hello.to) return 'other-member';
@@ -357,17 +357,18 @@ export class TcpNetwork implements Network {
     return this.#isForked(theirs) ? 'other-cluster' : undefined;
   }
 
-  get #marks(): readonly DirectoryMark[] {
-    return this.#options.history?.().marks ?? NO_MARKS;
+  get #directoryIds(): readonly DirectoryId[] {
+    return this.#options.history?.().marks ?? NO_DIRECTORY_IDS;
   }
 
   /** Whether the sender has another cluster id or comes from another bootstrap. Reports such a sender. */
-  #isOtherCluster({ clusterId, address, from }: Hello, theirs: readonly DirectoryMark[]): boolean {
-    const own = this.#marks;
+  #isOtherCluster({ clusterId, address, from }: Hello, theirs: readonly DirectoryId[]): boolean {
+    const own = this.#directoryIds;
     const isSameId = clusterId === this.#options.clusterId;
     if (isSameId && !isOtherHistory(own, theirs)) return false;
     this.#trace.event('network.other-cluster', { clusterId, address });
-    if (isSameId && isDisputed(this.#options.memberId, own, theirs)) this.#input?.refused(from, 'other-directory');
+    if (isSameId && hasDirectoryMismatch(this.#options.memberId, own, theirs))
+      this.#input?.refused(from, 'other-directory');
     return true;
   }
 
@@ -375,30 +376,30 @@ export class TcpNetwork implements Network {
    * Whether the peer's membership history has diverged from this member's. That is not reported as a second cluster, because a leftover
    * member must not stop a member that was started with `forceNewCluster`.
    */
-  #isForked(theirs: readonly DirectoryMark[]): boolean {
+  #isForked(theirs: readonly DirectoryId[]): boolean {
     return this.#options.history?.().isForked(theirs) === true;
   }
 
   /** Delivers a frame, unless either side has learned since the handshake that the two belong to different cluster histories [M9]. */
   #receive(inbound: TcpInbound, hello: Hello, frame: Uint8Array): void {
-    const marks = this.#options.history && decodeMarksFrame(frame);
+    const marks = this.#options.history && decodeDirectoryIdsFrame(frame);
     if (marks !== undefined) {
-      inbound.marks = marks;
-      this.#compare(inbound, hello);
-    } else if (inbound.comparedWith === this.#marks || this.#compare(inbound, hello)) {
+      inbound.directoryIds = marks;
+      this.#checkHistory(inbound, hello);
+    } else if (inbound.lastComparedIds === this.#directoryIds || this.#checkHistory(inbound, hello)) {
       this.#input?.frame(hello.from, hello.channel, frame);
     }
   }
 
   /** Closes the connection and returns false if its peer belongs to another cluster history, such as another restore. */
-  #compare(inbound: TcpInbound, hello: Hello): boolean {
-    inbound.comparedWith = this.#marks;
-    if (!this.#isOtherCluster(hello, inbound.marks) && !this.#isForked(inbound.marks)) return true;
+  #checkHistory(inbound: TcpInbound, hello: Hello): boolean {
+    inbound.lastComparedIds = this.#directoryIds;
+    if (!this.#isOtherCluster(hello, inbound.directoryIds) && !this.#isForked(inbound.directoryIds)) return true;
     inbound.close('it belongs to another cluster');
     return false;
   }
 
-  #accepted(inbound: TcpInbound, hello: Hello): PeerCounters {
+  #onAccepted(inbound: TcpInbound, hello: Hello): PeerCounters {
     // Close this peer's previous connection on the same channel, which may be half-open. Late frames from the old connection must not be
     // delivered after frames from the new one.
     for (const other of this.#inbound) {
@@ -409,15 +410,15 @@ export class TcpNetwork implements Network {
     const own = hello.marks?.find(({ id }) => id === hello.from);
     const peer = { id: hello.from, address: hello.address };
     this.#input?.introduced({ peer, version: hello.speaks.highest, mark: own?.mark });
-    for (const link of this.#peers.get(hello.from)?.links.values() ?? []) link.called();
+    for (const link of this.#peers.get(hello.from)?.links.values() ?? []) link.onPeerConnected();
     return counters;
   }
 
-  #sweep(): void {
-    for (const peer of this.#peers.values()) for (const link of peer.links.values()) link.sweep();
+  #tick(): void {
+    for (const peer of this.#peers.values()) for (const link of peer.links.values()) link.tick();
     this.#closeRemoved();
     for (const inbound of this.#inbound) {
-      if (inbound.hello === undefined || this.#compare(inbound, inbound.hello)) inbound.sweep();
+      if (inbound.hello === undefined || this.#checkHistory(inbound, inbound.hello)) inbound.tick();
     }
   }
 

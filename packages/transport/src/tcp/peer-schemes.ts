@@ -5,16 +5,16 @@ type Scheme = 'http' | 'https';
 
 export class PeerSchemes {
   /** The replicated member list, once the member runs. It overrides the initial list, which operators seldom update. */
-  present: () => Members = () => [];
-  readonly #initial: Members;
+  currentMembers: () => Members = () => [];
+  readonly #initialMembers: Members;
 
   constructor(initial: Members) {
-    this.#initial = initial;
+    this.#initialMembers = initial;
   }
 
   /** Returns undefined if no known URL has this host:port. */
   at(address: string): Scheme | undefined {
-    return schemeIn(this.present(), address) ?? schemeIn(this.#initial, address);
+    return schemeIn(this.currentMembers(), address) ?? schemeIn(this.#initialMembers, address);
   }
 }
 

@@ -16,151 +16,158 @@ import type { Platform } from '@quorate/store';
 import { SINCE } from '@quorate/store/model/features';
 import { WireError } from '../wire/error.js';
 import type { VersionRange } from '../wire/versions.js';
-import { encodeAnswer, envelope, type HandshakeMessage, HandshakeReader, offerOf } from './handshake.js';
+import {
+  encodeHandshakeResponse,
+  envelope,
+  type HandshakeMessage,
+  HandshakeReader,
+  offeredVersions,
+} from './handshake.js';
 import { type JoinToken, PROOF_BYTES } from './join-token.js';
 
 const NONCE_BYTES = 16;
-const NOTHING: Uint8Array = new Uint8Array(0);
+const NO_BYTES: Uint8Array = new Uint8Array(0);
 
 const OTHER_TOKEN = 'it has another join token';
 const NO_TOKEN = 'it has no join token';
 const TOO_OLD = 'it offers a protocol version that cannot prove the join token';
 
-export interface HandshakeEnd {
+export interface HandshakeContext {
   readonly platform: Platform;
   readonly socket: Socket;
   readonly token: JoinToken | undefined;
 }
 
 /** A handshake message that has passed the join token check, or needs none. */
-export interface Received extends HandshakeMessage {
+export interface AcceptedMessage extends HandshakeMessage {
   /**
    * True if the sender need not prove the join token, because it runs an old release. The connection must close when that exemption ends.
    */
-  readonly isExcused: boolean;
+  readonly isTokenExempt: boolean;
 }
 
 export class DiallingHandshake {
-  readonly #end: HandshakeEnd;
-  readonly #wanted: 'answer' | 'view';
+  readonly #context: HandshakeContext;
+  readonly #expectedType: 'answer' | 'view';
   readonly #transcript: Uint8Array[];
   #reader: HandshakeReader;
   #isConfirmed = false;
 
   /** Sends `first`, a hello or a query. */
-  constructor(end: HandshakeEnd, first: Uint8Array, wanted: 'answer' | 'view') {
-    this.#end = end;
-    this.#wanted = wanted;
+  constructor(context: HandshakeContext, first: Uint8Array, expectedType: 'answer' | 'view') {
+    this.#context = context;
+    this.#expectedType = expectedType;
     this.#transcript = [first];
-    this.#reader = new HandshakeReader(end.platform, wanted, 'challenge');
-    end.socket.write(first);
+    this.#reader = new HandshakeReader(context.platform, expectedType, 'challenge');
+    context.socket.write(first);
   }
 
   /** Returns the response or the view, or undefined if more bytes are needed. Throws a WireError if the other side is refused. */
-  push(chunk: Uint8Array): Received | undefined {
+  push(chunk: Uint8Array): AcceptedMessage | undefined {
     const message = this.#reader.push(chunk);
     if (message === undefined) return undefined;
-    if (message.side === 'challenge') this.#prove(message.body);
-    else if (message.side === 'confirmation') this.#confirm(message.body);
-    else return { ...message, isExcused: this.#isExcused(message) };
+    if (message.type === 'challenge') this.#prove(message.body);
+    else if (message.type === 'confirmation') this.#confirm(message.body);
+    else return { ...message, isTokenExempt: this.#isTokenExempt(message) };
     return this.push(message.rest);
   }
 
   #prove(challenge: Uint8Array): void {
-    const { platform, socket, token } = this.#end;
+    const { platform, socket, token } = this.#context;
     if (challenge.length !== NONCE_BYTES) throw new WireError(`a challenge of ${challenge.length} bytes`);
     const nonce = randomBytes(NONCE_BYTES);
     this.#transcript.push(challenge, nonce);
     // A member without a token responds too, because the proof may be optional at the other side.
-    const proof = token?.proof('dialler', this.#transcript) ?? NOTHING;
+    const proof = token?.proof('dialler', this.#transcript) ?? NO_BYTES;
     socket.write(envelope(platform, 'proof', Buffer.concat([nonce, proof])));
     this.#reader = new HandshakeReader(platform, 'confirmation');
   }
 
   #confirm(proof: Uint8Array): void {
-    const { platform, socket, token } = this.#end;
+    const { platform, socket, token } = this.#context;
     if (token === undefined && proof.length === 0)
       throw new WireError('it needs a join token, and this member has none');
-    const isWrong = token?.demandsProof(socket) === true && !token.isProof(proof, 'acceptor', this.#transcript);
-    if (isWrong || proof.length === 0) throw refusal(this.#end, OTHER_TOKEN);
+    const isWrong = token?.demandsProof(socket) === true && !token.verifyProof(proof, 'acceptor', this.#transcript);
+    if (isWrong || proof.length === 0) throw refusal(this.#context, OTHER_TOKEN);
     this.#isConfirmed = true;
-    this.#reader = new HandshakeReader(platform, this.#wanted);
+    this.#reader = new HandshakeReader(platform, this.#expectedType);
   }
 
-  #isExcused({ side, body }: HandshakeMessage): boolean {
-    const { socket, token } = this.#end;
+  #isTokenExempt({ type, body }: HandshakeMessage): boolean {
+    const { socket, token } = this.#context;
     if (this.#isConfirmed || token?.demandsProof(socket) !== true) return false;
     // The response to a membership query has no protocol version, so assume an old release.
-    const isOld = side === 'view' || offerOf(body).highest < SINCE.joinTokenProof;
+    const isOld = type === 'view' || offeredVersions(body).highest < SINCE.joinTokenProof;
     if (isOld && token.mayHaveOldPeers) return true;
-    throw refusal(this.#end, isOld && side === 'answer' ? TOO_OLD : NO_TOKEN);
+    throw refusal(this.#context, isOld && type === 'answer' ? TOO_OLD : NO_TOKEN);
   }
 }
 
 export class AcceptingHandshake {
-  readonly #end: HandshakeEnd;
+  readonly #context: HandshakeContext;
   readonly #versions: VersionRange | undefined;
   #reader: HandshakeReader;
   /** The first message and this side's nonce, while waiting for the dialler's proof. */
-  #challenged: { readonly first: HandshakeMessage; readonly nonce: Uint8Array } | undefined;
+  #pendingChallenge: { readonly first: HandshakeMessage; readonly nonce: Uint8Array } | undefined;
 
   /** Without `versions`, hello messages need no proof of the join token. That mode is for QueryListener, which never responds to them. */
-  constructor(end: HandshakeEnd, versions: VersionRange | undefined) {
-    this.#end = end;
+  constructor(context: HandshakeContext, versions: VersionRange | undefined) {
+    this.#context = context;
     this.#versions = versions;
-    this.#reader = new HandshakeReader(end.platform, 'hello', 'query');
+    this.#reader = new HandshakeReader(context.platform, 'hello', 'query');
   }
 
   /** Returns the hello or the query, or undefined if more bytes are needed. Throws a WireError if the other side is refused. */
-  push(chunk: Uint8Array): Received | undefined {
-    const { platform, socket, token } = this.#end;
+  push(chunk: Uint8Array): AcceptedMessage | undefined {
+    const { platform, socket, token } = this.#context;
     const message = this.#reader.push(chunk);
     if (message === undefined) return undefined;
-    if (token === undefined || !token.challenges(socket)) return { ...message, isExcused: false };
-    if (this.#challenged !== undefined) {
-      const { first, nonce } = this.#challenged;
-      this.#check(token, [envelope(platform, first.side, first.body), nonce], message.body);
-      return { ...first, rest: message.rest, isExcused: false };
+    if (token === undefined || !token.challenges(socket)) return { ...message, isTokenExempt: false };
+    if (this.#pendingChallenge !== undefined) {
+      const { first, nonce } = this.#pendingChallenge;
+      this.#check(token, [envelope(platform, first.type, first.body), nonce], message.body);
+      return { ...first, rest: message.rest, isTokenExempt: false };
     }
-    if (message.side === 'hello') {
-      if (this.#versions === undefined) return { ...message, isExcused: true };
-      if (offerOf(message.body).highest < SINCE.joinTokenProof) return this.#old(token, message, this.#versions);
+    if (message.type === 'hello') {
+      if (this.#versions === undefined) return { ...message, isTokenExempt: true };
+      if (offeredVersions(message.body).highest < SINCE.joinTokenProof)
+        return this.#handleOldHello(token, message, this.#versions);
     }
     // A query does not show its sender's version, and an old release would not understand a challenge.
-    if (message.side === 'query' && token.admitsOldCallers) return { ...message, isExcused: true };
+    if (message.type === 'query' && token.admitsOldCallers) return { ...message, isTokenExempt: true };
     const nonce = randomBytes(NONCE_BYTES);
-    this.#challenged = { first: message, nonce };
+    this.#pendingChallenge = { first: message, nonce };
     this.#reader = new HandshakeReader(platform, 'proof');
     socket.write(envelope(platform, 'challenge', nonce));
     return this.push(message.rest);
   }
 
   #check(token: JoinToken, before: readonly Uint8Array[], body: Uint8Array): void {
-    const { platform, socket } = this.#end;
+    const { platform, socket } = this.#context;
     const transcript = [...before, body.subarray(0, NONCE_BYTES)];
     const proof = body.subarray(NONCE_BYTES);
-    const isProven = token.isProof(proof, 'dialler', transcript);
+    const isProven = token.verifyProof(proof, 'dialler', transcript);
     const isRefused = !isProven && token.demandsProof(socket);
     // Where the proof is optional, a dialler without it gets random bytes: a real proof would let it test guesses of the token.
     const own = isProven ? token.proof('acceptor', transcript) : randomBytes(PROOF_BYTES);
-    socket.write(envelope(platform, 'confirmation', isRefused ? NOTHING : own));
-    if (isRefused) throw refusal(this.#end, proof.length === 0 ? NO_TOKEN : OTHER_TOKEN);
+    socket.write(envelope(platform, 'confirmation', isRefused ? NO_BYTES : own));
+    if (isRefused) throw refusal(this.#context, proof.length === 0 ? NO_TOKEN : OTHER_TOKEN);
   }
 
-  #old(token: JoinToken, hello: HandshakeMessage, versions: VersionRange): Received {
-    const { platform, socket } = this.#end;
-    const isExcused = token.demandsProof(socket);
-    if (!isExcused || token.admitsOldCallers) return { ...hello, isExcused };
+  #handleOldHello(token: JoinToken, hello: HandshakeMessage, versions: VersionRange): AcceptedMessage {
+    const { platform, socket } = this.#context;
+    const isTokenExempt = token.demandsProof(socket);
+    if (!isTokenExempt || token.admitsOldCallers) return { ...hello, isTokenExempt };
     // During an upgrade, an old member may dial in before this member has dialled it and learned its version. Close without a refusal, so
     // that it dials again soon.
     if (token.mayHaveOldPeers) throw new WireError(TOO_OLD);
     const speaks = { ...versions, lowest: SINCE.joinTokenProof };
-    socket.write(encodeAnswer(platform, { speaks, from: 0, refusal: 'version' }));
-    throw refusal(this.#end, TOO_OLD);
+    socket.write(encodeHandshakeResponse(platform, { speaks, from: 0, refusal: 'version' }));
+    throw refusal(this.#context, TOO_OLD);
   }
 }
 
-function refusal({ socket, token }: HandshakeEnd, reason: string): WireError {
+function refusal({ socket, token }: HandshakeContext, reason: string): WireError {
   token?.report(socket, reason);
   return new WireError(reason);
 }

@@ -3,7 +3,7 @@
  * members respond. A response reveals no more than `GET /cluster/members` does.
  */
 import type { Server, Socket } from 'node:net';
-import { forget, later } from '@quorate/io/node';
+import { clearTimer, realSetTimeout } from '@quorate/io/node';
 import type { Platform } from '@quorate/store';
 import { VERSIONS } from '../wire/versions.js';
 import { decodeHello, decodeQuery, decodeView, encodeQuery, encodeView, type Hello, type Query } from './handshake.js';
@@ -21,7 +21,7 @@ function isTlsFailure(error: NodeJS.ErrnoException): boolean {
 }
 
 /** Fetches the encoded response to a query from the peer at `address`. Rejects if no valid response arrives in time. */
-export function askPeer(
+export function queryPeer(
   platform: Platform,
   address: string,
   query: Query,
@@ -36,9 +36,9 @@ export function askPeer(
       encodeQuery(platform, query),
       'view',
     );
-    let hasMetServer = false;
+    let hasReachedServer = false;
     const end = (error: Error | undefined, view?: Uint8Array): void => {
-      forget(timer);
+      clearTimer(timer);
       signal?.removeEventListener('abort', onAbort);
       socket.destroy();
       if (view !== undefined) {
@@ -46,20 +46,20 @@ export function askPeer(
         return;
       }
       const cause = error ?? new Error('closed without a response');
-      const isRefused = hasMetServer || (transport.isSecure && isTlsFailure(cause));
+      const isRefused = hasReachedServer || (transport.isSecure && isTlsFailure(cause));
       reject(isRefused ? new QueryRefused(cause.message, { cause }) : cause);
     };
-    const timer = later(() => end(new Error('no response in time')), timeoutMs);
+    const timer = realSetTimeout(() => end(new Error('no response in time')), timeoutMs);
     const onAbort = (): void => end(new Error('stopped'));
     signal?.addEventListener('abort', onAbort, { once: true });
     socket.on('error', (error) => end(error));
     socket.on('close', () => end(undefined));
     // A server checks this side's certificate after the handshake, and then just closes the connection.
     socket.once('secureConnect', () => {
-      hasMetServer = true;
+      hasReachedServer = true;
     });
     socket.on('data', (chunk: Uint8Array) => {
-      hasMetServer = true;
+      hasReachedServer = true;
       try {
         const complete = reader.push(chunk);
         if (complete === undefined) return;
@@ -107,9 +107,9 @@ export class QueryListener {
 
   /** Resolves when the ports are free again. */
   async close(): Promise<void> {
-    this.#transport.closeGreeting();
+    this.#transport.closeHandshaking();
     for (const socket of this.#sockets) socket.destroySoon();
-    const timer = later(() => {
+    const timer = realSetTimeout(() => {
       for (const socket of this.#sockets) socket.destroy();
     }, TCP_LIMITS.closeGraceMs);
     await Promise.all(
@@ -117,15 +117,15 @@ export class QueryListener {
         .filter((server) => server.listening)
         .map((server) => new Promise<void>((resolve) => void server.close(() => resolve()))),
     );
-    forget(timer);
+    clearTimer(timer);
   }
 
   #accept(socket: Socket): void {
     this.#sockets.add(socket);
-    const timer = later(() => socket.destroy(), TCP_LIMITS.handshakeTimeoutMs);
+    const timer = realSetTimeout(() => socket.destroy(), TCP_LIMITS.handshakeTimeoutMs);
     socket.on('error', () => {});
     socket.on('close', () => {
-      forget(timer);
+      clearTimer(timer);
       this.#sockets.delete(socket);
     });
     // A hello needs no proof here: it gets no response, and can only keep this process from creating a second cluster.
@@ -137,15 +137,15 @@ export class QueryListener {
       try {
         const complete = socket.writableEnded ? undefined : reader.push(chunk);
         if (complete === undefined) return;
-        if (complete.side === 'hello') {
+        if (complete.type === 'hello') {
           const hello = decodeHello(this.#platform, complete.body, VERSIONS);
           if ('from' in hello) this.#onHello(hello);
           // This process is not a member yet. Close without responding to the handshake, so that the peer dials again later.
           socket.destroy();
           return;
         }
-        const isOurs = decodeQuery(complete.body) !== undefined;
-        socket.end(encodeView(this.#platform, isOurs ? this.#view() : new Uint8Array(0)));
+        const isSupported = decodeQuery(complete.body) !== undefined;
+        socket.end(encodeView(this.#platform, isSupported ? this.#view() : new Uint8Array(0)));
       } catch {
         socket.destroy();
       }

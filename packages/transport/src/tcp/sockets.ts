@@ -1,9 +1,9 @@
 /** Creates the plain TCP sockets between members. See tcp/tls-sockets.ts for the TLS equivalent. */
 import { connect, createServer, isIP, type LookupFunction, type Server, type Socket } from 'node:net';
 import { sharedLookup } from '@quorate/api/lookups';
-import { next } from '@quorate/io/node';
+import { inMicrotask } from '@quorate/io/node';
 import type { JoinToken } from './join-token.js';
-import { type Listening, listenAtHost } from './listen.js';
+import { type BoundServers, listenAtHost } from './listen.js';
 import type { PeerSchemes } from './peer-schemes.js';
 
 export interface HostPort {
@@ -27,7 +27,7 @@ export interface Transport {
   /** Set if a peer's https URL forbids plain TCP. */
   readonly schemes?: PeerSchemes | undefined;
   /** Closes accepted connections that have not been passed to `onSocket` yet. */
-  closeGreeting(): void;
+  closeHandshaking(): void;
 }
 
 /** Parses `host:port` or `[IPv6]:port`. Throws a RangeError that says what is wrong. */
@@ -54,7 +54,7 @@ export function formatAddress({ host, port }: HostPort): string {
 export function dialSocket(address: string, ip?: string): Socket {
   const { host, port } = parseAddress(address);
   const socket = connect({ host, port, noDelay: true, lookup: lookupOf(ip) });
-  socket.once('connect', () => resetIfOwn(socket, address));
+  socket.once('connect', () => resetIfSelfConnected(socket, address));
   return socket;
 }
 
@@ -62,11 +62,12 @@ export function dialSocket(address: string, ip?: string): Socket {
 export function lookupOf(ip: string | undefined): LookupFunction {
   if (ip === undefined) return sharedLookup;
   const family = isIP(ip);
-  return (_name, { all }, found) => next(() => found(null, all === true ? [{ address: ip, family }] : ip, family));
+  return (_name, { all }, found) =>
+    inMicrotask(() => found(null, all === true ? [{ address: ip, family }] : ip, family));
 }
 
 /** Whether `address` is valid, and its host is a name rather than an IP address. */
-export function hasName(address: string): boolean {
+export function hasHostName(address: string): boolean {
   try {
     return isIP(parseAddress(address).host) === 0;
   } catch {
@@ -79,7 +80,7 @@ export function remoteIp({ remoteAddress }: Socket): string | undefined {
   return remoteAddress?.replace(/^::ffff:(?=\d+\.)/, '');
 }
 
-export function resetIfOwn(socket: Socket, address: string): void {
+export function resetIfSelfConnected(socket: Socket, address: string): void {
   const isOwn = socket.localPort === socket.remotePort && socket.localAddress === socket.remoteAddress;
   if (!isOwn) return;
   socket.emit('error', new Error(`no process listens on ${address}: the connection led to itself`));
@@ -99,11 +100,11 @@ export const plainTransport: Transport = {
   dial: dialSocket,
   server: socketServer,
   isSecure: false,
-  closeGreeting: () => {},
+  closeHandshaking: () => {},
 };
 
 /** Listens on every address of the host. Rejects with an error that names the address and the cause. */
-export async function listenAt(create: () => Server, at: HostPort): Promise<Listening<Server>> {
+export async function listenAt(create: () => Server, at: HostPort): Promise<BoundServers<Server>> {
   try {
     return await listenAtHost(create, at);
   } catch (cause) {

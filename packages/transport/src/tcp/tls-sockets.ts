@@ -6,19 +6,19 @@
  */
 import { isIP, type Server, type Socket } from 'node:net';
 import { connect } from 'node:tls';
-import { forget, later, RareReports } from '@quorate/io/node';
+import { clearTimer, LogRateLimiter, realSetTimeout } from '@quorate/io/node';
 import {
-  judgeServer,
   REVOKED,
   RevocableConnections,
   TlsAcceptor,
   type TlsCredentials,
   tlsReason,
+  verifyServer,
 } from '@quorate/io/tls';
 import type { JoinToken } from './join-token.js';
 import { TCP_LIMITS } from './limits.js';
 import type { PeerSchemes } from './peer-schemes.js';
-import { dialSocket, lookupOf, parseAddress, resetIfOwn, socketServer, type Transport } from './sockets.js';
+import { dialSocket, lookupOf, parseAddress, resetIfSelfConnected, socketServer, type Transport } from './sockets.js';
 
 /** Maximum number of concurrent handshakes. A limit is needed although there are few peers, because anyone can connect to the port. */
 const HANDSHAKES_MAX = 32;
@@ -43,31 +43,33 @@ export class TlsTransport implements Transport {
   readonly #events: TlsTransportEvents;
   readonly #acceptors: TlsAcceptor[] = [];
   /** Inbound connections that are still in the handshake. */
-  readonly #greeting = new Set<Socket>();
+  readonly #handshaking = new Set<Socket>();
   /**
    * Addresses whose TLS handshake has just failed while plain TCP is allowed. The next connection to such an address falls back to plain
    * TCP.
    */
-  readonly #plain = new Set<string>();
-  readonly #dialled: RevocableConnections;
-  readonly #reports = new RareReports(() => performance.now());
+  readonly #plainFallbacks = new Set<string>();
+  readonly #outboundConnections: RevocableConnections;
+  readonly #logLimiter = new LogRateLimiter(() => performance.now());
 
   constructor(credentials: TlsCredentials, events: TlsTransportEvents, token?: JoinToken, schemes?: PeerSchemes) {
     this.schemes = schemes;
     this.token = token;
     this.#credentials = credentials;
     this.#events = events;
-    this.#dialled = new RevocableConnections({ credentials }, (socket) => socket.destroy(new Refusal(REVOKED)));
+    this.#outboundConnections = new RevocableConnections({ credentials }, (socket) =>
+      socket.destroy(new Refusal(REVOKED)),
+    );
   }
 
   dial(address: string, ip?: string): Socket {
-    const { options, dialling } = this.#credentials;
+    const { options, clientContext } = this.#credentials;
     const mayFallBack = options.plain === 'allowed' && this.schemes?.at(address) !== 'https';
     // A failed TLS handshake by IP address must not make the next dial by host name fall back to plain TCP, nor the reverse.
     const route = `${address} ${ip ?? ''}`;
-    if (mayFallBack && this.#plain.has(route)) {
+    if (mayFallBack && this.#plainFallbacks.has(route)) {
       const socket = dialSocket(address, ip);
-      socket.once('close', () => this.#plain.delete(route));
+      socket.once('close', () => this.#plainFallbacks.delete(route));
       return socket;
     }
     const { host, port } = parseAddress(address);
@@ -77,27 +79,27 @@ export class TlsTransport implements Transport {
       port,
       // Send SNI only for host names, because SNI does not allow IP addresses.
       ...(isIP(host) === 0 && { servername: host }),
-      secureContext: dialling,
+      secureContext: clientContext,
       rejectUnauthorized: options.verifyServers ?? true,
     });
     socket.setNoDelay(true);
     socket.once('secureConnect', () => {
-      const admitted = judgeServer(socket, { credentials: this.#credentials });
-      if (typeof admitted === 'string') socket.destroy(new Refusal(admitted));
-      else this.#dialled.add(socket, admitted.revocationIds);
+      const verified = verifyServer(socket, { credentials: this.#credentials });
+      if (typeof verified === 'string') socket.destroy(new Refusal(verified));
+      else this.#outboundConnections.add(socket, verified.revocationIds);
     });
     let isConnected = false;
     socket.once('connect', () => {
       isConnected = true;
-      resetIfOwn(socket, address);
+      resetIfSelfConnected(socket, address);
     });
     socket.once('error', (error) => {
       const isRefused = error instanceof Refusal;
       if (!isConnected || (socket.authorized && !isRefused)) return;
-      if (mayFallBack && !isRefused) this.#plain.add(route);
+      if (mayFallBack && !isRefused) this.#plainFallbacks.add(route);
       // Report the error even if plain TCP still works, because the same error will break the connection when TLS becomes mandatory.
       const reason = tlsReason(error);
-      if (isAboutTls(error) && this.#reports.passes(`${address} ${reason}`)) this.#events.failed(address, reason);
+      if (isTlsError(error) && this.#logLimiter.allows(`${address} ${reason}`)) this.#events.failed(address, reason);
     });
     return socket;
   }
@@ -112,10 +114,10 @@ export class TlsTransport implements Transport {
     });
     this.#acceptors.push(acceptor);
     return socketServer((socket) => {
-      this.#greeting.add(socket);
-      socket.once('close', () => this.#greeting.delete(socket));
+      this.#handshaking.add(socket);
+      socket.once('close', () => this.#handshaking.delete(socket));
       const { plain, plainAt } = this.#credentials.options;
-      if (plain === 'allowed' && (plainAt?.some((address) => hasReached(socket, address)) ?? true))
+      if (plain === 'allowed' && (plainAt?.some((address) => arrivedAt(socket, address)) ?? true))
         servePlainToo(socket, acceptor, onSocket);
       else acceptor.accept(socket);
     }, connectionsMax);
@@ -123,17 +125,17 @@ export class TlsTransport implements Transport {
 
   /** Stops watching the revocation lists for the dialled connections. */
   close(): void {
-    this.#dialled.close();
+    this.#outboundConnections.close();
   }
 
-  closeGreeting(): void {
+  closeHandshaking(): void {
     for (const acceptor of this.#acceptors.splice(0)) acceptor.close();
-    for (const socket of this.#greeting) socket.destroy();
+    for (const socket of this.#handshaking) socket.destroy();
   }
 }
 
 /** Whether an inbound connection has come to the listener at `address`. */
-function hasReached({ localAddress = '', localPort }: Socket, address: string): boolean {
+function arrivedAt({ localAddress = '', localPort }: Socket, address: string): boolean {
   const { host, port } = parseAddress(address);
   const local = localAddress.replace(/^::ffff:/, '');
   const isLocalhost = local === '::1' || local === '127.0.0.1';
@@ -142,7 +144,7 @@ function hasReached({ localAddress = '', localPort }: Socket, address: string): 
 }
 
 /** Distinguishes TLS errors from lost connections. */
-function isAboutTls({ code }: NodeJS.ErrnoException): boolean {
+function isTlsError({ code }: NodeJS.ErrnoException): boolean {
   return code !== 'ECONNRESET' && code !== 'EPIPE' && code !== 'ETIMEDOUT';
 }
 
@@ -150,11 +152,11 @@ function ignore(): void {}
 
 /** Serves a connection as TLS or plain TCP, depending on its first byte. */
 function servePlainToo(socket: Socket, acceptor: TlsAcceptor, onSocket: (socket: Socket) => void): void {
-  const timer = later(() => socket.destroy(), TCP_LIMITS.handshakeTimeoutMs).unref();
+  const timer = realSetTimeout(() => socket.destroy(), TCP_LIMITS.handshakeTimeoutMs).unref();
   const read = (): void => {
     const head = socket.read() as Buffer | null;
     if (head === null) return;
-    forget(timer);
+    clearTimer(timer);
     socket.off('readable', read);
     socket.off('error', ignore);
     socket.unshift(head);

@@ -19,9 +19,9 @@ import {
   type PeerAddress,
   type RandomStream,
 } from '@quorate/io';
-import { isJoined, join } from '@quorate/io/virtual';
+import { chunksEqual, join } from '@quorate/io/virtual';
 import { FrameQueue, frameBytes, type QueueLimits } from '../tcp/frame-queue.js';
-import { type DirectoryMark, type HistoryJudge, isDisputed, isOtherHistory } from '../wire/directory-ids.js';
+import { type DirectoryId, type HistoryChecker, hasDirectoryMismatch, isOtherHistory } from '../wire/directory-ids.js';
 import { commonVersion, FIRST_VERSION, nextOffer, VERSIONS, type VersionRange } from '../wire/versions.js';
 
 export interface MemoryNetworkOptions {
@@ -43,7 +43,7 @@ export interface MemoryEndpointOptions {
   readonly clusterId?: number;
   readonly isRemoved?: (id: number) => boolean;
   /** Returns the data directory ids that the member knows. Members of different restores refuse each other. */
-  readonly history?: () => HistoryJudge;
+  readonly history?: () => HistoryChecker;
   /** Keeps the member's previous endpoint open. That endpoint can still send, but no longer receives. */
   readonly isBesideFormer?: boolean;
   /** Protocol versions of this member; default VERSIONS. */
@@ -66,7 +66,7 @@ export interface MemoryNetworkStats {
 const NO_FAULTS: ChannelFaults = { drop: 0, duplicate: 0 };
 const DEFAULT_QUEUE: QueueLimits = { bytes: 64 * 1024 * 1024, frames: 65_536 };
 /** Number of discrete steps in the range of a random latency or probability. */
-const PARTS = 1_000_000;
+const RANDOM_STEPS = 1_000_000;
 /** Byte with which each frame is overwritten after delivery, to expose receivers that keep a frame without copying it. */
 const POISON = 0xa5;
 
@@ -198,8 +198,8 @@ export class MemoryNetwork {
       return;
     }
     // Remember the peer's current endpoint, so that the frame is dropped if the peer restarts before delivery.
-    const life = this.#endpoints.get(to);
-    const frame = { chunks, bytes: frameBytes(chunks), copy: join(chunks), life };
+    const targetAtSend = this.#endpoints.get(to);
+    const frame = { chunks, bytes: frameBytes(chunks), copy: join(chunks), targetAtSend };
     this.#droppedFrames += queue.push(frame);
     const arrive = (): void => {
       // Deliver the oldest queued frame, so that random latencies do not reorder the channel.
@@ -222,17 +222,17 @@ export class MemoryNetwork {
     frame: {
       readonly chunks: readonly Uint8Array[];
       readonly copy: Uint8Array;
-      readonly life: MemoryEndpoint | undefined;
+      readonly targetAtSend: MemoryEndpoint | undefined;
     },
   ): void {
     // Frames from a stopped sender are still delivered, unless the receiver refuses that sender.
     const target = this.#endpoints.get(to);
     const input = from.started ? this.#connect(from, to) : target?.refuses(from) === undefined && target?.input;
-    if (!input || this.#isCut(from.id, to) || frame.life !== this.#endpoints.get(to)) {
+    if (!input || this.#isCut(from.id, to) || frame.targetAtSend !== this.#endpoints.get(to)) {
       this.#droppedFrames += 1;
       return;
     }
-    if (!isJoined(frame.chunks, frame.copy)) {
+    if (!chunksEqual(frame.chunks, frame.copy)) {
       throw new Error(`member ${from.id} changed a frame to ${to} on ${channel} after it had sent it`);
     }
     this.#deliveredFrames += 1;
@@ -249,16 +249,16 @@ export class MemoryNetwork {
 
   #latencyMs(): number {
     const { minMs, maxMs } = this.#latency;
-    return minMs + ((maxMs - minMs) * this.#options.random.integer(PARTS + 1)) / PARTS;
+    return minMs + ((maxMs - minMs) * this.#options.random.integer(RANDOM_STEPS + 1)) / RANDOM_STEPS;
   }
 
   #happens(probability: number): boolean {
-    return probability > 0 && this.#options.random.integer(PARTS) < probability * PARTS;
+    return probability > 0 && this.#options.random.integer(RANDOM_STEPS) < probability * RANDOM_STEPS;
   }
 }
 
 /** The interface that an endpoint gets from its network. */
-interface Switchboard {
+interface EndpointDependencies {
   readonly queueLimits: QueueLimits;
   readonly started: () => void;
   readonly closed: () => void;
@@ -271,7 +271,7 @@ interface Switchboard {
 export class MemoryEndpoint implements Network {
   readonly self: PeerAddress;
   readonly #options: MemoryEndpointOptions;
-  readonly #switchboard: Switchboard;
+  readonly #deps: EndpointDependencies;
   readonly #peers = new Map<number, Map<Channel, FrameQueue>>();
   readonly #addresses = new Map<number, string>();
   #input: NetworkInput | undefined;
@@ -280,10 +280,10 @@ export class MemoryEndpoint implements Network {
   readonly #introducedTo = new WeakSet<MemoryEndpoint>();
 
   /** Call MemoryNetwork.endpoint() instead of this constructor. */
-  constructor(self: PeerAddress, options: MemoryEndpointOptions, switchboard: Switchboard) {
+  constructor(self: PeerAddress, options: MemoryEndpointOptions, deps: EndpointDependencies) {
     this.self = self;
     this.#options = options;
-    this.#switchboard = switchboard;
+    this.#deps = deps;
   }
 
   get id(): number {
@@ -294,7 +294,7 @@ export class MemoryEndpoint implements Network {
     return this.#options.versions ?? VERSIONS;
   }
 
-  get marks(): readonly DirectoryMark[] {
+  get marks(): readonly DirectoryId[] {
     return this.#options.history?.().marks ?? [];
   }
 
@@ -310,14 +310,14 @@ export class MemoryEndpoint implements Network {
   start(input: NetworkInput): void {
     if (this.#closed || this.#input !== undefined) throw new Error('an endpoint starts once');
     this.#input = input;
-    this.#switchboard.started();
+    this.#deps.started();
   }
 
   /** Stops at once. Frames in flight may still arrive. */
   close(): void {
     this.#closed = true;
     this.#input = undefined;
-    this.#switchboard.closed();
+    this.#deps.closed();
   }
 
   peerIds(): readonly number[] {
@@ -329,17 +329,17 @@ export class MemoryEndpoint implements Network {
     wanted.delete(this.id);
     for (const [id, queues] of this.#peers) {
       if (wanted.has(id)) continue;
-      for (const queue of queues.values()) this.#switchboard.lost(queue.clear());
+      for (const queue of queues.values()) this.#deps.lost(queue.clear());
       this.#peers.delete(id);
     }
     for (const { id, address } of peers) {
       if (id === this.id || (this.#peers.has(id) && this.#addresses.get(id) === address)) continue;
       this.#addresses.set(id, address);
       if (!this.#peers.has(id)) {
-        const queues = CHANNELS.map((channel) => [channel, new FrameQueue(this.#switchboard.queueLimits)] as const);
+        const queues = CHANNELS.map((channel) => [channel, new FrameQueue(this.#deps.queueLimits)] as const);
         this.#peers.set(id, new Map(queues));
       }
-      if (this.started) this.#switchboard.dial(id);
+      if (this.started) this.#deps.dial(id);
     }
   }
 
@@ -353,14 +353,15 @@ export class MemoryEndpoint implements Network {
 
   send(to: number, channel: Channel, chunks: readonly Uint8Array[]): void {
     const queue = this.#peers.get(to)?.get(channel);
-    if (queue === undefined || !this.started || frameBytes(chunks) === 0) this.#switchboard.lost(1);
-    else this.#switchboard.transmit(to, channel, queue, chunks);
+    if (queue === undefined || !this.started || frameBytes(chunks) === 0) this.#deps.lost(1);
+    else this.#deps.transmit(to, channel, queue, chunks);
   }
 
   /** The reason why this member refuses `other`; undefined if it does not. */
   refuses(other: MemoryEndpoint): 'removed' | 'other-cluster' | 'version' | undefined {
     const next = nextOffer(other.versions, this.versions);
-    if (!reads(this.versions, other.versions) && (next === undefined || !reads(this.versions, next))) return 'version';
+    if (!acceptsOffer(this.versions, other.versions) && (next === undefined || !acceptsOffer(this.versions, next)))
+      return 'version';
     if (this.#options.clusterId !== other.#options.clusterId) return 'other-cluster';
     if (isOtherHistory(this.marks, other.marks)) return 'other-cluster';
     if (this.#options.isRemoved?.(other.id) === true) return 'removed';
@@ -369,7 +370,9 @@ export class MemoryEndpoint implements Network {
 
   /** Whether `other` knows this member's id with another data directory. */
   isDisputedBy(other: MemoryEndpoint): boolean {
-    return this.#options.clusterId === other.#options.clusterId && isDisputed(this.id, this.marks, other.marks);
+    return (
+      this.#options.clusterId === other.#options.clusterId && hasDirectoryMismatch(this.id, this.marks, other.marks)
+    );
   }
 
   /** Records that this member has sent its handshake to `other`. Returns true only the first time. */
@@ -384,7 +387,7 @@ export class MemoryEndpoint implements Network {
  * Returns true if a member that supports the protocol versions `own` accepts a handshake with the versions `offer`. One common version is
  * enough, except for a member of release 0.1.0, which requires an exact match.
  */
-function reads(own: VersionRange, offer: VersionRange): boolean {
+function acceptsOffer(own: VersionRange, offer: VersionRange): boolean {
   const isFirst = own.highest === FIRST_VERSION.highest;
   return isFirst ? offer.highest === FIRST_VERSION.highest : commonVersion(own, offer) !== undefined;
 }

@@ -41,7 +41,7 @@ export const REPORT_CODES = { 'report-request': 39, report: 40, 'backup-progress
  * Code of the frame that updates the handshake's data directory ids. The network consumes it (tcp/handshake.ts), so it is not a
  * PeerMessage.
  */
-export const MARKS_CODE = 64;
+export const DIRECTORY_IDS_CODE = 64;
 
 export const FORWARD_STATUSES: readonly ForwardReply['status'][] = ['ok', 'refused', 'unknown'];
 

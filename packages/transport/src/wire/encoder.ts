@@ -26,7 +26,7 @@ import { WireWriter } from './writer.js';
 /** Entry data of at least this size is sent as a separate chunk instead of being copied. */
 const VIEW_BYTES_MIN = 2048;
 /** Number of encoded entry blocks to cache. Followers at different log positions need different blocks. */
-const BLOCKS_KEPT = 4;
+const CACHED_BLOCKS_MAX = 4;
 
 interface EntriesBlock {
   readonly entries: readonly Entry[];
@@ -144,7 +144,7 @@ export class PeerEncoder {
   #block(entries: readonly Entry[]): readonly Uint8Array[] {
     for (const block of this.#blocks) if (sameEntries(block.entries, entries)) return block.chunks;
     const block: EntriesBlock = { entries, chunks: encodeEntries(this.#platform, this.#writer, entries) };
-    this.#blocks = [block, ...this.#blocks.slice(0, BLOCKS_KEPT - 1)];
+    this.#blocks = [block, ...this.#blocks.slice(0, CACHED_BLOCKS_MAX - 1)];
     return block.chunks;
   }
 }

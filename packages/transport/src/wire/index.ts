@@ -2,10 +2,10 @@
 
 export { RAFT_CODES } from './codes.js';
 export { copyBytes, decodePeerMessage } from './decoder.js';
-export { type DirectoryMark, type HistoryJudge, isOtherHistory } from './directory-ids.js';
+export { type DirectoryId, type HistoryChecker, isOtherHistory } from './directory-ids.js';
 export { PeerEncoder } from './encoder.js';
 export { WireError } from './error.js';
-export { ADDRESS_CHARS_MAX, DIRECTORY_BYTES_MAX } from './limits.js';
+export { ADDRESS_CHARS_MAX, MEMBER_LIST_BYTES_MAX } from './limits.js';
 export type {
   CheckMessage,
   DateMessage,

@@ -3,4 +3,4 @@
 /** Maximum length of an address or URL: a 253-character DNS name, a colon and a port, plus headroom. */
 export const ADDRESS_CHARS_MAX = 280;
 /** Maximum size of the encoded member list, in a snapshot and in the response to a membership query. */
-export const DIRECTORY_BYTES_MAX: number = 16 * 1024 * 1024;
+export const MEMBER_LIST_BYTES_MAX: number = 16 * 1024 * 1024;

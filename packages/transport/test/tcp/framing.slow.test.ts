@@ -4,7 +4,13 @@ import { describe, test } from 'node:test';
 import * as fc from 'fast-check';
 import { FrameQueue } from '../../src/tcp/frame-queue.js';
 import { FrameError, FrameParser, frameBatch, KEEPALIVE_FRAME } from '../../src/tcp/framing.js';
-import { decodeAnswer, decodeHello, encodeAnswer, encodeHello, HandshakeReader } from '../../src/tcp/handshake.js';
+import {
+  decodeHandshakeResponse,
+  decodeHello,
+  encodeHandshakeResponse,
+  encodeHello,
+  HandshakeReader,
+} from '../../src/tcp/handshake.js';
 import { formatAddress, parseAddress } from '../../src/tcp/sockets.js';
 import { WireError } from '../../src/wire/error.js';
 import { FIRST_VERSION, VERSIONS } from '../../src/wire/versions.js';
@@ -166,8 +172,8 @@ describe('the handshake', () => {
     for (const refusal of [undefined, 'version', 'other-cluster', 'other-member', 'removed'] as const) {
       for (const speaks of [VERSIONS, FIRST_VERSION]) {
         const answer = { speaks, from: 4, refusal };
-        const complete = new HandshakeReader(platform, 'answer').push(encodeAnswer(platform, answer));
-        assert.deepEqual(decodeAnswer(complete?.body as Uint8Array), answer);
+        const complete = new HandshakeReader(platform, 'answer').push(encodeHandshakeResponse(platform, answer));
+        assert.deepEqual(decodeHandshakeResponse(complete?.body as Uint8Array), answer);
       }
     }
   });

@@ -2,19 +2,19 @@
 import assert from 'node:assert/strict';
 import { it, type TestContext } from 'node:test';
 import { waitUntil } from '@quorate/testkit/common/waiting';
-import { HELLO_MARKS_MAX } from '../../src/tcp/handshake.js';
-import type { DirectoryMark } from '../../src/wire/directory-ids.js';
+import { HELLO_DIRECTORY_IDS_MAX } from '../../src/tcp/handshake.js';
+import type { DirectoryId } from '../../src/wire/directory-ids.js';
 import { TestMember } from './support.js';
 
 interface Side {
   readonly member: TestMember;
-  readonly judge: { marks: readonly DirectoryMark[] };
+  readonly judge: { marks: readonly DirectoryId[] };
 }
 
 /** Starts two members that dial each other, and waits until a frame has passed from the first to the second. */
 async function connected(t: TestContext): Promise<readonly [Side, Side]> {
   const start = async (id: number): Promise<Side> => {
-    const judge = { marks: [], isForked: (theirs: readonly DirectoryMark[]) => theirs[0]?.listedAt === 7 };
+    const judge = { marks: [], isForked: (theirs: readonly DirectoryId[]) => theirs[0]?.listedAt === 7 };
     const member = await TestMember.start(id, { history: () => judge });
     t.after(() => member.network.close());
     return { member, judge };
@@ -36,7 +36,7 @@ async function assertRefused(sender: Side, receiver: Side): Promise<void> {
 
 it('[M9] refuses the next frame after both sides have learned of different data directories', async (t) => {
   const [sender, receiver] = await connected(t);
-  const shared = Array.from({ length: HELLO_MARKS_MAX }, (_, at) => ({ id: 10 + at, mark: at }));
+  const shared = Array.from({ length: HELLO_DIRECTORY_IDS_MAX }, (_, at) => ({ id: 10 + at, mark: at }));
   sender.judge.marks = [...shared, { id: 3, mark: 1 }];
   receiver.judge.marks = [{ id: 3, mark: 2 }];
   await assertRefused(sender, receiver);

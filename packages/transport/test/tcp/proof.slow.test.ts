@@ -5,10 +5,16 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { TlsCredentials } from '@quorate/io/tls';
 import { freePorts, TestCa, waitUntil } from '@quorate/testkit';
-import { decodeAnswer, encodeAnswer, encodeQuery, envelope, HandshakeReader } from '../../src/tcp/handshake.js';
+import {
+  decodeHandshakeResponse,
+  encodeHandshakeResponse,
+  encodeQuery,
+  envelope,
+  HandshakeReader,
+} from '../../src/tcp/handshake.js';
 import { JoinToken } from '../../src/tcp/join-token.js';
 import type { TcpNetworkOptions } from '../../src/tcp/network.js';
-import { askPeer, QueryListener } from '../../src/tcp/query.js';
+import { QueryListener, queryPeer } from '../../src/tcp/query.js';
 import { plainTransport, type Transport } from '../../src/tcp/sockets.js';
 import { TlsTransport } from '../../src/tcp/tls-sockets.js';
 import { VERSIONS } from '../../src/wire/versions.js';
@@ -53,7 +59,7 @@ async function dialFailure(member: TestMember): Promise<unknown> {
 }
 
 async function viewAt(address: string, transport: Transport): Promise<string> {
-  return Buffer.from(await askPeer(platform, address, 0, 30_000, undefined, transport)).toString();
+  return Buffer.from(await queryPeer(platform, address, 0, 30_000, undefined, transport)).toString();
 }
 
 /** Sends bytes, and returns all that the member sends before it closes the connection. */
@@ -142,7 +148,7 @@ test('an old release is served during an upgrade, and cut off once the cluster i
   const answer = new HandshakeReader(platform, 'answer').push(
     await refusalOf(upgraded, helloBytes({ to: 1, speaks: OLD })),
   );
-  assert.equal(decodeAnswer(answer?.body ?? VIEW).refusal, 'version');
+  assert.equal(decodeHandshakeResponse(answer?.body ?? VIEW).refusal, 'version');
 });
 
 test('a member that is catching up admits no caller who claims to be old, since none of its peers is', async (t) => {
@@ -158,7 +164,7 @@ test('a member that is catching up admits no caller who claims to be old, since 
 
 test('a refusal without a proof does not tell a member that it was removed', async (t) => {
   const a = await start(t, 1, { transport: having(TOKEN), clusterVersion: () => 4 });
-  const removed = encodeAnswer(platform, { speaks: OLD, from: 2, refusal: 'removed' });
+  const removed = encodeHandshakeResponse(platform, { speaks: OLD, from: 2, refusal: 'removed' });
   a.network.setPeers([{ id: 2, address: await serving(t, (socket) => socket.resume().write(removed)) }]);
   assert.match(String(await dialFailure(a)), /cannot prove the join token/);
   assert.deepEqual(a.log.refused, []);
@@ -213,5 +219,5 @@ test('while the proof is optional, a stranger still gets nothing from which to g
   const challenge = new HandshakeReader(platform, 'challenge').push(received) ?? assert.fail('no challenge');
   const { body } = new HandshakeReader(platform, 'confirmation').push(challenge.rest) ?? assert.fail('no confirmation');
   assert.equal(body.length, 32);
-  assert.equal(transport.token?.isProof(body, 'acceptor', [query, challenge.body, nonce]), false);
+  assert.equal(transport.token?.verifyProof(body, 'acceptor', [query, challenge.body, nonce]), false);
 });

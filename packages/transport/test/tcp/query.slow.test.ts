@@ -9,8 +9,8 @@ import { afterEach, describe, it } from 'node:test';
 import { waitUntil } from '@quorate/testkit/common/waiting';
 import { freePorts } from '@quorate/testkit/processes/free-ports';
 import { encodeQuery, encodeView, HandshakeReader, helloAddress } from '../../src/tcp/handshake.js';
-import { askPeer, QueryListener } from '../../src/tcp/query.js';
-import { DIRECTORY_BYTES_MAX } from '../../src/wire/limits.js';
+import { QueryListener, queryPeer } from '../../src/tcp/query.js';
+import { MEMBER_LIST_BYTES_MAX } from '../../src/wire/limits.js';
 import { platform } from '../wire/platform.js';
 import { helloBytes, knock, TestMember } from './support.js';
 
@@ -20,7 +20,7 @@ afterEach(async () => {
 });
 
 function ask(port: number, about = 7, timeoutMs = 30_000): Promise<string> {
-  const answer = askPeer(platform, `127.0.0.1:${port}`, about, timeoutMs);
+  const answer = queryPeer(platform, `127.0.0.1:${port}`, about, timeoutMs);
   return answer.then((bytes) => Buffer.from(bytes).toString());
 }
 
@@ -78,15 +78,15 @@ describe('a query', () => {
   });
 
   it('is answered by views up to the longest one', async () => {
-    const longest = 'x'.repeat(DIRECTORY_BYTES_MAX - 1);
+    const longest = 'x'.repeat(MEMBER_LIST_BYTES_MAX - 1);
     assert.equal(await ask(await listener(longest)), longest);
-    assert.throws(() => encodeView(platform, Buffer.alloc(DIRECTORY_BYTES_MAX)), RangeError);
+    assert.throws(() => encodeView(platform, Buffer.alloc(MEMBER_LIST_BYTES_MAX)), RangeError);
   });
 
   it('fails, and leaves the member running, if the view is too long', async () => {
     const member = await TestMember.start(1, { view: (about) => Buffer.alloc(about, 'x') });
     ends.push(() => member.network.close());
-    await assert.rejects(ask(member.port, DIRECTORY_BYTES_MAX), /closed without a response|ECONNRESET/);
+    await assert.rejects(ask(member.port, MEMBER_LIST_BYTES_MAX), /closed without a response|ECONNRESET/);
     assert.equal((await ask(member.port, 70_000)).length, 70_000);
   });
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, test } from 'node:test';
 import { waitUntil } from '@quorate/testkit/common/waiting';
-import { decodeAnswer, HandshakeReader } from '../../src/tcp/handshake.js';
+import { decodeHandshakeResponse, HandshakeReader } from '../../src/tcp/handshake.js';
 import type { TcpNetworkOptions } from '../../src/tcp/network.js';
 import { WireError } from '../../src/wire/error.js';
 import { platform } from '../wire/platform.js';
@@ -37,7 +37,7 @@ async function joinsAndSends(bytes: Uint8Array): ReturnType<typeof knock> {
 function refusalOf(bytes: Uint8Array): string | undefined {
   const complete = new HandshakeReader(platform, 'answer').push(bytes);
   assert.ok(complete !== undefined);
-  return decodeAnswer(complete.body).refusal;
+  return decodeHandshakeResponse(complete.body).refusal;
 }
 
 /** Waits until the member has closed a connection for this reason. */

@@ -4,7 +4,7 @@ import { connect, createServer, type Server, type Socket } from 'node:net';
 import type { Channel, PeerAddress } from '@quorate/io';
 import { systemRandom } from '@quorate/io/node';
 import { frameBatch } from '../../src/tcp/framing.js';
-import { encodeAnswer, encodeHello, type Hello } from '../../src/tcp/handshake.js';
+import { encodeHandshakeResponse, encodeHello, type Hello } from '../../src/tcp/handshake.js';
 import type { TcpLimits } from '../../src/tcp/limits.js';
 import { TcpNetwork, type TcpNetworkOptions } from '../../src/tcp/network.js';
 import { VERSIONS } from '../../src/wire/versions.js';
@@ -123,7 +123,7 @@ export async function stalledMember(id: number): Promise<{ server: Server; addre
     sockets.push(socket);
     socket.on('error', () => {});
     socket.once('data', () => {
-      socket.write(encodeAnswer(platform, { speaks: VERSIONS, from: id, refusal: undefined }));
+      socket.write(encodeHandshakeResponse(platform, { speaks: VERSIONS, from: id, refusal: undefined }));
       socket.pause();
     });
   });

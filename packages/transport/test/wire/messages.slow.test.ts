@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { ConfigState, Entry } from '@quorate/raft';
-import { spoilt } from '@quorate/testkit';
+import { corruptedCopy } from '@quorate/testkit';
 import * as fc from 'fast-check';
 import { decodePeerMessage } from '../../src/wire/decoder.js';
 import { encodePeerMessage, PeerEncoder } from '../../src/wire/encoder.js';
@@ -190,7 +190,7 @@ describe('peer messages', () => {
       fc.property(anyMessage, fc.nat(), fc.nat(), (message, where, what) => {
         let frame: Uint8Array;
         try {
-          frame = frameOf(spoilt(message, where, what));
+          frame = frameOf(corruptedCopy(message, where, what));
         } catch {
           return;
         }

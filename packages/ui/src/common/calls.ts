@@ -1,15 +1,15 @@
 /** Makes calls to the member that served the page. The page contacts no other host. */
 import { type Signal, signal } from '@preact/signals';
 import type { ProtocolCalls } from '../protocol/calls.js';
-import { heard, lost } from './connection.js';
-import { remembered } from './preferences.js';
+import { markConnected, markDisconnected } from './connection.js';
+import { persistedSignal } from './preferences.js';
 
-type NameWith<Field extends string> = {
+type CallNameWith<Field extends string> = {
   [Name in keyof ProtocolCalls]: Field extends keyof ProtocolCalls[Name] ? Name : never;
 }[keyof ProtocolCalls];
 
-export type CallName = NameWith<'response'>;
-export type StreamName = NameWith<'message'>;
+export type CallName = CallNameWith<'response'>;
+export type StreamName = CallNameWith<'message'>;
 export type PageRequestOf<Name extends keyof ProtocolCalls> = ProtocolCalls[Name]['request'];
 export type PageResponseOf<Name extends CallName> = ProtocolCalls[Name]['response'];
 export type MessageOf<Name extends StreamName> = ProtocolCalls[Name]['message'];
@@ -18,7 +18,11 @@ export type MessageOf<Name extends StreamName> = ProtocolCalls[Name]['message'];
 const TIMEOUT_MS = 60_000;
 
 /** The login token. It is not a cookie, because browsers send cookies to every port of a host. */
-export const token: Signal<string | undefined> = remembered<string | undefined>('token', undefined, 'sessionStorage');
+export const token: Signal<string | undefined> = persistedSignal<string | undefined>(
+  'token',
+  undefined,
+  'sessionStorage',
+);
 export const needsLogin: Signal<boolean> = signal(false);
 
 export class CallError extends Error {
@@ -43,13 +47,13 @@ export function messageOf(error: unknown): string {
 }
 
 /** Whether the same request may succeed later. */
-export function isPassing(error: unknown): boolean {
+export function isTransient(error: unknown): boolean {
   return error instanceof CallError && (error.status === 0 || error.status === 429 || error.status >= 500);
 }
 
 /** Notes that the connection is lost, and returns the error for the caller. */
-export function unreachable(): CallError {
-  lost();
+export function reportUnreachable(): CallError {
+  markDisconnected();
   return new CallError(
     0,
     'unreachable',
@@ -63,14 +67,14 @@ export function errorOf(body: unknown, status: number = 503): CallError {
   // Any other body comes from a proxy, or from the application in which the page is mounted.
   if (error?.code === undefined)
     return status >= 502
-      ? unreachable()
+      ? reportUnreachable()
       : new CallError(status, 'refused', `The server responded with status ${status}.`);
   if (error.code === 'login-needed') needsLogin.value = true;
   return new CallError(status, error.code, error.message, error.details);
 }
 
-function failure(abort: AbortSignal): never {
-  throw abort.aborted && (abort.reason as Error).name !== 'TimeoutError' ? abort.reason : unreachable();
+function throwFetchFailure(abort: AbortSignal): never {
+  throw abort.aborted && (abort.reason as Error).name !== 'TimeoutError' ? abort.reason : reportUnreachable();
 }
 
 /** Sends a request, and returns the response if it reports success. */
@@ -82,9 +86,9 @@ export async function post(name: string, request: unknown, abort: AbortSignal): 
     ...(bearer && { authorization: `Bearer ${bearer}` }),
   };
   const sent = fetch(`api/1/${name}`, { method: 'POST', headers, body: JSON.stringify(request), signal: abort });
-  const response = await sent.catch(() => failure(abort));
+  const response = await sent.catch(() => throwFetchFailure(abort));
   const error = response.ok ? undefined : errorOf(await response.json().catch(() => undefined), response.status);
-  if (error?.code !== 'unreachable') heard();
+  if (error?.code !== 'unreachable') markConnected();
   if (error) throw error;
   return response;
 }
@@ -96,5 +100,5 @@ export async function call<Name extends CallName>(
 ): Promise<PageResponseOf<Name>> {
   const ending = AbortSignal.any([AbortSignal.timeout(TIMEOUT_MS), ...(abort ? [abort] : [])]);
   const response = await post(name, request, ending);
-  return (await response.json().catch(() => failure(ending))) as PageResponseOf<Name>;
+  return (await response.json().catch(() => throwFetchFailure(ending))) as PageResponseOf<Name>;
 }

@@ -5,24 +5,24 @@ import { type ReadonlySignal, signal } from '@preact/signals';
 export type ConnectionState = { readonly isUp: true } | { readonly isUp: false; readonly lastHeardAt: number };
 
 const state = signal<ConnectionState>({ isUp: true });
-const resumed = new EventTarget();
+const resumeEvents = new EventTarget();
 let lastHeardAt = Date.now();
 
 export const connection: ReadonlySignal<ConnectionState> = state;
 
 /** Wakes all pending retries and polls at once. */
 export function resume(): void {
-  resumed.dispatchEvent(new Event('resume'));
+  resumeEvents.dispatchEvent(new Event('resume'));
 }
 
-export function heard(): void {
+export function markConnected(): void {
   lastHeardAt = Date.now();
   if (state.peek().isUp) return;
   state.value = { isUp: true };
   resume();
 }
 
-export function lost(): void {
+export function markDisconnected(): void {
   if (state.peek().isUp) state.value = { isUp: false, lastHeardAt };
 }
 
@@ -38,12 +38,12 @@ export function pause(ms: number | undefined, abort: AbortSignal): Promise<void>
     const end = (): void => {
       if (document.hidden && !abort.aborted) return;
       clearTimeout(timer);
-      resumed.removeEventListener('resume', end);
+      resumeEvents.removeEventListener('resume', end);
       abort.removeEventListener('abort', end);
       resolve();
     };
     const timer = ms === undefined ? undefined : setTimeout(end, ms);
-    resumed.addEventListener('resume', end);
+    resumeEvents.addEventListener('resume', end);
     abort.addEventListener('abort', end);
   });
 }

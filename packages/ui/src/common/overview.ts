@@ -6,7 +6,7 @@ import { route } from './route.js';
 import { useStream } from './stream.js';
 
 /** Milliseconds for which overviews are kept. The members keep none. */
-export const KEPT_MS = 600_000;
+export const RETENTION_MS = 600_000;
 const EVENTS_MAX = 200;
 
 /** An overview with its arrival time. The overview's `agoMs` fields are relative to that time. */
@@ -19,27 +19,27 @@ export interface DatedEvent extends ClusterEvent {
   readonly atMs: number;
 }
 
-const kept = signal<readonly TimedOverview[]>([]);
-const keptEvents = signal<readonly DatedEvent[]>([]);
-const listed = signal<StreamMessage['watchers']>(undefined);
-const slow = signal<StreamMessage['slowRequests']>(undefined);
+const recentOverviews = signal<readonly TimedOverview[]>([]);
+const recentEvents = signal<readonly DatedEvent[]>([]);
+const latestWatchers = signal<StreamMessage['watchers']>(undefined);
+const latestSlowRequests = signal<StreamMessage['slowRequests']>(undefined);
 const failure = signal<unknown>(undefined);
 
 /** The recent overviews, oldest first. */
-export const samples: ReadonlySignal<readonly TimedOverview[]> = kept;
-export const overview: ReadonlySignal<Overview | undefined> = computed(() => kept.value.at(-1)?.overview);
+export const samples: ReadonlySignal<readonly TimedOverview[]> = recentOverviews;
+export const overview: ReadonlySignal<Overview | undefined> = computed(() => recentOverviews.value.at(-1)?.overview);
 /** The revision of the serving member's store, or 0 before the first overview. */
 export const revision: ReadonlySignal<number> = computed(() => overview.value?.revision ?? 0);
 /** The recent cluster events, newest first. */
-export const events: ReadonlySignal<readonly DatedEvent[]> = keptEvents;
+export const events: ReadonlySignal<readonly DatedEvent[]> = recentEvents;
 /** The cluster's watchers. Set only while the Watchers page is open. */
-export const watchers: ReadonlySignal<StreamMessage['watchers']> = listed;
+export const watchers: ReadonlySignal<StreamMessage['watchers']> = latestWatchers;
 /** The latest slow requests. Set only while the Slow requests page is open. */
-export const slowRequests: ReadonlySignal<StreamMessage['slowRequests']> = slow;
+export const slowRequests: ReadonlySignal<StreamMessage['slowRequests']> = latestSlowRequests;
 /** The reason why the stream is down, if it is. */
 export const streamError: ReadonlySignal<unknown> = failure;
 
-export const HEALTH_WORDS: Readonly<Record<Health['state'], string>> = {
+export const HEALTH_LABELS: Readonly<Record<Health['state'], string>> = {
   healthy: 'Healthy',
   degraded: 'Needs attention',
   refusing: 'Refusing requests',
@@ -50,18 +50,21 @@ export const HEALTH_WORDS: Readonly<Record<Health['state'], string>> = {
 function receive(message: StreamMessage): void {
   const atMs = Date.now();
   batch(() => {
-    listed.value = message.watchers;
-    slow.value = message.slowRequests;
+    latestWatchers.value = message.watchers;
+    latestSlowRequests.value = message.slowRequests;
     // A stream that is opened again begins with the latest overview, and with all events.
     if (message.overview.clockMs !== overview.peek()?.clockMs) {
-      kept.value = [...kept.peek().filter((old) => atMs - old.atMs < KEPT_MS), { atMs, overview: message.overview }];
+      recentOverviews.value = [
+        ...recentOverviews.peek().filter((old) => atMs - old.atMs < RETENTION_MS),
+        { atMs, overview: message.overview },
+      ];
     }
-    const known = new Set(keptEvents.peek().map(({ key }) => key));
+    const known = new Set(recentEvents.peek().map(({ key }) => key));
     const added = message.events
       .filter(({ key }) => !known.has(key))
       .map((event) => ({ ...event, atMs: atMs - event.agoMs }));
     if (added.length === 0) return;
-    keptEvents.value = [...added.toReversed(), ...keptEvents.peek()]
+    recentEvents.value = [...added.toReversed(), ...recentEvents.peek()]
       .toSorted((left, right) => right.atMs - left.atMs)
       .slice(0, EVENTS_MAX);
   });
@@ -79,9 +82,9 @@ export function useOverviewStream(): void {
   // Clear the data on unmount: the next user of this tab may have other permissions.
   useEffect(
     () => () => {
-      kept.value = [];
-      listed.value = undefined;
-      slow.value = undefined;
+      recentOverviews.value = [];
+      latestWatchers.value = undefined;
+      latestSlowRequests.value = undefined;
     },
     [],
   );

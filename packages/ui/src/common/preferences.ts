@@ -2,7 +2,7 @@
 import { type Signal, signal } from '@preact/signals';
 
 /** Returns a signal whose value is kept as JSON. If the browser refuses to store anything, the value lasts until the page is closed. */
-export function remembered<T>(
+export function persistedSignal<T>(
   name: string,
   initial: T,
   storage: 'localStorage' | 'sessionStorage' = 'localStorage',
@@ -32,5 +32,5 @@ export function remembered<T>(
 export type Theme = 'system' | 'light' | 'dark';
 export type TimeStyle = 'relative' | 'local' | 'utc';
 
-export const theme: Signal<Theme> = remembered<Theme>('theme', 'system');
-export const timeStyle: Signal<TimeStyle> = remembered<TimeStyle>('times', 'relative');
+export const theme: Signal<Theme> = persistedSignal<Theme>('theme', 'system');
+export const timeStyle: Signal<TimeStyle> = persistedSignal<TimeStyle>('times', 'relative');

@@ -1,6 +1,6 @@
 /** Loads a component's data, and keeps it up to date. */
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
-import { type CallName, call, isPassing, type PageRequestOf, type PageResponseOf } from './calls.js';
+import { type CallName, call, isTransient, type PageRequestOf, type PageResponseOf } from './calls.js';
 import { pause } from './connection.js';
 
 export interface Resource<T> {
@@ -27,11 +27,11 @@ const RETRY_MS = 3000;
 /**
  * Polling pauses this many times as long as its call took, so that a costly page keeps a member busy for only a small share of the time.
  */
-const REST_FACTOR = 10;
-const REST_MAX_MS = 15_000;
+const POLL_PAUSE_FACTOR = 10;
+const POLL_PAUSE_MAX_MS = 15_000;
 
 type Outcome<T> = Pick<Resource<T>, 'data' | 'error' | 'loadedAt'> & { readonly scope?: object };
-const NOTHING: Outcome<never> = { data: undefined, error: undefined, loadedAt: 0 };
+const EMPTY_OUTCOME: Outcome<never> = { data: undefined, error: undefined, loadedAt: 0 };
 
 /** Runs `load` whenever one of `deps` changes. Its signal is aborted when the result is no longer wanted. */
 export function useResource<T>(
@@ -40,7 +40,7 @@ export function useResource<T>(
   { everyMs, keepsPrevious = false }: ResourceOptions = {},
 ): Resource<T> {
   const scope = useMemo(() => ({}), deps);
-  const [outcome, setOutcome] = useState<Outcome<T>>(NOTHING);
+  const [outcome, setOutcome] = useState<Outcome<T>>(EMPTY_OUTCOME);
   const restart = useRef<(() => Promise<void>) | undefined>(undefined);
   const latest = useRef(load);
   latest.current = load;
@@ -51,13 +51,13 @@ export function useResource<T>(
       try {
         const startedAt = Date.now();
         const data = await latest.current?.(signal);
-        nextMs &&= Math.max(nextMs, Math.min(REST_FACTOR * (Date.now() - startedAt), REST_MAX_MS));
+        nextMs &&= Math.max(nextMs, Math.min(POLL_PAUSE_FACTOR * (Date.now() - startedAt), POLL_PAUSE_MAX_MS));
         if (!signal.aborted) setOutcome({ data, error: undefined, loadedAt: Date.now(), scope });
       } catch (error) {
-        const mayPass = isPassing(error);
-        if (mayPass) nextMs = Math.max(everyMs ?? 0, RETRY_MS);
+        const isRetryable = isTransient(error);
+        if (isRetryable) nextMs = Math.max(everyMs ?? 0, RETRY_MS);
         if (!signal.aborted)
-          setOutcome((old) => ({ ...(mayPass && old.scope === scope ? old : NOTHING), error, scope }));
+          setOutcome((old) => ({ ...(isRetryable && old.scope === scope ? old : EMPTY_OUTCOME), error, scope }));
       }
       void pause(nextMs, signal).then(() => (signal.aborted ? undefined : attempt(signal)));
     };
@@ -73,13 +73,13 @@ export function useResource<T>(
     };
   }, [scope, everyMs]);
   const reload = useMemo(() => async (): Promise<void> => restart.current?.(), []);
-  const isPresent = outcome.scope === scope;
-  const { data, loadedAt } = isPresent || keepsPrevious ? outcome : NOTHING;
+  const isCurrent = outcome.scope === scope;
+  const { data, loadedAt } = isCurrent || keepsPrevious ? outcome : EMPTY_OUTCOME;
   return {
     data,
     loadedAt,
-    error: isPresent ? outcome.error : undefined,
-    isLoading: !isPresent && load !== undefined,
+    error: isCurrent ? outcome.error : undefined,
+    isLoading: !isCurrent && load !== undefined,
     reload,
   };
 }

@@ -34,7 +34,7 @@ export function href(page: string, params: Params = {}): string {
 }
 
 /** Opens a view. With `replace`, the browser's Back button skips the view that is left, as it should while a user types. */
-export function go(page: string, params: Params = {}, { replace = false }: { replace?: boolean } = {}): void {
+export function navigate(page: string, params: Params = {}, { replace = false }: { replace?: boolean } = {}): void {
   const address = href(page, params);
   if (address === location.hash) return;
   history[replace ? 'replaceState' : 'pushState'](null, '', address);
@@ -44,5 +44,5 @@ export function go(page: string, params: Params = {}, { replace = false }: { rep
 /** Changes some parameters of the present page, and keeps the others. */
 export function setParams(changes: Params, options: { replace?: boolean } = {}): void {
   const { page, params } = current.peek();
-  go(page, { ...params, ...changes }, options);
+  navigate(page, { ...params, ...changes }, options);
 }

@@ -1,10 +1,18 @@
 /** Reads a stream of server-sent events, and opens it again whenever it ends. */
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { errorOf, isPassing, type MessageOf, type PageRequestOf, post, type StreamName, unreachable } from './calls.js';
-import { heard, pause } from './connection.js';
+import {
+  errorOf,
+  isTransient,
+  type MessageOf,
+  type PageRequestOf,
+  post,
+  reportUnreachable,
+  type StreamName,
+} from './calls.js';
+import { markConnected, pause } from './connection.js';
 
 /** Milliseconds without data after which the member counts as unreachable. A paused process leaves its connections open. */
-const SILENCE_MS = 10_000;
+const IDLE_TIMEOUT_MS = 10_000;
 const RETRY_FIRST_MS = 250;
 const RETRY_MAX_MS = 4000;
 
@@ -14,21 +22,23 @@ async function read(
   onMessage: (message: never) => void,
   signal: AbortSignal,
 ): Promise<void> {
-  const ending = new AbortController();
-  const end = (): void => ending.abort();
-  const fallSilent = (): void => ending.abort(unreachable());
-  let watchdog = setTimeout(fallSilent, SILENCE_MS);
-  signal.addEventListener('abort', end, { signal: ending.signal });
-  document.addEventListener('visibilitychange', () => document.hidden && end(), { signal: ending.signal });
+  const controller = new AbortController();
+  const end = (): void => controller.abort();
+  const onIdleTimeout = (): void => controller.abort(reportUnreachable());
+  let watchdog = setTimeout(onIdleTimeout, IDLE_TIMEOUT_MS);
+  signal.addEventListener('abort', end, { signal: controller.signal });
+  document.addEventListener('visibilitychange', () => document.hidden && end(), { signal: controller.signal });
   try {
-    const response = await post(name, request, ending.signal);
+    const response = await post(name, request, controller.signal);
     const reader = (response.body as ReadableStream<BufferSource>).pipeThrough(new TextDecoderStream()).getReader();
     for (let rest = ''; ; ) {
-      const { done, value } = await reader.read().catch(() => Promise.reject(ending.signal.reason ?? unreachable()));
+      const { done, value } = await reader
+        .read()
+        .catch(() => Promise.reject(controller.signal.reason ?? reportUnreachable()));
       if (done || signal.aborted) return;
-      heard();
+      markConnected();
       clearTimeout(watchdog);
-      watchdog = setTimeout(fallSilent, SILENCE_MS);
+      watchdog = setTimeout(onIdleTimeout, IDLE_TIMEOUT_MS);
       const events = (rest + value).split('\n\n');
       rest = events.pop() ?? '';
       for (const event of events.filter((one) => !one.startsWith(':'))) {
@@ -59,24 +69,24 @@ export function useStream<Name extends StreamName>(
   listener.current = onMessage;
   useEffect(() => {
     if (request === undefined) return undefined;
-    const ending = new AbortController();
+    const controller = new AbortController();
     let retryMs = RETRY_FIRST_MS;
     const receive = (message: MessageOf<Name>): void => {
       setError(undefined);
       listener.current(message);
     };
     void (async () => {
-      while (!ending.signal.aborted) {
+      while (!controller.signal.aborted) {
         const openedAt = Date.now();
-        await read(name, request, receive, ending.signal).catch((failure: unknown) => {
+        await read(name, request, receive, controller.signal).catch((failure: unknown) => {
           setError(failure);
-          if (!isPassing(failure)) retryMs = RETRY_MAX_MS;
+          if (!isTransient(failure)) retryMs = RETRY_MAX_MS;
         });
         retryMs = Date.now() - openedAt > RETRY_MAX_MS ? RETRY_FIRST_MS : Math.min(2 * retryMs, RETRY_MAX_MS);
-        await pause(retryMs, ending.signal);
+        await pause(retryMs, controller.signal);
       }
     })();
-    return () => ending.abort();
+    return () => controller.abort();
   }, [name, JSON.stringify(request)]);
   return { error };
 }

@@ -4,7 +4,7 @@
  */
 
 /** Text, or bytes as the server sends them. */
-export type Shown = string | { readonly base64: string; readonly text?: string | undefined };
+export type TextOrBytes = string | { readonly base64: string; readonly text?: string | undefined };
 
 export interface TextPiece {
   readonly text: string;
@@ -13,8 +13,8 @@ export interface TextPiece {
 }
 
 /** Matches controls, direction marks, invisible characters, unusual spaces, and a space at either end. */
-const UNSEEN = /((?! )[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}\u2800]|^ | $)/u;
-const NAMED: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t' };
+const INVISIBLE_CHARACTER = /((?! )[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}\u2800]|^ | $)/u;
+const NAMED_ESCAPES: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t' };
 
 export function fromBase64(base64: string): Uint8Array {
   const binary = atob(base64);
@@ -36,14 +36,14 @@ function byteEscape(byte: number): string {
 
 function escapeOf(character: string): string {
   const code = character.codePointAt(0) ?? 0;
-  return NAMED[character] ?? (code < 0x80 ? byteEscape(code) : `\\u{${code.toString(16)}}`);
+  return NAMED_ESCAPES[character] ?? (code < 0x80 ? byteEscape(code) : `\\u{${code.toString(16)}}`);
 }
 
-export function piecesOf(shown: Shown): TextPiece[] {
+export function piecesOf(shown: TextOrBytes): TextPiece[] {
   const text = typeof shown === 'string' ? shown : shown.text;
   const isText = text !== undefined;
   // split() puts each match at an odd index.
-  const parts = isText ? text.split(UNSEEN) : atob((shown as { base64: string }).base64).split(/([^!-~])/);
+  const parts = isText ? text.split(INVISIBLE_CHARACTER) : atob((shown as { base64: string }).base64).split(/([^!-~])/);
   const escaped = isText ? escapeOf : (byte: string): string => byteEscape(byte.charCodeAt(0));
   return parts
     .map((part, at) => (at % 2 === 0 ? { text: part, isEscape: false } : { text: escaped(part), isEscape: true }))
@@ -51,7 +51,7 @@ export function piecesOf(shown: Shown): TextPiece[] {
 }
 
 /** Returns the escaped text as one string, for titles, labels and messages. */
-export function visibleText(shown: Shown): string {
+export function visibleText(shown: TextOrBytes): string {
   return piecesOf(shown)
     .map(({ text }) => text)
     .join('');
@@ -61,7 +61,7 @@ export function visibleText(shown: Shown): string {
  * Quotes a word for a POSIX shell, unless it needs no quotes. A terminal acts on a pasted control character even within quotes, so such
  * characters become escapes. A backslash stays outside the quotes, because fish reads it as an escape inside them.
  */
-export function shellWord(word: string): string {
+export function shellQuote(word: string): string {
   if (/^[\w@%+=:,./-]+$/.test(word)) return word;
   return `'${word.replace(/['\\\p{C}]/gu, outsideQuotes)}'`;
 }

@@ -7,14 +7,14 @@ import { useResource } from '../common/resource.js';
 import { href, route } from '../common/route.js';
 import { loadSession, session } from '../common/session.js';
 import {
+  ConfirmationDialog,
   clearToasts,
-  dismissQuestion,
+  dismissConfirmation,
   ErrorState,
   Loading,
   Modal,
   NothingFound,
   Page,
-  Questions,
   Toasts,
 } from '../kit/index.js';
 import { Login } from './login.js';
@@ -26,12 +26,12 @@ import { Help, pressShortcut } from './shortcuts.js';
 import { Sidebar } from './sidebar.js';
 import { Disconnected, TopBar } from './top-bar.js';
 
-const loaded = new Map<PageEntry, ComponentType>();
+const loadedPages = new Map<PageEntry, ComponentType>();
 
 function OpenPage({ entry }: { readonly entry: PageEntry }): VNode {
-  const code = useResource(async () => loaded.set(entry, await entry.load()).size, []);
+  const code = useResource(async () => loadedPages.set(entry, await entry.load()).size, []);
   const [crash] = useErrorBoundary(reportError) as [unknown, unknown];
-  const Content = loaded.get(entry);
+  const Content = loadedPages.get(entry);
   if (Content && !crash) return <Content />;
   // Only a page reload helps: a browser caches a failed module import, and an upgraded member has other files.
   const error =
@@ -61,7 +61,7 @@ function Frame(): VNode {
   }, []);
   useEffect(() => {
     document.title = [entry?.title, environment, 'Quorate'].filter(Boolean).join(' · ');
-    return dismissQuestion;
+    return dismissConfirmation;
   }, [entry, environment]);
   return (
     <div class="frame">
@@ -102,7 +102,7 @@ function Frame(): VNode {
           <Sidebar />
         </Modal>
       )}
-      <Questions />
+      <ConfirmationDialog />
       <Toasts />
     </div>
   );

@@ -1,7 +1,7 @@
 /** Finds the command palette's entries for the typed text. */
 import { call } from '../common/calls.js';
 import { theme, timeStyle } from '../common/preferences.js';
-import { go, route } from '../common/route.js';
+import { navigate, route } from '../common/route.js';
 import { logOut, session } from '../common/session.js';
 import type { IconName } from '../kit/index.js';
 import { overlay } from './overlay.js';
@@ -21,7 +21,7 @@ export interface PaletteCommand {
 }
 
 /** Returns a command for each main button of the open page and panel, titled with the button's label. */
-function buttons(): PaletteCommand[] {
+function buttonCommands(): PaletteCommand[] {
   const found = document.querySelectorAll<HTMLElement>(
     'main :is(.page-actions, .panel-foot, .past-strip, .selection) .button:not([aria-disabled])',
   );
@@ -60,11 +60,11 @@ function lastTimeAt(hours: number, minutes: number, seconds: number): number {
 }
 
 /** Reads `@1234` as a revision, and `@12:03` as a time. */
-function travels(text: string): PaletteCommand[] {
+function timeTravelCommands(text: string): PaletteCommand[] {
   const { page, params } = route.value;
   const travel = (title: string, to: object): PaletteCommand[] => {
-    const place = page === 'keys' ? { prefix: params['prefix'], key: params['key'] } : {};
-    return [{ group: 'Go back in time', icon: 'history', title, run: () => go('keys', { ...place, ...to }) }];
+    const keyParams = page === 'keys' ? { prefix: params['prefix'], key: params['key'] } : {};
+    return [{ group: 'Go back in time', icon: 'history', title, run: () => navigate('keys', { ...keyParams, ...to }) }];
   };
   if (/^@[1-9]\d{0,14}$/.test(text))
     return travel(`Show the keys at revision ${text.slice(1)}`, { revision: text.slice(1) });
@@ -77,18 +77,21 @@ function travels(text: string): PaletteCommand[] {
 /** Returns the commands that need no request. A title matches if it contains every word of the text. */
 export function commandsFor(text: string): PaletteCommand[] {
   const words = text.toLowerCase().split(' ');
-  const places = pages().map(({ name, title, icon, letter }) => ({
+  const pageCommands = pages().map(({ name, title, icon, letter }) => ({
     group: 'Pages',
     icon,
     title,
     hint: `g ${letter}`,
-    run: () => go(name),
+    run: () => navigate(name),
   }));
   const sample: PaletteCommand[] = session.value?.offersSample
     ? [{ group: 'Actions', icon: 'plus', title: 'Add sample data', run: addSample }]
     : [];
-  const all = [...places, ...buttons(), ...sample, ...settings()];
-  return [...travels(text), ...all.filter(({ title }) => words.every((word) => title.toLowerCase().includes(word)))];
+  const all = [...pageCommands, ...buttonCommands(), ...sample, ...settings()];
+  return [
+    ...timeTravelCommands(text),
+    ...all.filter(({ title }) => words.every((word) => title.toLowerCase().includes(word))),
+  ];
 }
 
 const KEYS_MAX = 8;
@@ -101,7 +104,7 @@ export async function keysFor(text: string, signal: AbortSignal): Promise<Palett
     const isFolder = 'prefix' in child;
     const title = (isFolder ? child.prefix : child.key).text;
     if (title === undefined) return [];
-    const run = (): void => go('keys', isFolder ? { prefix: title } : { prefix: folder, key: title });
+    const run = (): void => navigate('keys', isFolder ? { prefix: title } : { prefix: folder, key: title });
     return { group: 'Keys', icon: isFolder ? 'folder' : 'key', title, isKey: true, completion: title, run };
   });
 }
@@ -111,6 +114,6 @@ export function searchFor(text: string): PaletteCommand {
     group: 'Search',
     icon: 'search',
     title: `Search keys and values for “${text}”`,
-    run: () => go('keys', { search: text }),
+    run: () => navigate('keys', { search: text }),
   };
 }

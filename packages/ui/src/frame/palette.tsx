@@ -2,14 +2,14 @@
 import { Fragment, type VNode } from 'preact';
 import { useLayoutEffect, useState } from 'preact/hooks';
 import { useResource } from '../common/resource.js';
-import { attempt, Icon, KeyText, Modal } from '../kit/index.js';
+import { Icon, KeyText, Modal, runWithErrorToast } from '../kit/index.js';
 import { commandsFor, keysFor, type PaletteCommand, searchFor } from './commands.js';
 import { closeOverlay } from './overlay.js';
 
 function choose(command: PaletteCommand): void {
   closeOverlay();
   // The page is inert until the dialog has closed, which happens with the next rendering.
-  setTimeout(() => void attempt(command.run));
+  setTimeout(() => void runWithErrorToast(command.run));
 }
 
 function useCommands(text: string): PaletteCommand[] {

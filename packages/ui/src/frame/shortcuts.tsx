@@ -1,6 +1,6 @@
 /** The keyboard shortcuts that work on every page, and the dialog that lists them. */
 import type { VNode } from 'preact';
-import { go } from '../common/route.js';
+import { navigate } from '../common/route.js';
 import { Dialog } from '../kit/index.js';
 import { closeOverlay, overlay } from './overlay.js';
 import { pages } from './pages.js';
@@ -18,7 +18,7 @@ function focus(selector: string): boolean {
 /** Handles a key that was pressed outside an input field. Returns whether the key is a shortcut. */
 function run(key: string, isAfterG: boolean, target: Element): boolean {
   const page = isAfterG ? pages().find(({ letter }) => letter === key) : undefined;
-  if (page) go(page.name);
+  if (page) navigate(page.name);
   else if (key === '?') overlay.value = 'help';
   else if (key === '/') {
     if (!focus('main input[type=search]')) overlay.value = 'palette';

@@ -4,7 +4,7 @@ import { Fragment, type VNode } from 'preact';
 import { now } from '../common/clock.js';
 import { connection, resume } from '../common/connection.js';
 import { formatAge } from '../common/format.js';
-import { HEALTH_WORDS, overview } from '../common/overview.js';
+import { HEALTH_LABELS, overview } from '../common/overview.js';
 import { href } from '../common/route.js';
 import { session } from '../common/session.js';
 import { visibleText } from '../common/text.js';
@@ -28,7 +28,7 @@ const member = computed(() => {
   return self === undefined || session.value?.isPlayground ? location.host : self.name;
 });
 
-function Path({ page }: { readonly page: PageEntry | undefined }): VNode {
+function Breadcrumbs({ page }: { readonly page: PageEntry | undefined }): VNode {
   const steps: readonly Crumb[] = [...(page ? [{ label: page.title, href: href(page.name) }] : []), ...crumbs.value];
   return (
     <nav class="path" aria-label="Path">
@@ -45,13 +45,13 @@ function Path({ page }: { readonly page: PageEntry | undefined }): VNode {
   );
 }
 
-function State(): VNode {
+function HealthStatus(): VNode {
   const health = overview.value?.health;
   if (!connection.value.isUp) return <Status tone="bad">Disconnected</Status>;
   if (health === undefined) return <Status>Connecting</Status>;
   return (
     <a class="health" href={href('overview')}>
-      <Status tone={health.level}>{HEALTH_WORDS[health.state]}</Status>
+      <Status tone={health.level}>{HEALTH_LABELS[health.state]}</Status>
     </a>
   );
 }
@@ -71,10 +71,10 @@ export function TopBar({ page }: { readonly page: PageEntry | undefined }): VNod
         />
       </span>
       {environment && <Pill tone={TONES[environment.color]}>{environment.name}</Pill>}
-      <Path page={page} />
+      <Breadcrumbs page={page} />
       {session.value?.isReadOnly && <Pill title={session.value.readOnlyReason}>Read-only</Pill>}
       {/* The playground sees all members. One member's view, perhaps from behind a cut link, would contradict it. */}
-      {page?.name !== 'playground' && <State />}
+      {page?.name !== 'playground' && <HealthStatus />}
       <button
         type="button"
         class="find"

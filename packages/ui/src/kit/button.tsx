@@ -3,7 +3,7 @@ import type { ComponentChildren, VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { session } from '../common/session.js';
 import { Icon, type IconName } from './icon.js';
-import { attempt, toast } from './toast.js';
+import { runWithErrorToast, toast } from './toast.js';
 
 export interface ButtonProps {
   readonly children?: ComponentChildren;
@@ -33,7 +33,7 @@ export function Button(props: ButtonProps): VNode {
       event.preventDefault();
       if (reason) toast(reason, { isError: true });
     } else if (onClick) {
-      void attempt(async () => {
+      void runWithErrorToast(async () => {
         const result = onClick();
         if (!(result instanceof Promise)) return;
         setBusy(true);

@@ -113,33 +113,35 @@ export function Dialog(props: DialogProps): VNode {
   );
 }
 
-interface Question extends Pick<DialogProps, 'title' | 'danger' | 'wide' | 'writes'> {
+interface Confirmation extends Pick<DialogProps, 'title' | 'danger' | 'wide' | 'writes'> {
   readonly body?: ComponentChildren;
   readonly action: string;
 }
 
-const asked = signal<(Question & { readonly answer: (isYes: boolean) => void }) | undefined>(undefined);
+const pendingConfirmation = signal<(Confirmation & { readonly answer: (isYes: boolean) => void }) | undefined>(
+  undefined,
+);
 
 /** Asks before an action, and returns whether the user agreed. */
-export function confirm(question: Question): Promise<boolean> {
-  asked.value?.answer(false);
+export function confirm(question: Confirmation): Promise<boolean> {
+  pendingConfirmation.value?.answer(false);
   return new Promise((answer) => {
-    asked.value = { ...question, answer };
+    pendingConfirmation.value = { ...question, answer };
   });
 }
 
 /** Cancels the open confirmation dialog, if there is one. */
-export function dismissQuestion(): void {
-  asked.peek()?.answer(false);
-  asked.value = undefined;
+export function dismissConfirmation(): void {
+  pendingConfirmation.peek()?.answer(false);
+  pendingConfirmation.value = undefined;
 }
 
-export function Questions(): VNode | null {
-  const question = asked.value;
+export function ConfirmationDialog(): VNode | null {
+  const question = pendingConfirmation.value;
   if (question === undefined) return null;
   const { body, answer, ...rest } = question;
   const close = (): void => {
-    if (asked.peek() === question) dismissQuestion();
+    if (pendingConfirmation.peek() === question) dismissConfirmation();
   };
   return (
     <Dialog key={question} {...rest} onAction={() => answer(true)} onClose={close}>

@@ -2,7 +2,7 @@
 import { type Signal, signal } from '@preact/signals';
 import type { ComponentChildren, VNode } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import { remembered } from '../common/preferences.js';
+import { persistedSignal } from '../common/preferences.js';
 import { Button } from './button.js';
 import { Icon } from './icon.js';
 import type { Tone } from './status.js';
@@ -78,15 +78,15 @@ export function Section(props: {
   );
 }
 
-const PANEL_MIN = 320;
-const LIST_MIN = 280;
-const panelWidth = remembered('panel width', 480);
+const PANEL_WIDTH_MIN = 320;
+const LIST_WIDTH_MIN = 280;
+const panelWidth = persistedSignal('panel width', 480);
 
-function Handle(): VNode {
+function ResizeHandle(): VNode {
   const resize = (handle: EventTarget | null, widthOf: (panel: DOMRect) => number): void => {
     const panel = (handle as HTMLElement).parentElement as HTMLElement;
-    const most = (panel.parentElement?.clientWidth ?? 0) - LIST_MIN;
-    panelWidth.value = Math.round(Math.max(PANEL_MIN, Math.min(most, widthOf(panel.getBoundingClientRect()))));
+    const most = (panel.parentElement?.clientWidth ?? 0) - LIST_WIDTH_MIN;
+    panelWidth.value = Math.round(Math.max(PANEL_WIDTH_MIN, Math.min(most, widthOf(panel.getBoundingClientRect()))));
   };
   return (
     <div
@@ -95,7 +95,7 @@ function Handle(): VNode {
       aria-label="Width of the panel"
       aria-orientation="vertical"
       aria-valuenow={panelWidth.value}
-      aria-valuemin={PANEL_MIN}
+      aria-valuemin={PANEL_WIDTH_MIN}
       aria-valuemax={innerWidth}
       tabIndex={0}
       onPointerDown={(event) => {
@@ -156,13 +156,13 @@ export function Panel(props: {
         {props.children}
       </div>
       {props.footer && <div class="panel-foot row">{props.footer}</div>}
-      <Handle />
+      <ResizeHandle />
     </section>
   );
 }
 
 /** A list of names and values. Values that are undefined or false are left out. */
-export function Facts({ facts }: { readonly facts: Readonly<Record<string, ComponentChildren>> }): VNode {
+export function PropertyList({ facts }: { readonly facts: Readonly<Record<string, ComponentChildren>> }): VNode {
   return (
     <dl class="facts">
       {Object.entries(facts).map(
@@ -179,7 +179,7 @@ export function Facts({ facts }: { readonly facts: Readonly<Record<string, Compo
   );
 }
 
-export interface Figure {
+export interface Stat {
   readonly label: string;
   readonly value: ComponentChildren;
   readonly note?: ComponentChildren;
@@ -187,7 +187,7 @@ export interface Figure {
 }
 
 /** A row of key statistics. */
-export function Figures({ figures }: { readonly figures: readonly Figure[] }): VNode {
+export function StatRow({ figures }: { readonly figures: readonly Stat[] }): VNode {
   return (
     <dl class="figures">
       {figures.map(({ label, value, note, tone }) => (

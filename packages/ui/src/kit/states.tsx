@@ -1,6 +1,6 @@
 /** The states that a view shows instead of its data: empty, loading and failed. */
 import type { ComponentChildren, VNode } from 'preact';
-import { CallError, isPassing, messageOf } from '../common/calls.js';
+import { CallError, isTransient, messageOf } from '../common/calls.js';
 import { connection } from '../common/connection.js';
 import { overview } from '../common/overview.js';
 import type { Resource } from '../common/resource.js';
@@ -56,7 +56,7 @@ export function AllDone(props: StateProps): VNode {
 
 /** Says why loading failed. The state of the connection or the cluster explains a failure better than the call's own message. */
 function Reason({ error }: { readonly error: unknown }): ComponentChildren {
-  if (!isPassing(error)) return messageOf(error);
+  if (!isTransient(error)) return messageOf(error);
   if (!connection.value.isUp) return 'The member cannot be reached. The page loads this as soon as the member is back.';
   if (overview.value === undefined || overview.value.leaderId !== undefined) return messageOf(error);
   return (

@@ -5,7 +5,7 @@ import { Icon, type IconName } from './icon.js';
 /** The colour of a state. Each name is also a CSS class that sets `--tone`. */
 export type Tone = 'neutral' | 'accent' | 'ok' | 'warn' | 'bad' | 'past';
 
-interface Toned {
+interface ToneProps {
   readonly tone?: Tone | undefined;
   readonly title?: string | undefined;
   readonly children: ComponentChildren;
@@ -17,7 +17,7 @@ export function Pill({
   title,
   children,
   onRemove,
-}: Toned & { readonly onRemove?: () => void }): VNode {
+}: ToneProps & { readonly onRemove?: () => void }): VNode {
   return (
     <span class={`pill ${tone}`} title={title}>
       {children}
@@ -31,7 +31,7 @@ export function Pill({
 }
 
 /** A dot and a word, for a state that every row has. */
-export function Status({ tone = 'neutral', title, children }: Toned): VNode {
+export function Status({ tone = 'neutral', title, children }: ToneProps): VNode {
   return (
     <span class={`status ${tone}`} title={title}>
       {children}

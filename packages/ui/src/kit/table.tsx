@@ -49,7 +49,7 @@ export interface TableProps<Row> {
   readonly footer?: ComponentChildren;
 }
 
-const MOVES: Readonly<Record<string, (row: Element) => Element | null | undefined>> = {
+const NAVIGATION_KEYS: Readonly<Record<string, (row: Element) => Element | null | undefined>> = {
   ArrowDown: (row) => row.nextElementSibling,
   j: (row) => row.nextElementSibling,
   ArrowUp: (row) => row.previousElementSibling,
@@ -104,7 +104,7 @@ function TableRow<Row>(props: {
   const select = selection && table.canSelect?.(row) !== false ? (): void => toggle(selection, [key]) : undefined;
   const press = (event: KeyboardEvent): void => {
     if (event.target !== event.currentTarget || event.ctrlKey || event.metaKey || event.altKey) return;
-    const move = MOVES[event.key];
+    const move = NAVIGATION_KEYS[event.key];
     if (move) (move(event.target as Element) as HTMLElement | null)?.focus();
     else if (event.key === 'Enter' && onOpen) onOpen(row);
     else if (event.key === ' ' && select) select();

@@ -29,7 +29,7 @@ export function toast(text: string, options: Options = {}): void {
 }
 
 /** Runs a user's action, and shows its failure as a message. */
-export async function attempt(action: () => unknown): Promise<void> {
+export async function runWithErrorToast(action: () => unknown): Promise<void> {
   try {
     await action();
   } catch (error) {
@@ -69,7 +69,7 @@ function Message({ id, text, undo, isError = false }: Toast): VNode {
           class="button small"
           onClick={() => {
             dismiss();
-            void attempt(undo);
+            void runWithErrorToast(undo);
           }}
         >
           Undo

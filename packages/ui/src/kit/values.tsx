@@ -4,15 +4,15 @@ import { useLayoutEffect, useRef } from 'preact/hooks';
 import { now } from '../common/clock.js';
 import { formatRelative, formatTime } from '../common/format.js';
 import { timeStyle } from '../common/preferences.js';
-import { piecesOf, type Shown, type TextPiece } from '../common/text.js';
+import { piecesOf, type TextOrBytes, type TextPiece } from '../common/text.js';
 
 /** Number of characters at the end of a long key that stay visible. */
-const TAIL = 10;
+const TAIL_CHARS = 10;
 /** Maximum number of a key's characters that are rendered. A key may have a megabyte, and a table has hundreds of rows. */
-const DRAWN_MAX = 400;
-const WRAPPED_MAX = 4000;
+const RENDERED_CHARS_MAX = 400;
+const WRAPPED_CHARS_MAX = 4000;
 
-function drawn(pieces: readonly TextPiece[]): ComponentChildren {
+function renderPieces(pieces: readonly TextPiece[]): ComponentChildren {
   return pieces.map(({ text, isEscape }) => (isEscape ? <span class="escape">{text}</span> : text));
 }
 
@@ -36,20 +36,20 @@ function lengthOf(pieces: readonly TextPiece[]): number {
 }
 
 /** Shows a key, or any other name that a client chose. A key that does not fit loses its middle, or with `wrap` takes several lines. */
-export function KeyText({ value, wrap = false }: { readonly value: Shown; readonly wrap?: boolean }): VNode {
+export function KeyText({ value, wrap = false }: { readonly value: TextOrBytes; readonly wrap?: boolean }): VNode {
   const pieces = piecesOf(value);
   const length = lengthOf(pieces);
   if (length === 0) return <span class="muted">(empty)</span>;
-  if (length <= 2 * TAIL) return <span class={wrap ? 'key wrap' : 'key short'}>{drawn(pieces)}</span>;
-  const tail = take(pieces, TAIL, 'end');
-  const [rest, limit] = [length - lengthOf(tail), wrap ? WRAPPED_MAX : DRAWN_MAX];
+  if (length <= 2 * TAIL_CHARS) return <span class={wrap ? 'key wrap' : 'key short'}>{renderPieces(pieces)}</span>;
+  const tail = take(pieces, TAIL_CHARS, 'end');
+  const [rest, limit] = [length - lengthOf(tail), wrap ? WRAPPED_CHARS_MAX : RENDERED_CHARS_MAX];
   const head = take(pieces, Math.min(rest, limit), 'start');
   if (rest > limit) head.push({ text: '…', isEscape: true });
   const title = wrap ? undefined : [...head, ...tail].map(({ text }) => text).join('');
   return (
     <span class={wrap ? 'key wrap' : 'key long'} title={title}>
-      <span>{drawn(head)}</span>
-      <span>{drawn(tail)}</span>
+      <span>{renderPieces(head)}</span>
+      <span>{renderPieces(tail)}</span>
     </span>
   );
 }

@@ -2,7 +2,7 @@
  * The calls of the pages Overview, Members and Watchers. A member's id is hexadecimal, as on the command line. Times are ages in
  * milliseconds, because the browser's clock may differ from the members' clocks.
  */
-import type { JsonBytes, Nothing } from './common.js';
+import type { EmptyObject, JsonBytes } from './common.js';
 import type { BackupView, CheckView, FilesView, SlowRequestView } from './operations.js';
 
 /** Durations in seconds, counted from a member's start. */
@@ -20,10 +20,10 @@ export interface Histogram {
  * - `silent`: it is connected, but does not respond;
  * - `unreachable`: there is no connection to it.
  */
-export type Contact = 'answering' | 'asked' | 'older' | 'silent' | 'unreachable';
+export type ContactState = 'answering' | 'asked' | 'older' | 'silent' | 'unreachable';
 
 /** The details that a member reports about itself. */
-export interface MemberFigures {
+export interface MemberStats {
   /** A number that changes with each start. Counters and histograms can be compared only within one run. */
   readonly run: number;
   readonly uptimeMs: number;
@@ -69,7 +69,7 @@ export interface MemberView {
   /** Whether a learner becomes a voter as soon as it has caught up. */
   readonly promoteWhenCaughtUp: boolean;
   readonly role: 'leader' | 'follower' | 'candidate' | 'learner';
-  readonly contact: Contact;
+  readonly contact: ContactState;
   /** Age of the last contact with a member that is silent or unreachable, if known. */
   readonly lastSeenAgoMs: number | undefined;
   /** The protocol version of the connection to the member. */
@@ -77,7 +77,7 @@ export interface MemberView {
   /** Number of committed entries that the member has not applied, or has not stored if only the leader's view of it is known. */
   readonly lag: number | undefined;
   /** The member's own statistics. Set only while `contact` is `answering`. */
-  readonly figures: MemberFigures | undefined;
+  readonly figures: MemberStats | undefined;
 }
 
 export interface Leadership {
@@ -164,7 +164,7 @@ export interface StreamMessage {
 
 interface OneMember {
   readonly request: { readonly id: string };
-  readonly response: Nothing;
+  readonly response: EmptyObject;
 }
 
 export type ClusterCalls = {

@@ -20,7 +20,7 @@ export interface JsonBytes {
 export type BytesArgument = string | { readonly base64: string };
 
 /** The arguments or the response of a call that has none. */
-export type Nothing = Readonly<Record<string, never>>;
+export type EmptyObject = Readonly<Record<string, never>>;
 
 /** The body of a response with status 400 or above, and the last message of a stream that fails. */
 export interface ErrorBody {

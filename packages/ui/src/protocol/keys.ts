@@ -39,7 +39,7 @@ export interface Size {
   readonly bytes: number;
 }
 
-export interface Hit extends KeyRow {
+export interface SearchHit extends KeyRow {
   /** Offsets of the first match in the key's bytes. */
   readonly inKey?: { readonly start: number; readonly end: number } | undefined;
   /** The first match in the value, between the bytes around it. */
@@ -52,7 +52,7 @@ export interface Authorship {
   readonly dateMs?: number | undefined;
 }
 
-export interface Found extends Authorship {
+export interface KeyDetails extends Authorship {
   /** Missing if `modRevision` is the request's `knownRevision`. */
   readonly value?: JsonBytes | undefined;
   readonly bytes: number;
@@ -132,14 +132,14 @@ export type KeysCalls = {
     request: Paged &
       AtRevision & { readonly prefix: BytesArgument; readonly text: string; readonly in: 'keys' | 'values' | 'both' };
     response: ListPage & {
-      readonly hits: readonly Hit[];
+      readonly hits: readonly SearchHit[];
       readonly searched: number;
       readonly keys?: number | undefined;
     };
   };
   'keys/get': {
     request: AtRevision & { readonly key: BytesArgument; readonly knownRevision?: number | undefined };
-    response: ReadableRevisions & { readonly found?: Found | undefined };
+    response: ReadableRevisions & { readonly found?: KeyDetails | undefined };
   };
   /** `ifRevision` is the key's `modRevision`, or 0 for a new key. An existing key keeps its lease or TTL. */
   'keys/put': {

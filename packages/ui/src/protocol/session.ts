@@ -1,5 +1,5 @@
 /** The calls that need no login. */
-import type { Nothing } from './common.js';
+import type { EmptyObject } from './common.js';
 
 export type NameColor = 'red' | 'amber' | 'green' | 'blue' | 'purple';
 
@@ -27,12 +27,12 @@ export interface PageSession {
 }
 
 export type SessionCalls = {
-  session: { request: Nothing; response: PageSession };
+  session: { request: EmptyObject; response: PageSession };
   login: { request: { readonly name: string; readonly password: string }; response: { readonly token: string } };
-  logout: { request: Nothing; response: Nothing };
+  logout: { request: EmptyObject; response: EmptyObject };
 };
 
 /** Only `quorate dev` serves this call. The sample's keys begin with `shop/`. */
 export type SampleCalls = {
-  'sample-data': { request: Nothing; response: Nothing };
+  'sample-data': { request: EmptyObject; response: EmptyObject };
 };

@@ -1,5 +1,5 @@
 /** The calls about queues, schedules, locks and leases. Times are milliseconds since 1970, and the id of a lease is hexadecimal. */
-import type { BytesArgument, JsonBytes, Nothing } from './common.js';
+import type { BytesArgument, EmptyObject, JsonBytes } from './common.js';
 
 /** A page of a list that is sorted by name. */
 export interface NamesRequest {
@@ -17,10 +17,10 @@ export interface Paged<Row> {
   readonly total?: number | undefined;
 }
 
-export type OpenState = 'running' | 'waiting' | 'delayed' | 'failed';
-export type JobState = OpenState | 'done';
+export type UnfinishedJobState = 'running' | 'waiting' | 'delayed' | 'failed';
+export type JobState = UnfinishedJobState | 'done';
 
-export interface QueueRow extends Readonly<Record<OpenState, number>> {
+export interface QueueRow extends Readonly<Record<UnfinishedJobState, number>> {
   readonly name: string;
   /** Number of finished jobs that are kept. Absent if there is none. */
   readonly done?: number | undefined;
@@ -153,7 +153,7 @@ export interface Lease extends LeaseTimes {
 }
 
 /** The queues or schedules that have a problem. */
-export interface Affected {
+export interface AffectedNames {
   readonly count: number;
   /** The first few names. */
   readonly names: readonly string[];
@@ -164,13 +164,13 @@ export interface Affected {
 export interface WorkProblems {
   readonly failedJobs: number;
   /** The queues that have failed jobs. */
-  readonly queues: Affected;
+  readonly queues: AffectedNames;
   /** The schedules that are overdue, or whose latest run was missed. */
-  readonly schedules: Affected;
+  readonly schedules: AffectedNames;
 }
 
 export type WorkCalls = {
-  'work/problems': { request: Nothing; response: WorkProblems };
+  'work/problems': { request: EmptyObject; response: WorkProblems };
   queues: { request: NamesRequest; response: Paged<QueueRow> };
   /** The counts are as of `revision` or later. `usedUp` is a worker's rate limit that lets no job start now. */
   queue: {
@@ -178,7 +178,7 @@ export type WorkCalls = {
     response: { queue: QueueRow; workers: readonly Worker[]; usedUp?: Worker['rateLimit']; revision: number };
   };
   'queue/groups': { request: { name: string }; response: LargestGroups };
-  'queue/change': { request: { name: string; change: 'pause' | 'resume' }; response: Nothing };
+  'queue/change': { request: { name: string; change: 'pause' | 'resume' }; response: EmptyObject };
   /** `order` is `id` if the jobs are too many to sort. A page may be short, or even empty, although it has a `next`. */
   jobs: {
     request: { queue: string; state: JobState; group?: string | undefined; after?: string | undefined };
@@ -202,7 +202,7 @@ export type WorkCalls = {
   };
   /** `job` is absent if the job is removed, or done and not kept. `lease` belongs to the claim of a running job. */
   job: { request: { queue: string; id: string }; response: { job?: Job | undefined; lease?: LeaseTimes | undefined } };
-  'job/change': { request: { queue: string; id: string; change: JobChange }; response: Nothing };
+  'job/change': { request: { queue: string; id: string; change: JobChange }; response: EmptyObject };
   'job/add': {
     request: {
       queue: string;
@@ -216,7 +216,7 @@ export type WorkCalls = {
   };
   schedules: { request: NamesRequest; response: Paged<Schedule> };
   schedule: { request: { name: string }; response: { schedule?: Schedule | undefined } };
-  'schedule/change': { request: { name: string; change: 'trigger' | 'pause' | 'resume' }; response: Nothing };
+  'schedule/change': { request: { name: string; change: 'trigger' | 'pause' | 'resume' }; response: EmptyObject };
   locks: { request: NamesRequest; response: Paged<Lock> };
   /** `lock` is absent if nobody holds the lock. */
   lock: { request: { name: BytesArgument }; response: { lock?: Lock | undefined } };
@@ -224,5 +224,5 @@ export type WorkCalls = {
   leases: { request: NamesRequest; response: Paged<Lease> };
   lease: { request: { id: string }; response: { lease?: Lease | undefined } };
   /** Fails with `conflict` unless the lease still has `keyCount` keys. */
-  'lease/revoke': { request: { id: string; keyCount: number }; response: Nothing };
+  'lease/revoke': { request: { id: string; keyCount: number }; response: EmptyObject };
 };

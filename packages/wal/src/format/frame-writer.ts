@@ -56,7 +56,7 @@ export class FrameWriter {
 
   segmentHeader(header: Uint8Array): void {
     this.#sectors.put(header, header.length);
-    this.#sectors.lay();
+    this.#sectors.flush();
   }
 
   hardState(state: HardState): void {
@@ -92,7 +92,7 @@ export class FrameWriter {
     this.#frame = this.#sectors.position;
     // Reserve space for the frame header. The header is filled in later, when the payload's checksum is known.
     this.#sectors.put(this.#scratch, FRAME_HEADER_BYTES);
-    this.#sectors.lay();
+    this.#sectors.flush();
     this.#payload = this.#sectors.position;
     this.#payloadBytes = 0;
   }
@@ -105,7 +105,7 @@ export class FrameWriter {
   #close(): void {
     const sectors = this.#sectors;
     sectors.put(this.#end, 1);
-    sectors.lay();
+    sectors.flush();
     const covered = sectors.bytes.subarray(this.#payload - sectors.base, sectors.position - sectors.base);
     this.#chain = this.#platform.crc32(covered, this.#chain);
     const unsyncedBytes = this.#frame - this.#syncedBytes;

@@ -109,7 +109,7 @@ export class SectorWriter {
   }
 
   /** Moves the bytes staged by put() into sectors, inserting the sector markers. */
-  lay(): void {
+  flush(): void {
     const { bytes } = this;
     let from = this.#from;
     let to = this.position - this.base;

@@ -66,7 +66,7 @@ export function encodeSegmentHeader(platform: Platform, header: SegmentHeader): 
 }
 
 /** Whether the header has the right checksum. `bytes` may be longer than the header. */
-export function isWholeHeader(platform: Platform, bytes: Uint8Array): boolean {
+export function isHeaderIntact(platform: Platform, bytes: Uint8Array): boolean {
   return platform.crc32(bytes.subarray(0, CHECKSUM_OFFSET), 0) === readU32(bytes, CHECKSUM_OFFSET);
 }
 
@@ -78,7 +78,7 @@ export function decodeSegmentHeader(
   expected: { readonly clusterId: number; readonly memberId: number; readonly sequence: number },
 ): SegmentHeader {
   if (MAGIC.some((byte, i) => bytes[i] !== byte)) throw new WalError('corrupt', path, 0, 'not a log segment');
-  if (!isWholeHeader(platform, bytes)) throw new WalError('corrupt', path, 0, 'segment header damaged');
+  if (!isHeaderIntact(platform, bytes)) throw new WalError('corrupt', path, 0, 'segment header damaged');
   const version = readU32(bytes, 8);
   if (version !== FORMAT_VERSION) {
     throw new WalError('version', path, 8, `format version ${version}, this program reads ${FORMAT_VERSION}`);

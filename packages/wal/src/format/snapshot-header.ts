@@ -7,13 +7,13 @@ import type { ConfigState, SnapshotMetadata } from '@quorate/raft';
 import { WalError } from './errors.js';
 import { FORMAT_VERSION } from './segment.js';
 
-export interface DirectoryIds {
+export interface ClusterAndMemberIds {
   readonly clusterId: number;
   readonly memberId: number;
 }
 
 export interface SnapshotHeader {
-  readonly ids: DirectoryIds;
+  readonly ids: ClusterAndMemberIds;
   readonly metadata: SnapshotMetadata;
 }
 
@@ -28,7 +28,11 @@ export const SNAPSHOT_HEADER_BYTES_MAX: number = 64 * 1024;
 
 const LISTS = ['voters', 'learners', 'votersOutgoing', 'learnersNext'] as const;
 
-export function encodeSnapshotHeader(platform: Platform, ids: DirectoryIds, metadata: SnapshotMetadata): Uint8Array {
+export function encodeSnapshotHeader(
+  platform: Platform,
+  ids: ClusterAndMemberIds,
+  metadata: SnapshotMetadata,
+): Uint8Array {
   const { config } = metadata;
   const members = LISTS.reduce((sum, list) => sum + config[list].length, 0);
   const length = FIXED_BYTES + 1 + 4 * LISTS.length + 8 * members + CHECKSUM_BYTES;
@@ -75,7 +79,7 @@ export function snapshotHeaderBytes(file: string, prefix: Uint8Array): number {
 /** Decodes a snapshot header and verifies that its cluster and member match `ids`. */
 export function decodeSnapshotHeader(
   platform: Platform,
-  ids: DirectoryIds,
+  ids: ClusterAndMemberIds,
   file: string,
   bytes: Uint8Array,
 ): SnapshotMetadata {

@@ -21,7 +21,7 @@ import {
 } from './blocks.js';
 import { WalError } from './errors.js';
 import {
-  type DirectoryIds,
+  type ClusterAndMemberIds,
   encodeSnapshotHeader,
   readSnapshotHeader,
   SNAPSHOT_PREFIX_BYTES,
@@ -39,7 +39,7 @@ export class SnapshotFramer {
   #chain: number;
   #totalBytes = 0;
 
-  constructor(platform: Platform, ids: DirectoryIds, metadata: SnapshotMetadata) {
+  constructor(platform: Platform, ids: ClusterAndMemberIds, metadata: SnapshotMetadata) {
     this.#platform = platform;
     this.header = encodeSnapshotHeader(platform, ids, metadata);
     this.#chain = platform.crc32(this.header, 0);
@@ -78,50 +78,50 @@ export class SnapshotFramer {
 export class SnapshotUnframer {
   readonly #platform: Platform;
   readonly #name: string;
-  readonly #take: (block: Uint8Array, checksum: number) => void;
+  readonly #onBlock: (block: Uint8Array, checksum: number) => void;
   /** The function that parses the next part of the stream. That part is #wantedBytes long. */
   #read: (part: Uint8Array) => void = (part) => this.#readPrefix(part);
   #wantedBytes: number = SNAPSHOT_PREFIX_BYTES;
-  /** Buffer for an incomplete header or block, or for the trailer. The first #gatheredBytes are filled. */
-  #gathered: Uint8Array = new Uint8Array(0);
-  #gatheredBytes = 0;
+  /** Buffer for an incomplete header or block, or for the trailer. The first #bufferedBytes are filled. */
+  #buffer: Uint8Array = new Uint8Array(0);
+  #bufferedBytes = 0;
   /** Offset of the next part in the stream. */
   #offset = 0;
   #header: SnapshotHeader | undefined;
   #chain = 0;
   #totalBytes = 0;
-  #isOver = false;
+  #hasEnded = false;
 
   /**
    * The callback receives each block of the state with its CRC-32, and must copy any bytes that it keeps. Do not trust the data until
    * finish() succeeds.
    */
-  constructor(platform: Platform, name: string, take: (block: Uint8Array, checksum: number) => void) {
+  constructor(platform: Platform, name: string, onBlock: (block: Uint8Array, checksum: number) => void) {
     this.#platform = platform;
     this.#name = name;
-    this.#take = take;
+    this.#onBlock = onBlock;
   }
 
   push(chunk: Uint8Array): void {
     let at = 0;
-    while (!this.#isOver) {
-      const missing = this.#wantedBytes - this.#gatheredBytes;
+    while (!this.#hasEnded) {
+      const missing = this.#wantedBytes - this.#bufferedBytes;
       if (chunk.length - at < missing) break;
       const end = at + missing;
       let part = chunk.subarray(at, end);
-      if (this.#gatheredBytes > 0) {
-        this.#gather(part);
-        part = this.#gathered.subarray(0, this.#gatheredBytes);
-        this.#gatheredBytes = 0;
+      if (this.#bufferedBytes > 0) {
+        this.#appendToBuffer(part);
+        part = this.#buffer.subarray(0, this.#bufferedBytes);
+        this.#bufferedBytes = 0;
       }
       at = end;
       this.#read(part);
       this.#offset += part.length;
     }
-    if (this.#isOver && this.#gatheredBytes + chunk.length - at > TRAILER_BYTES_MAX) {
+    if (this.#hasEnded && this.#bufferedBytes + chunk.length - at > TRAILER_BYTES_MAX) {
       throw this.#corrupt('bytes after the end');
     }
-    this.#gather(chunk.subarray(at));
+    this.#appendToBuffer(chunk.subarray(at));
   }
 
   /** The snapshot header, or undefined until it has arrived. */
@@ -133,20 +133,20 @@ export class SnapshotUnframer {
    * Returns the snapshot header. Its `trailer` property holds any bytes that followed the end block. Throws if the stream is incomplete.
    */
   finish(): SnapshotHeader & { readonly trailer: Uint8Array } {
-    if (!this.#isOver || this.#header === undefined) throw this.#corrupt('the stream ends early');
-    return { ...this.#header, trailer: this.#gathered.slice(0, this.#gatheredBytes) };
+    if (!this.#hasEnded || this.#header === undefined) throw this.#corrupt('the stream ends early');
+    return { ...this.#header, trailer: this.#buffer.slice(0, this.#bufferedBytes) };
   }
 
-  #gather(bytes: Uint8Array): void {
-    const end = this.#gatheredBytes + bytes.length;
-    if (end > this.#gathered.length) {
+  #appendToBuffer(bytes: Uint8Array): void {
+    const end = this.#bufferedBytes + bytes.length;
+    if (end > this.#buffer.length) {
       // Grow only as bytes arrive, so that a corrupt length field cannot cause a huge allocation.
-      const grown = new Uint8Array(Math.max(end, 2 * this.#gathered.length));
-      grown.set(this.#gathered.subarray(0, this.#gatheredBytes));
-      this.#gathered = grown;
+      const grown = new Uint8Array(Math.max(end, 2 * this.#buffer.length));
+      grown.set(this.#buffer.subarray(0, this.#bufferedBytes));
+      this.#buffer = grown;
     }
-    this.#gathered.set(bytes, this.#gatheredBytes);
-    this.#gatheredBytes = end;
+    this.#buffer.set(bytes, this.#bufferedBytes);
+    this.#bufferedBytes = end;
   }
 
   #expect(bytes: number, read: (part: Uint8Array) => void): void {
@@ -158,7 +158,7 @@ export class SnapshotUnframer {
     // Copy with the constructor: the chunk may be a Buffer, and Buffer.slice() does not copy.
     const start = new Uint8Array(prefix);
     const restBytes = snapshotHeaderBytes(this.#name, start) - start.length;
-    this.#expect(restBytes, (rest) => this.#readHeader(joined(start, rest)));
+    this.#expect(restBytes, (rest) => this.#readHeader(concat(start, rest)));
   }
 
   #readHeader(header: Uint8Array): void {
@@ -178,14 +178,14 @@ export class SnapshotUnframer {
     if (!blockMatches(this.#platform, header, body, this.#chain)) throw this.#corrupt('block checksum does not match');
     if (blockLength(header) === 0) {
       if (blockTotal(body) !== this.#totalBytes) throw this.#corrupt('blocks are missing');
-      this.#isOver = true;
+      this.#hasEnded = true;
       return;
     }
     const checksum = dataChecksum(this.#platform, header, this.#chain);
     this.#chain = blockChain(header);
     this.#totalBytes += body.length;
     this.#expect(BLOCK_HEADER_BYTES, this.#readBlockHeader);
-    this.#take(body, checksum);
+    this.#onBlock(body, checksum);
   }
 
   #corrupt(detail: string): WalError {
@@ -193,7 +193,7 @@ export class SnapshotUnframer {
   }
 }
 
-function joined(first: Uint8Array, second: Uint8Array): Uint8Array {
+function concat(first: Uint8Array, second: Uint8Array): Uint8Array {
   const bytes = new Uint8Array(first.length + second.length);
   bytes.set(first);
   bytes.set(second, first.length);

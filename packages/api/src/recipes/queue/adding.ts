@@ -1,26 +1,26 @@
 /** Writes new jobs, and finds out after a lost response whether this call has added them. */
-import { shown, textOf } from '../../arguments/values.js';
-import { type Bounds, budget } from '../../common/bounds.js';
+import { describeValue, textOf } from '../../arguments/values.js';
+import { type Bounds, shareDeadline } from '../../common/bounds.js';
 import { StoreError } from '../../common/errors.js';
-import { type Written, withFallback } from '../../common/fallback.js';
+import { type FallbackResult, withFallback } from '../../common/fallback.js';
 import type { Condition, Operation, OperationResult, TxnResult } from '../../store/backend.js';
 import { BasicStore } from '../../store/basic-store.js';
 import { op, when } from '../../store/operations.js';
 import type { Transaction } from '../../store/writes.js';
-import { firstOf } from '../results.js';
+import { firstKeyValueOf } from '../results.js';
 import { type QueueKeys, type StoredJob, textOfJob, unparsedJobIn } from './keys.js';
-import { isIdFree, Receipts, whileKept } from './receipts.js';
+import { DedupKeys, isIdFree, retryLimiter } from './receipts.js';
 import { register } from './registry.js';
 
 /** A job that is ready to be written. */
-export interface Addition {
+export interface PreparedJob {
   readonly id: string;
   /** The token in the stored job. Undefined if the id is random, and so no other call can have used it. */
   readonly token: string | undefined;
   /** The operations that put the job into the queue. */
   readonly success: readonly Operation[];
   /** True if the write must not check the job's deduplication key (receipts.ts). */
-  readonly ignoresReceipt?: true;
+  readonly skipsDedupKey?: true;
   /** True if the job's caller may retry it apart from the others in its write. Otherwise the first job's deduplication key covers all. */
   readonly hasOwnCaller?: true;
 }
@@ -44,7 +44,7 @@ export function newToken(store: BasicStore): string {
 const sequences = new WeakMap<BasicStore, number>();
 
 /** Returns the operations that put a job into the queue. */
-export function queueing(
+export function enqueueOperations(
   store: BasicStore,
   keys: QueueKeys,
   id: string,
@@ -57,15 +57,15 @@ export function queueing(
   if (group === undefined) return operations;
   const sequence = Math.max((sequences.get(store) ?? 0) + 1, Math.floor(store.clock.dateMs()) * 1000);
   sequences.set(store, sequence);
-  return [...operations, op.put(keys.behind(id), ''), op.put(keys.line(group) + id, String(sequence))];
+  return [...operations, op.put(keys.behind(id), ''), op.put(keys.groupPrefix(group) + id, String(sequence))];
 }
 
 /** Returns the conditions under which no job has had this id lately. */
-export function isUnused(keys: QueueKeys, id: string): readonly Condition[] {
-  return [...homesOf(keys, id).map((key) => when.absent(key)), isIdFree(keys.receipt(id))];
+export function unusedIdConditions(keys: QueueKeys, id: string): readonly Condition[] {
+  return [...jobKeysOf(keys, id).map((key) => when.absent(key)), isIdFree(keys.dedupKey(id))];
 }
 
-function homesOf(keys: QueueKeys, id: string): readonly string[] {
+function jobKeysOf(keys: QueueKeys, id: string): readonly string[] {
   return [keys.of('jobs', id), keys.of('failed', id), keys.of('done', id)];
 }
 
@@ -76,26 +76,26 @@ function homesOf(keys: QueueKeys, id: string): readonly string[] {
 export async function addJob(
   store: BasicStore,
   keys: QueueKeys,
-  job: Addition,
-  named: () => Addition,
+  job: PreparedJob,
+  withExplicitId: () => PreparedJob,
   call: Bounds,
 ): Promise<AddResult> {
-  const [receipts, left] = [Receipts.of(store, keys.name), budget(store.clock, call)];
+  const [dedupKeys, remaining] = [DedupKeys.of(store, keys.name), shareDeadline(store.clock, call)];
   try {
-    if (!receipts.areDenied) return (await addJobs(store, keys, [job], call))[0] as AddResult;
+    if (!dedupKeys.areDenied) return (await addJobs(store, keys, [job], call))[0] as AddResult;
   } catch (error) {
     if (!(error instanceof StoreError) || error.kind !== 'denied') throw error;
   }
-  const [result] = await addJobs(store, keys, [{ ...named(), ignoresReceipt: true }], left());
-  receipts.areDenied = true;
+  const [result] = await addJobs(store, keys, [{ ...withExplicitId(), skipsDedupKey: true }], remaining());
+  dedupKeys.areDenied = true;
   return result as AddResult;
 }
 
 /** Adds the jobs of several callers, with random ids, in one transaction. Each caller gets an error that names its own job. */
-export async function addGathered(
+export async function addBatched(
   store: BasicStore,
   keys: QueueKeys,
-  jobs: readonly Addition[],
+  jobs: readonly PreparedJob[],
 ): Promise<readonly (AddResult | Promise<AddResult>)[]> {
   try {
     return await addJobs(
@@ -106,7 +106,7 @@ export async function addGathered(
     );
   } catch (error) {
     if (!(error instanceof StoreError) || error.outcome !== 'unknown') throw error;
-    return jobs.map((job) => Promise.reject(inDoubt([job], error)));
+    return jobs.map((job) => Promise.reject(unknownOutcomeError([job], error)));
   }
 }
 
@@ -117,13 +117,17 @@ export async function addGathered(
 export async function addJobs(
   store: BasicStore,
   keys: QueueKeys,
-  jobs: readonly Addition[],
+  jobs: readonly PreparedJob[],
   call: Bounds,
 ): Promise<AddResult[]> {
-  const { result, doubt, left } = await write(store, keys, jobs, call).catch((error: unknown) => {
-    throw error instanceof StoreError && error.outcome === 'unknown' ? inDoubt(jobs, error) : error;
+  const {
+    result,
+    unknownOutcome: doubt,
+    remaining,
+  } = await write(store, keys, jobs, call).catch((error: unknown) => {
+    throw error instanceof StoreError && error.outcome === 'unknown' ? unknownOutcomeError(jobs, error) : error;
   });
-  await register(store, keys.name, left());
+  await register(store, keys.name, remaining());
   let part = 0;
   return jobs.map(({ id, token }) => {
     if (token === undefined) return { id, added: true };
@@ -131,7 +135,7 @@ export async function addJobs(
     if (succeeded || doubt === undefined) return { id, added: succeeded };
     const found = tokenIn(results);
     // Producers and workers of earlier releases write no token.
-    if (!found) throw inDoubt(jobs, doubt);
+    if (!found) throw unknownOutcomeError(jobs, doubt);
     return { id, added: found === token };
   });
 }
@@ -140,38 +144,38 @@ export async function addJobs(
 async function write(
   store: BasicStore,
   keys: QueueKeys,
-  jobs: readonly Addition[],
+  jobs: readonly PreparedJob[],
   call: Bounds,
-): Promise<Written<readonly PartResult[]>> {
-  const named = jobs.filter(({ token }) => token !== undefined);
-  const namedParts = (isRepeated: boolean): Transaction[] =>
-    named.map(({ id, success, ignoresReceipt }) => {
-      const homes = homesOf(keys, id);
-      const compare = ignoresReceipt ? homes.map((key) => when.absent(key)) : isUnused(keys, id);
-      return { compare, success, failure: isRepeated ? homes.map((key) => op.get(key)) : [] };
+): Promise<FallbackResult<readonly PartResult[]>> {
+  const withExplicitId = jobs.filter(({ token }) => token !== undefined);
+  const explicitIdParts = (isRepeated: boolean): Transaction[] =>
+    withExplicitId.map(({ id, success, skipsDedupKey }) => {
+      const jobKeys = jobKeysOf(keys, id);
+      const compare = skipsDedupKey ? jobKeys.map((key) => when.absent(key)) : unusedIdConditions(keys, id);
+      return { compare, success, failure: isRepeated ? jobKeys.map((key) => op.get(key)) : [] };
     });
   const random = jobs.filter(({ token }) => token === undefined);
   const ids = random.filter(({ hasOwnCaller }, at) => at === 0 || hasOwnCaller).map(({ id }) => id);
   if (ids.length === 0)
-    return await withFallback(BasicStore.backendOf(store), call, (bounds, again) =>
-      send(store, namedParts(again), bounds),
+    return await withFallback(BasicStore.backendOf(store), call, (bounds, isRetry) =>
+      send(store, explicitIdParts(isRetry), bounds),
     );
-  const [receipts, names] = [Receipts.of(store, keys.name), ids.map((id) => keys.receipt(id))];
+  const [dedupKeys, names] = [DedupKeys.of(store, keys.name), ids.map((id) => keys.dedupKey(id))];
   const compare = [...names, ...ids.map((id) => keys.of('jobs', id))].map((key) => when.absent(key));
-  const withReceipt = (): Promise<Written<readonly PartResult[]>> => {
-    const success = [...random.flatMap((job) => job.success), ...receipts.writing(names)];
+  const writeWithDedupKeys = (): Promise<FallbackResult<readonly PartResult[]>> => {
+    const success = [...random.flatMap((job) => job.success), ...dedupKeys.writeOperations(names)];
     const last = { compare, success, failure: [] };
-    const limited = whileKept(store);
-    return withFallback(BasicStore.backendOf(store), call, (bounds, again) =>
-      send(store, [...namedParts(again), last], again ? limited(bounds) : bounds),
+    const limited = retryLimiter(store);
+    return withFallback(BasicStore.backendOf(store), call, (bounds, isRetry) =>
+      send(store, [...explicitIdParts(isRetry), last], isRetry ? limited(bounds) : bounds),
     );
   };
-  const written = await withReceipt().catch((error: unknown) => {
+  const written = await writeWithDedupKeys().catch((error: unknown) => {
     if (!(error instanceof StoreError) || error.code !== 'lease-not-found') throw error;
-    receipts.loseLease();
-    return withReceipt();
+    dedupKeys.loseLease();
+    return writeWithDedupKeys();
   });
-  if (written.doubt === undefined) receipts.confirm(names, written.result.at(-1)?.results.at(-1));
+  if (written.unknownOutcome === undefined) dedupKeys.confirm(names, written.result.at(-1)?.results.at(-1));
   return written;
 }
 
@@ -185,14 +189,14 @@ async function send(store: BasicStore, parts: readonly Transaction[], bounds: Bo
   return results.filter((result) => result.kind === 'txn');
 }
 
-function tokenIn(homes: readonly OperationResult[]): string | undefined {
-  const [queued, failed, done] = homes.map(firstOf);
+function tokenIn(jobKeys: readonly OperationResult[]): string | undefined {
+  const [queued, failed, done] = jobKeys.map(firstKeyValueOf);
   const stored = queued ?? failed;
   return stored === undefined ? done && textOf(done.value) : unparsedJobIn(stored.value)?.token;
 }
 
-function inDoubt([job, another]: readonly Addition[], cause: StoreError): StoreError {
+function unknownOutcomeError([job, another]: readonly PreparedJob[], cause: StoreError): StoreError {
   if (another !== undefined) return cause;
-  const message = `${cause.message}; the job may have been added, so repeat add() with the id ${shown(job?.id)}`;
+  const message = `${cause.message}; the job may have been added, so repeat add() with the id ${describeValue(job?.id)}`;
   return new StoreError(cause.code, 'unknown', message, { cause });
 }

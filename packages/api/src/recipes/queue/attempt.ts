@@ -6,11 +6,11 @@
 import { backoffMs } from '../../common/backoff.js';
 import { StoreError } from '../../common/errors.js';
 import { octets } from '../../common/octets.js';
-import { type Linked, linked } from '../../common/signals.js';
-import { JOBS } from '../../common/tracing.js';
+import { type LinkedSignal, linkSignals } from '../../common/signals.js';
+import { JOB_TRACING } from '../../common/tracing.js';
 import { BasicStore } from '../../store/basic-store.js';
 import { messageWithCauses } from '../messages.js';
-import { tell } from '../retry.js';
+import { callHook } from '../retry.js';
 import {
   earlierAttemptsOf,
   type HandlerOutcome,
@@ -19,16 +19,16 @@ import {
   isExcused,
 } from './attempt-rules.js';
 import { type Claim, type Claims, type DoneJob, withCrashes } from './claims.js';
-import { Effects } from './completion.js';
+import { CompletionWrites } from './completion.js';
 import { isJobError, JobError } from './job-error.js';
-import { CRASHED, jobIn, type StoredJob } from './keys.js';
-import type { Job, JobHandler, WorkedQueue, WorkOptions } from './options.js';
+import { CRASHED_MESSAGE, jobIn, type StoredJob } from './keys.js';
+import type { Job, JobHandler, QueueSettings, WorkOptions } from './options.js';
 import { recordOf } from './results.js';
 
 /** The state that the attempts of one worker share. */
-export interface Workplace<Type> {
+export interface WorkerContext<Type> {
   readonly store: BasicStore;
-  readonly queue: WorkedQueue<Type>;
+  readonly queue: QueueSettings<Type>;
   readonly claims: Claims;
   readonly handler: JobHandler<Type>;
   readonly onFailure: WorkOptions<Type>['onFailure'];
@@ -40,7 +40,7 @@ export interface Workplace<Type> {
 
 interface HandlerResult {
   /** The writes that the handler has added to its completion. */
-  readonly effects: Effects;
+  readonly effects: CompletionWrites;
   readonly result: unknown;
 }
 
@@ -49,7 +49,7 @@ const CAUSES_MAX = 8;
 
 export class Attempt<Type> {
   readonly claim: Claim;
-  readonly #worker: Workplace<Type>;
+  readonly #worker: WorkerContext<Type>;
   readonly #job: StoredJob;
   /** Records a successful job whose completion has no writes. The worker batches these. */
   readonly #finish: (done: DoneJob) => Promise<void>;
@@ -59,14 +59,14 @@ export class Attempt<Type> {
   readonly #leaseSignal: AbortSignal;
   #handlerState: 'not-started' | 'running' | 'ended' = 'not-started';
   /** Created on first use, because creating a signal takes longer than many jobs do. */
-  #handlerSignal: Linked | undefined;
+  #handlerSignal: LinkedSignal | undefined;
   #hasUsedSignal = false;
   #isClaimLost = false;
   /** Set once the time limit has passed. */
   #timeoutError: StoreError | undefined;
   #forgetRevokedFence: (() => void) | undefined;
 
-  constructor(worker: Workplace<Type>, claim: Claim, job: StoredJob, finish: (done: DoneJob) => Promise<void>) {
+  constructor(worker: WorkerContext<Type>, claim: Claim, job: StoredJob, finish: (done: DoneJob) => Promise<void>) {
     this.#worker = worker;
     this.claim = claim;
     this.#job = job;
@@ -82,7 +82,7 @@ export class Attempt<Type> {
     const { crashes } = this.claim;
     const job = this.#job;
     if (hasUsedAllAttempts(job, crashes, this.#attemptsMax)) {
-      const message = crashes.wasAlone || job.failures === 0 ? CRASHED : (job.error ?? CRASHED);
+      const message = crashes.wasAlone || job.failures === 0 ? CRASHED_MESSAGE : (job.error ?? CRASHED_MESSAGE);
       return await this.#fail(new Error(message), this.#number - 1, 0);
     }
     const recording = this.#callWithTimeout().then(
@@ -90,7 +90,7 @@ export class Attempt<Type> {
       (error: unknown) => this.#recordError(error),
     );
     const isRecorded = await store.running(recording);
-    if (!isRecorded) await claims.giveBack(this.claim);
+    if (!isRecorded) await claims.release(this.claim);
   }
 
   /** Aborts the handler's signal, because the claim has been deleted. */
@@ -106,7 +106,7 @@ export class Attempt<Type> {
 
   /** Call this when close() stops waiting for the handler. The end of the process would otherwise count as the job's crash. */
   async abandon(): Promise<void> {
-    if (this.#isExcused('outlasts close()')) await this.#worker.claims.excuse(this.claim);
+    if (this.#isExcused('outlasts close()')) await this.#worker.claims.deleteCrashMarker(this.claim);
   }
 
   /** Rejects at the time limit without waiting for the handler, which may never end. Its later result and its writes are dropped. */
@@ -140,11 +140,11 @@ export class Attempt<Type> {
     if (this.#interruption !== 'none' || this.#timeoutError !== undefined)
       throw new Error('the worker has lost the job, or is stopping');
     this.#handlerState = 'running';
-    const completion = new Effects();
+    const completion = new CompletionWrites();
     const context = handlerContextOf(completion, () => this.#signalForHandler());
     try {
       const job = this.#jobForHandler(value);
-      const result = await JOBS.run({ name: queue.keys.name, id: job.id, attempt: job.attempt }, () =>
+      const result = await JOB_TRACING.run({ name: queue.keys.name, id: job.id, attempt: job.attempt }, () =>
         handler(job, context),
       );
       // The handler `() => completion.do(...)` returns the completion itself, which is not meant as a result.
@@ -170,7 +170,7 @@ export class Attempt<Type> {
   #signalForHandler(): AbortSignal {
     const hasTimedOut = this.#timeoutError !== undefined;
     this.#hasUsedSignal = true;
-    this.#handlerSignal ??= linked(this.#leaseSignal, this.#worker.interrupted);
+    this.#handlerSignal ??= linkSignals(this.#leaseSignal, this.#worker.interrupted);
     if (this.#isClaimLost || hasTimedOut) this.#handlerSignal.abort(this.#timeoutError);
     if (this.#handlerState === 'ended' || hasTimedOut) this.#handlerSignal.end();
     return this.#handlerSignal.signal;
@@ -180,9 +180,10 @@ export class Attempt<Type> {
   #recordSuccess({ effects, result }: HandlerResult): Promise<boolean> {
     const { store, queue, claims } = this.#worker;
     const { claim } = this;
-    const kept = queue.keepDoneMs === undefined ? undefined : recordOf(claim.stored, result, store.clock.dateMs());
-    if (kept !== undefined) queue.eviction.add(kept.length);
-    const done: DoneJob = { claim, job: this.#job, kept };
+    const resultRecord =
+      queue.keepDoneMs === undefined ? undefined : recordOf(claim.stored, result, store.clock.dateMs());
+    if (resultRecord !== undefined) queue.eviction.add(resultRecord.length);
+    const done: DoneJob = { claim, job: this.#job, resultRecord };
     if (effects.isEmpty) return this.#finish(done).then(() => true);
     // The handler's writes get a transaction of their own, so that their refusal or their size affects no other job.
     return claims
@@ -194,8 +195,8 @@ export class Attempt<Type> {
   async #recordError(error: unknown): Promise<true> {
     const { claims } = this.#worker;
     if (!this.#isExcused(this.#outcomeOf(error))) return await this.#recordFailure(error);
-    if (!isJobError(error) || error.postponeMs === undefined) await claims.giveBack(this.claim);
-    else await claims.giveBack(this.claim, error.postponeMs, messageWithCauses(error));
+    if (!isJobError(error) || error.postponeMs === undefined) await claims.release(this.claim);
+    else await claims.release(this.claim, error.postponeMs, messageWithCauses(error));
     return true;
   }
 
@@ -239,13 +240,13 @@ export class Attempt<Type> {
     if (!(await claims.record(claim, job, outcome))) return;
     const { group } = job;
     const failed = { id: claim.id, value: job.value as Type, attempt, retryAfterMs, ...(group && { group }) };
-    const hook = store.running(tell(`onFailure of the queue ${queue.keys.name}`, () => onFailure?.(error, failed)));
+    const hook = store.running(callHook(`onFailure of the queue ${queue.keys.name}`, () => onFailure?.(error, failed)));
     hooks.add(hook);
     void hook.then(() => hooks.delete(hook));
   }
 }
 
-function handlerContextOf(completion: Effects, signalOf: () => AbortSignal): Parameters<JobHandler<never>>[1] {
+function handlerContextOf(completion: CompletionWrites, signalOf: () => AbortSignal): Parameters<JobHandler<never>>[1] {
   const context = {
     completion,
     get signal() {
@@ -264,7 +265,7 @@ function isAbort(error: unknown, signal: AbortSignal, depth = 0): boolean {
 }
 
 /** An invalid completion fails the job for good: a retry would repeat the handler's work, and the store would refuse it again. */
-function withoutRetryIfInvalid(error: unknown, { repeatedKey }: Effects): unknown {
+function withoutRetryIfInvalid(error: unknown, { repeatedKey }: CompletionWrites): unknown {
   if (!(error instanceof StoreError) || error.kind !== 'invalid') return error;
   const fault = repeatedKey === undefined ? 'is invalid' : `writes the key ${repeatedKey} twice`;
   return new JobError(`the job's completion ${fault}`, { retry: false, cause: error });

@@ -1,9 +1,9 @@
 /** Adds any number of jobs, in as few transactions as the store's limits allow. */
 import type { CallOptions } from '../../arguments/call-options.js';
-import { budget } from '../../common/bounds.js';
+import { shareDeadline } from '../../common/bounds.js';
 import { isTooLarge, StoreError } from '../../common/errors.js';
 import type { BasicStore } from '../../store/basic-store.js';
-import { type Addition, type AddResult, addJobs } from './adding.js';
+import { type AddResult, addJobs, type PreparedJob } from './adding.js';
 import type { QueueKeys } from './keys.js';
 
 /** Maximum number of jobs, and of operations, in one transaction. etcd allows 128 operations, and the deduplication key needs a few. */
@@ -14,10 +14,10 @@ const BYTES_MAX = 512 * 1024;
 export async function addInBatches(
   store: BasicStore,
   keys: QueueKeys,
-  jobs: readonly Addition[],
+  jobs: readonly PreparedJob[],
   call: CallOptions,
 ): Promise<AddResult[]> {
-  const left = budget(store.clock, call);
+  const left = shareDeadline(store.clock, call);
   const results: AddResult[] = [];
   let jobsMax = OPERATIONS_MAX;
   while (results.length < jobs.length) {
@@ -34,7 +34,7 @@ export async function addInBatches(
 }
 
 /** Returns the first jobs that fit into a transaction. A transaction may write a key only once, so a repeated id begins the next. */
-function batchOf(jobs: readonly Addition[]): readonly Addition[] {
+function batchOf(jobs: readonly PreparedJob[]): readonly PreparedJob[] {
   const ids = new Set<string>();
   let [operations, bytes] = [0, 0];
   for (const { id, success } of jobs) {

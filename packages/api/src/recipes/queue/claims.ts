@@ -1,36 +1,36 @@
 /** The transactions with which a worker claims jobs and records their results. See keys.ts for the keys. */
-import { shown, textOf } from '../../arguments/values.js';
+import { describeValue, textOf } from '../../arguments/values.js';
 import { isTooLarge, StoreError } from '../../common/errors.js';
-import { patient } from '../../common/progress.js';
+import { withIdleTimeout } from '../../common/progress.js';
 import type { Condition, Operation, OperationResult, TxnResult } from '../../store/backend.js';
 import { BasicStore } from '../../store/basic-store.js';
 import type { Lease } from '../../store/leases.js';
-import { Memory } from '../../store/memory.js';
+import { SharedLeases } from '../../store/memory.js';
 import { op, when } from '../../store/operations.js';
 import { commit } from '../reserve.js';
-import { firstOf } from '../results.js';
-import { isPassing, isRetryable, persist, warn } from '../retry.js';
+import { firstKeyValueOf } from '../results.js';
+import { isRetryable, isTransient, retryUntilAborted, warn } from '../retry.js';
 import { newToken } from './adding.js';
-import { Effects } from './completion.js';
+import { CompletionWrites } from './completion.js';
 import {
-  type Company,
-  CRASHED,
+  CRASHED_MESSAGE,
   type Crashes,
   crashesOf,
   jobIn,
   type QueueKeys,
   RESULTS,
+  type RunMode,
   type StoredJob,
   textOfJob,
   unparsedJobIn,
 } from './keys.js';
-import type { WorkedQueue } from './options.js';
+import type { QueueSettings } from './options.js';
 
 /** A job that a worker is about to claim, as its dispatcher saw it. */
-export interface Choice {
+export interface ChosenJob {
   readonly id: string;
   readonly lease: Lease;
-  readonly company: Company;
+  readonly runMode: RunMode;
   readonly crashes: Crashes;
   readonly modRevision: number;
   /** The permit of the rate limit that the claim takes, or 0. */
@@ -40,7 +40,7 @@ export interface Choice {
 }
 
 /** A job that a worker has claimed. */
-export interface Claim extends Choice {
+export interface Claim extends ChosenJob {
   /** Revision at which the worker claimed the job. */
   readonly revision: number;
   /** The value of the job's key. */
@@ -52,78 +52,80 @@ export interface DoneJob {
   readonly claim: Claim;
   readonly job: StoredJob;
   /** The record to keep, if the queue keeps any (results.ts). */
-  readonly kept: Uint8Array | undefined;
+  readonly resultRecord: Uint8Array | undefined;
 }
 
 /** A finished job, and the job that the worker claims in the same transaction to run next. */
-export interface JobStep extends DoneJob {
-  readonly next: Choice;
+export interface FinishAndClaim extends DoneJob {
+  readonly next: ChosenJob;
 }
 
 /** Callbacks that let the write of a job's failure or completion also claim the worker's next job. */
-export interface NextJob {
+export interface NextJobCallbacks {
   /** Chooses the next job, and removes this entry from `slots`. `allowSuccessor` is true if the write releases the job's group lock. */
-  choose(maySucceed: boolean): Choice | undefined;
+  choose(allowSuccessor: boolean): ChosenJob | undefined;
   /** Gets the claim, or undefined if another worker has won the job. It is not called if the write has failed. */
-  taken(claim: Claim | undefined): void;
+  onClaimed(claim: Claim | undefined): void;
 }
 
 /** Where a job goes after a failed attempt. */
 export type FailedJobMove = { readonly retryAfterMs: number } | { readonly keepMs: number | undefined };
 
 /** Shortest time in milliseconds between two warnings of a worker about a lack of space in the store. */
-const WARNING_MS = 60_000;
+const WARNING_INTERVAL_MS = 60_000;
 
 export class Claims {
   /** For each running job, the callbacks that choose and receive the job to run after it. */
-  readonly slots: Map<Claim, NextJob> = new Map();
+  readonly slots: Map<Claim, NextJobCallbacks> = new Map();
   /** True once a request that claims jobs has failed with an unknown outcome. */
-  #mayHoldUnknown = false;
+  #mayHaveUnknownClaims = false;
   /** True once this worker may have run a postponed job. Until then, finishing a job only checks that it has no `postponed` marker. */
   #expectsPostponed = false;
   readonly #store: BasicStore;
   readonly #keys: QueueKeys;
-  readonly #queue: Omit<WorkedQueue<never>, 'codec'>;
-  readonly #isRunning: Condition;
+  readonly #queue: Omit<QueueSettings<never>, 'codec'>;
+  readonly #isNotPaused: Condition;
   readonly #excused = new WeakSet<Claim>();
   #nextWarningMs = Number.NEGATIVE_INFINITY;
 
-  constructor(store: BasicStore, queue: Omit<WorkedQueue<never>, 'codec'>) {
+  constructor(store: BasicStore, queue: Omit<QueueSettings<never>, 'codec'>) {
     this.#store = store;
     this.#keys = queue.keys;
     this.#queue = queue;
-    this.#isRunning = when.absent(queue.keys.paused);
+    this.#isNotPaused = when.absent(queue.keys.paused);
   }
 
   /** Reads a claim whose response was lost. Returns undefined unless the job has a claim with this lease. */
   async recover(id: string, lease: Lease): Promise<Claim | undefined> {
     const keys = this.#keys;
-    const names = [keys.of('jobs', id), keys.of('claims', id), keys.mark('alone', id), keys.mark('shared', id)];
+    const names = [keys.of('jobs', id), keys.of('claims', id), keys.marker('alone', id), keys.marker('shared', id)];
     const gets = names.map((name) => op.get(name));
-    const read = await this.persist(lease.signal, () => commit(this.#store, [], gets));
-    const [job, claim, alone, shared] = read?.results.map(firstOf) ?? [];
+    const read = await this.withRetries(lease.signal, () => commit(this.#store, [], gets));
+    const [job, claim, alone, shared] = read?.results.map(firstKeyValueOf) ?? [];
     if (job === undefined || claim?.lease !== lease.id) return undefined;
     const revision = claim.createRevision;
-    const company = alone?.modRevision === revision ? 'alone' : 'shared';
+    const runMode = alone?.modRevision === revision ? 'alone' : 'shared';
     const crashes = crashesOf({ alone, shared, claim });
-    return { id, lease, company, crashes, modRevision: job.modRevision, permit: 0, revision, stored: job.value };
+    return { id, lease, runMode, crashes, modRevision: job.modRevision, permit: 0, revision, stored: job.value };
   }
 
   /** Releases the claims whose responses were lost. Their jobs have not started, but the end of the lease would count as their crash. */
-  async giveBackUnknown(lease: Lease, known: ReadonlyMap<string, unknown>): Promise<void> {
-    if (!this.#mayHoldUnknown) return;
+  async releaseUnknown(lease: Lease, known: ReadonlyMap<string, unknown>): Promise<void> {
+    if (!this.#mayHaveUnknownClaims) return;
     const [prefix, { signal }] = [this.#keys.of('claims', ''), lease];
-    const read = await this.persist(signal, () => this.#store.kv.range(patient({ prefix, signal })));
+    const read = await this.withRetries(signal, () => this.#store.kv.range(withIdleTimeout({ prefix, signal })));
     for (const found of read?.keyValues ?? []) {
       const id = textOf(found.key).slice(prefix.length);
       const claim = found.lease === lease.id && !known.has(id) && (await this.recover(id, lease));
-      if (claim) await this.giveBack(claim);
+      if (claim) await this.release(claim);
     }
   }
 
   /** Claims a job. Returns undefined if the job has changed since it was chosen, or if the signal is aborted. */
-  async take(choice: Choice, signal: AbortSignal): Promise<Claim | undefined> {
-    const taken = await this.persist(signal, () => this.#claiming(commit(this.#store, [], [this.#taking(choice)])));
+  async take(choice: ChosenJob, signal: AbortSignal): Promise<Claim | undefined> {
+    const taken = await this.withRetries(signal, () =>
+      this.#trackUnknownClaim(commit(this.#store, [], [this.#claimOperation(choice)])),
+    );
     return taken && claimIn(choice, taken.revision, taken.results[0]);
   }
 
@@ -131,19 +133,19 @@ export class Claims {
    * Deletes jobs that are done, and claims the next ones in the same transaction. Returns the result of each claim, or undefined if the
    * store has not confirmed all deletions.
    */
-  async finishAndTake(steps: readonly JobStep[]): Promise<readonly (Claim | undefined)[] | undefined> {
+  async finishAndTake(steps: readonly FinishAndClaim[]): Promise<readonly (Claim | undefined)[] | undefined> {
     const write = (lease: bigint): Promise<TxnResult> => {
-      const compare = steps.map(({ claim }) => this.#isMine(claim));
-      const operations = steps.map((step) => this.#taking(step.next, step));
+      const compare = steps.map(({ claim }) => this.#isClaimHeld(claim));
+      const operations = steps.map((step) => this.#claimOperation(step.next, step));
       for (const step of steps) {
-        operations.push(...this.#finishing(step, lease, step.next));
-        if (this.#expectsPostponed) operations.push(op.delete(this.#postponed(step.claim)));
-        else compare.push(when.absent(this.#postponed(step.claim)));
+        operations.push(...this.#finishOperations(step, lease, step.next));
+        if (this.#expectsPostponed) operations.push(op.delete(this.#postponedKey(step.claim)));
+        else compare.push(when.absent(this.#postponedKey(step.claim)));
       }
-      const isGrowing = steps.some(({ kept }) => kept !== undefined);
-      return this.#claiming(this.#write(compare, operations, isGrowing));
+      const isGrowing = steps.some(({ resultRecord }) => resultRecord !== undefined);
+      return this.#trackUnknownClaim(this.#write(compare, operations, isGrowing));
     };
-    const { succeeded, revision, results } = await this.#remembering(steps, write);
+    const { succeeded, revision, results } = await this.#withDoneLease(steps, write);
     this.#expectsPostponed ||= !succeeded;
     return succeeded ? steps.map(({ next }, index) => claimIn(next, revision, results[index])) : undefined;
   }
@@ -152,43 +154,47 @@ export class Claims {
   async finish(done: DoneJob): Promise<void> {
     const { claim } = done;
     // The last write below has its operations in both branches, and so would carry the result record twice.
-    if (done.kept !== undefined && (await this.finishWith(done, new Effects()))) return;
+    if (done.resultRecord !== undefined && (await this.finishWith(done, new CompletionWrites()))) return;
     const write = async (lease: bigint): Promise<TxnResult> => {
-      const finishing = this.#finishing({ ...done, kept: undefined }, lease);
+      const finishing = this.#finishOperations({ ...done, resultRecord: undefined }, lease);
       if (!this.#expectsPostponed) {
-        const plain = await commit(this.#store, [this.#isMine(claim), when.absent(this.#postponed(claim))], finishing);
+        const plain = await commit(
+          this.#store,
+          [this.#isClaimHeld(claim), when.absent(this.#postponedKey(claim))],
+          finishing,
+        );
         if (plain.succeeded) return plain;
         this.#expectsPostponed = true;
       }
-      const all = [...finishing, op.delete(this.#postponed(claim))];
-      return await commit(this.#store, [this.#isMine(claim)], all, [op.txn(this.#isUntouched(claim), all)]);
+      const all = [...finishing, op.delete(this.#postponedKey(claim))];
+      return await commit(this.#store, [this.#isClaimHeld(claim)], all, [op.txn(this.#isUntouched(claim), all)]);
     };
-    await this.#recording(claim, () => this.#remembering([done], write));
+    await this.#writeResult(claim, () => this.#withDoneLease([done], write));
   }
 
   /**
    * Like finish(), with the handler's writes, whose puts may not use the store's reserved space. Rejects if the store refuses them, or if
    * one of their conditions is false. Returns false if the job has changed, as it has when the write is repeated after a lost response.
    */
-  async finishWith(done: DoneJob, { conditions, operations, mayNeedSpace }: Effects): Promise<boolean> {
+  async finishWith(done: DoneJob, { conditions, operations, mayNeedSpace }: CompletionWrites): Promise<boolean> {
     const { claim } = done;
-    const keeping = (kept: DoneJob['kept'], lease: bigint): Promise<TxnResult> => {
-      const compare = this.#excused.has(claim) ? [this.#isMine(claim)] : this.#isUntouched(claim);
-      return this.#withNext(claim, done, (next, taking) => {
-        const finishing = this.#finishing({ ...done, kept }, lease, next);
-        const all = [...operations, ...finishing, op.delete(this.#postponed(claim)), ...taking];
-        return this.#write(compare, [op.txn(conditions, all)], mayNeedSpace || kept !== undefined);
+    const writeWithRecord = (resultRecord: DoneJob['resultRecord'], lease: bigint): Promise<TxnResult> => {
+      const compare = this.#excused.has(claim) ? [this.#isClaimHeld(claim)] : this.#isUntouched(claim);
+      return this.#writeWithNextClaim(claim, done, (next, claimOperations) => {
+        const finishing = this.#finishOperations({ ...done, resultRecord }, lease, next);
+        const all = [...operations, ...finishing, op.delete(this.#postponedKey(claim)), ...claimOperations];
+        return this.#write(compare, [op.txn(conditions, all)], mayNeedSpace || resultRecord !== undefined);
       });
     };
     const write = (lease: bigint): Promise<TxnResult> =>
-      keeping(done.kept, lease).catch((error: unknown) => {
-        const lacksRoom = error instanceof StoreError && (error.kind === 'no-space' || isTooLarge(error));
-        if (done.kept === undefined || !lacksRoom) throw error;
+      writeWithRecord(done.resultRecord, lease).catch((error: unknown) => {
+        const lacksSpace = error instanceof StoreError && (error.kind === 'no-space' || isTooLarge(error));
+        if (done.resultRecord === undefined || !lacksSpace) throw error;
         this.#warn('cannot retain a finished job', error);
-        return keeping(undefined, lease);
+        return writeWithRecord(undefined, lease);
       });
-    const mayPass = mayNeedSpace ? isPassing : isRetryable;
-    const written = await this.#recording(claim, () => this.#remembering([done], write), mayPass);
+    const shouldRetry = mayNeedSpace ? isTransient : isRetryable;
+    const written = await this.#writeResult(claim, () => this.#withDoneLease([done], write), shouldRetry);
     const [inner] = written?.results ?? [];
     if (inner?.kind !== 'txn') return written === undefined;
     if (inner.succeeded) return true;
@@ -204,16 +210,16 @@ export class Claims {
    * revision sends the job to the back of the queue for later dispatchers too. The job itself is written again only to keep its count of
    * crashes.
    */
-  async giveBack(claim: Claim, delayMs = 0, reason?: string): Promise<void> {
+  async release(claim: Claim, delayMs = 0, reason?: string): Promise<void> {
     const { id, stored, crashes } = claim;
     const job = crashes.alone + crashes.shared === 0 ? undefined : jobIn(stored);
     this.#expectsPostponed ||= reason !== undefined;
     if (job === undefined) {
-      const marking = reason === undefined ? [] : [op.put(this.#postponed(claim), reason)];
-      await this.#ifMine(claim, [
-        ...this.#releasing(claim),
+      const marking = reason === undefined ? [] : [op.put(this.#postponedKey(claim), reason)];
+      await this.#writeIfClaimHeld(claim, [
+        ...this.#releaseOperations(claim),
         ...marking,
-        ...delaying(this.#store, this.#keys, id, delayMs),
+        ...delayOperations(this.#store, this.#keys, id, delayMs),
       ]);
       return;
     }
@@ -225,10 +231,10 @@ export class Claims {
    * Deletes the marker by which the claim's end would count as a crash. The claim stays, because its handler still runs, and may yet
    * finish.
    */
-  async excuse(claim: Claim): Promise<void> {
+  async deleteCrashMarker(claim: Claim): Promise<void> {
     this.#excused.add(claim);
-    const deletion = op.delete(this.#keys.mark(claim.company, claim.id));
-    await this.persist(this.#store.closed, () => commit(this.#store, [this.#isMine(claim)], [deletion]));
+    const deletion = op.delete(this.#keys.marker(claim.runMode, claim.id));
+    await this.withRetries(this.#store.closed, () => commit(this.#store, [this.#isClaimHeld(claim)], [deletion]));
   }
 
   /** Stores a job after an attempt, and ends the claim. Returns false if the worker had lost the claim. */
@@ -236,7 +242,7 @@ export class Claims {
     const keys = this.#keys;
     const { id } = claim;
     const isRetried = 'retryAfterMs' in outcome;
-    const moving = (fields: typeof job): readonly Operation[] => {
+    const moveOperations = (fields: typeof job): readonly Operation[] => {
       const text = textOfJob(JSON.stringify(value), fields);
       if (isRetried) return [op.put(keys.of('jobs', id), text)];
       const { keepMs: ttlMs } = outcome;
@@ -245,11 +251,13 @@ export class Claims {
         op.put(keys.of('failed', id), text, ttlMs === undefined ? {} : { ttlMs }),
       ];
     };
-    const delayOrLeave = isRetried ? delaying(this.#store, keys, id, outcome.retryAfterMs) : leaving(keys, id, job);
-    const ending = [...this.#releasing(claim), op.delete(this.#postponed(claim)), ...delayOrLeave];
-    if (!isRetried) ending.push(...this.#keeping(id, undefined));
+    const delayOrLeave = isRetried
+      ? delayOperations(this.#store, keys, id, outcome.retryAfterMs)
+      : dequeueOperations(keys, id, job);
+    const ending = [...this.#releaseOperations(claim), op.delete(this.#postponedKey(claim)), ...delayOrLeave];
+    if (!isRetried) ending.push(...this.#resultOperations(id, undefined));
     try {
-      return await this.#ifMine(claim, [...moving(job), ...ending]);
+      return await this.#writeIfClaimHeld(claim, [...moveOperations(job), ...ending]);
     } catch (error) {
       if (!(error instanceof StoreError) || error.kind !== 'invalid') throw error;
       // The job is close to the size limit. Without its error and times, and with few other keys, it needs less space than add() did.
@@ -261,95 +269,100 @@ export class Claims {
         excused: undefined,
         token: undefined,
       };
-      return (await this.#ifMine(claim, moving(bare))) && (await this.#ifMine(claim, ending));
+      return (
+        (await this.#writeIfClaimHeld(claim, moveOperations(bare))) && (await this.#writeIfClaimHeld(claim, ending))
+      );
     }
   }
 
   /** Ends a claim whose result could not be recorded. The attempt counts as a crash, and the job waits for `delayMs`. */
   async drop(claim: Claim, delayMs: number): Promise<void> {
     const { id } = claim;
-    const delay = delaying(this.#store, this.#keys, id, delayMs);
-    await this.#ifMine(claim, [op.delete(this.#keys.of('claims', id)), ...delay]);
+    const delay = delayOperations(this.#store, this.#keys, id, delayMs);
+    await this.#writeIfClaimHeld(claim, [op.delete(this.#keys.of('claims', id)), ...delay]);
   }
 
   /** Repeats a write while the store is unreachable or full. Returns undefined once the signal is aborted. */
-  persist<Result>(
+  withRetries<Result>(
     signal: AbortSignal,
     write: () => Promise<Result>,
-    mayPass: (error: unknown) => boolean = isRetryable,
+    shouldRetry: (error: unknown) => boolean = isRetryable,
   ): Promise<Result | undefined> {
-    return persist(this.#store, signal, write, (error) => {
-      if (!mayPass(error)) return false;
+    return retryUntilAborted(this.#store, signal, write, (error) => {
+      if (!shouldRetry(error)) return false;
       if (error instanceof StoreError && error.kind === 'no-space') this.#warn('waits for space in the store', error);
       return true;
     });
   }
 
   /** Calls `write` with the lease for `done` keys, which detect duplicate ids. Jobs with random ids need no such key. */
-  #remembering(done: readonly DoneJob[], write: (lease: bigint) => Promise<TxnResult>): Promise<TxnResult> {
-    return done.every(({ job }) => job.randomId === true) ? write(0n) : this.#queue.memory.use(() => ({}), write);
+  #withDoneLease(done: readonly DoneJob[], write: (lease: bigint) => Promise<TxnResult>): Promise<TxnResult> {
+    return done.every(({ job }) => job.randomId === true) ? write(0n) : this.#queue.doneLeases.use(() => ({}), write);
   }
 
   /** A write that grows the store may not use its reserved space, which the workers of all queues need to drain a full store. */
   #write(compare: readonly Condition[], success: readonly Operation[], isGrowing: boolean): Promise<TxnResult> {
     if (!isGrowing) return commit(this.#store, compare, success);
-    return BasicStore.writesOf(this.#store).run({ compare, success, failure: [] }, patient({}));
+    return BasicStore.writesOf(this.#store).run({ compare, success, failure: [] }, withIdleTimeout({}));
   }
 
   #warn(what: string, error: StoreError): void {
     const nowMs = this.#store.clock.nowMs();
     if (nowMs < this.#nextWarningMs) return;
-    this.#nextWarningMs = nowMs + WARNING_MS;
+    this.#nextWarningMs = nowMs + WARNING_INTERVAL_MS;
     warn(`a worker of ${this.#keys.name} ${what}`, error.message);
   }
 
   /**
    * Writes a job's result. The first try also claims the next job, as its last operation. With `done`, both are in a nested transaction.
    */
-  async #withNext(
+  async #writeWithNextClaim(
     claim: Claim,
     done: DoneJob | undefined,
-    write: (next: Choice | undefined, taking: readonly Operation[]) => Promise<TxnResult>,
+    write: (next: ChosenJob | undefined, claimOperations: readonly Operation[]) => Promise<TxnResult>,
   ): Promise<TxnResult> {
     const slot = this.slots.get(claim);
     const next = slot?.choose(done !== undefined);
     if (slot === undefined || next === undefined) return await write(undefined, []);
     try {
-      const written = await this.#claiming(write(next, [this.#taking(next, done)]));
+      const written = await this.#trackUnknownClaim(write(next, [this.#claimOperation(next, done)]));
       const [inner] = written.results;
       const { succeeded, results } = done !== undefined && inner?.kind === 'txn' ? inner : written;
-      if (succeeded) slot.taken(claimIn(next, written.revision, results.at(-1)));
+      if (succeeded) slot.onClaimed(claimIn(next, written.revision, results.at(-1)));
       return written;
     } catch (error) {
       // The store may have refused only the claim: it needs space and a lease, and makes the request larger.
-      if (!(error instanceof StoreError) || error.outcome === 'unknown' || isPassing(error)) throw error;
+      if (!(error instanceof StoreError) || error.outcome === 'unknown' || isTransient(error)) throw error;
       return await write(undefined, []);
     }
   }
 
-  #claiming(write: Promise<TxnResult>): Promise<TxnResult> {
+  #trackUnknownClaim(write: Promise<TxnResult>): Promise<TxnResult> {
     return write.catch((error: unknown) => {
-      this.#mayHoldUnknown ||= error instanceof StoreError && error.outcome === 'unknown';
+      this.#mayHaveUnknownClaims ||= error instanceof StoreError && error.outcome === 'unknown';
       throw error;
     });
   }
 
   /** Returns the operation that claims a job. Only the worker that wins the claim reads the job, so its value is sent once. */
-  #taking({ id, lease, company, crashes, modRevision, permit, isSuccessor }: Choice, done?: DoneJob): Operation {
+  #claimOperation(
+    { id, lease, runMode, crashes, modRevision, permit, isSuccessor }: ChosenJob,
+    done?: DoneJob,
+  ): Operation {
     const keys = this.#keys;
     const [at, claim] = [keys.of('jobs', id), keys.of('claims', id)];
     const conditions = [
       when.modRevision(at, '=', modRevision),
       when.absent(claim),
-      this.#isRunning,
+      this.#isNotPaused,
       when.absent(keys.of('delays', id)),
-      when.version(keys.mark('alone', id), '=', crashes.alone),
-      when.version(keys.mark('shared', id), '=', crashes.shared),
+      when.version(keys.marker('alone', id), '=', crashes.alone),
+      when.version(keys.marker('shared', id), '=', crashes.shared),
     ];
     const operations = [
       op.get(at),
       op.put(claim, this.#store.processName, { lease: lease.id }),
-      op.put(keys.mark(company, id), ''),
+      op.put(keys.marker(runMode, id), ''),
     ];
     const { rateLimit } = this.#queue;
     if (rateLimit !== undefined) {
@@ -363,46 +376,50 @@ export class Claims {
       conditions.push(when.absent(keys.behind(id)));
       return op.txn(conditions, operations);
     }
-    const line = keys.line(group);
-    conditions.push(when.value(line, '=', done.claim.id), when.modRevision(line + id, '=', modRevision));
-    operations.push(op.delete(line + id), op.delete(keys.behind(id)), op.put(line, id));
-    return op.txn(conditions, operations, [endingTurn(line, done.claim.id)]);
+    const groupPrefix = keys.groupPrefix(group);
+    conditions.push(when.value(groupPrefix, '=', done.claim.id), when.modRevision(groupPrefix + id, '=', modRevision));
+    operations.push(op.delete(groupPrefix + id), op.delete(keys.behind(id)), op.put(groupPrefix, id));
+    return op.txn(conditions, operations, [unlockGroupOperation(groupPrefix, done.claim.id)]);
   }
 
-  #finishing({ claim, job, kept }: DoneJob, lease: bigint, next?: Choice): readonly Operation[] {
+  #finishOperations({ claim, job, resultRecord }: DoneJob, lease: bigint, next?: ChosenJob): readonly Operation[] {
     const keys = this.#keys;
     const { id } = claim;
     return [
       op.delete(keys.of('jobs', id)),
       ...(job.randomId === true ? [] : [op.put(keys.of('done', id), job.token ?? '', { lease })]),
-      ...this.#keeping(id, kept),
-      ...this.#releasing(claim),
+      ...this.#resultOperations(id, resultRecord),
+      ...this.#releaseOperations(claim),
       // If the group's next job is claimed too, that claim handles the group lock: a transaction may not both delete and put a key.
-      ...leaving(keys, id, next?.isSuccessor ? { ...job, group: undefined } : job),
+      ...dequeueOperations(keys, id, next?.isSuccessor ? { ...job, group: undefined } : job),
     ];
   }
 
   /** Stores the result record. Without one, deletes the record of any earlier job with this id, which would be mistaken for this job's. */
-  #keeping(id: string, kept: DoneJob['kept']): readonly Operation[] {
+  #resultOperations(id: string, resultRecord: DoneJob['resultRecord']): readonly Operation[] {
     const { keys, keepDoneMs: ttlMs } = this.#queue;
     if (ttlMs === undefined) return [];
-    return [kept === undefined ? op.delete(keys.of(RESULTS, id)) : op.put(keys.of(RESULTS, id), kept, { ttlMs })];
+    return [
+      resultRecord === undefined
+        ? op.delete(keys.of(RESULTS, id))
+        : op.put(keys.of(RESULTS, id), resultRecord, { ttlMs }),
+    ];
   }
 
-  #releasing({ id, company, crashes }: Claim): readonly Operation[] {
+  #releaseOperations({ id, runMode, crashes }: Claim): readonly Operation[] {
     const keys = this.#keys;
-    const other = company === 'alone' ? 'shared' : 'alone';
-    const releasing = [op.delete(keys.of('claims', id)), op.delete(keys.mark(company, id))];
-    if (crashes[other] > 0) releasing.push(op.delete(keys.mark(other, id)));
+    const other = runMode === 'alone' ? 'shared' : 'alone';
+    const releasing = [op.delete(keys.of('claims', id)), op.delete(keys.marker(runMode, id))];
+    if (crashes[other] > 0) releasing.push(op.delete(keys.marker(other, id)));
     return releasing;
   }
 
   /** Writes if the worker still holds the claim. The write goes on after the worker has stopped, so that its last results are recorded. */
-  async #ifMine(claim: Claim, operations: readonly Operation[]): Promise<boolean> {
+  async #writeIfClaimHeld(claim: Claim, operations: readonly Operation[]): Promise<boolean> {
     let isUnknown = false;
-    const written = await this.#recording(claim, () =>
-      this.#withNext(claim, undefined, (_, taking) =>
-        commit(this.#store, [this.#isMine(claim)], [...operations, ...taking]),
+    const written = await this.#writeResult(claim, () =>
+      this.#writeWithNextClaim(claim, undefined, (_, claimOperations) =>
+        commit(this.#store, [this.#isClaimHeld(claim)], [...operations, ...claimOperations]),
       ).catch((error: unknown) => {
         isUnknown ||= error instanceof StoreError && error.outcome === 'unknown';
         throw error;
@@ -413,44 +430,47 @@ export class Claims {
   }
 
   /** Retries the write of an attempt's result. Warns if the store is closed before the write succeeds. */
-  async #recording(
+  async #writeResult(
     claim: Claim,
     write: () => Promise<TxnResult>,
-    mayPass?: (error: unknown) => boolean,
+    shouldRetry?: (error: unknown) => boolean,
   ): Promise<TxnResult | undefined> {
-    const written = await this.persist(this.#store.closed, write, mayPass);
-    if (written?.succeeded === false) await this.#endKeptTurn(claim);
+    const written = await this.withRetries(this.#store.closed, write, shouldRetry);
+    if (written?.succeeded === false) await this.#releaseRetainedLock(claim);
     if (written !== undefined) return written;
-    const job = `the job ${shown(claim.id)} of ${this.#keys.name}`;
+    const job = `the job ${describeValue(claim.id)} of ${this.#keys.name}`;
     warn(`${job} may count as crashed and run again`, 'the store was closed before the result was recorded');
     return undefined;
   }
 
   /** Releases the group lock that a job still holds if it was removed while it ran (removal.ts). */
-  async #endKeptTurn({ stored, lease, revision }: Claim): Promise<void> {
+  async #releaseRetainedLock({ stored, lease, revision }: Claim): Promise<void> {
     const group = unparsedJobIn(stored)?.group;
     if (group === undefined) return;
-    const ending = endingTurn(this.#keys.line(group), this.#keys.keptTurn(lease.id, revision));
-    await this.persist(lease.signal, () => commit(this.#store, [], [ending]));
+    const ending = unlockGroupOperation(
+      this.#keys.groupPrefix(group),
+      this.#keys.retainedLockValue(lease.id, revision),
+    );
+    await this.withRetries(lease.signal, () => commit(this.#store, [], [ending]));
   }
 
   /** True while the worker holds the claim, and after its loss until the job changes or another worker claims it. */
-  #isUntouched({ id, company, crashes, modRevision, revision }: Claim): readonly Condition[] {
+  #isUntouched({ id, runMode, crashes, modRevision, revision }: Claim): readonly Condition[] {
     const keys = this.#keys;
-    const other = company === 'alone' ? 'shared' : 'alone';
+    const other = runMode === 'alone' ? 'shared' : 'alone';
     return [
       when.createRevision(keys.of('claims', id), '<', revision + 1),
       when.modRevision(keys.of('jobs', id), '=', modRevision),
-      when.modRevision(keys.mark(company, id), '=', revision),
-      when.version(keys.mark(other, id), '=', crashes[other]),
+      when.modRevision(keys.marker(runMode, id), '=', revision),
+      when.version(keys.marker(other, id), '=', crashes[other]),
     ];
   }
 
-  #postponed({ id }: Claim): string {
-    return this.#keys.mark('postponed', id);
+  #postponedKey({ id }: Claim): string {
+    return this.#keys.marker('postponed', id);
   }
 
-  #isMine({ id, revision }: Claim): Condition {
+  #isClaimHeld({ id, revision }: Claim): Condition {
     return when.createRevision(this.#keys.of('claims', id), '=', revision);
   }
 }
@@ -459,24 +479,24 @@ export class Claims {
  * Returns the leases of a queue's `done` keys. Each is the lease of a key with `ttlMs`, which expires by the wall clock. A granted lease
  * would not count down while the store is closed.
  */
-export function memoryOf(store: BasicStore, keys: QueueKeys, rememberMs: number): Memory {
+export function doneLeasesOf(store: BasicStore, keys: QueueKeys, rememberMs: number): SharedLeases {
   const grant = async (ttlMs: number): Promise<bigint> => {
-    const key = `${keys.own}remembered/${newToken(store)}`;
+    const key = `${keys.internalPrefix}remembered/${newToken(store)}`;
     const { results } = await commit(store, [], [op.put(key, '', { ttlMs }), op.get(key)]);
-    return firstOf(results[1])?.lease as bigint;
+    return firstKeyValueOf(results[1])?.lease as bigint;
   };
-  return new Memory(grant, store.clock, rememberMs);
+  return new SharedLeases(grant, store.clock, rememberMs);
 }
 
 /** Returns the job with the crashes that its marker keys have counted added to its own fields. */
 export function withCrashes(job: StoredJob, { alone, shared }: Crashes): StoredJob {
   const excused = (job.excused ?? 0) + shared;
-  const error = alone > 0 ? CRASHED : job.error;
+  const error = alone > 0 ? CRASHED_MESSAGE : job.error;
   return { ...job, error, failures: job.failures + alone, excused: excused === 0 ? undefined : excused };
 }
 
 /** Returns the operation that delays a job, if the delay is not 0. */
-export function delaying(store: BasicStore, keys: QueueKeys, id: string, delayMs: number): readonly Operation[] {
+export function delayOperations(store: BasicStore, keys: QueueKeys, id: string, delayMs: number): readonly Operation[] {
   if (delayMs === 0) return [];
   return [
     op.put(keys.of('delays', id), String(Math.ceil(store.clock.dateMs() + delayMs)), { ttlMs: Math.ceil(delayMs) }),
@@ -484,17 +504,21 @@ export function delaying(store: BasicStore, keys: QueueKeys, id: string, delayMs
 }
 
 /** Returns the operations for a job that leaves the queue: they delete its priority marker, and release its group lock. */
-export function leaving(keys: QueueKeys, id: string, { priority = 0, group }: Omit<StoredJob, 'value'>): Operation[] {
+export function dequeueOperations(
+  keys: QueueKeys,
+  id: string,
+  { priority = 0, group }: Omit<StoredJob, 'value'>,
+): Operation[] {
   const operations = priority === 0 ? [] : [op.delete(keys.priority(priority, id))];
-  if (group !== undefined) operations.push(endingTurn(keys.line(group), id));
+  if (group !== undefined) operations.push(unlockGroupOperation(keys.groupPrefix(group), id));
   return operations;
 }
 
-function endingTurn(line: string, holder: string): Operation {
-  return op.txn([when.value(line, '=', holder)], [op.delete(line)]);
+function unlockGroupOperation(groupPrefix: string, holder: string): Operation {
+  return op.txn([when.value(groupPrefix, '=', holder)], [op.delete(groupPrefix)]);
 }
 
-function claimIn(choice: Choice, revision: number, taken: OperationResult | undefined): Claim | undefined {
+function claimIn(choice: ChosenJob, revision: number, taken: OperationResult | undefined): Claim | undefined {
   const read = taken?.kind === 'txn' ? taken.results[0] : undefined;
   const stored = read?.kind === 'range' ? read.keyValues[0]?.value : undefined;
   return stored && { ...choice, revision, stored };

@@ -15,7 +15,7 @@ export interface Completion {
   do(...operations: readonly Operation[]): this;
 }
 
-export class Effects implements Completion {
+export class CompletionWrites implements Completion {
   readonly conditions: Condition[] = [];
   readonly operations: Operation[] = [];
   #isClosed = false;

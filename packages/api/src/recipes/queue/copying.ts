@@ -50,11 +50,11 @@ export function changeInOrder<Job extends { readonly group?: string | undefined 
   jobs: readonly Job[],
   change: (job: Job) => Promise<boolean>,
 ): Promise<boolean[]> {
-  const lasts = new Map<string | undefined, Promise<boolean>>();
+  const lastByGroup = new Map<string | undefined, Promise<boolean>>();
   return Promise.all(
     jobs.map((job) => {
-      const changing = lasts.get(job.group)?.then(() => change(job)) ?? change(job);
-      if (job.group !== undefined) lasts.set(job.group, changing);
+      const changing = lastByGroup.get(job.group)?.then(() => change(job)) ?? change(job);
+      if (job.group !== undefined) lastByGroup.set(job.group, changing);
       return changing;
     }),
   );

@@ -2,10 +2,10 @@
 import { textOf } from '../../arguments/values.js';
 import { backoffMs } from '../../common/backoff.js';
 import { isTooLarge } from '../../common/errors.js';
-import { linked, onAbort } from '../../common/signals.js';
+import { linkSignals, onAbort } from '../../common/signals.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { op } from '../../store/operations.js';
-import { isGap, isPassing, persist } from '../retry.js';
+import { isHistoryGap, isTransient, retryUntilAborted } from '../retry.js';
 import type { QueueKeys } from './keys.js';
 
 /** Milliseconds after which the jobs are read again. A read detects a frozen member much sooner than an idle watch does. */
@@ -21,18 +21,18 @@ interface Waiter {
   readonly reject: (error: unknown) => void;
 }
 
-const stores = new WeakMap<BasicStore, Map<string, Departures>>();
+const stores = new WeakMap<BasicStore, Map<string, JobEndWatcher>>();
 
 /** Resolves once the job has been absent from the queue, and rejects when the signal is aborted. */
-export function departureOf(store: BasicStore, keys: QueueKeys, id: string, signal: AbortSignal): Promise<void> {
-  const queues = stores.get(store) ?? new Map<string, Departures>();
+export function waitForJobEnd(store: BasicStore, keys: QueueKeys, id: string, signal: AbortSignal): Promise<void> {
+  const queues = stores.get(store) ?? new Map<string, JobEndWatcher>();
   const prefix = keys.of('jobs', '');
-  const departures = queues.get(prefix) ?? new Departures(store, prefix, () => queues.delete(prefix));
+  const departures = queues.get(prefix) ?? new JobEndWatcher(store, prefix, () => queues.delete(prefix));
   stores.set(store, queues.set(prefix, departures));
   return departures.wait(prefix + id, signal);
 }
 
-class Departures {
+class JobEndWatcher {
   readonly #store: BasicStore;
   readonly #prefix: string;
   /** The waiters, by the keys of their jobs. */
@@ -79,7 +79,8 @@ class Departures {
       await this.#reread();
       if (!signal.aborted) await this.#watch(revision + 1);
     };
-    while (!signal.aborted) await persist(this.#store, signal, round, (error) => isPassing(error) || isGap(error));
+    while (!signal.aborted)
+      await retryUntilAborted(this.#store, signal, round, (error) => isTransient(error) || isHistoryGap(error));
   }
 
   async #reread(): Promise<void> {
@@ -102,16 +103,21 @@ class Departures {
 
   /** Watches until the next read is due. */
   async #watch(startRevision: number): Promise<void> {
-    const ends = linked(this.#ended.signal);
+    const controller = linkSignals(this.#ended.signal);
     const pauseMs = backoffMs(this.#quietRounds++, REREAD_MS, REREAD_MS_MAX);
     const waitMs = Math.max(pauseMs, this.#waiters.size * REREAD_MS_PER_JOB);
-    const stopTimer = this.#store.clock.after(waitMs, () => ends.abort());
+    const stopTimer = this.#store.clock.after(waitMs, () => controller.abort());
     try {
-      const deletions = this.#store.watch({ prefix: this.#prefix, startRevision, noPut: true, signal: ends.signal });
+      const deletions = this.#store.watch({
+        prefix: this.#prefix,
+        startRevision,
+        noPut: true,
+        signal: controller.signal,
+      });
       for await (const { keyValue } of deletions) this.#wake(textOf(keyValue.key));
     } finally {
       stopTimer();
-      ends.end();
+      controller.end();
     }
   }
 

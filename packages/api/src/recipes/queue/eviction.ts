@@ -7,7 +7,7 @@
  */
 import { BasicStore } from '../../store/basic-store.js';
 import { op, when } from '../../store/operations.js';
-import { isPassing, warn } from '../retry.js';
+import { isTransient, warn } from '../retry.js';
 import { SORT_DEADLINE_MS } from './dispatch/pages.js';
 import { type QueueKeys, RESULTS } from './keys.js';
 
@@ -23,9 +23,9 @@ const PAUSE_MS = 1_000;
 /** Bytes of new results after which the store's size is read again. */
 const CHECK_BYTES = 128 * 1024;
 /** Number of the newest results that always stay, because their waiters may be about to read them. */
-const SPARED = 16;
+const RETAINED_RESULTS_MIN = 16;
 /** Share of the quota that a queue's results may always take. If other keys or the history fill the store, deleting so few gains nothing. */
-const SPARED_QUOTA_SHARE = 0.03;
+const RETAINED_QUOTA_SHARE = 0.03;
 /** Number of recent results from which the size of all is estimated, and the rough size of a result's key and records in bytes. */
 const SAMPLE_MAX = 256;
 const OVERHEAD_BYTES = 200;
@@ -35,7 +35,7 @@ const EVICTED_MAX = 50_000;
 /** Maximum deletions in one transaction. etcd allows 128 operations. */
 const BATCH_MAX = 100;
 /** Shortest time in milliseconds between two warnings. */
-const WARNING_MS = 60_000;
+const WARNING_INTERVAL_MS = 60_000;
 
 export class Eviction {
   readonly #store: BasicStore;
@@ -43,7 +43,7 @@ export class Eviction {
   /** Bytes of results since the last check. The first result causes a check, because a process may live for only a few jobs. */
   #bytes = CHECK_BYTES;
   /** Number of results to delete if the store is nearly full. Negative while an earlier eviction covers the new results. */
-  #owed = 0;
+  #evictionsDue = 0;
   #sampled = 0;
   #meanBytes = 0;
   #isChecking = false;
@@ -58,10 +58,10 @@ export class Eviction {
   /** Reports a new result of this size, and evicts old ones if necessary, in the background. */
   add(bytes: number): void {
     this.#bytes += bytes;
-    this.#owed += 2;
+    this.#evictionsDue += 2;
     this.#sampled = Math.min(this.#sampled + 1, SAMPLE_MAX);
     this.#meanBytes += (bytes + OVERHEAD_BYTES - this.#meanBytes) / this.#sampled;
-    if (this.#bytes >= CHECK_BYTES && this.#owed > 0) this.#begin(NEARLY_FULL, EVICTED_SHARE);
+    if (this.#bytes >= CHECK_BYTES && this.#evictionsDue > 0) this.#startCheck(NEARLY_FULL, EVICTED_SHARE);
   }
 
   #checkLater(): void {
@@ -70,17 +70,17 @@ export class Eviction {
     const check = (): void => {
       this.#isTimerSet = false;
       if (this.#isChecking) this.#checkLater();
-      else this.#begin(STILL_FULL, STILL_FULL_SHARE);
+      else this.#startCheck(STILL_FULL, STILL_FULL_SHARE);
     };
     this.#store.clock.after(PAUSE_MS, check, true);
   }
 
-  #begin(threshold: number, evictedShare: number): void {
+  #startCheck(threshold: number, evictedShare: number): void {
     if (this.#isChecking || this.#store.closing.aborted) return;
     this.#isChecking = true;
     void this.#check(threshold, evictedShare)
       .catch((error: unknown) => {
-        if (!isPassing(error) && !this.#store.closing.aborted) this.#warn('cannot delete its oldest results', error);
+        if (!isTransient(error) && !this.#store.closing.aborted) this.#warn('cannot delete its oldest results', error);
       })
       .finally(() => (this.#isChecking = false));
   }
@@ -96,21 +96,21 @@ export class Eviction {
     const { bytesUsed = 0, historyBytes = 0, bytesMax = 0 } = quota ?? {};
     const share = bytesMax > 0 ? bytesUsed / bytesMax : 0;
     if (share < NEARLY_FULL) {
-      this.#owed = 0;
+      this.#evictionsDue = 0;
       return;
     }
     const { count } = await store.kv.range({ prefix, countOnly: true, signal });
-    const spared = Math.max(SPARED, (SPARED_QUOTA_SHARE * bytesMax) / this.#meanBytes);
+    const retained = Math.max(RETAINED_RESULTS_MIN, (RETAINED_QUOTA_SHARE * bytesMax) / this.#meanBytes);
     const limit = Math.floor(
-      Math.min(Math.max(this.#owed, count * evictedShare, 1), (count - spared) / 2, EVICTED_MAX),
+      Math.min(Math.max(this.#evictionsDue, count * evictedShare, 1), (count - retained) / 2, EVICTED_MAX),
     );
     if (limit <= 0) return;
     this.#checkLater();
     const historyShare = historyBytes / bytesMax;
     if (share >= STILL_FULL && historyShare > HISTORY_SHARE_MAX) await this.#requestCompaction();
-    if (share - historyShare < NEARLY_FULL) this.#owed = 0;
+    if (share - historyShare < NEARLY_FULL) this.#evictionsDue = 0;
     if (share < threshold || share - historyShare < Math.min(threshold, STILL_FULL - HISTORY_SHARE_MAX)) return;
-    this.#owed = Math.min(0, this.#owed - limit);
+    this.#evictionsDue = Math.min(0, this.#evictionsDue - limit);
     const oldest = { prefix, sort: { by: 'mod' }, limit, keysOnly: true } as const;
     const { keyValues } = await store.kv.range({ ...oldest, signal, deadlineMs: SORT_DEADLINE_MS });
     this.#warn(
@@ -140,7 +140,7 @@ export class Eviction {
   #warn(what: string, reason: unknown): void {
     const nowMs = this.#store.clock.nowMs();
     if (nowMs < this.#nextWarningMs) return;
-    this.#nextWarningMs = nowMs + WARNING_MS;
+    this.#nextWarningMs = nowMs + WARNING_INTERVAL_MS;
     warn(`the queue ${this.#keys.name} ${what}`, reason);
   }
 }

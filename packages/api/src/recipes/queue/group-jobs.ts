@@ -8,13 +8,13 @@ import { unparsedJobIn } from './keys.js';
 const PAGE_KEYS = 100;
 
 /** Returns the ids of a group's running, waiting and delayed jobs, in the order in which they run. */
-export async function idsInLine(store: BasicStore, line: string, call: CallOptions): Promise<string[]> {
-  const places = [];
-  for await (const { key, value, modRevision } of store.kv.scan({ prefix: line, ...call })) {
-    const [id, text] = [textOf(key).slice(line.length), textOf(value)];
-    places.push(id === '' ? { id: text, modRevision: 0, sequence: 0 } : { id, modRevision, sequence: Number(text) });
+export async function queuedIdsOfGroup(store: BasicStore, groupPrefix: string, call: CallOptions): Promise<string[]> {
+  const positions = [];
+  for await (const { key, value, modRevision } of store.kv.scan({ prefix: groupPrefix, ...call })) {
+    const [id, text] = [textOf(key).slice(groupPrefix.length), textOf(value)];
+    positions.push(id === '' ? { id: text, modRevision: 0, sequence: 0 } : { id, modRevision, sequence: Number(text) });
   }
-  return places
+  return positions
     .toSorted((one, other) => one.modRevision - other.modRevision || one.sequence - other.sequence)
     .map(({ id }) => id);
 }

@@ -2,16 +2,16 @@
 import type { CallOptions } from '../../arguments/call-options.js';
 import { textOf } from '../../arguments/values.js';
 import { octets } from '../../common/octets.js';
-import { clipped, type FieldTypes, fieldsOf, recordIn } from '../../common/records.js';
+import { type FieldTypes, fieldsOf, parseRecord, truncateText } from '../../common/records.js';
 import type { KeyValue } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { op } from '../../store/operations.js';
-import { firstOf } from '../results.js';
+import { firstKeyValueOf } from '../results.js';
 import { Backlog } from './dispatch/backlog.js';
-import { byTurn, type Ranked } from './dispatch/ready-jobs.js';
-import { endedIdsOf, idsInLine } from './group-jobs.js';
+import { byStartOrder, type RankedJob } from './dispatch/ready-jobs.js';
+import { endedIdsOf, queuedIdsOfGroup } from './group-jobs.js';
 import {
-  CRASHED,
+  CRASHED_MESSAGE,
   crashesOf,
   jobIn,
   NO_ROOM_FOR_ERROR,
@@ -29,7 +29,7 @@ export type JobState = 'running' | 'waiting' | 'delayed' | 'failed' | 'done';
 export const JOB_STATES: readonly Exclude<JobState, 'done'>[] = ['running', 'waiting', 'delayed', 'failed'];
 
 /** The keys among which the jobs of each state are found. */
-export const HOMES = {
+export const KEY_KIND_BY_STATE = {
   running: 'claims',
   waiting: 'jobs',
   delayed: 'delays',
@@ -85,7 +85,7 @@ const READ_AHEAD = 16;
 /** Maximum workers that are read. */
 const WORKERS_MAX = 10_000;
 
-const WORKER: FieldTypes<Omit<QueueWorker, 'rateLimit'>> = {
+const WORKER_FIELDS: FieldTypes<Omit<QueueWorker, 'rateLimit'>> = {
   process: 'string',
   startedAt: 'number',
   parallel: 'number',
@@ -96,7 +96,7 @@ const WORKER: FieldTypes<Omit<QueueWorker, 'rateLimit'>> = {
   keepFailedMs: 'number',
   keepDoneMs: 'number',
 };
-const RATE_LIMIT: FieldTypes<NonNullable<QueueWorker['rateLimit']>> = { count: 'number', perMs: 'number' };
+const RATE_LIMIT_FIELDS: FieldTypes<NonNullable<QueueWorker['rateLimit']>> = { count: 'number', perMs: 'number' };
 
 export async function stateCountsOf(
   store: BasicStore,
@@ -129,11 +129,11 @@ export async function jobOf<Type>(
     .txn()
     .do(
       ...kinds.map((kind) => op.get(keys.of(kind, id))),
-      op.get(keys.mark('alone', id)),
-      op.get(keys.mark('postponed', id)),
+      op.get(keys.marker('alone', id)),
+      op.get(keys.marker('postponed', id)),
     )
     .commit(call);
-  const [queued, failed, done, claim, delay, alone, postponed] = results.map(firstOf);
+  const [queued, failed, done, claim, delay, alone, postponed] = results.map(firstKeyValueOf);
   const found = queued ?? failed ?? done;
   const job = found && parse(found.value);
   if (job === undefined) return undefined;
@@ -143,17 +143,17 @@ export async function jobOf<Type>(
   const { group, attempts, addedAt, failedAt, doneAt } = job;
   // A worker of 0.9.0 rewrites a failed job, and leaves its `postponed` marker. An import writes the marker before the job's first version.
   const isPostponed = queued && postponed && (queued.version === 1 || postponed.modRevision >= queued.modRevision);
-  const error = isPostponed ? clipped(textOf(postponed.value)) : errorOf(job);
+  const error = isPostponed ? truncateText(textOf(postponed.value)) : errorOf(job);
   const optional = {
     group,
     attempts,
     result: parse === jobIn ? resultOf(job) : job.result,
-    error: state === 'done' ? job.error : crashes > 0 ? CRASHED : error,
+    error: state === 'done' ? job.error : crashes > 0 ? CRASHED_MESSAGE : error,
     doneAt,
     addedAt,
     failedAt,
     dueAt: state === 'delayed' ? Number(textOf((delay as KeyValue).value)) || undefined : undefined,
-    process: state === 'running' ? clipped(textOf((claim as KeyValue).value)) : undefined,
+    process: state === 'running' ? truncateText(textOf((claim as KeyValue).value)) : undefined,
   };
   return {
     id,
@@ -201,8 +201,9 @@ async function idsOfGroup(
   group: string,
   call: CallOptions,
 ): Promise<string[]> {
-  if (state === 'failed' || state === 'done') return await endedIdsOf(store, keys.of(HOMES[state], ''), group, call);
-  const ids = await idsInLine(store, keys.line(group), call);
+  if (state === 'failed' || state === 'done')
+    return await endedIdsOf(store, keys.of(KEY_KIND_BY_STATE[state], ''), group, call);
+  const ids = await queuedIdsOfGroup(store, keys.groupPrefix(group), call);
   if (state === 'waiting') return ids;
   const inState = new Set(await idsOf(store, keys, state, call));
   return ids.filter((id) => inState.has(id));
@@ -213,12 +214,12 @@ export async function idsOf(store: BasicStore, keys: QueueKeys, state: JobState,
   if (state === 'waiting') {
     const backlog = new Backlog(keys, Number.POSITIVE_INFINITY);
     const { entries } = await backlog.read(store, call);
-    const waiting = [...entries].filter((entry) => entry.isWaiting).toSorted(byTurn);
-    if (!waiting.some((entry) => entry.isBehind)) return waiting.map(({ id }) => id);
-    const lines = await store.kv.range({ prefix: keys.groups, revision: backlog.revision, ...call });
-    return inGroupOrder(waiting, keys, lines.keyValues);
+    const waiting = [...entries].filter((entry) => entry.isWaiting).toSorted(byStartOrder);
+    if (!waiting.some((entry) => entry.isBlockedByGroup)) return waiting.map(({ id }) => id);
+    const groups = await store.kv.range({ prefix: keys.groups, revision: backlog.revision, ...call });
+    return inGroupOrder(waiting, keys, groups.keyValues);
   }
-  const prefix = keys.of(HOMES[state], '');
+  const prefix = keys.of(KEY_KIND_BY_STATE[state], '');
   const { keyValues } = await store.kv.range({ prefix, keysOnly: state !== 'delayed', ...call });
   // The value of a delay is the time at which it ends. The other keys are read without values.
   const ranked = keyValues.map((found) => ({ found, rank: Number(textOf(found.value)) || found.createRevision }));
@@ -228,21 +229,29 @@ export async function idsOf(store: BasicStore, keys: QueueKeys, state: JobState,
 }
 
 /** Orders the waiting jobs round-robin across their groups. `groups` are the keys of all groups. */
-function inGroupOrder(waiting: readonly Ranked[], keys: QueueKeys, lines: readonly KeyValue[]): string[] {
-  const places = lines
+function inGroupOrder(waiting: readonly RankedJob[], keys: QueueKeys, groups: readonly KeyValue[]): string[] {
+  const positions = groups
     .flatMap((found) => {
       const [key, value] = [textOf(found.key), textOf(found.value)];
-      const line = keys.lineIn(key);
-      if (line === undefined) return [];
+      const groupPrefix = keys.groupPrefixIn(key);
+      if (groupPrefix === undefined) return [];
       // The job that holds the group lock is first, although its key may be the newest.
-      if (key === line) return { line, id: value, revision: 0, sequence: 0 };
-      return { line, id: key.slice(line.length), revision: found.modRevision, sequence: Number(value) };
+      if (key === groupPrefix) return { line: groupPrefix, id: value, revision: 0, sequence: 0 };
+      return {
+        line: groupPrefix,
+        id: key.slice(groupPrefix.length),
+        revision: found.modRevision,
+        sequence: Number(value),
+      };
     })
     .toSorted((one, other) => one.revision - other.revision || one.sequence - other.sequence);
   const jobs = new Map(waiting.map(({ id, priority }, position) => [id, { id, priority, position, round: 0 }]));
-  const lasts = new Map<string, { readonly priority: number; readonly position: number; readonly round: number }>();
-  for (const { line, id } of places) {
-    const [job, last] = [jobs.get(id), lasts.get(line)];
+  const lastByGroup = new Map<
+    string,
+    { readonly priority: number; readonly position: number; readonly round: number }
+  >();
+  for (const { line: groupPrefix, id } of positions) {
+    const [job, last] = [jobs.get(id), lastByGroup.get(groupPrefix)];
     if (job !== undefined && last !== undefined)
       Object.assign(job, {
         priority: Math.min(job.priority, last.priority),
@@ -250,7 +259,7 @@ function inGroupOrder(waiting: readonly Ranked[], keys: QueueKeys, lines: readon
         round: last.round + 1,
       });
     // A job that is running or delayed is not listed, but takes the group's first round.
-    lasts.set(line, job ?? last ?? { priority: Infinity, position: -1, round: 0 });
+    lastByGroup.set(groupPrefix, job ?? last ?? { priority: Infinity, position: -1, round: 0 });
   }
   return [...jobs.values()]
     .toSorted((one, other) => other.priority - one.priority || one.round - other.round || one.position - other.position)
@@ -274,9 +283,10 @@ export async function workerRecordsOf(
   const range = { prefix: keys.workers, sort: { by: 'create' }, limit: WORKERS_MAX } as const;
   const { keyValues } = await store.kv.range({ ...range, ...call });
   return keyValues.map(({ value }) => {
-    const record = recordIn(value);
-    const worker = fieldsOf(record, WORKER, ['process']);
-    const rateLimit = worker && fieldsOf((record as { rateLimit?: unknown }).rateLimit, RATE_LIMIT, ['count', 'perMs']);
+    const record = parseRecord(value);
+    const worker = fieldsOf(record, WORKER_FIELDS, ['process']);
+    const rateLimit =
+      worker && fieldsOf((record as { rateLimit?: unknown }).rateLimit, RATE_LIMIT_FIELDS, ['count', 'perMs']);
     return worker && { ...worker, ...(rateLimit && { rateLimit }) };
   });
 }

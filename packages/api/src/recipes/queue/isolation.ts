@@ -17,12 +17,12 @@ const WAIT_MS_MAX = 300_000;
 /** Longest time in milliseconds that a drained process waits for the offer of its job, beyond the period of a rate limit. */
 const OFFER_WAIT_MS = 10_000;
 /** Milliseconds between checks whether other jobs still use the time that they get after an isolated job. */
-const YIELD_LOOK_MS = 250;
+const YIELD_CHECK_MS = 250;
 
 type Phase = 'open' | 'clearing' | 'cleared' | 'held' | 'yielding';
 
 /** A worker, as its Isolation sees it. */
-export interface Neighbour {
+export interface IsolationWorker {
   readonly parallel: number;
   /** The `perMs` of the queue's rate limit, or 0. An offer may take that long, because it needs a permit. */
   readonly periodMs: number;
@@ -34,12 +34,12 @@ const isolations = new WeakMap<BasicStore, Isolation>();
 
 export class Isolation {
   readonly #clock: Clock;
-  readonly #workers = new Set<Neighbour>();
+  readonly #workers = new Set<IsolationWorker>();
   /** Number of jobs that all workers together may run at a time. */
   #slots = 0;
   #busySlots = 0;
   /** The worker that waits to run a job alone. */
-  #waiter: Neighbour | undefined;
+  #waiter: IsolationWorker | undefined;
   /** The job that runs alone. */
   #holder: object | undefined;
   #phase: Phase = 'open';
@@ -61,12 +61,12 @@ export class Isolation {
     return this.#slots === 1;
   }
 
-  join(worker: Neighbour): void {
+  join(worker: IsolationWorker): void {
     this.#workers.add(worker);
     this.#slots += worker.parallel;
   }
 
-  leave(worker: Neighbour): void {
+  leave(worker: IsolationWorker): void {
     this.withdraw(worker);
     this.#workers.delete(worker);
     this.#slots -= worker.parallel;
@@ -79,7 +79,7 @@ export class Isolation {
 
   exit(): void {
     this.#busySlots -= 1;
-    if (this.isIdle && this.#phase === 'clearing') this.#clear();
+    if (this.isIdle && this.#phase === 'clearing') this.#onDrained();
   }
 
   /** Whether a job may start beside others. */
@@ -96,24 +96,24 @@ export class Isolation {
   }
 
   /** Whether the process is being drained, or has been, so that this worker can run a job alone. */
-  isRequestedBy(worker: Neighbour): boolean {
+  isRequestedBy(worker: IsolationWorker): boolean {
     return this.#waiter === worker;
   }
 
-  isClearedFor(worker: Neighbour): boolean {
+  isDrainedFor(worker: IsolationWorker): boolean {
     return this.#phase === 'cleared' && this.#waiter === worker;
   }
 
   /** Lets no further job start, and calls the worker once the process is drained. Call it only if `mayRequest`. */
-  request(worker: Neighbour): void {
+  request(worker: IsolationWorker): void {
     this.#waiter = worker;
     this.#closedSinceMs = this.#clock.nowMs();
-    if (this.isIdle) this.#clear();
-    else this.#become('clearing', WAIT_MS_MAX, () => this.#clear());
+    if (this.isIdle) this.#onDrained();
+    else this.#enterPhase('clearing', WAIT_MS_MAX, () => this.#onDrained());
   }
 
   /** Takes back a worker's request, if it has made one. */
-  withdraw(worker: Neighbour): void {
+  withdraw(worker: IsolationWorker): void {
     if (this.#waiter === worker) this.#yield();
   }
 
@@ -121,7 +121,7 @@ export class Isolation {
   hold(job: object): void {
     this.#waiter = undefined;
     this.#holder = job;
-    this.#become('held', WAIT_MS_MAX, () => this.#yield());
+    this.#enterPhase('held', WAIT_MS_MAX, () => this.#yield());
   }
 
   /** Lets other jobs start again, if `job` has run alone. */
@@ -129,24 +129,24 @@ export class Isolation {
     if (this.#holder === job) this.#yield();
   }
 
-  #clear(): void {
+  #onDrained(): void {
     const waitMs = OFFER_WAIT_MS + (this.#waiter?.periodMs ?? 0);
     // A rate limit with a longer period would probably outlast the wait, and the process would be idle for nothing.
-    this.#become('cleared', waitMs > WAIT_MS_MAX ? OFFER_WAIT_MS : waitMs, () => this.#yield());
+    this.#enterPhase('cleared', waitMs > WAIT_MS_MAX ? OFFER_WAIT_MS : waitMs, () => this.#yield());
   }
 
   /** Gives the other jobs as much time as they have waited. Twenty long jobs that crashed together would otherwise stop all others. */
   #yield(untilMs = 2 * this.#clock.nowMs() - this.#closedSinceMs): void {
     this.#waiter = undefined;
     this.#holder = undefined;
-    this.#become('yielding', Math.min(untilMs - this.#clock.nowMs(), YIELD_LOOK_MS), () => {
+    this.#enterPhase('yielding', Math.min(untilMs - this.#clock.nowMs(), YIELD_CHECK_MS), () => {
       if (!this.isIdle && this.#clock.nowMs() + 1 < untilMs) return this.#yield(untilMs);
       this.#phase = 'open';
       this.#callWorkers();
     });
   }
 
-  #become(phase: Phase, forMs: number, then: () => void): void {
+  #enterPhase(phase: Phase, forMs: number, then: () => void): void {
     this.#stopTimer();
     this.#stopTimer = this.#clock.after(Math.max(0, forMs), then, phase === 'yielding');
     this.#phase = phase;

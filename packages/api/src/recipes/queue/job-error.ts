@@ -1,5 +1,5 @@
 /** The error with which a handler decides what becomes of its job. */
-import type { Table } from '../../arguments/checks.js';
+import type { OptionChecks } from '../../arguments/checks.js';
 import { checks } from '../../arguments/kinds.js';
 import { invalid } from '../../common/errors.js';
 
@@ -14,10 +14,10 @@ export interface JobErrorOptions {
   readonly cause?: unknown;
 }
 
-const JOB_ERROR: Table<JobErrorOptions> = {
+const JOB_ERROR_CHECKS: OptionChecks<JobErrorOptions> = {
   retry: checks.flag,
-  retryAfterMs: checks.storedTime(0),
-  postponeMs: checks.storedTime(0),
+  retryAfterMs: checks.ttlMs(0),
+  postponeMs: checks.ttlMs(0),
   cause: (_, value) => value,
 };
 
@@ -34,7 +34,7 @@ export class JobError extends Error {
   readonly postponeMs: number | undefined;
 
   constructor(message: string, options?: JobErrorOptions) {
-    const { retry = true, retryAfterMs, postponeMs, cause } = checks.optionsOf('JobError', options, JOB_ERROR);
+    const { retry = true, retryAfterMs, postponeMs, cause } = checks.optionsOf('JobError', options, JOB_ERROR_CHECKS);
     if (!retry && retryAfterMs !== undefined) throw invalid('a JobError takes retry: false or retryAfterMs, not both');
     if (postponeMs !== undefined && (!retry || retryAfterMs !== undefined))
       throw invalid('a JobError cannot combine postponeMs with retry: false or retryAfterMs');

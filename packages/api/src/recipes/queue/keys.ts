@@ -19,7 +19,7 @@
  *     <queue>/.queue/remembered/<random>      expires, and its lease ends the `done` keys of one worker and period
  *     <queue>/.queue/behind/<id>              the job waits for an earlier job of its group (dispatch/groups.ts)
  *     <queue>/.queue/groups/<group>/<id>      that job's position key; the value orders the positions of one transaction
- *     <queue>/.queue/groups/<group>/          the group lock: the id of the group's one job that may run, or see keptTurn()
+ *     <queue>/.queue/groups/<group>/          the group lock: the id of the group's one job that may run, or see retainedLockValue()
  *     <queue>/.queue/clearing/<id>            a process ends its jobs, to run this one alone (suspects.ts); ends with the worker's lease
  *     <queue>/.queue/permits/<perMs>/<n>      a recent start of a job, under a rate limit; expires (dispatch/permits.ts)
  *     <queue>/.queue/results/<id>             a finished job, with `keepDoneMs`; expires
@@ -29,7 +29,7 @@
  * (*crashes*).
  */
 import { textOf } from '../../arguments/values.js';
-import { clipped, isNumber, outlineOf, wholeTextOf } from '../../common/records.js';
+import { decodeStrictUtf8, isNumber, outlineOf, truncateText } from '../../common/records.js';
 import type { KeyValue } from '../../store/backend.js';
 
 /** A job as it is stored. */
@@ -60,7 +60,7 @@ export interface StoredJob {
   readonly randomId?: true | undefined;
 }
 
-export const CRASHED = 'the process ended before the job did';
+export const CRASHED_MESSAGE = 'the process ended before the job did';
 /** Stands in for the error of a job that is stored without one. */
 export const NO_ROOM_FOR_ERROR = 'the job is too large to be stored with its error';
 
@@ -78,7 +78,7 @@ export function isGroup(value: unknown): boolean {
 /** Parses a stored job. Returns undefined for any other value, because applications may keep their own keys below a queue's name. */
 export function jobIn(bytes: Uint8Array): StoredJob | undefined {
   const text = textOf(bytes);
-  return text.length > DEPTH_MAX && outlineOf(text, 'value').depth > DEPTH_MAX ? undefined : parsed(text);
+  return text.length > DEPTH_MAX && outlineOf(text, 'value').depth > DEPTH_MAX ? undefined : parseJob(text);
 }
 
 /**
@@ -90,7 +90,7 @@ export function unparsedJobIn(bytes: Uint8Array): (StoredJob & { readonly value:
   const { span, otherParts } = outlineOf(text, 'value');
   if (span === undefined || otherParts > OTHER_PARTS_MAX) return undefined;
   // A short job costs little, so its value is checked too.
-  const job = parsed(text.length <= DEPTH_MAX ? text : `${text.slice(0, span.from)}0${text.slice(span.to)}`);
+  const job = parseJob(text.length <= DEPTH_MAX ? text : `${text.slice(0, span.from)}0${text.slice(span.to)}`);
   return job && { ...job, value: text.slice(span.from, span.to).trim() };
 }
 
@@ -104,7 +104,7 @@ export function textOfJob(valueJson: string, job: Omit<StoredJob, 'value'>): str
 }
 
 /** A numeric field with another value counts as absent. Unknown fields are kept. */
-function parsed(text: string): StoredJob | undefined {
+function parseJob(text: string): StoredJob | undefined {
   try {
     const job = JSON.parse(text) as Record<keyof StoredJob | 'failuresInGroup', unknown>;
     job.failures ??= job.failuresInGroup;
@@ -116,7 +116,7 @@ function parsed(text: string): StoredJob | undefined {
     if ('result' in job && typeof job.result !== 'string') job.result = undefined;
     if ('token' in job && (typeof job.token !== 'string' || job.token.length > TOKEN_LENGTH_MAX)) job.token = undefined;
     if ('error' in job)
-      job.error = typeof job.error === 'string' ? clipped(job.error) : 'the stored error is not a string';
+      job.error = typeof job.error === 'string' ? truncateText(job.error) : 'the stored error is not a string';
     return job as StoredJob;
   } catch {
     return undefined;
@@ -130,7 +130,7 @@ export interface KeyState extends Omit<KeyValue, 'key' | 'value'> {
 
 export function stateOf({ key, createRevision, modRevision, version, lease }: KeyValue): KeyState {
   // A key that is not UTF-8 belongs to no job, and no claim could name it.
-  return { key: wholeTextOf(key) ?? '', createRevision, modRevision, version, lease };
+  return { key: decodeStrictUtf8(key) ?? '', createRevision, modRevision, version, lease };
 }
 
 /** The attempts at a job that have ended without a result. */
@@ -146,18 +146,18 @@ type Revisions = Omit<KeyState, 'key'> | undefined;
 const NO_CRASHES: Crashes = { alone: 0, shared: 0, wasAlone: false };
 
 /** Counts a job's crashes from its keys. The attempt of a current claim is not a crash. */
-export function crashesOf({ alone, shared, claim }: Readonly<Record<Company | 'claim', Revisions>>): Crashes {
+export function crashesOf({ alone, shared, claim }: Readonly<Record<RunMode | 'claim', Revisions>>): Crashes {
   if (alone === undefined && shared === undefined) return NO_CRASHES;
-  const count = (mark: Revisions): number =>
-    mark === undefined ? 0 : mark.version - (mark.modRevision === claim?.createRevision ? 1 : 0);
+  const count = (marker: Revisions): number =>
+    marker === undefined ? 0 : marker.version - (marker.modRevision === claim?.createRevision ? 1 : 0);
   const wasAlone = count(alone) > 0 && (count(shared) === 0 || (alone?.modRevision ?? 0) > (shared?.modRevision ?? 0));
   return { alone: count(alone), shared: count(shared), wasAlone: wasAlone && claim === undefined };
 }
 
 /** Whether a job has its process to itself. Each mode has a marker key that counts the job's crashes in that mode. */
-export type Company = 'alone' | 'shared';
+export type RunMode = 'alone' | 'shared';
 
-export type KeyKind = 'jobs' | 'claims' | 'delays' | 'behind' | 'priority' | 'postponed' | Company;
+export type KeyKind = 'jobs' | 'claims' | 'delays' | 'behind' | 'priority' | 'postponed' | RunMode;
 
 /** The parts of a key's name. */
 export interface KeyName {
@@ -175,7 +175,7 @@ export class QueueKeys {
   readonly name: string;
   readonly prefix: string;
   /** Prefix of the queue's internal keys, such as job markers, the pause flag and the workers. */
-  readonly own: string;
+  readonly internalPrefix: string;
   readonly paused: string;
   readonly workers: string;
   readonly priorities: string;
@@ -185,34 +185,34 @@ export class QueueKeys {
   constructor(name: string) {
     this.name = name;
     this.prefix = `${name}/`;
-    this.own = `${name}/.queue/`;
-    this.paused = `${this.own}paused`;
-    this.workers = `${this.own}workers/`;
-    this.priorities = `${this.own}priority/`;
-    this.groups = `${this.own}groups/`;
-    this.permits = `${this.own}permits/`;
+    this.internalPrefix = `${name}/.queue/`;
+    this.paused = `${this.internalPrefix}paused`;
+    this.workers = `${this.internalPrefix}workers/`;
+    this.priorities = `${this.internalPrefix}priority/`;
+    this.groups = `${this.internalPrefix}groups/`;
+    this.permits = `${this.internalPrefix}permits/`;
   }
 
   of(kind: 'jobs' | 'claims' | 'delays' | 'failed' | 'done' | typeof RESULTS, id: string): string {
     return `${this.prefix}${kind}/${id}`;
   }
 
-  mark(kind: Company | 'postponed', id: string): string {
-    return `${this.own}${kind}/${id}`;
+  marker(kind: RunMode | 'postponed', id: string): string {
+    return `${this.internalPrefix}${kind}/${id}`;
   }
 
   /** Returns the key that blocks a job while it waits for an earlier job of its group. */
   behind(id: string): string {
-    return `${this.own}behind/${id}`;
+    return `${this.internalPrefix}behind/${id}`;
   }
 
   /** Returns the prefix of a group's position keys, which is also its lock key. */
-  line(group: string): string {
+  groupPrefix(group: string): string {
     return `${this.groups}${group.replaceAll(/[%/]/g, encodeURIComponent)}/`;
   }
 
   /** Returns the prefix of the group to which a key belongs, if any. */
-  lineIn(key: string): string | undefined {
+  groupPrefixIn(key: string): string | undefined {
     const slash = key.startsWith(this.groups) ? key.indexOf('/', this.groups.length) : -1;
     return slash === -1 ? undefined : key.slice(0, slash + 1);
   }
@@ -222,22 +222,22 @@ export class QueueKeys {
   }
 
   /** Returns the value of a group's lock key whose job was removed while it ran. The value names the worker and the claim. */
-  keptTurn(lease: bigint, claimRevision: number): string {
+  retainedLockValue(lease: bigint, claimRevision: number): string {
     return `${this.worker(lease)} ${claimRevision}`;
   }
 
-  /** Returns the worker's key if the value of a group's lock key comes from keptTurn(). */
-  keeperIn(turn: string): string | undefined {
-    return turn.startsWith(this.workers) ? /^(.+) \d+$/s.exec(turn)?.[1] : undefined;
+  /** Returns the worker's key if the value of a group's lock key comes from retainedLockValue(). */
+  retainingWorkerIn(lockValue: string): string | undefined {
+    return lockValue.startsWith(this.workers) ? /^(.+) \d+$/s.exec(lockValue)?.[1] : undefined;
   }
 
   /** Returns the key that a process holds while it drains to run this job alone. */
   clearing(id: string): string {
-    return `${this.own}clearing/${id}`;
+    return `${this.internalPrefix}clearing/${id}`;
   }
 
-  receipt(id: string): string {
-    return `${this.own}added/${id}`;
+  dedupKey(id: string): string {
+    return `${this.internalPrefix}added/${id}`;
   }
 
   priority(priority: number, id: string): string {

@@ -2,33 +2,33 @@
 import type { DispatchResponse, JobOffer, JobRevision } from '@quorate/proto';
 import { backoffMs, jittered } from '../../common/backoff.js';
 import { pause } from '../../common/clock.js';
-import { type Linked, linked } from '../../common/signals.js';
-import type { Applicant, Ask } from '../../store/backend.js';
+import { type LinkedSignal, linkSignals } from '../../common/signals.js';
+import type { DispatchWorker, SendToDispatcher } from '../../store/backend.js';
 import { BasicStore } from '../../store/basic-store.js';
-import { dispatchHere } from './dispatch/dispatcher.js';
+import { dispatchLocally } from './dispatch/dispatcher.js';
 
 /** Milliseconds for which an offer waits for a free slot, unless it is prefetched. Another worker may be idle by then. */
-const HELD_MS = 100;
+const OFFER_HOLD_MS = 100;
 /** Pause in milliseconds before the member is asked again. It doubles with each failure. */
 const PAUSE_MS = 25;
 const PAUSE_MS_MAX = 5_000;
 /** Number of failures in a row after which a worker dispatches for itself. A proxy may forward only etcd's own services. */
 const FAILURES_MAX = 8;
 /** Milliseconds after which a member that has refused is asked again. It may have been upgraded, or have capacity by then. */
-const REFUSED_MS = 600_000;
+const RETRY_AFTER_REFUSAL_MS = 600_000;
 
-export interface OffersOwner {
+export interface OffersDependencies {
   /** Whether a slot is still occupied with the job. */
   isBusyWith(id: string): boolean;
   /** Takes note of the claims in a response. */
-  see(response: DispatchResponse, isFirst: boolean): void;
+  onResponse(response: DispatchResponse, isFirst: boolean): void;
   fill(): void;
   fail(error: unknown): void;
 }
 
 /** The state of the stream to one dispatcher. */
-interface Link {
-  readonly ask: Ask;
+interface DispatcherStream {
+  readonly ask: SendToDispatcher;
   readonly isRemote: boolean;
   /** Number of offers that were requested and have not arrived. */
   wanted: number;
@@ -45,49 +45,52 @@ interface Link {
     | undefined;
 }
 
-type Application = Omit<Applicant, 'receive'>;
+type WorkerRegistration = Omit<DispatchWorker, 'receive'>;
 
 export class Offers {
   readonly #store: BasicStore;
-  readonly #owner: OffersOwner;
+  readonly #deps: OffersDependencies;
   /** The offers that wait for a slot, oldest first. */
-  readonly #held = new Map<string, { readonly offer: JobOffer; readonly sinceMs: number; readonly isSpare: boolean }>();
+  readonly #waitingOffers = new Map<
+    string,
+    { readonly offer: JobOffer; readonly sinceMs: number; readonly isSpare: boolean }
+  >();
   /** The offers of jobs that are next in the group of a running job, by their own ids. */
   readonly #successors = new Map<string, JobOffer>();
   /** The ids of the jobs that the dispatcher does not offer to this worker for now. */
   readonly #declined = new Set<string>();
-  #link: Link | undefined;
+  #link: DispatcherStream | undefined;
   #isAsking = false;
   #hasTimer = false;
 
-  constructor(store: BasicStore, owner: OffersOwner) {
+  constructor(store: BasicStore, deps: OffersDependencies) {
     this.#store = store;
-    this.#owner = owner;
+    this.#deps = deps;
   }
 
   /** Keeps in touch with a dispatcher until the signal is aborted: the member's if possible, and else one in this process. */
-  async follow(application: Application, signal: AbortSignal): Promise<void> {
+  async follow(registration: WorkerRegistration, signal: AbortSignal): Promise<void> {
     const store = this.#store;
     const { dispatch } = BasicStore.backendOf(store);
-    if (dispatch === undefined) return await this.#followHere(application, signal);
-    let here: Linked | undefined;
+    if (dispatch === undefined) return await this.#followLocal(registration, signal);
+    let localDispatch: LinkedSignal | undefined;
     let failures = 0;
-    const reached = (): void => {
-      here?.abort();
-      here?.end();
-      here = undefined;
+    const onConnected = (): void => {
+      localDispatch?.abort();
+      localDispatch?.end();
+      localDispatch = undefined;
       failures = 0;
     };
     while (!signal.aborted) {
-      const isRefused = await this.#converse(application, true, signal, dispatch, reached).then(
+      const isRefused = await this.#runStream(registration, true, signal, dispatch, onConnected).then(
         () => false,
         () => true,
       );
-      if (here === undefined && (isRefused || failures >= FAILURES_MAX)) {
-        here = linked(signal);
-        this.#followHere(application, here.signal).catch((error: unknown) => this.#owner.fail(error));
+      if (localDispatch === undefined && (isRefused || failures >= FAILURES_MAX)) {
+        localDispatch = linkSignals(signal);
+        this.#followLocal(registration, localDispatch.signal).catch((error: unknown) => this.#deps.fail(error));
       }
-      const pauseMs = isRefused ? REFUSED_MS : backoffMs(failures++, PAUSE_MS, PAUSE_MS_MAX);
+      const pauseMs = isRefused ? RETRY_AFTER_REFUSAL_MS : backoffMs(failures++, PAUSE_MS, PAUSE_MS_MAX);
       await pause(store.clock, jittered(pauseMs, store.random()), signal);
     }
   }
@@ -95,19 +98,19 @@ export class Offers {
   /** Returns the offer to use next. If there is none, asks for enough to fill `freeSlots`. A dispatcher in this process responds at once. */
   first(freeSlots: number): JobOffer | undefined {
     const link = this.#link;
-    if (link !== undefined && this.#held.size === 0 && freeSlots > link.wanted) {
+    if (link !== undefined && this.#waitingOffers.size === 0 && freeSlots > link.wanted) {
       this.#requestOf(link).wanted += freeSlots - link.wanted;
       link.wanted = freeSlots;
       this.#isAsking = true;
       if (!link.isRemote) this.#send(link);
       this.#isAsking = false;
     }
-    return this.#held.values().next().value?.offer;
+    return this.#waitingOffers.values().next().value?.offer;
   }
 
   /** Returns the offer of the job that follows a running one in its group, unless another job is on offer. */
   successorOf(id: string): JobOffer | undefined {
-    if (this.#held.size > 0) return undefined;
+    if (this.#waitingOffers.size > 0) return undefined;
     for (const offer of this.#successors.values()) if (offer.follows === id) return offer;
     return undefined;
   }
@@ -115,13 +118,13 @@ export class Offers {
   /** Removes an offer that a slot claims. Asks a remote dispatcher to prefetch another job, so that the slot knows its next job in time. */
   take({ id, follows }: JobOffer): void {
     const link = this.#link;
-    if (link !== undefined && this.#held.get(id)?.isSpare !== false) this.#requestOf(link).taken.push(id);
+    if (link !== undefined && this.#waitingOffers.get(id)?.isSpare !== false) this.#requestOf(link).taken.push(id);
     if (link?.isRemote && follows === '') this.#requestOf(link).spares += 1;
     this.drop(id);
   }
 
   drop(id: string): void {
-    this.#held.delete(id);
+    this.#waitingOffers.delete(id);
     this.#successors.delete(id);
   }
 
@@ -136,11 +139,11 @@ export class Offers {
   }
 
   accept(id: string): void {
-    if (this.#declined.delete(id) && !this.#held.has(id)) this.#return(id);
+    if (this.#declined.delete(id) && !this.#waitingOffers.has(id)) this.#return(id);
   }
 
   returnAll(): void {
-    for (const id of [...this.#held.keys(), ...this.#successors.keys()]) this.#return(id);
+    for (const id of [...this.#waitingOffers.keys(), ...this.#successors.keys()]) this.#return(id);
   }
 
   claimed(revision: number): void {
@@ -157,40 +160,40 @@ export class Offers {
     if (this.#link !== undefined) this.#requestOf(this.#link).skipped.push(job);
   }
 
-  async #followHere(application: Application, signal: AbortSignal): Promise<void> {
+  async #followLocal(registration: WorkerRegistration, signal: AbortSignal): Promise<void> {
     while (!signal.aborted)
-      await this.#converse(application, false, signal, (worker) => dispatchHere(this.#store, worker, signal));
+      await this.#runStream(registration, false, signal, (worker) => dispatchLocally(this.#store, worker, signal));
   }
 
-  async #converse(
-    application: Application,
+  async #runStream(
+    registration: WorkerRegistration,
     isRemote: boolean,
     signal: AbortSignal,
-    dispatch: (worker: Applicant, signal: AbortSignal) => Promise<void>,
-    reached?: () => void,
+    dispatch: (worker: DispatchWorker, signal: AbortSignal) => Promise<void>,
+    onConnected?: () => void,
   ): Promise<void> {
-    let link: Link | undefined;
-    const receive = (response: DispatchResponse, ask: Ask): void => {
+    let link: DispatcherStream | undefined;
+    const receive = (response: DispatchResponse, ask: SendToDispatcher): void => {
       if (signal.aborted) return;
       const isFirst = link === undefined;
       link ??= { ask, isRemote, wanted: 0, claimedRevision: 0, unsent: undefined };
       if (isFirst) {
-        reached?.();
+        onConnected?.();
         this.#switchTo(link);
       }
       link.wanted -= response.offers.length;
       this.#receive(response, isFirst);
     };
     try {
-      await dispatch({ ...application, receive }, signal);
+      await dispatch({ ...registration, receive }, signal);
     } finally {
       if (link === this.#link) this.#switchTo(undefined);
     }
   }
 
-  #switchTo(link: Link | undefined): void {
+  #switchTo(link: DispatcherStream | undefined): void {
     this.#link = link;
-    this.#held.clear();
+    this.#waitingOffers.clear();
     this.#successors.clear();
     this.#declined.clear();
   }
@@ -199,20 +202,20 @@ export class Offers {
     for (const id of response.withdrawn) this.drop(id);
     for (const offer of response.offers) this.#hold(offer, false);
     for (const offer of response.spares) this.#hold(offer, true);
-    this.#owner.see(response, isFirst);
+    this.#deps.onResponse(response, isFirst);
     // A local dispatcher responds while the worker is still choosing a job, so defer the call.
-    if (this.#isAsking) void Promise.resolve().then(() => this.#owner.fill());
-    else this.#owner.fill();
+    if (this.#isAsking) void Promise.resolve().then(() => this.#deps.fill());
+    else this.#deps.fill();
   }
 
   #hold(offer: JobOffer, isSpare: boolean): void {
     const { id, follows } = offer;
     // A handler may run on for hours after its job was lost, as in an outage. The worker's other slots need jobs meanwhile.
-    if (this.#owner.isBusyWith(id)) this.decline(id);
-    else if (follows === '') this.#held.set(id, { offer, sinceMs: this.#store.clock.nowMs(), isSpare });
-    else if (this.#owner.isBusyWith(follows)) this.#successors.set(id, offer);
+    if (this.#deps.isBusyWith(id)) this.decline(id);
+    else if (follows === '') this.#waitingOffers.set(id, { offer, sinceMs: this.#store.clock.nowMs(), isSpare });
+    else if (this.#deps.isBusyWith(follows)) this.#successors.set(id, offer);
     else this.#return(id);
-    if (!isSpare) this.#returnAfter(HELD_MS);
+    if (!isSpare) this.#returnAfter(OFFER_HOLD_MS);
   }
 
   #return(id: string): void {
@@ -229,15 +232,15 @@ export class Offers {
   /** All offers go back together, so that no younger job overtakes a returned one. */
   #returnStale(): void {
     this.#hasTimer = false;
-    const waiting = [...this.#held.values()].filter(({ isSpare }) => !isSpare);
+    const waiting = [...this.#waitingOffers.values()].filter(({ isSpare }) => !isSpare);
     if (waiting[0] === undefined) return;
-    const leftMs = Math.floor(waiting[0].sinceMs + HELD_MS - this.#store.clock.nowMs());
+    const leftMs = Math.floor(waiting[0].sinceMs + OFFER_HOLD_MS - this.#store.clock.nowMs());
     if (leftMs > 0) return this.#returnAfter(leftMs);
     for (const { offer } of waiting) this.#return(offer.id);
   }
 
   /** Returns the pending request to the dispatcher. It collects all changes until the next microtask. */
-  #requestOf(link: Link): NonNullable<Link['unsent']> {
+  #requestOf(link: DispatcherStream): NonNullable<DispatcherStream['unsent']> {
     if (link.unsent === undefined) {
       link.unsent = { wanted: 0, spares: 0, taken: [], declined: [], returned: [], skipped: [] };
       void Promise.resolve().then(() => this.#send(link));
@@ -245,7 +248,7 @@ export class Offers {
     return link.unsent;
   }
 
-  #send(link: Link): void {
+  #send(link: DispatcherStream): void {
     const { unsent, claimedRevision } = link;
     link.unsent = undefined;
     if (unsent !== undefined) link.ask({ ...unsent, claimedRevision, keepsSpares: true });

@@ -1,8 +1,8 @@
 /** The types and checks of what applications pass to a queue, and of what its handlers receive. */
-import { CALL, type CallOptions } from '../../arguments/call-options.js';
-import type { Table } from '../../arguments/checks.js';
+import { CALL_OPTION_CHECKS, type CallOptions } from '../../arguments/call-options.js';
+import type { OptionChecks } from '../../arguments/checks.js';
 import { checks } from '../../arguments/kinds.js';
-import type { Memory } from '../../store/memory.js';
+import type { SharedLeases } from '../../store/memory.js';
 import type { Codec, Schema } from '../codecs.js';
 import { standardSchema } from '../schemas.js';
 import type { Completion } from './completion.js';
@@ -33,16 +33,16 @@ export interface QueueOptions<Type, Input = Type> {
 /** Largest `count` of a rate limit. Each start within `perMs` takes a key, which dispatchers keep in memory too. */
 const PERMITS_MAX = 100_000;
 
-export const QUEUE: Table<QueueOptions<unknown>> = {
+export const QUEUE_CHECKS: OptionChecks<QueueOptions<unknown>> = {
   schema: standardSchema,
-  retryAfterMs: checks.storedTime(0),
-  retryAfterMaxMs: checks.storedTime(0),
+  retryAfterMs: checks.ttlMs(0),
+  retryAfterMaxMs: checks.ttlMs(0),
   attempts: checks.integer(1),
-  timeoutMs: checks.storedTime(1),
-  rememberMs: checks.storedTime(1_000),
-  keepFailedMs: checks.storedTime(1),
-  keepDoneMs: checks.storedTime(1),
-  rateLimit: checks.record({ count: checks.integer(1, PERMITS_MAX), perMs: checks.storedTime(1) }),
+  timeoutMs: checks.ttlMs(1),
+  rememberMs: checks.ttlMs(1_000),
+  keepFailedMs: checks.ttlMs(1),
+  keepDoneMs: checks.ttlMs(1),
+  rateLimit: checks.record({ count: checks.integer(1, PERMITS_MAX), perMs: checks.ttlMs(1) }),
 };
 
 export interface JobSettings {
@@ -70,18 +70,18 @@ export interface NewJob<Type> extends JobSettings {
   readonly value: Type;
 }
 
-export const JOB: Table<JobSettings> = {
+export const JOB_CHECKS: OptionChecks<JobSettings> = {
   id: checks.name,
-  delayMs: checks.storedTime(0),
+  delayMs: checks.ttlMs(0),
   priority: checks.integer(-1_000_000, 1_000_000),
   group: checks.kind(`a string of 1 to ${GROUP_LENGTH_MAX} whole characters`, isGroup),
-  attempts: QUEUE.attempts,
-  timeoutMs: QUEUE.timeoutMs,
+  attempts: QUEUE_CHECKS.attempts,
+  timeoutMs: QUEUE_CHECKS.timeoutMs,
 };
 
-export const ADD: Table<NewJobOptions> = { ...CALL, ...JOB };
+export const ADD_CHECKS: OptionChecks<NewJobOptions> = { ...CALL_OPTION_CHECKS, ...JOB_CHECKS };
 
-export const NEW_JOB: Table<NewJob<unknown>> = { value: (_, value) => value, ...JOB };
+export const NEW_JOB_CHECKS: OptionChecks<NewJob<unknown>> = { value: (_, value) => value, ...JOB_CHECKS };
 
 /** One attempt at a job. Pass this object as a write's `fence` option, so that the write fails if this worker has lost the job. */
 export interface Job<Type> {
@@ -142,21 +142,21 @@ export interface WorkOptions<Type = unknown> {
   readonly onFailure?: (error: unknown, attempt: FailedAttempt<Type>) => unknown;
 }
 
-export const WORK: Table<WorkOptions> = {
+export const WORK_CHECKS: OptionChecks<WorkOptions> = {
   parallel: checks.integer(1),
-  ttlMs: checks.storedTime(1),
-  ...CALL,
+  ttlMs: checks.ttlMs(1),
+  ...CALL_OPTION_CHECKS,
   graceMs: checks.milliseconds(0),
   onFailure: checks.callback(),
 };
 
 /** A queue's options with their defaults, as its workers need them. */
-export interface WorkedQueue<Type> {
+export interface QueueSettings<Type> {
   readonly keys: QueueKeys;
   /** Undefined without a schema. */
   readonly codec: Codec<unknown, Type> | undefined;
   /** The leases of the `done` keys. */
-  readonly memory: Memory;
+  readonly doneLeases: SharedLeases;
   readonly eviction: Eviction;
   readonly attempts: number;
   readonly timeoutMs: number | undefined;

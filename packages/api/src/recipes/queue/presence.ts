@@ -1,12 +1,12 @@
 /** A worker's lease, which all its claims share, and the key that shows the worker to people. */
 import { StoreError } from '../../common/errors.js';
-import { linked, onAbort } from '../../common/signals.js';
+import { linkSignals, onAbort } from '../../common/signals.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import type { Lease } from '../../store/leases.js';
 import { op } from '../../store/operations.js';
-import { commit, leasesOf } from '../reserve.js';
+import { commit, leasesWithReserve } from '../reserve.js';
 import type { Claims } from './claims.js';
-import type { WorkedQueue } from './options.js';
+import type { QueueSettings } from './options.js';
 import { register } from './registry.js';
 
 /** A running call of work(), with its settings. */
@@ -25,24 +25,24 @@ export interface QueueWorker {
   readonly rateLimit?: { readonly count: number; readonly perMs: number } | undefined;
 }
 
-interface Owner {
+interface WorkerLeaseDependencies {
   readonly store: BasicStore;
-  readonly queue: Omit<WorkedQueue<never>, 'codec'>;
+  readonly queue: Omit<QueueSettings<never>, 'codec'>;
   readonly claims: Claims;
 }
 
-export class Presence {
-  readonly #owner: Owner;
+export class WorkerLease {
+  readonly #deps: WorkerLeaseDependencies;
   readonly #worker: QueueWorker;
   /** The latest lease, which may have ended. */
-  #granted: Lease | undefined;
-  #usable: Lease | undefined;
-  #renew: () => void = () => {};
+  #latestLease: Lease | undefined;
+  #usableLease: Lease | undefined;
+  #replaceLease: () => void = () => {};
 
-  constructor(owner: Owner, options: Pick<QueueWorker, 'parallel' | 'ttlMs'>) {
-    const { attempts, retryAfterMs, retryAfterMaxMs, keepFailedMs, keepDoneMs, rateLimit } = owner.queue;
-    const { processName: process, clock } = owner.store;
-    this.#owner = owner;
+  constructor(deps: WorkerLeaseDependencies, options: Pick<QueueWorker, 'parallel' | 'ttlMs'>) {
+    const { attempts, retryAfterMs, retryAfterMaxMs, keepFailedMs, keepDoneMs, rateLimit } = deps.queue;
+    const { processName: process, clock } = deps.store;
+    this.#deps = deps;
     this.#worker = {
       process,
       startedAt: clock.dateMs(),
@@ -58,24 +58,24 @@ export class Presence {
 
   /** The lease for new claims; undefined while the worker has none. */
   get lease(): Lease | undefined {
-    return this.#usable?.signal.aborted === false ? this.#usable : undefined;
+    return this.#usableLease?.signal.aborted === false ? this.#usableLease : undefined;
   }
 
   /** Holds a lease until the signal is aborted, and takes a new one whenever the lease is lost. `held` ends with each lease. */
   async keep(signal: AbortSignal, onLease: (lease: Lease, held: AbortSignal) => void): Promise<void> {
-    const { store, queue, claims } = this.#owner;
+    const { store, queue, claims } = this.#deps;
     const { ttlMs } = this.#worker;
     while (!signal.aborted) {
-      const lease = await claims.persist(signal, () => leasesOf(store).unused({ ttlMs, signal }));
+      const lease = await claims.withRetries(signal, () => leasesWithReserve(store).unused({ ttlMs, signal }));
       if (lease === undefined) return;
-      this.#granted = lease;
-      const held = linked(signal, lease.signal);
-      this.#renew = () => held.abort();
+      this.#latestLease = lease;
+      const held = linkSignals(signal, lease.signal);
+      this.#replaceLease = () => held.abort();
       try {
         const record = JSON.stringify({ ...this.#worker, endsKeptTurns: true });
         const put = op.put(queue.keys.worker(lease.id), record, { lease: lease.id });
-        await claims.persist(held.signal, () => commit(store, [], [put], [], { signal: held.signal }));
-        this.#usable = lease;
+        await claims.withRetries(held.signal, () => commit(store, [], [put], [], { signal: held.signal }));
+        this.#usableLease = lease;
         onLease(lease, held.signal);
         await register(store, queue.keys.name, { signal: held.signal });
         await new Promise<void>((resolve) => void onAbort(held.signal, resolve));
@@ -88,14 +88,14 @@ export class Presence {
   }
 
   /** Reports that the store does not know a lease. The lease's own signal says so only after its next renewal. */
-  lose(lease: Lease): void {
-    if (lease !== this.#usable) return;
-    this.#usable = undefined;
-    this.#renew();
+  onLeaseLost(lease: Lease): void {
+    if (lease !== this.#usableLease) return;
+    this.#usableLease = undefined;
+    this.#replaceLease();
   }
 
   /** Ends the lease. Call it once the worker's results are recorded. */
   async end(): Promise<void> {
-    await this.#granted?.revoke().catch(() => {});
+    await this.#latestLease?.revoke().catch(() => {});
   }
 }

@@ -5,26 +5,34 @@
  * `signal` is aborted, and pass `fence: job` to its writes.
  */
 
-import { CALL, type CallOptions } from '../../arguments/call-options.js';
-import type { Table } from '../../arguments/checks.js';
+import { CALL_OPTION_CHECKS, type CallOptions } from '../../arguments/call-options.js';
+import type { OptionChecks } from '../../arguments/checks.js';
 import { checks } from '../../arguments/kinds.js';
-import { shown, textOf } from '../../arguments/values.js';
-import { budget } from '../../common/bounds.js';
-import { afterWrite, StoreError } from '../../common/errors.js';
+import { describeValue, textOf } from '../../arguments/values.js';
+import { shareDeadline } from '../../common/bounds.js';
+import { errorAfterWrite, StoreError } from '../../common/errors.js';
 import { withFallback } from '../../common/fallback.js';
-import { Gatherer, mayShare } from '../../common/gatherer.js';
+import { mayBatch, WriteBatcher } from '../../common/gatherer.js';
 import { jsonOf } from '../../common/json.js';
-import { patient } from '../../common/progress.js';
-import { showCallers } from '../../common/stacks.js';
+import { withIdleTimeout } from '../../common/progress.js';
+import { addCallerStacks } from '../../common/stacks.js';
 import type { Operation } from '../../store/backend.js';
 import { BasicStore } from '../../store/basic-store.js';
-import { markedAs } from '../../store/markers.js';
+import { withMarkerKey } from '../../store/markers.js';
 import { op, when } from '../../store/operations.js';
-import { type Codec, checkedBy } from '../codecs.js';
+import { type Codec, schemaCodec } from '../codecs.js';
 import { commit } from '../reserve.js';
-import { type Addition, type AddResult, addGathered, addJob, isUnused, newToken, queueing } from './adding.js';
+import {
+  type AddResult,
+  addBatched,
+  addJob,
+  enqueueOperations,
+  newToken,
+  type PreparedJob,
+  unusedIdConditions,
+} from './adding.js';
 import { addInBatches } from './batches.js';
-import { delaying, memoryOf } from './claims.js';
+import { delayOperations, doneLeasesOf } from './claims.js';
 import { Eviction } from './eviction.js';
 import {
   errorOf,
@@ -38,25 +46,25 @@ import {
 } from './inspection.js';
 import { jobIn, QueueKeys, unparsedJobIn } from './keys.js';
 import {
-  ADD,
-  JOB,
+  ADD_CHECKS,
+  JOB_CHECKS,
   type JobHandler,
   type JobSettings,
   type JobWork,
-  NEW_JOB,
+  NEW_JOB_CHECKS,
   type NewJob,
   type NewJobOptions,
-  QUEUE,
+  QUEUE_CHECKS,
   type QueueOptions,
-  type WorkedQueue,
+  type QueueSettings,
   type WorkOptions,
 } from './options.js';
 import type { QueueWorker } from './presence.js';
 import { countsOf } from './readiness.js';
-import { Receipts } from './receipts.js';
-import { queueBelow, register, unregistering } from './registry.js';
+import { DedupKeys } from './receipts.js';
+import { queueBelow, register, unregisterOperation } from './registry.js';
 import { removeJob } from './removal.js';
-import { endOf } from './results.js';
+import { waitUntilFinished } from './results.js';
 import { work } from './worker.js';
 
 /** A job that failed on every attempt. */
@@ -76,17 +84,20 @@ export interface JobsOptions extends CallOptions {
   readonly group?: string;
 }
 
-const FAILED: Table<Omit<JobsOptions, 'state'>> = { ...CALL, group: JOB.group };
-const JOBS: Table<JobsOptions> = { ...FAILED, state: checks.oneOf<JobState>(...JOB_STATES, 'done') };
+const FAILED_CHECKS: OptionChecks<Omit<JobsOptions, 'state'>> = { ...CALL_OPTION_CHECKS, group: JOB_CHECKS.group };
+const JOBS_CHECKS: OptionChecks<JobsOptions> = {
+  ...FAILED_CHECKS,
+  state: checks.oneOf<JobState>(...JOB_STATES, 'done'),
+};
 
 const HOUR_MS = 3_600_000;
 /** Maximum calls of add() in one transaction. Each takes up to seven of the 128 operations that etcd allows. */
-const GATHERED_MAX = 16;
+const BATCHED_ADDS_MAX = 16;
 /** Longest JSON of a job that shares a transaction. */
-const GATHERED_CHARS_MAX = 8192;
+const BATCHED_CHARS_MAX = 8192;
 
 /** The arguments of an add() call, after validation. */
-interface Given {
+interface AddRequest {
   readonly json: string;
   readonly options: NewJobOptions;
 }
@@ -103,17 +114,17 @@ function orderedIds(count: number): readonly string[] {
 /** `Input` is the type of the values that are added and stored. It differs from `Type`, which handlers get, if a schema transforms them. */
 export class Queue<Type, Input = Type> {
   static {
-    showCallers(Queue.prototype);
+    addCallerStacks(Queue.prototype);
   }
 
   readonly #store: BasicStore;
   readonly #keys: QueueKeys;
-  readonly #queue: WorkedQueue<Type>;
-  #gatherer: Gatherer<Given, AddResult> | undefined;
+  readonly #queue: QueueSettings<Type>;
+  #batcher: WriteBatcher<AddRequest, AddResult> | undefined;
 
   /** Created by Store.queue(). */
   constructor(store: BasicStore, name: string, options?: QueueOptions<Type, Input>) {
-    const taken = checks.optionsOf('queue', options, QUEUE);
+    const checked = checks.optionsOf('queue', options, QUEUE_CHECKS);
     const {
       schema,
       attempts = 5,
@@ -123,19 +134,19 @@ export class Queue<Type, Input = Type> {
       keepDoneMs,
       rateLimit,
       timeoutMs,
-    } = taken;
+    } = checked;
     if (retryAfterMaxMs < retryAfterMs) {
-      throw checks.wrong('retryAfterMaxMs', retryAfterMaxMs, `at least retryAfterMs, which is ${retryAfterMs}`);
+      throw checks.invalidValue('retryAfterMaxMs', retryAfterMaxMs, `at least retryAfterMs, which is ${retryAfterMs}`);
     }
     const keys = new QueueKeys(checks.name('name', name));
-    const codec = schema && (checkedBy(schema) as Codec<unknown, Type>);
-    const memory = memoryOf(store, keys, taken.rememberMs ?? HOUR_MS);
+    const codec = schema && (schemaCodec(schema) as Codec<unknown, Type>);
+    const doneLeases = doneLeasesOf(store, keys, checked.rememberMs ?? HOUR_MS);
     this.#store = store;
     this.#keys = keys;
     this.#queue = {
       keys,
       codec,
-      memory,
+      doneLeases,
       eviction: new Eviction(store, keys),
       attempts,
       timeoutMs,
@@ -149,20 +160,20 @@ export class Queue<Type, Input = Type> {
 
   /** Adds a job. `added` is false if a job with this id already exists or was recently completed. */
   async add(value: Input, options?: NewJobOptions): Promise<AddResult> {
-    const taken = checks.optionsOf('add', options, ADD);
+    const checked = checks.optionsOf('add', options, ADD_CHECKS);
     const json = this.#encode('the value', value);
-    const given = { json: typeof json === 'string' ? json : await json, options: taken };
+    const given = { json: typeof json === 'string' ? json : await json, options: checked };
     if (
-      taken.id !== undefined ||
-      given.json.length > GATHERED_CHARS_MAX ||
-      !mayShare(taken) ||
-      Receipts.of(this.#store, this.#keys.name).areDenied
+      checked.id !== undefined ||
+      given.json.length > BATCHED_CHARS_MAX ||
+      !mayBatch(checked) ||
+      DedupKeys.of(this.#store, this.#keys.name).areDenied
     ) {
-      this.#gatherer?.flush();
+      this.#batcher?.flush();
       return await this.#addOne(given);
     }
-    this.#gatherer ??= new Gatherer((all) => this.#addAll(all), GATHERED_MAX, this.#store.draining);
-    return await this.#gatherer.add(given);
+    this.#batcher ??= new WriteBatcher((all) => this.#addAll(all), BATCHED_ADDS_MAX, this.#store.draining);
+    return await this.#batcher.add(given);
   }
 
   /**
@@ -170,16 +181,16 @@ export class Queue<Type, Input = Type> {
    * it is written, in a transaction of up to 100. If a later one fails, the error has the outcome `unknown` and says how many jobs are in the queue.
    */
   async addMany(jobs: readonly NewJob<Input>[], options?: CallOptions): Promise<readonly AddResult[]> {
-    const call = checks.optionsOf('addMany', options, CALL);
-    if (!Array.isArray(jobs)) throw checks.wrong('jobs', jobs, 'a list of jobs, each as { value, ...options }');
-    const taken = Array.from(jobs, (job, index) => checks.optionsOf(`jobs[${index}]`, job, NEW_JOB));
-    const randomIds = orderedIds(taken.length);
-    const additions: Addition[] = [];
-    for (const [index, { value, ...settings }] of taken.entries()) {
+    const call = checks.optionsOf('addMany', options, CALL_OPTION_CHECKS);
+    if (!Array.isArray(jobs)) throw checks.invalidValue('jobs', jobs, 'a list of jobs, each as { value, ...options }');
+    const checked = Array.from(jobs, (job, index) => checks.optionsOf(`jobs[${index}]`, job, NEW_JOB_CHECKS));
+    const randomIds = orderedIds(checked.length);
+    const additions: PreparedJob[] = [];
+    for (const [index, { value, ...settings }] of checked.entries()) {
       const json = await this.#encode(`the value of jobs[${index}]`, value as Input);
-      additions.push(this.#additionOf(json, settings, randomIds[index]));
+      additions.push(this.#prepareJob(json, settings, randomIds[index]));
     }
-    this.#gatherer?.flush();
+    this.#batcher?.flush();
     return await addInBatches(this.#store, this.#keys, additions, call);
   }
 
@@ -188,11 +199,11 @@ export class Queue<Type, Input = Type> {
    * nested transaction, whose `succeeded` is false if the id is known. The transaction's other operations run either way.
    */
   async prepare(value: Input, options?: NewJobOptions): Promise<Operation> {
-    const taken = checks.optionsOf('prepare', options, ADD);
-    const job = this.#additionOf(await this.#encode('the value', value), taken);
-    await register(this.#store, this.#keys.name, boundsOf(taken));
-    const adding = op.txn(isUnused(this.#keys, job.id), job.success);
-    return taken.id === undefined ? markedAs(this.#keys.of('jobs', ''), adding) : adding;
+    const checked = checks.optionsOf('prepare', options, ADD_CHECKS);
+    const job = this.#prepareJob(await this.#encode('the value', value), checked);
+    await register(this.#store, this.#keys.name, boundsOf(checked));
+    const adding = op.txn(unusedIdConditions(this.#keys, job.id), job.success);
+    return checked.id === undefined ? withMarkerKey(this.#keys.of('jobs', ''), adding) : adding;
   }
 
   /**
@@ -208,12 +219,17 @@ export class Queue<Type, Input = Type> {
 
   /** Counts the jobs in each state, the ready jobs and the workers, and reports how long the oldest ready job has waited. */
   async counts(options?: CallOptions): Promise<QueueCounts> {
-    return await countsOf(this.#store, this.#keys, checks.optionsOf('counts', options, CALL));
+    return await countsOf(this.#store, this.#keys, checks.optionsOf('counts', options, CALL_OPTION_CHECKS));
   }
 
   /** Reads one job. Returns undefined if the job was never added, or is done and not kept. */
   async get(id: string, options?: CallOptions): Promise<QueuedJob<Input> | undefined> {
-    return await jobOf(this.#store, this.#keys, checks.name('id', id), checks.optionsOf('get', options, CALL));
+    return await jobOf(
+      this.#store,
+      this.#keys,
+      checks.name('id', id),
+      checks.optionsOf('get', options, CALL_OPTION_CHECKS),
+    );
   }
 
   /**
@@ -221,7 +237,12 @@ export class Queue<Type, Input = Type> {
    * result. Without `deadlineMs`, the wait has no limit.
    */
   async finished(id: string, options?: CallOptions): Promise<QueuedJob<Input> | undefined> {
-    return await endOf(this.#store, this.#keys, checks.name('id', id), checks.optionsOf('finished', options, CALL));
+    return await waitUntilFinished(
+      this.#store,
+      this.#keys,
+      checks.name('id', id),
+      checks.optionsOf('finished', options, CALL_OPTION_CHECKS),
+    );
   }
 
   /**
@@ -229,15 +250,15 @@ export class Queue<Type, Input = Type> {
    * start, and the others oldest first. `deadlineMs` applies to each request.
    */
   jobs(options?: JobsOptions): AsyncGenerator<QueuedJob<Input>, void, undefined> {
-    const { state, group, ...call } = checks.optionsOf('jobs', options, JOBS);
-    return jobsOf(this.#store, this.#keys, state === undefined ? JOB_STATES : [state], patient(call), group);
+    const { state, group, ...call } = checks.optionsOf('jobs', options, JOBS_CHECKS);
+    return jobsOf(this.#store, this.#keys, state === undefined ? JOB_STATES : [state], withIdleTimeout(call), group);
   }
 
   /** Returns the jobs that failed on every attempt, oldest first. A group keeps its order if you retry them one after another. */
   async failed(options?: Omit<JobsOptions, 'state'>): Promise<readonly FailedJob<Input>[]> {
-    const { group, ...call } = checks.optionsOf('failed', options, FAILED);
+    const { group, ...call } = checks.optionsOf('failed', options, FAILED_CHECKS);
     const prefix = this.#keys.of('failed', '');
-    const { keyValues } = await this.#store.kv.range(patient({ prefix, ...call }));
+    const { keyValues } = await this.#store.kv.range(withIdleTimeout({ prefix, ...call }));
     const oldestFirst = keyValues.toSorted((one, other) => one.createRevision - other.createRevision);
     return oldestFirst.flatMap(({ key, value }) => {
       const job = jobIn(value);
@@ -249,47 +270,50 @@ export class Queue<Type, Input = Type> {
 
   /** Returns the running workers of all processes, with their settings. */
   async workers(options?: CallOptions): Promise<readonly QueueWorker[]> {
-    return await workersOf(this.#store, this.#keys, checks.optionsOf('workers', options, CALL));
+    return await workersOf(this.#store, this.#keys, checks.optionsOf('workers', options, CALL_OPTION_CHECKS));
   }
 
   /** Requeues a failed job and resets its attempt count. Returns false if no failed job has this id. */
   async retry(id: string, options?: CallOptions): Promise<boolean> {
-    const left = budget(this.#store.clock, checks.optionsOf('retry', options, CALL));
+    const remaining = shareDeadline(this.#store.clock, checks.optionsOf('retry', options, CALL_OPTION_CHECKS));
     const at = this.#keys.of('failed', checks.name('id', id));
-    const found = await this.#store.kv.get(at, left());
+    const found = await this.#store.kv.get(at, remaining());
     const job = found && unparsedJobIn(found.value);
     if (found === undefined || job === undefined) return false;
     const { value, excused: _excused, error: _error, failedAt: _failedAt, ...kept } = job;
-    const operations = [op.delete(at), ...queueing(this.#store, this.#keys, id, value, { ...kept, failures: 0 })];
+    const operations = [
+      op.delete(at),
+      ...enqueueOperations(this.#store, this.#keys, id, value, { ...kept, failures: 0 }),
+    ];
     const isSame = when.modRevision(at, '=', found.modRevision);
-    return (await commit(this.#store, [isSame], operations, [], left())).succeeded;
+    return (await commit(this.#store, [isSame], operations, [], remaining())).succeeded;
   }
 
   /** Ends the delay of a job, so that it can start now. Returns false if no delayed job has this id. */
   async promote(id: string, options?: CallOptions): Promise<boolean> {
-    const call = checks.optionsOf('promote', options, CALL);
+    const call = checks.optionsOf('promote', options, CALL_OPTION_CHECKS);
     return (await this.#store.kv.delete(this.#keys.of('delays', checks.name('id', id)), call)).deleted > 0;
   }
 
   /** Deletes a job in any state. A running job loses its claim, and its signal is aborted. Returns false if no job has this id. */
   async remove(id: string, options?: CallOptions): Promise<boolean> {
-    const left = budget(this.#store.clock, checks.optionsOf('remove', options, CALL));
-    return await removeJob(this.#store, this.#keys, checks.name('id', id), left);
+    const remaining = shareDeadline(this.#store.clock, checks.optionsOf('remove', options, CALL_OPTION_CHECKS));
+    return await removeJob(this.#store, this.#keys, checks.name('id', id), remaining);
   }
 
   /** Keeps all workers from starting jobs until resume(). Running jobs go on, and jobs can still be added. */
   async pause(options?: CallOptions): Promise<void> {
     const put = op.put(this.#keys.paused, '');
-    const call = checks.optionsOf('pause', options, CALL);
-    const { left } = await withFallback(BasicStore.backendOf(this.#store), call, (bounds) =>
+    const call = checks.optionsOf('pause', options, CALL_OPTION_CHECKS);
+    const { remaining } = await withFallback(BasicStore.backendOf(this.#store), call, (bounds) =>
       commit(this.#store, [], [put], [], bounds),
     );
-    await register(this.#store, this.#keys.name, left());
+    await register(this.#store, this.#keys.name, remaining());
   }
 
   /** Lets the workers of a paused queue start jobs again. */
   async resume(options?: CallOptions): Promise<void> {
-    const call = checks.optionsOf('resume', options, CALL);
+    const call = checks.optionsOf('resume', options, CALL_OPTION_CHECKS);
     await withFallback(BasicStore.backendOf(this.#store), call, (bounds) =>
       this.#store.kv.delete(this.#keys.paused, bounds),
     );
@@ -297,13 +321,13 @@ export class Queue<Type, Input = Type> {
 
   /** Deletes all jobs and remembered ids, ends a pause, and takes the queue off the list of `store.queues()`. Workers keep running. */
   async destroy(options?: CallOptions): Promise<void> {
-    const left = budget(this.#store.clock, checks.optionsOf('destroy', options, CALL));
+    const remaining = shareDeadline(this.#store.clock, checks.optionsOf('destroy', options, CALL_OPTION_CHECKS));
     const keys = this.#keys;
     const kinds = ['jobs', 'claims', 'delays', 'failed', 'done'] as const;
     const prefixes = kinds.map((kind) => keys.of(kind, ''));
-    const nested = await queueBelow(this.#store, keys.name, [...prefixes, keys.own], left());
+    const nested = await queueBelow(this.#store, keys.name, [...prefixes, keys.internalPrefix], remaining());
     if (nested !== undefined) {
-      const problem = `destroying ${shown(keys.name)} would also delete the queue ${shown(nested)}`;
+      const problem = `destroying ${describeValue(keys.name)} would also delete the queue ${describeValue(nested)}`;
       throw new StoreError(
         'invalid',
         'invalid',
@@ -312,23 +336,32 @@ export class Queue<Type, Input = Type> {
     }
     const deletions = prefixes.map((prefix) => op.delete({ prefix }));
     // The workers' keys sort last below `.queue/`, so this range deletes all other keys there.
-    await commit(this.#store, [], [...deletions, op.delete({ from: keys.own, to: keys.workers })], [], left());
-    await commit(this.#store, [], [unregistering(this.#store, keys.name)], [], left()).catch((error: unknown) => {
-      if (!(error instanceof StoreError) || error.kind !== 'denied') throw afterWrite('the jobs are deleted', error);
-    });
+    await commit(
+      this.#store,
+      [],
+      [...deletions, op.delete({ from: keys.internalPrefix, to: keys.workers })],
+      [],
+      remaining(),
+    );
+    await commit(this.#store, [], [unregisterOperation(this.#store, keys.name)], [], remaining()).catch(
+      (error: unknown) => {
+        if (!(error instanceof StoreError) || error.kind !== 'denied')
+          throw errorAfterWrite('the jobs are deleted', error);
+      },
+    );
   }
 
-  #addOne({ json, options }: Given): Promise<AddResult> {
-    const job = this.#additionOf(json, options);
-    const named = (): Addition => this.#additionOf(json, { ...options, id: job.id });
-    return addJob(this.#store, this.#keys, job, named, boundsOf(options));
+  #addOne({ json, options }: AddRequest): Promise<AddResult> {
+    const job = this.#prepareJob(json, options);
+    const withExplicitId = (): PreparedJob => this.#prepareJob(json, { ...options, id: job.id });
+    return addJob(this.#store, this.#keys, job, withExplicitId, boundsOf(options));
   }
 
-  async #addAll(all: readonly Given[]): Promise<readonly (AddResult | Promise<AddResult>)[]> {
-    if (all.length === 1) return [await this.#addOne(all[0] as Given)];
+  async #addAll(all: readonly AddRequest[]): Promise<readonly (AddResult | Promise<AddResult>)[]> {
+    if (all.length === 1) return [await this.#addOne(all[0] as AddRequest)];
     const ids = orderedIds(all.length);
-    const jobs = all.map(({ json, options }, at) => this.#additionOf(json, options, ids[at]));
-    return await addGathered(this.#store, this.#keys, jobs);
+    const jobs = all.map(({ json, options }, at) => this.#prepareJob(json, options, ids[at]));
+    return await addBatched(this.#store, this.#keys, jobs);
   }
 
   /** Returns a value's JSON, at once unless a schema must check it. */
@@ -337,7 +370,7 @@ export class Queue<Type, Input = Type> {
     return codec === undefined ? jsonOf(name, value) : Promise.resolve(codec.encode(value)).then(String);
   }
 
-  #additionOf(json: string, settings: JobSettings, fallbackId?: string): Addition {
+  #prepareJob(json: string, settings: JobSettings, fallbackId?: string): PreparedJob {
     const { id: given, delayMs = 0, priority = 0, group, attempts, timeoutMs } = settings;
     const store = this.#store;
     const id = given ?? fallbackId ?? crypto.randomUUID();
@@ -353,6 +386,10 @@ export class Queue<Type, Input = Type> {
       randomId: given === undefined || undefined,
     };
     const keys = this.#keys;
-    return { id, token, success: [...queueing(store, keys, id, json, job), ...delaying(store, keys, id, delayMs)] };
+    return {
+      id,
+      token,
+      success: [...enqueueOperations(store, keys, id, json, job), ...delayOperations(store, keys, id, delayMs)],
+    };
   }
 }

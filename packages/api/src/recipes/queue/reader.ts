@@ -13,13 +13,13 @@ const RANGES_MAX = 100;
 export class QueueReader {
   readonly keys: QueueKeys;
   readonly #backend: Backend;
-  readonly #left: () => Bounds;
+  readonly #remaining: () => Bounds;
   #rangesMax = RANGES_MAX;
 
-  constructor(store: BasicStore, keys: QueueKeys, left: () => Bounds) {
+  constructor(store: BasicStore, keys: QueueKeys, remaining: () => Bounds) {
     this.keys = keys;
     this.#backend = BasicStore.backendOf(store);
-    this.#left = left;
+    this.#remaining = remaining;
   }
 
   get nowMs(): number {
@@ -33,7 +33,7 @@ export class QueueReader {
       const some = ranges.slice(found.length, found.length + this.#rangesMax);
       const success = some.map((one) => ({ requestRange: { keysOnly: true, ...one } }));
       try {
-        const { revision, results } = await this.#backend.txn({ success }, this.#left());
+        const { revision, results } = await this.#backend.txn({ success }, this.#remaining());
         found.push(...results.map((result) => ({ ...(result as Omit<RangeResult, 'revision'>), revision })));
       } catch (error) {
         // The server may have lower limits than etcd's defaults.
@@ -50,6 +50,6 @@ export class QueueReader {
   }
 
   async dateOf(revision: number): Promise<number | undefined> {
-    return await this.#backend.dateOf?.(revision, this.#left());
+    return await this.#backend.dateOf?.(revision, this.#remaining());
   }
 }

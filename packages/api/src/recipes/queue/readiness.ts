@@ -5,7 +5,7 @@
 import type { CallOptions } from '../../arguments/call-options.js';
 import { type KeyRange, prefixRange } from '../../arguments/selection.js';
 import { textOf } from '../../arguments/values.js';
-import { budget } from '../../common/bounds.js';
+import { shareDeadline } from '../../common/bounds.js';
 import { StoreError } from '../../common/errors.js';
 import { octets } from '../../common/octets.js';
 import type { KeyValue, RangeResult } from '../../store/backend.js';
@@ -19,8 +19,8 @@ const SAMPLE_JOBS = 250;
 /** Maximum requests that look for a ready job beyond the sample. */
 const READS_MAX = 64;
 /** Maximum number of reads of the groups' keys, and of keys in each. A read skips the rest of the group in which the previous one ended. */
-const LINE_READS_MAX = 8;
-const PLACES_MAX = 500;
+const GROUP_READS_MAX = 8;
+const POSITIONS_PER_READ_MAX = 500;
 /** Milliseconds for which a store reuses the ready jobs of a long queue. A producer may call counts() before each add(). */
 const REUSE_MS = 1_000;
 
@@ -33,9 +33,9 @@ interface Readiness {
 }
 
 /** The cached readiness of long queues, by prefix, oldest first. */
-type Readings = Map<string, Readiness & { readonly readMs: number }>;
+type ReadinessCache = Map<string, Readiness & { readonly readMs: number }>;
 
-const RECENT = new WeakMap<BasicStore, Readings>();
+const READINESS_CACHES = new WeakMap<BasicStore, ReadinessCache>();
 
 interface Sample {
   readonly revision: number;
@@ -56,16 +56,16 @@ export function isAgeSampled({ running, waiting, delayed }: Omit<QueueCounts, 'r
 /** Counts the jobs in each state. The search for ready jobs then gets half of the remaining deadline. */
 export async function countsOf(store: BasicStore, keys: QueueKeys, call: CallOptions): Promise<QueueCounts> {
   const { clock } = store;
-  const left = budget(clock, call);
+  const left = shareDeadline(clock, call);
   const counts = await stateCountsOf(store, keys, call);
   const isIdle = counts.paused || counts.waiting === 0;
-  const recent = isAgeSampled(counts) && !isIdle ? recentOf(store) : undefined;
-  if (recent === undefined) RECENT.get(store)?.delete(keys.prefix);
+  const recent = isAgeSampled(counts) && !isIdle ? cacheOf(store) : undefined;
+  if (recent === undefined) READINESS_CACHES.get(store)?.delete(keys.prefix);
   if (isIdle) return { ...counts, ready: 0 };
   let found: Readiness | undefined = recent?.get(keys.prefix);
   if (found === undefined) {
     const { deadlineMs } = left();
-    const half = budget(clock, { ...call, ...(deadlineMs !== undefined && { deadlineMs: deadlineMs / 2 }) });
+    const half = shareDeadline(clock, { ...call, ...(deadlineMs !== undefined && { deadlineMs: deadlineMs / 2 }) });
     found = await readinessOf(new QueueReader(store, keys, half), counts);
     // A concurrent call may have finished first. Replacing its entry would disturb the map's order.
     if (found.isComplete && recent?.has(keys.prefix) === false)
@@ -77,9 +77,9 @@ export async function countsOf(store: BasicStore, keys: QueueKeys, call: CallOpt
 }
 
 /** Returns the store's cached results that are younger than REUSE_MS. */
-function recentOf(store: BasicStore): Readings {
-  const recent: Readings = RECENT.get(store) ?? new Map();
-  RECENT.set(store, recent);
+function cacheOf(store: BasicStore): ReadinessCache {
+  const recent: ReadinessCache = READINESS_CACHES.get(store) ?? new Map();
+  READINESS_CACHES.set(store, recent);
   for (const [prefix, { readMs }] of recent) {
     if (store.clock.nowMs() - readMs < REUSE_MS) break;
     recent.delete(prefix);
@@ -94,8 +94,8 @@ async function readinessOf(reader: QueueReader, counts: Omit<QueueCounts, 'ready
     const all = prefixRange(octets(reader.keys.of('jobs', '')));
     const sample = await sampleOf(reader, all, SAMPLE_JOBS);
     // Only a worker's dispatcher grants group locks, so without a worker a group's first job may still be marked as blocked.
-    const mayLackTurns = counts.workers === 0 && sample.readyMin < counts.waiting;
-    const firsts = mayLackTurns ? await firstsWithoutTurn(reader, counts.delayed > 0) : [];
+    const mayHaveUnlockedGroups = counts.workers === 0 && sample.readyMin < counts.waiting;
+    const firsts = mayHaveUnlockedGroups ? await firstJobsOfUnlockedGroups(reader, counts.delayed > 0) : [];
     count = sample.readyMin + firsts.length;
     const { jobs, ready, revision } = sample.ready.length > 0 ? sample : await search(reader, all, sample);
     if (ready.length + firsts.length === 0) return { count, isComplete: true };
@@ -111,16 +111,16 @@ async function readinessOf(reader: QueueReader, counts: Omit<QueueCounts, 'ready
 /** Reads the first jobs of a range below `jobs/`. The other prefixes have no more keys than that one, so the same limit covers the same ids. */
 async function sampleOf(reader: QueueReader, range: KeyRange, limit: number): Promise<Sample> {
   const { keys } = reader;
-  const homes = [keys.of('jobs', ''), keys.of('claims', ''), keys.of('delays', ''), keys.behind('')];
+  const prefixes = [keys.of('jobs', ''), keys.of('claims', ''), keys.of('delays', ''), keys.behind('')];
   // Moving a range bound to another prefix keeps the prefix's last byte: a slash, or the digit 0 for the end of the prefix.
   const stemBytes = octets(keys.of('jobs', '')).length - 1;
-  const moved = (key: Uint8Array, home: string): Uint8Array =>
-    new Uint8Array([...octets(home.slice(0, -1)), ...key.subarray(stemBytes)]);
+  const moved = (key: Uint8Array, prefix: string): Uint8Array =>
+    new Uint8Array([...octets(prefix.slice(0, -1)), ...key.subarray(stemBytes)]);
   const found = await reader.read(
-    homes.map((home) => ({ key: moved(range.key, home), rangeEnd: moved(range.rangeEnd, home), limit })),
+    prefixes.map((prefix) => ({ key: moved(range.key, prefix), rangeEnd: moved(range.rangeEnd, prefix), limit })),
   );
   const [jobs, ...others] = found as [RangeResult, ...RangeResult[]];
-  const idOf = ({ key }: KeyValue, at: number): string => textOf(key).slice(homes[at]?.length);
+  const idOf = ({ key }: KeyValue, at: number): string => textOf(key).slice(prefixes[at]?.length);
   const held = new Set(others.flatMap(({ keyValues }, at) => keyValues.map((one) => idOf(one, at + 1))));
   const unseen = others.reduce((sum, { count, keyValues }) => sum + count - keyValues.length, 0);
   const ready = jobs.keyValues
@@ -150,28 +150,33 @@ function between(first: Uint8Array, last: Uint8Array): Uint8Array {
 }
 
 /** Returns the first job of each group that has no lock key, unless that job is delayed. */
-async function firstsWithoutTurn(reader: QueueReader, hasDelays: boolean): Promise<readonly ReadyJob[]> {
+async function firstJobsOfUnlockedGroups(reader: QueueReader, hasDelays: boolean): Promise<readonly ReadyJob[]> {
   const { keys } = reader;
   const all = prefixRange(octets(keys.groups));
-  const lines = new Map<string, KeyValue[]>();
-  for (let [key, reads] = [all.key, 0]; reads < LINE_READS_MAX; reads++) {
-    const [{ keyValues, count }] = (await reader.read([{ ...all, key, limit: PLACES_MAX, keysOnly: false }])) as [
-      RangeResult,
-    ];
-    let line: string | undefined;
-    for (const place of keyValues) {
-      line = keys.lineIn(textOf(place.key));
-      if (line !== undefined && lines.get(line)?.push(place) === undefined) lines.set(line, [place]);
+  const groups = new Map<string, KeyValue[]>();
+  for (let [key, reads] = [all.key, 0]; reads < GROUP_READS_MAX; reads++) {
+    const [{ keyValues, count }] = (await reader.read([
+      { ...all, key, limit: POSITIONS_PER_READ_MAX, keysOnly: false },
+    ])) as [RangeResult];
+    let groupPrefix: string | undefined;
+    for (const position of keyValues) {
+      groupPrefix = keys.groupPrefixIn(textOf(position.key));
+      if (groupPrefix !== undefined && groups.get(groupPrefix)?.push(position) === undefined)
+        groups.set(groupPrefix, [position]);
     }
-    if (line === undefined || count <= PLACES_MAX) break;
-    key = prefixRange(octets(line)).rangeEnd;
+    if (groupPrefix === undefined || count <= POSITIONS_PER_READ_MAX) break;
+    key = prefixRange(octets(groupPrefix)).rangeEnd;
   }
-  const firsts = [...lines].flatMap(([line, places]) => {
-    if (textOf((places[0] as KeyValue).key) === line) return [];
-    const [{ key, modRevision }] = places.toSorted(
+  const firsts = [...groups].flatMap(([groupPrefix, positions]) => {
+    if (textOf((positions[0] as KeyValue).key) === groupPrefix) return [];
+    const [{ key, modRevision }] = positions.toSorted(
       (one, other) => one.modRevision - other.modRevision || Number(textOf(one.value)) - Number(textOf(other.value)),
     ) as [KeyValue];
-    return { id: textOf(key).slice(line.length), revision: modRevision, line: { prefix: line, places } };
+    return {
+      id: textOf(key).slice(groupPrefix.length),
+      revision: modRevision,
+      line: { prefix: groupPrefix, places: positions },
+    };
   });
   if (!hasDelays) return firsts;
   const delays = await reader.get(firsts.map(({ id }) => keys.of('delays', id)));

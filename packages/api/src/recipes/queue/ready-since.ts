@@ -12,7 +12,7 @@ import type { QueueReader } from './reader.js';
 
 /** Maximum jobs whose history is searched. */
 const SEARCHED_MAX = 10;
-const MARKS = ['postponed', 'alone', 'shared'] as const;
+const MARKER_KINDS = ['postponed', 'alone', 'shared'] as const;
 
 export interface ReadyJob {
   readonly id: string;
@@ -36,10 +36,10 @@ export async function readySince(
   // The first jobs may all have been requeued just now, so the choice is spread over all ages.
   const step = Math.ceil(ready.length / SEARCHED_MAX);
   const chosen = ready.toSorted((one, other) => one.revision - other.revision).filter((_, at) => at % step === 0);
-  const marks = await reader.get(chosen.flatMap(({ id }) => MARKS.map((kind) => keys.mark(kind, id))));
+  const markers = await reader.get(chosen.flatMap(({ id }) => MARKER_KINDS.map((kind) => keys.marker(kind, id))));
   let jobs: readonly ReadyJob[] = chosen.map((job, at) => {
-    const own = marks.slice(MARKS.length * at, MARKS.length * (at + 1));
-    return { ...job, revision: Math.max(job.revision, ...own.map((mark) => mark?.modRevision ?? 0)) };
+    const own = markers.slice(MARKER_KINDS.length * at, MARKER_KINDS.length * (at + 1));
+    return { ...job, revision: Math.max(job.revision, ...own.map((marker) => marker?.modRevision ?? 0)) };
   });
   let low = Math.min(...jobs.map(({ revision }) => revision));
   let [high, isCompacted] = [Math.max(low, latest), false];
@@ -50,12 +50,12 @@ export async function readySince(
     else [low, isCompacted] = [at + 1, found === undefined];
   }
   const { id, revision: written } = jobs.reduce((one, other) => (other.revision < one.revision ? other : one));
-  const revision = isCompacted ? Math.max(written, await turnOf(reader, id)) : high;
+  const revision = isCompacted ? Math.max(written, await groupLockRevisionOf(reader, id)) : high;
   const dateMs = await reader.dateOf(revision);
   if (dateMs !== undefined) return dateMs;
 
   // If the store records no time for revisions, as with etcd, the times come from the queue's own keys.
-  const [delay] = (await before(reader, keys.of('delays', id), revision)) ?? [];
+  const [delay] = (await readBefore(reader, keys.of('delays', id), revision)) ?? [];
   if (delay !== undefined) return Number(textOf(delay.value)) || reader.nowMs;
   const later = sampled.filter(({ createRevision }) => createRevision >= revision);
   const [next] = later.toSorted((one, other) => one.createRevision - other.createRevision);
@@ -68,33 +68,33 @@ export async function readySince(
 async function readyAt(reader: QueueReader, jobs: readonly ReadyJob[], revision: number): Promise<readonly ReadyJob[]> {
   const { keys } = reader;
   const written = jobs.filter((job) => job.revision <= revision);
-  const ranges = written.flatMap(({ id, line }): MessageInit<RangeRequest>[] => [
+  const ranges = written.flatMap(({ id, line: group }): MessageInit<RangeRequest>[] => [
     { key: octets(keys.of('delays', id)) },
     { key: octets(keys.of('claims', id)) },
-    line === undefined
+    group === undefined
       ? { key: octets(keys.behind(id)) }
-      : { key: octets(line.prefix), rangeEnd: new Uint8Array([...(line.places.at(-1) as KeyValue).key, 0]) },
+      : { key: octets(group.prefix), rangeEnd: new Uint8Array([...(group.places.at(-1) as KeyValue).key, 0]) },
   ]);
   const found = await reader.read(ranges.map((range) => ({ ...range, revision, countOnly: true })));
-  return written.filter(({ line }, at) => {
-    const [delays, claims, inLine] = found.slice(3 * at, 3 * at + 3).map(({ count }) => count);
+  return written.filter(({ line: group }, at) => {
+    const [delays, claims, inGroup] = found.slice(3 * at, 3 * at + 3).map(({ count }) => count);
     // A key that has left the group since then belonged to a job before this one.
-    const kept = line?.places.filter(({ modRevision }) => modRevision <= revision).length ?? 0;
-    return delays === 0 && claims === 0 && inLine === kept;
+    const kept = group?.places.filter(({ modRevision }) => modRevision <= revision).length ?? 0;
+    return delays === 0 && claims === 0 && inGroup === kept;
   });
 }
 
 /** Relocks the revision at which a job got its group's lock, or 0. */
-async function turnOf(reader: QueueReader, id: string): Promise<number> {
+async function groupLockRevisionOf(reader: QueueReader, id: string): Promise<number> {
   const group = (await storedOf(reader, reader.keys.of('jobs', id)))?.group;
-  return group === undefined ? 0 : ((await reader.get([reader.keys.line(group)]))[0]?.modRevision ?? 0);
+  return group === undefined ? 0 : ((await reader.get([reader.keys.groupPrefix(group)]))[0]?.modRevision ?? 0);
 }
 
 /** Returns the time at which a job's key was created. That time is unknown after retry(), which keeps the first `addedAt`. */
 async function addedAtOf(reader: QueueReader, { key, createRevision }: KeyValue): Promise<number | undefined> {
   const { keys } = reader;
   const id = textOf(key).slice(keys.of('jobs', '').length);
-  const [failed] = (await before(reader, keys.of('failed', id), createRevision)) ?? [];
+  const [failed] = (await readBefore(reader, keys.of('failed', id), createRevision)) ?? [];
   return failed === undefined ? (await storedOf(reader, keys.of('jobs', id)))?.addedAt : undefined;
 }
 
@@ -103,7 +103,7 @@ async function storedOf(reader: QueueReader, name: string): Promise<StoredJob | 
   return found && unparsedJobIn(found.value);
 }
 
-function before(
+function readBefore(
   reader: QueueReader,
   name: string,
   revision: number,

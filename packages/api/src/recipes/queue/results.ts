@@ -1,14 +1,14 @@
 /** The records of finished jobs, for queues with `keepDoneMs`, and the wait for them. */
 import type { CallOptions } from '../../arguments/call-options.js';
-import { shown } from '../../arguments/values.js';
+import { describeValue } from '../../arguments/values.js';
 import { messageOf, STORE_CLOSED, StoreError } from '../../common/errors.js';
 import { jsonOf } from '../../common/json.js';
 import { octets } from '../../common/octets.js';
-import { cancelled, linked } from '../../common/signals.js';
+import { cancelledError, linkSignals } from '../../common/signals.js';
 import type { BasicStore } from '../../store/basic-store.js';
-import { deadlineOf } from '../deadline.js';
-import { isGap, isPassing, persist } from '../retry.js';
-import { departureOf } from './departures.js';
+import { startDeadline } from '../deadline.js';
+import { isHistoryGap, isTransient, retryUntilAborted } from '../retry.js';
+import { waitForJobEnd } from './departures.js';
 import { jobOf, type QueuedJob } from './inspection.js';
 import { type QueueKeys, type StoredJob, textOfJob, unparsedJobIn } from './keys.js';
 
@@ -37,29 +37,38 @@ export function recordOf(stored: Uint8Array, result: unknown, doneAt: number): U
 }
 
 /** Waits until no job with this id is in the queue, and returns what is kept of it. */
-export async function endOf<Type>(
+export async function waitUntilFinished<Type>(
   store: BasicStore,
   keys: QueueKeys,
   id: string,
   { signal, deadlineMs }: CallOptions,
 ): Promise<QueuedJob<Type> | undefined> {
-  const ends = linked(signal, store.closing);
-  const deadline = deadlineOf(store, keys.name, ends, deadlineMs);
+  const controller = linkSignals(signal, store.closing);
+  const deadline = startDeadline(store, keys.name, controller, deadlineMs);
   const wait = async (): Promise<{ readonly job: QueuedJob<Type> | undefined }> => {
     for (;;) {
-      await departureOf(store, keys, id, ends.signal);
-      const job = await jobOf<Type>(store, keys, id, { signal: ends.signal });
+      await waitForJobEnd(store, keys, id, controller.signal);
+      const job = await jobOf<Type>(store, keys, id, { signal: controller.signal });
       // A failed job may have been retried meanwhile.
       if (job === undefined || job.state === 'done' || job.state === 'failed') return { job };
     }
   };
   try {
-    const ended = await persist(store, ends.signal, wait, (error) => isPassing(error) || isGap(error));
+    const ended = await retryUntilAborted(
+      store,
+      controller.signal,
+      wait,
+      (error) => isTransient(error) || isHistoryGap(error),
+    );
     if (ended !== undefined) return ended.job;
-    if (!deadline.isMissed()) throw signal?.aborted ? cancelled(signal) : STORE_CLOSED;
-    throw new StoreError('timeout', 'rejected', `the job ${shown(id)} has not finished within ${deadlineMs} ms`);
+    if (!deadline.isMissed()) throw signal?.aborted ? cancelledError(signal) : STORE_CLOSED;
+    throw new StoreError(
+      'timeout',
+      'rejected',
+      `the job ${describeValue(id)} has not finished within ${deadlineMs} ms`,
+    );
   } finally {
     deadline.clear();
-    ends.end();
+    controller.end();
   }
 }

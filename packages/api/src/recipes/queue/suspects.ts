@@ -8,33 +8,33 @@ import type { BasicStore } from '../../store/basic-store.js';
 import type { Lease } from '../../store/leases.js';
 import { op, when } from '../../store/operations.js';
 import { commit } from '../reserve.js';
-import { persist } from '../retry.js';
-import { Isolation, type Neighbour } from './isolation.js';
+import { retryUntilAborted } from '../retry.js';
+import { Isolation, type IsolationWorker } from './isolation.js';
 import type { QueueKeys } from './keys.js';
 import type { Offers } from './offers.js';
 
 /** Milliseconds before a worker tries again, if another process is draining to run the same job alone. */
 const RETRY_MS = 5_000;
 
-interface Target {
+interface IsolationTarget {
   readonly id: string;
   /** Deletes the key that keeps other processes from draining for this job. */
   readonly unlock: (() => void) | undefined;
 }
 
-export class Suspects {
+export class CrashingJobs {
   readonly #store: BasicStore;
   readonly #keys: QueueKeys;
-  readonly #worker: Neighbour;
+  readonly #worker: IsolationWorker;
   readonly #offers: Offers;
   readonly #isolation: Isolation;
   /** The ids of the crashing jobs that the worker has declined, in the order in which it tries them. */
   readonly #declined = new Set<string>();
   /** The job that will run alone once the process is drained. */
-  #target: Target | undefined;
+  #target: IsolationTarget | undefined;
   #isPausing = false;
 
-  constructor(store: BasicStore, keys: QueueKeys, worker: Neighbour, offers: Offers) {
+  constructor(store: BasicStore, keys: QueueKeys, worker: IsolationWorker, offers: Offers) {
     this.#store = store;
     this.#keys = keys;
     this.#worker = worker;
@@ -60,7 +60,7 @@ export class Suspects {
   }
 
   /** Takes the next step towards running a declined job alone. */
-  pursue(lease: Lease): void {
+  advanceIsolation(lease: Lease): void {
     const isolation = this.#isolation;
     if (this.#target !== undefined && !isolation.isRequestedBy(this.#worker)) {
       this.#target.unlock?.();
@@ -71,7 +71,7 @@ export class Suspects {
       this.#target = { id, unlock: isolation.isIdle ? undefined : this.#lock(id, lease) };
       isolation.request(this.#worker);
     }
-    if (this.#target !== undefined && isolation.isClearedFor(this.#worker) && this.#declined.delete(this.#target.id))
+    if (this.#target !== undefined && isolation.isDrainedFor(this.#worker) && this.#declined.delete(this.#target.id))
       this.#offers.accept(this.#target.id);
   }
 
@@ -86,13 +86,14 @@ export class Suspects {
       ({ succeeded }) => succeeded,
       () => true,
     );
-    void locking.then((mayHold) => mayHold || this.#giveWay(id));
+    void locking.then((mayHold) => mayHold || this.#backOff(id));
     const unlock = (): Promise<unknown> => commit(store, [when.value(key, '=', owner)], [op.delete(key)]);
     // A key that cannot be deleted ends with the lease.
-    return () => void locking.then((mayHold) => mayHold && persist(store, lease.signal, unlock)).catch(() => {});
+    return () =>
+      void locking.then((mayHold) => mayHold && retryUntilAborted(store, lease.signal, unlock)).catch(() => {});
   }
 
-  #giveWay(id: string): void {
+  #backOff(id: string): void {
     if (this.#target?.id !== id || !this.#declined.delete(id)) return;
     this.#declined.add(id);
     this.#isolation.withdraw(this.#worker);

@@ -5,7 +5,7 @@
 import type { CallOptions } from '../../arguments/call-options.js';
 import { textOf } from '../../arguments/values.js';
 import type { BasicStore } from '../../store/basic-store.js';
-import { HOMES, type JobState } from './inspection.js';
+import { type JobState, KEY_KIND_BY_STATE } from './inspection.js';
 import type { QueueKeys } from './keys.js';
 
 export interface WindowOptions extends CallOptions {
@@ -24,8 +24,8 @@ export interface JobWindow {
 
 export async function windowOf(store: BasicStore, keys: QueueKeys, options: WindowOptions): Promise<JobWindow> {
   const { state, after, keysMax, ...call } = options;
-  const read = async (home: JobState, last?: string): Promise<JobWindow> => {
-    const prefix = keys.of(HOMES[home], '');
+  const read = async (jobState: JobState, last?: string): Promise<JobWindow> => {
+    const prefix = keys.of(KEY_KIND_BY_STATE[jobState], '');
     const from = `${prefix}${after ?? ''}\0`;
     // The digit 0 follows the slash that ends the prefix.
     const to = last === undefined ? `${prefix.slice(0, -1)}0` : `${prefix}${last}\0`;

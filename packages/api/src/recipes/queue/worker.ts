@@ -4,43 +4,43 @@
  */
 import type { DispatchResponse, JobOffer } from '@quorate/proto';
 import { checks } from '../../arguments/kinds.js';
-import { shown } from '../../arguments/values.js';
+import { describeValue } from '../../arguments/values.js';
 import { StoreError } from '../../common/errors.js';
-import { type Linked, linked, onAbort } from '../../common/signals.js';
+import { type LinkedSignal, linkSignals, onAbort } from '../../common/signals.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import type { Lease } from '../../store/leases.js';
-import { deadlineOf } from '../deadline.js';
+import { startDeadline } from '../deadline.js';
 import { warn } from '../retry.js';
-import { Attempt, type Workplace } from './attempt.js';
-import { type Choice, type Claim, Claims, type DoneJob } from './claims.js';
-import { Isolation, type Neighbour } from './isolation.js';
-import { type Company, jobIn } from './keys.js';
-import { Offers, type OffersOwner } from './offers.js';
-import { type JobHandler, WORK, type WorkedQueue, type WorkOptions } from './options.js';
+import { Attempt, type WorkerContext } from './attempt.js';
+import { type ChosenJob, type Claim, Claims, type DoneJob } from './claims.js';
+import { Isolation, type IsolationWorker } from './isolation.js';
+import { jobIn, type RunMode } from './keys.js';
+import { Offers, type OffersDependencies } from './offers.js';
+import { type JobHandler, type QueueSettings, WORK_CHECKS, type WorkOptions } from './options.js';
 import { OwnClaims } from './own-claims.js';
-import { Presence } from './presence.js';
-import { Steps, type Taken } from './steps.js';
-import { Suspects } from './suspects.js';
+import { WorkerLease } from './presence.js';
+import { CompletionBatcher, type NextClaimResult } from './steps.js';
+import { CrashingJobs } from './suspects.js';
 
 export async function work<Type>(
   store: BasicStore,
-  queue: WorkedQueue<Type>,
+  queue: QueueSettings<Type>,
   given: JobHandler<Type>,
   options?: WorkOptions<Type>,
 ): Promise<void> {
-  const taken = checks.optionsOf('work', options, WORK);
+  const taken = checks.optionsOf('work', options, WORK_CHECKS);
   const { parallel = 1, ttlMs = 10_000, graceMs = 0, signal, deadlineMs, onFailure } = taken;
   const handler = checks.callback<JobHandler<Type>>()('handler', given);
-  const ends = linked(signal, store.draining);
-  const interrupted = linked(store.closing);
-  const cleanUps = [() => ends.end(), () => interrupted.end()];
-  onAbort(ends.signal, () => {
-    if (graceMs === 0) interrupted.abort(ends.signal.reason);
-    else cleanUps.push(store.clock.after(graceMs, () => interrupted.abort(ends.signal.reason), true));
+  const controller = linkSignals(signal, store.draining);
+  const interrupted = linkSignals(store.closing);
+  const cleanUps = [() => controller.end(), () => interrupted.end()];
+  onAbort(controller.signal, () => {
+    if (graceMs === 0) interrupted.abort(controller.signal.reason);
+    else cleanUps.push(store.clock.after(graceMs, () => interrupted.abort(controller.signal.reason), true));
   });
-  const deadline = deadlineOf(store, queue.keys.name, ends, deadlineMs);
+  const deadline = startDeadline(store, queue.keys.name, controller, deadlineMs);
   const claims = new Claims(store, queue);
-  const place = {
+  const context = {
     store,
     queue,
     claims,
@@ -50,7 +50,7 @@ export async function work<Type>(
     hooks: new Set<Promise<void>>(),
   };
   try {
-    await new Worker(place, parallel, ttlMs, ends).run(deadline.clear);
+    await new Worker(context, parallel, ttlMs, controller).run(deadline.clear);
     deadline.throwIfMissed();
   } finally {
     for (const end of [deadline.clear, ...cleanUps]) end();
@@ -58,81 +58,81 @@ export async function work<Type>(
 }
 
 /** Number of crashes after which a job runs alone. One crash is too common a thing to slow all of a process's jobs down for. */
-const SUSPECT_CRASHES = 2;
+const CRASHES_BEFORE_ISOLATION = 2;
 /** Shortest pause in milliseconds for a job whose result could not be recorded. */
-const DROPPED_MS = 10_000;
+const UNRECORDED_DELAY_MS = 10_000;
 
-class Worker<Type> implements Neighbour, OffersOwner {
+class Worker<Type> implements IsolationWorker, OffersDependencies {
   readonly parallel: number;
   readonly periodMs: number;
-  readonly #place: Workplace<Type>;
-  readonly #ends: Linked;
+  readonly #context: WorkerContext<Type>;
+  readonly #controller: LinkedSignal;
   readonly #offers: Offers;
   readonly #ownClaims = new OwnClaims();
-  readonly #presence: Presence;
+  readonly #workerLease: WorkerLease;
   readonly #isolation: Isolation;
-  readonly #suspects: Suspects;
-  readonly #steps: Steps;
+  readonly #crashingJobs: CrashingJobs;
+  readonly #completions: CompletionBatcher;
   readonly #slots = new Set<Promise<void>>();
   /** The jobs that slots are claiming, running or recording, by id. Isolation knows a job by the object that is kept here. */
   readonly #busy = new Map<string, object>();
   readonly #attempts = new Map<string, Attempt<Type>>();
   /** The jobs with this worker's claim that no slot knows of, because a response was lost. No other worker can run them. */
-  readonly #orphans = new Set<string>();
-  #problem: { readonly error: unknown } | undefined;
+  readonly #orphanedClaims = new Set<string>();
+  #failure: { readonly error: unknown } | undefined;
 
-  constructor(place: Workplace<Type>, parallel: number, ttlMs: number, ends: Linked) {
+  constructor(context: WorkerContext<Type>, parallel: number, ttlMs: number, controller: LinkedSignal) {
     this.parallel = parallel;
-    this.periodMs = Math.ceil(place.queue.rateLimit?.perMs ?? 0);
-    this.#place = place;
-    this.#ends = ends;
-    this.#offers = new Offers(place.store, this);
-    this.#presence = new Presence(place, { parallel, ttlMs });
-    this.#suspects = new Suspects(place.store, place.queue.keys, this, this.#offers);
-    this.#steps = new Steps(place.claims);
-    this.#isolation = Isolation.of(place.store);
+    this.periodMs = Math.ceil(context.queue.rateLimit?.perMs ?? 0);
+    this.#context = context;
+    this.#controller = controller;
+    this.#offers = new Offers(context.store, this);
+    this.#workerLease = new WorkerLease(context, { parallel, ttlMs });
+    this.#crashingJobs = new CrashingJobs(context.store, context.queue.keys, this, this.#offers);
+    this.#completions = new CompletionBatcher(context.claims);
+    this.#isolation = Isolation.of(context.store);
   }
 
-  /** Runs jobs until the worker is stopped. Calls `reached` when the store has responded. */
-  async run(reached: () => void): Promise<void> {
-    const { store, queue, hooks } = this.#place;
-    const { signal } = this.#ends;
+  /** Runs jobs until the worker is stopped. Calls `onConnected` when the store has responded. */
+  async run(onConnected: () => void): Promise<void> {
+    const { store, queue, hooks } = this.#context;
+    const { signal } = this.#controller;
     this.#isolation.join(this);
     const forget = store.hold(async () => {
       const abandoned = Array.from(this.#attempts.values(), (attempt) => attempt.abandon());
       // A handler that outlasts close() keeps this method from reaching its end.
-      if (abandoned.length > 0) await Promise.all([...abandoned, this.#giveBackUnknown()]);
+      if (abandoned.length > 0) await Promise.all([...abandoned, this.#releaseUnknownClaims()]);
     });
     const onLease = ({ id: lease }: Lease, held: AbortSignal): void => {
-      reached();
+      onConnected();
       const permits = queue.rateLimit?.count ?? 0;
-      const application = { queue: queue.keys.name, lease, permits, periodMs: this.periodMs };
-      this.#offers.follow(application, held).catch(this.fail);
+      const registration = { queue: queue.keys.name, lease, permits, periodMs: this.periodMs };
+      this.#offers.follow(registration, held).catch(this.fail);
     };
-    await this.#presence.keep(signal, onLease).catch(this.fail);
+    await this.#workerLease.keep(signal, onLease).catch(this.fail);
     this.#isolation.withdraw(this);
     await Promise.all(this.#slots);
     forget();
     this.#isolation.leave(this);
-    await this.#giveBackUnknown();
-    await Promise.all([this.#presence.end(), ...hooks]);
-    if (this.#problem !== undefined) throw this.#problem.error;
+    await this.#releaseUnknownClaims();
+    await Promise.all([this.#workerLease.end(), ...hooks]);
+    if (this.#failure !== undefined) throw this.#failure.error;
   }
 
-  async #giveBackUnknown(): Promise<void> {
-    const { lease } = this.#presence;
+  async #releaseUnknownClaims(): Promise<void> {
+    const { lease } = this.#workerLease;
     // After an error, the claims end with the lease.
-    if (lease === undefined || this.#problem !== undefined) return;
-    await this.#place.claims.giveBackUnknown(lease, this.#busy).catch(() => {});
+    if (lease === undefined || this.#failure !== undefined) return;
+    await this.#context.claims.releaseUnknown(lease, this.#busy).catch(() => {});
   }
 
   fill(): void {
-    this.#arrange();
+    this.#updateIsolation();
     while (this.#slots.size < this.parallel) {
       const claiming = this.#recover() ?? this.#takeNext();
       if (claiming === undefined) return;
       this.#isolation.enter();
-      const slot = this.#occupy(claiming)
+      const slot = this.#runSlot(claiming)
         .catch(this.fail)
         .then(() => {
           this.#slots.delete(slot);
@@ -144,45 +144,45 @@ class Worker<Type> implements Neighbour, OffersOwner {
   }
 
   readonly fail = (error: unknown): void => {
-    this.#problem ??= { error };
-    this.#ends.abort();
+    this.#failure ??= { error };
+    this.#controller.abort();
   };
 
   isBusyWith(id: string): boolean {
     return this.#busy.has(id);
   }
 
-  see(response: DispatchResponse, isFirst: boolean): void {
+  onResponse(response: DispatchResponse, isFirst: boolean): void {
     this.#ownClaims.apply(response, isFirst);
-    if (isFirst) this.#suspects.forgetAll();
-    for (const id of response.withdrawn) this.#suspects.forget(id);
-    if (isFirst) for (const id of [...this.#attempts.keys(), ...this.#orphans]) this.#review(id);
-    for (const { id } of response.claims) this.#review(id);
+    if (isFirst) this.#crashingJobs.forgetAll();
+    for (const id of response.withdrawn) this.#crashingJobs.forget(id);
+    if (isFirst) for (const id of [...this.#attempts.keys(), ...this.#orphanedClaims]) this.#reconcileClaim(id);
+    for (const { id } of response.claims) this.#reconcileClaim(id);
   }
 
   /** Compares what the slots know of a job's claim with what the dispatcher has reported. */
-  #review(id: string): void {
+  #reconcileClaim(id: string): void {
     const attempt = this.#attempts.get(id);
     if (attempt !== undefined && this.#ownClaims.isLost(id, attempt.claim.revision)) attempt.onClaimLost();
-    if (this.#ownClaims.revisionOf(id) === undefined || this.#busy.has(id)) this.#orphans.delete(id);
-    else this.#orphans.add(id);
+    if (this.#ownClaims.revisionOf(id) === undefined || this.#busy.has(id)) this.#orphanedClaims.delete(id);
+    else this.#orphanedClaims.add(id);
   }
 
   /** The lease for new jobs; undefined while none may start. */
   get #lease(): Lease | undefined {
-    return this.#ends.signal.aborted ? undefined : this.#presence.lease;
+    return this.#controller.signal.aborted ? undefined : this.#workerLease.lease;
   }
 
   /** Begins to read a claim whose response was lost, if there is one. */
   #recover(): Promise<Claim | undefined> | undefined {
-    const [id] = this.#orphans;
+    const [id] = this.#orphanedClaims;
     const lease = id !== undefined && this.#isolation.isOpen ? this.#lease : undefined;
     if (id === undefined || lease === undefined) return undefined;
     const revision = this.#ownClaims.revisionOf(id);
-    this.#orphans.delete(id);
+    this.#orphanedClaims.delete(id);
     this.#busy.set(id, {});
     this.#offers.drop(id);
-    return this.#place.claims.recover(id, lease).then((claim) => {
+    return this.#context.claims.recover(id, lease).then((claim) => {
       if (claim === undefined) this.#release(id, revision);
       return claim;
     });
@@ -195,76 +195,81 @@ class Worker<Type> implements Neighbour, OffersOwner {
   }
 
   /** Advances the isolation of crashing jobs, and returns whether a job may start. If none may, the offers go back for other workers. */
-  #arrange(): boolean {
+  #updateIsolation(): boolean {
     const lease = this.#lease;
-    if (lease !== undefined) this.#suspects.pursue(lease);
-    const mayStart = this.#isolation.isOpen || this.#isolation.isClearedFor(this);
+    if (lease !== undefined) this.#crashingJobs.advanceIsolation(lease);
+    const mayStart = this.#isolation.isOpen || this.#isolation.isDrainedFor(this);
     if (!mayStart) this.#offers.returnAll();
     return mayStart;
   }
 
   /** Chooses the job for a free slot, or for one that `isRecording` its result. */
-  #choose(isRecording: boolean, successor?: JobOffer): Choice | undefined {
+  #choose(isRecording: boolean, successor?: JobOffer): ChosenJob | undefined {
     const [isolation, offers, lease] = [this.#isolation, this.#offers, this.#lease];
     if (lease === undefined) return undefined;
-    while (this.#arrange()) {
+    while (this.#updateIsolation()) {
       const freeSlots = isolation.isOpen ? this.parallel - this.#slots.size + Number(isRecording) : 1;
       const offer = successor ?? offers.first(freeSlots);
       if (offer === undefined) return undefined;
-      if (!this.#isSuspect(offer)) {
+      if (!this.#mustRunAlone(offer)) {
         isolation.withdraw(this);
         return this.#choiceOf(offer, lease, isolation.isSingle ? 'alone' : 'shared');
       }
       // The process may be idle once this slot has recorded its result.
       if (isRecording) return undefined;
       if (isolation.mayRequest && isolation.isIdle) isolation.request(this);
-      if (isolation.isClearedFor(this)) {
+      if (isolation.isDrainedFor(this)) {
         isolation.hold(offer);
         return this.#choiceOf(offer, lease, 'alone');
       }
-      this.#suspects.decline(offer.id);
+      this.#crashingJobs.decline(offer.id);
     }
     return undefined;
   }
 
-  #choiceOf(offer: JobOffer, lease: Lease, company: Company): Choice {
+  #choiceOf(offer: JobOffer, lease: Lease, runMode: RunMode): ChosenJob {
     const { id, modRevision, permit, follows } = offer;
     this.#offers.take(offer);
     this.#busy.set(id, offer);
-    this.#orphans.delete(id);
-    return { id, lease, company, crashes: offer, modRevision, permit, isSuccessor: follows !== '' };
+    this.#orphanedClaims.delete(id);
+    return { id, lease, runMode, crashes: offer, modRevision, permit, isSuccessor: follows !== '' };
   }
 
-  #isSuspect({ alone, shared }: JobOffer): boolean {
+  #mustRunAlone({ alone, shared }: JobOffer): boolean {
     // The last attempt must run alone. A job with only one attempt does not run again, and so need not hold up the others.
-    return alone + shared >= (this.#place.queue.attempts === SUSPECT_CRASHES ? SUSPECT_CRASHES - 1 : SUSPECT_CRASHES);
+    return (
+      alone + shared >=
+      (this.#context.queue.attempts === CRASHES_BEFORE_ISOLATION
+        ? CRASHES_BEFORE_ISOLATION - 1
+        : CRASHES_BEFORE_ISOLATION)
+    );
   }
 
   /** Runs jobs in one slot, as long as another is on offer. */
-  async #occupy(first: Promise<Claim | undefined>): Promise<void> {
+  async #runSlot(first: Promise<Claim | undefined>): Promise<void> {
     let claim = await first;
-    while (claim !== undefined) claim = await this.#advance(claim);
+    while (claim !== undefined) claim = await this.#runAndClaimNext(claim);
   }
 
   /** Runs a job, records its result, and claims the next one. */
-  async #advance(claim: Claim): Promise<Claim | undefined> {
-    const { claims } = this.#place;
-    let next: Choice | undefined;
-    let taken = 'apart' as Taken;
+  async #runAndClaimNext(claim: Claim): Promise<Claim | undefined> {
+    const { claims } = this.#context;
+    let next: ChosenJob | undefined;
+    let taken = 'apart' as NextClaimResult;
     this.#offers.claimed(claim.revision);
-    const choose = (maySucceed: boolean): Choice | undefined => {
+    const choose = (allowSuccessor: boolean): ChosenJob | undefined => {
       claims.slots.delete(claim);
       // A job whose claim response was lost gets the slot first, or it would wait for the end of the backlog.
-      if (this.#orphans.size === 0)
-        next = this.#choose(true, maySucceed ? this.#offers.successorOf(claim.id) : undefined);
+      if (this.#orphanedClaims.size === 0)
+        next = this.#choose(true, allowSuccessor ? this.#offers.successorOf(claim.id) : undefined);
       return next;
     };
-    claims.slots.set(claim, { choose, taken: (won) => (taken = won) });
+    claims.slots.set(claim, { choose, onClaimed: (won) => (taken = won) });
     await this.#attempt(claim, async (done) => {
       // The write below deletes the claim. The dispatcher's report of that deletion must not count as the loss of the job.
       this.#attempts.delete(claim.id);
       const chosen = choose(true);
-      if (chosen !== undefined) taken = await this.#steps.take({ ...done, next: chosen });
+      if (chosen !== undefined) taken = await this.#completions.add({ ...done, next: chosen });
       if (taken === 'apart') await claims.finish(done);
     });
     claims.slots.delete(claim);
@@ -278,14 +283,14 @@ class Worker<Type> implements Neighbour, OffersOwner {
     return taken === 'apart' ? await this.#take(next) : taken;
   }
 
-  async #take(choice: Choice): Promise<Claim | undefined> {
-    const { claims } = this.#place;
+  async #take(choice: ChosenJob): Promise<Claim | undefined> {
+    const { claims } = this.#context;
     try {
-      const claim = await claims.take(choice, this.#ends.signal);
+      const claim = await claims.take(choice, this.#controller.signal);
       if (claim !== undefined) return claim;
     } catch (error) {
       const isInvalid = error instanceof StoreError && error.kind === 'invalid';
-      if (isInvalid && error.code === 'lease-not-found') this.#presence.lose(choice.lease);
+      if (isInvalid && error.code === 'lease-not-found') this.#workerLease.onLeaseLost(choice.lease);
       else if (isInvalid) this.#skip(choice, error);
       else this.fail(error);
     }
@@ -295,15 +300,15 @@ class Worker<Type> implements Neighbour, OffersOwner {
 
   /** Runs a claimed job, and calls `finish` if it is done. */
   async #attempt(claim: Claim, finish: (done: DoneJob) => Promise<void>): Promise<void> {
-    const { claims } = this.#place;
+    const { claims } = this.#context;
     const { id } = claim;
     const job = jobIn(claim.stored);
     try {
       if (job === undefined) this.#skip(claim, 'its value is not a job');
-      if (job === undefined || this.#ends.signal.aborted) return await claims.giveBack(claim);
-      const attempt = new Attempt(this.#place, claim, job, finish);
+      if (job === undefined || this.#controller.signal.aborted) return await claims.release(claim);
+      const attempt = new Attempt(this.#context, claim, job, finish);
       this.#attempts.set(id, attempt);
-      this.#review(id);
+      this.#reconcileClaim(id);
       await attempt.run();
     } catch (error) {
       await this.#drop(claim, error);
@@ -314,15 +319,15 @@ class Worker<Type> implements Neighbour, OffersOwner {
   }
 
   /** Leaves a key as it is, because it may belong to the application. */
-  #skip({ id, modRevision }: Choice, reason: unknown): void {
+  #skip({ id, modRevision }: ChosenJob, reason: unknown): void {
     this.#offers.skip({ id, revision: modRevision });
-    warn(`a worker skips the key ${shown(id)} below ${this.#place.queue.keys.of('jobs', '')}`, reason);
+    warn(`a worker skips the key ${describeValue(id)} below ${this.#context.queue.keys.of('jobs', '')}`, reason);
   }
 
   async #drop(claim: Claim, error: unknown): Promise<void> {
-    const { queue, claims } = this.#place;
-    warn(`the job ${shown(claim.id)} of ${queue.keys.name} could not be recorded`, error);
-    await claims.drop(claim, Math.max(queue.retryAfterMs, DROPPED_MS)).catch(this.fail);
+    const { queue, claims } = this.#context;
+    warn(`the job ${describeValue(claim.id)} of ${queue.keys.name} could not be recorded`, error);
+    await claims.drop(claim, Math.max(queue.retryAfterMs, UNRECORDED_DELAY_MS)).catch(this.fail);
   }
 
   /** Forgets a job that no longer occupies a slot, and its claim that was written at `revision`. */
@@ -331,6 +336,6 @@ class Worker<Type> implements Neighbour, OffersOwner {
     this.#busy.delete(id);
     this.#ownClaims.end(id, revision);
     this.#offers.release(id);
-    this.#review(id);
+    this.#reconcileClaim(id);
   }
 }

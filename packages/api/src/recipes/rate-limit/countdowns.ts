@@ -9,12 +9,12 @@ import type { KeyValue } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
 
 /** Recorded in place of the count by the longer of two constant limits. Only a nearly equal period then counts as its countdown. */
-const FIXED = 0;
+const FIXED_PERIOD_COUNT = 0;
 
 /**
  * Returns the suffix that records the count in a slot's value: a fraction so small that every release still parses the value as the TTL.
  */
-function countMark(count: number): string {
+function countSuffix(count: number): string {
   return `.${'0'.repeat(17)}${count}`;
 }
 
@@ -22,8 +22,10 @@ export function periodOf({ value }: KeyValue): number {
   return Number(textOf(value));
 }
 
-function withCount(slots: readonly KeyValue[], count: number): readonly KeyValue[] {
-  return slots.filter((slot) => textOf(slot.value).endsWith(countMark(count)) && Number.isSafeInteger(periodOf(slot)));
+function slotsWithCount(slots: readonly KeyValue[], count: number): readonly KeyValue[] {
+  return slots.filter(
+    (slot) => textOf(slot.value).endsWith(countSuffix(count)) && Number.isSafeInteger(periodOf(slot)),
+  );
 }
 
 /** Whether `ttlMs` is the remaining time of the period that these slots were taken with, so that the call shares their window. */
@@ -34,8 +36,8 @@ export async function isCountdown(
   ttlMs: number,
   call: CallOptions,
 ): Promise<boolean> {
-  const near = withCount(slots, FIXED).filter((slot) => arePeriodsNear(periodOf(slot), ttlMs));
-  const [longest] = [...withCount(slots, count), ...near].toSorted(
+  const near = slotsWithCount(slots, FIXED_PERIOD_COUNT).filter((slot) => arePeriodsNear(periodOf(slot), ttlMs));
+  const [longest] = [...slotsWithCount(slots, count), ...near].toSorted(
     (one, other) => periodOf(other) - periodOf(one) || other.modRevision - one.modRevision,
   );
   if (longest === undefined) return false;
@@ -55,7 +57,7 @@ async function followsShorterLimit(
   ttlMs: number,
   call: CallOptions,
 ): Promise<boolean> {
-  const [newest] = withCount(slots, count)
+  const [newest] = slotsWithCount(slots, count)
     .filter((slot) => periodOf(slot) < ttlMs)
     .toSorted((one, other) => other.modRevision - one.modRevision);
   if (newest === undefined) return false;
@@ -71,5 +73,5 @@ export async function slotValue(
   ttlMs: number,
   call: CallOptions,
 ): Promise<string> {
-  return `${ttlMs}${countMark((await followsShorterLimit(store, slots, count, ttlMs, call)) ? FIXED : count)}`;
+  return `${ttlMs}${countSuffix((await followsShorterLimit(store, slots, count, ttlMs, call)) ? FIXED_PERIOD_COUNT : count)}`;
 }

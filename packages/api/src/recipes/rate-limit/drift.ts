@@ -5,7 +5,7 @@ import { warnOfMistake } from '../../common/warnings.js';
 const NAMES_MAX = 1_000;
 
 /** For each option, the number of distinct values that triggers the warning. One name may rightly have limits per second, minute, etc. */
-const DRIFTS = {
+const DRIFT_WARNINGS = {
   perMs: {
     values: 8,
     advice:
@@ -18,23 +18,23 @@ const DRIFTS = {
   },
 } as const;
 
-export class Drift {
-  readonly #option: keyof typeof DRIFTS;
+export class OptionDriftDetector {
+  readonly #option: keyof typeof DRIFT_WARNINGS;
   /** The option's distinct values, by limit name. Undefined once the warning was emitted. */
   #values: Map<string, readonly number[]> | undefined = new Map();
 
-  constructor(option: keyof typeof DRIFTS) {
+  constructor(option: keyof typeof DRIFT_WARNINGS) {
     this.#option = option;
   }
 
   /** Records a name's value. Values up to `endedMs` are forgotten, because a `resetAt` that has passed is rightly replaced. */
-  note(name: string, valueMs: number, endedMs: number = 0): void {
+  record(name: string, valueMs: number, endedMs: number = 0): void {
     const known = this.#values?.get(name) ?? [];
     if (this.#values === undefined || known.includes(valueMs)) return;
     if (known.length === 0 && this.#values.size >= NAMES_MAX) this.#values.clear();
     const values = [...known.filter((earlierMs) => earlierMs > endedMs), valueMs];
     this.#values.set(name, values);
-    const drift = DRIFTS[this.#option];
+    const drift = DRIFT_WARNINGS[this.#option];
     if (values.length < drift.values) return;
     this.#values = undefined;
     const text = `the rate limit ${JSON.stringify(name)} keeps getting a new ${this.#option}, ${drift.advice}`;

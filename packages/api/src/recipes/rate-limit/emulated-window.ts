@@ -1,5 +1,5 @@
 /** A client-side sliding window, for a store without server-side rate limits: reads the slots, and takes one by compare-and-set. */
-import { arePeriodsApart, periodPrefix, periodPrefixIn, periodsRange } from '@quorate/proto/updates';
+import { areSeparateLimits, periodPrefix, periodPrefixIn, periodsRange } from '@quorate/proto/updates';
 import type { CallOptions } from '../../arguments/call-options.js';
 import { textOf } from '../../arguments/values.js';
 import type { Bounds } from '../../common/bounds.js';
@@ -19,30 +19,31 @@ const LISTED_MAX = 64;
  * While at most this fraction of a rate limit's slots is occupied, a check just tries a random slot. That is cheaper than fetching all
  * slots to find a free one.
  */
-const SPARSE = 0.75;
+const SPARSE_FRACTION = 0.75;
 
 /** Checks a limit with etcd's own requests. The cost grows with the number of occupied slots and of callers. */
-export async function checkHere(
+export async function checkOnClient(
   store: BasicStore,
   prefix: string,
   count: number,
   ttlMs: number,
-  left: () => Bounds,
+  remainingTime: () => Bounds,
 ): Promise<RateLimitResult> {
   for (;;) {
-    const { window, condition, beside = [] } = await windowOf(store, prefix, count, ttlMs, left);
+    const { window, condition, allPeriodSlots = [] } = await windowOf(store, prefix, count, ttlMs, remainingTime);
     // Ignore the slots that are left over from a time when the limit was higher.
     const taken = window.slots.filter(({ number }) => number < count);
     const free = count - taken.length - window.unlisted;
-    if (free === 0) return { allowed: false, remaining: 0, retryAfterMs: await untilFree(store, taken, left()) };
+    if (free === 0)
+      return { allowed: false, remaining: 0, retryAfterMs: await msUntilFreeSlot(store, taken, remainingTime()) };
     // Pick a random slot, leaving out those known to be occupied. The randomness makes collisions between concurrent callers rare.
     // In an empty window callers must collide, so that only one period gets these keys.
     let slot = window.slots.length === 0 ? 0 : Math.floor(store.random() * (count - taken.length));
     for (const occupied of taken.map(({ number }) => number).toSorted((one, other) => one - other)) {
       if (occupied <= slot) slot += 1;
     }
-    const value = await slotValue(store, beside, count, ttlMs, left());
-    const isTaken = await take(store, `${window.prefix}${slot}`, value, ttlMs, condition, left());
+    const value = await slotValue(store, allPeriodSlots, count, ttlMs, remainingTime());
+    const isTaken = await takeSlot(store, `${window.prefix}${slot}`, value, ttlMs, condition, remainingTime());
     if (isTaken) return { allowed: true, remaining: free - 1, retryAfterMs: 0 };
   }
 }
@@ -63,26 +64,27 @@ async function readWindow(
   store: BasicStore,
   prefix: string,
   count: number,
-  left: () => Bounds,
+  remainingTime: () => Bounds,
 ): Promise<SlidingWindow> {
-  let read = await store.kv.range({ ...slotRange(prefix), limit: LISTED_MAX, ...left() });
-  const isSparse = read.count <= count * SPARSE && read.keyValues.every((found) => numberOf(prefix, found) < count);
-  if (read.count > LISTED_MAX && !isSparse) read = await store.kv.range({ ...slotRange(prefix), ...left() });
+  let read = await store.kv.range({ ...slotRange(prefix), limit: LISTED_MAX, ...remainingTime() });
+  const isSparse =
+    read.count <= count * SPARSE_FRACTION && read.keyValues.every((found) => slotNumberOf(prefix, found) < count);
+  if (read.count > LISTED_MAX && !isSparse) read = await store.kv.range({ ...slotRange(prefix), ...remainingTime() });
   return { prefix, slots: slotsAmong(read.keyValues, prefix), unlisted: read.count - read.keyValues.length };
 }
 
 /** The keys of a rate limit with a nested name, such as `a/1` inside `a`, parse as NaN. */
-function numberOf(prefix: string, { key }: KeyValue): number {
+function slotNumberOf(prefix: string, { key }: KeyValue): number {
   return Number(textOf(key).slice(prefix.length));
 }
 
 function slotsAmong(keyValues: readonly KeyValue[], prefix: string): SlidingWindow['slots'] {
   return keyValues
-    .map((found) => ({ ...found, number: numberOf(prefix, found) }))
+    .map((found) => ({ ...found, number: slotNumberOf(prefix, found) }))
     .filter(({ key, number }) => number >= 0 && textOf(key).startsWith(prefix));
 }
 
-function remains({ key, value }: KeyValue): Condition {
+function whenUnchanged({ key, value }: KeyValue): Condition {
   return when.value(key, '=', value);
 }
 
@@ -91,7 +93,7 @@ interface ChosenWindow {
   /** The transaction condition under which this window is still the right one. */
   readonly condition: Condition;
   /** The slots of all periods of this limit name. Set only if the window is under the period's own prefix. */
-  readonly beside?: readonly KeyValue[];
+  readonly allPeriodSlots?: readonly KeyValue[];
 }
 
 /** Finds the key prefix and the occupied slots for a limit with the period `ttlMs`. */
@@ -100,36 +102,36 @@ async function windowOf(
   prefix: string,
   count: number,
   ttlMs: number,
-  left: () => Bounds,
+  remainingTime: () => Bounds,
 ): Promise<ChosenWindow> {
-  const plain = await readWindow(store, prefix, count, left);
+  const plain = await readWindow(store, prefix, count, remainingTime);
   const [first] = plain.slots;
   // The oldest clients write slots with an empty value, which match any period.
-  if (first !== undefined && !arePeriodsApart(periodOf(first) || ttlMs, ttlMs))
-    return { window: plain, condition: remains(first) };
-  const others = await store.kv.range({ ...periodsRange(prefix), limit: LISTED_MAX, ...left() });
+  if (first !== undefined && !areSeparateLimits(periodOf(first) || ttlMs, ttlMs))
+    return { window: plain, condition: whenUnchanged(first) };
+  const others = await store.kv.range({ ...periodsRange(prefix), limit: LISTED_MAX, ...remainingTime() });
   const read = async (at: string): Promise<SlidingWindow> =>
     others.count > LISTED_MAX
-      ? await readWindow(store, at, count, left)
+      ? await readWindow(store, at, count, remainingTime)
       : { prefix: at, slots: slotsAmong(others.keyValues, at), unlisted: 0 };
   const own = await read(periodPrefix(prefix, ttlMs));
-  const beside = [...plain.slots, ...others.keyValues];
+  const allPeriodSlots = [...plain.slots, ...others.keyValues];
   const [ownFirst] = own.slots;
-  if (ownFirst !== undefined) return { window: own, condition: remains(ownFirst), beside };
+  if (ownFirst !== undefined) return { window: own, condition: whenUnchanged(ownFirst), allPeriodSlots };
   for (const at of new Set([
     prefix,
     ...others.keyValues.flatMap(({ key }) => periodPrefixIn(prefix, textOf(key)) ?? []),
   ])) {
     const slots = at === prefix ? plain.slots : slotsAmong(others.keyValues, at);
-    if (slots[0] !== undefined && (await isCountdown(store, slots, count, ttlMs, left())))
-      return { window: at === prefix ? plain : await read(at), condition: remains(slots[0]) };
+    if (slots[0] !== undefined && (await isCountdown(store, slots, count, ttlMs, remainingTime())))
+      return { window: at === prefix ? plain : await read(at), condition: whenUnchanged(slots[0]) };
   }
-  if (first !== undefined) return { window: own, condition: remains(first), beside };
+  if (first !== undefined) return { window: own, condition: whenUnchanged(first), allPeriodSlots };
   return { window: plain, condition: when.createRevision(slotRange(own.prefix), '=', 0) };
 }
 
 /** Estimates the milliseconds until the rate limit allows another call, which is when the oldest occupied slot expires. */
-async function untilFree(store: BasicStore, taken: readonly KeyValue[], call: CallOptions): Promise<number> {
+async function msUntilFreeSlot(store: BasicStore, taken: readonly KeyValue[], call: CallOptions): Promise<number> {
   const oldest = taken.reduce((one, other) => (one.createRevision <= other.createRevision ? one : other));
   const { remainingSeconds, grantedSeconds } = await store.leases.timeToLive(oldest.lease, call);
   // Add a second, because the store rounds the remaining TTL down.
@@ -143,7 +145,7 @@ async function untilFree(store: BasicStore, taken: readonly KeyValue[], call: Ca
 }
 
 /** Occupies a slot for `ttlMs`. Returns false if another caller took the slot first, or if the condition is false. */
-async function take(
+async function takeSlot(
   store: BasicStore,
   key: string,
   value: string,

@@ -8,45 +8,45 @@
  */
 import type { CallOptions } from '../../arguments/call-options.js';
 import { textOf } from '../../arguments/values.js';
-import { type Bounds, budget } from '../../common/bounds.js';
+import { type Bounds, shareDeadline } from '../../common/bounds.js';
 import { invalid, StoreError } from '../../common/errors.js';
-import { Gatherer, mayShare } from '../../common/gatherer.js';
+import { mayBatch, WriteBatcher } from '../../common/gatherer.js';
 import { BasicStore } from '../../store/basic-store.js';
 import { isOutOfBounds } from '../../store/bounded-increments.js';
-import { GATHERED_MAX } from '../../store/limit-checks.js';
+import { BATCH_CHECKS_MAX } from '../../store/limit-checks.js';
 import { op } from '../../store/operations.js';
 import type { RateLimitResult } from './options.js';
 
 /** Milliseconds for which a past `resetAt` is accepted. A program may compute the time just before midnight, and call just after. */
 const PAST_MS_MAX = 60_000;
 /** Milliseconds for which a counter outlives its `resetAt`. The second minute is for the difference between the processes' clocks. */
-const KEPT_MS = 2 * PAST_MS_MAX;
+const RETENTION_MS = 2 * PAST_MS_MAX;
 /** Maximum number of exhausted windows that a process remembers. */
-const FULL_MAX = 10_000;
+const EXHAUSTED_KEYS_MAX = 10_000;
 
-interface Check {
+interface WindowCheck {
   readonly key: string;
   readonly count: number;
   readonly ttlMs: number;
 }
 
 /** The number of calls still allowed after this one, or undefined if this call is refused. */
-type Answer = number | undefined;
+type RemainingCalls = number | undefined;
 
 export class FixedWindows {
   readonly #store: BasicStore;
-  readonly #writes: Gatherer<Check, Answer>;
-  readonly #reads: Gatherer<Check, boolean>;
+  readonly #writes: WriteBatcher<WindowCheck, RemainingCalls>;
+  readonly #reads: WriteBatcher<WindowCheck, boolean>;
   /**
    * The keys of windows that were full when this process last saw them. Their checks read first, because a refused increment takes a log
    * entry, and fails the other checks of its transaction.
    */
-  readonly #full = new Set<string>();
+  readonly #exhaustedKeys = new Set<string>();
 
   constructor(store: BasicStore) {
     this.#store = store;
-    this.#writes = new Gatherer((checks) => this.#send(checks, () => ({})), GATHERED_MAX, store.draining);
-    this.#reads = new Gatherer((checks) => this.#haveRoom(checks, {}), GATHERED_MAX, store.draining);
+    this.#writes = new WriteBatcher((checks) => this.#send(checks, () => ({})), BATCH_CHECKS_MAX, store.draining);
+    this.#reads = new WriteBatcher((checks) => this.#wouldAllow(checks, {}), BATCH_CHECKS_MAX, store.draining);
   }
 
   async check(prefix: string, count: number, resetAtMs: number, call: CallOptions): Promise<RateLimitResult> {
@@ -58,49 +58,52 @@ export class FixedWindows {
         `resetAt is ${given}, and it is now ${now}; allowed: the time of the next reset, as a Date or in milliseconds since 1970`,
       );
     }
-    const remaining = await this.#take({ key: `${prefix}until-${resetAtMs}`, count, ttlMs: leftMs + KEPT_MS }, call);
+    const remaining = await this.#consume(
+      { key: `${prefix}until-${resetAtMs}`, count, ttlMs: leftMs + RETENTION_MS },
+      call,
+    );
     if (remaining !== undefined) return { allowed: true, remaining, retryAfterMs: 0 };
     return { allowed: false, remaining: 0, retryAfterMs: Math.max(1, Math.ceil(resetAtMs - clock.dateMs())) };
   }
 
-  async #take(check: Check, call: CallOptions): Promise<Answer> {
-    const [left, isShared] = [budget(this.#store.clock, call), mayShare(call)];
-    if (this.#full.has(check.key)) {
-      const hasRoom = isShared ? await this.#reads.add(check) : (await this.#haveRoom([check], left()))[0];
-      if (hasRoom !== true) return undefined;
-      this.#full.delete(check.key);
+  async #consume(check: WindowCheck, call: CallOptions): Promise<RemainingCalls> {
+    const [remainingTime, isShared] = [shareDeadline(this.#store.clock, call), mayBatch(call)];
+    if (this.#exhaustedKeys.has(check.key)) {
+      const isAllowed = isShared ? await this.#reads.add(check) : (await this.#wouldAllow([check], remainingTime()))[0];
+      if (isAllowed !== true) return undefined;
+      this.#exhaustedKeys.delete(check.key);
     }
     if (isShared) return await this.#writes.add(check);
     this.#writes.flush();
-    return (await this.#send([check], left))[0];
+    return (await this.#send([check], remainingTime))[0];
   }
 
   /** Increments the counters in one transaction. If the store refuses it, drops the checks that exceed their limit, and retries. */
-  async #send(checks: readonly Check[], left: () => Bounds): Promise<readonly Answer[]> {
-    let answers = new Map<Check, number>();
-    for (let open = checks; open.length > 0 && answers.size === 0; ) {
+  async #send(checks: readonly WindowCheck[], remainingTime: () => Bounds): Promise<readonly RemainingCalls[]> {
+    let results = new Map<WindowCheck, number>();
+    for (let open = checks; open.length > 0 && results.size === 0; ) {
       try {
-        answers = await this.#count(open, left());
+        results = await this.#incrementCounters(open, remainingTime());
       } catch (error) {
         // A full store refuses every write, but a read can still tell that the limit is reached.
         const isFull = error instanceof StoreError && error.kind === 'no-space';
         if (!isFull && !isOutOfBounds(error)) throw error;
-        const hasRoom = !isFull && open.length === 1 ? [false] : await this.#haveRoom(open, left());
-        const fitting = open.filter((_, at) => hasRoom[at]);
+        const isAllowed = !isFull && open.length === 1 ? [false] : await this.#wouldAllow(open, remainingTime());
+        const fitting = open.filter((_, at) => isAllowed[at]);
         if (isFull && fitting.length === open.length) throw error;
         open = fitting;
       }
     }
     return checks.map((check) => {
-      const remaining = answers.get(check);
-      if ((remaining ?? 0) === 0) this.#noteFull(check.key);
+      const remaining = results.get(check);
+      if ((remaining ?? 0) === 0) this.#markExhausted(check.key);
       return remaining;
     });
   }
 
   /** Increments the counters atomically. Returns the number of calls still allowed after each check. */
-  async #count(checks: readonly Check[], call: Bounds): Promise<Map<Check, number>> {
-    const windows = new Map<string, [Check, ...Check[]]>();
+  async #incrementCounters(checks: readonly WindowCheck[], call: Bounds): Promise<Map<WindowCheck, number>> {
+    const windows = new Map<string, [WindowCheck, ...WindowCheck[]]>();
     for (const check of checks) if (windows.get(check.key)?.push(check) === undefined) windows.set(check.key, [check]);
     // A transaction puts a key only once, so a window's checks become one increment. Each of them must stay within its own count.
     const success = Array.from(windows, ([key, own]) => {
@@ -108,7 +111,7 @@ export class FixedWindows {
       return op.increment(key, own.length, { max, ttlMs: own[0].ttlMs });
     });
     const { results } = await BasicStore.writesOf(this.#store).run({ compare: [], success, failure: [] }, call);
-    const remaining = new Map<Check, number>();
+    const remaining = new Map<WindowCheck, number>();
     for (const [at, own] of [...windows.values()].entries()) {
       const result = results[at];
       let used = Number(result?.kind === 'put' && result.value ? textOf(result.value) : Number.NaN) - own.length;
@@ -118,7 +121,7 @@ export class FixedWindows {
   }
 
   /** Reads the counters, and returns for each check whether it would be allowed after those before it. */
-  async #haveRoom(checks: readonly Check[], call: Bounds): Promise<readonly boolean[]> {
+  async #wouldAllow(checks: readonly WindowCheck[], call: Bounds): Promise<readonly boolean[]> {
     const keys = [...new Set(checks.map(({ key }) => key))];
     const found = await this.#store.kv.getMany(keys, call);
     const used = new Map(keys.map((key, at) => [key, Number(found[at] ? textOf(found[at].value) : 0)]));
@@ -130,8 +133,8 @@ export class FixedWindows {
     });
   }
 
-  #noteFull(key: string): void {
-    if (this.#full.size >= FULL_MAX) this.#full.clear();
-    this.#full.add(key);
+  #markExhausted(key: string): void {
+    if (this.#exhaustedKeys.size >= EXHAUSTED_KEYS_MAX) this.#exhaustedKeys.clear();
+    this.#exhaustedKeys.add(key);
   }
 }

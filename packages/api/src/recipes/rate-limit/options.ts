@@ -1,6 +1,6 @@
 /** The options and the result of rateLimit(). */
-import { CALL, type CallOptions } from '../../arguments/call-options.js';
-import type { Check, Table } from '../../arguments/checks.js';
+import { CALL_OPTION_CHECKS, type CallOptions } from '../../arguments/call-options.js';
+import type { Check, OptionChecks } from '../../arguments/checks.js';
 import { checks } from '../../arguments/kinds.js';
 
 export interface RateLimitOptions extends CallOptions {
@@ -45,13 +45,13 @@ const DATE_MS_MAX = Date.UTC(2200, 0);
 const resetAt: Check<number> = (name, value) => {
   const dateMs = Object.prototype.toString.call(value) === '[object Date]' ? Number(value) : value;
   if (typeof dateMs === 'number' && dateMs >= 0 && dateMs <= DATE_MS_MAX) return Math.ceil(dateMs);
-  throw checks.wrong(name, value, 'a Date before the year 2200, or its milliseconds since 1970');
+  throw checks.invalidValue(name, value, 'a Date before the year 2200, or its milliseconds since 1970');
 };
 
-export const RATE_LIMIT: Table<RateLimitOptions & { readonly resetAt: number }> = {
-  ...CALL,
+export const RATE_LIMIT_CHECKS: OptionChecks<RateLimitOptions & { readonly resetAt: number }> = {
+  ...CALL_OPTION_CHECKS,
   count: checks.integer(1),
-  perMs: checks.storedTime(1),
+  perMs: checks.ttlMs(1),
   resetAt,
   algorithm: checks.oneOf('sliding-window', 'token-bucket'),
 };

@@ -18,62 +18,64 @@
 import { BUCKET_KEY } from '@quorate/proto/updates';
 import type { CallOptions } from '../../arguments/call-options.js';
 import { checks } from '../../arguments/kinds.js';
-import { budget } from '../../common/bounds.js';
+import { shareDeadline } from '../../common/bounds.js';
 import { invalid, StoreError } from '../../common/errors.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { LimitChecks } from '../../store/limit-checks.js';
-import { Drift } from './drift.js';
-import { checkHere } from './emulated-window.js';
+import { OptionDriftDetector } from './drift.js';
+import { checkOnClient } from './emulated-window.js';
 import { FixedWindows } from './fixed-window.js';
-import { type FixedWindowOptions, RATE_LIMIT, type RateLimitOptions, type RateLimitResult } from './options.js';
+import { type FixedWindowOptions, RATE_LIMIT_CHECKS, type RateLimitOptions, type RateLimitResult } from './options.js';
 
 /** Key prefix, so that a rate limit does not collide with a lock of the same name. */
 const PREFIX = 'quorate/limits/';
-const NO_ROOM =
+const NO_SPACE_WINDOW_ADVICE =
   "rate limits may use half of the space that other data leaves free, and a sliding window keeps a key for each allowed call; use algorithm: 'token-bucket', which keeps one key for each name, or raise the quota";
-const NO_ROOM_FOR_NAME =
+const NO_SPACE_NAMES_ADVICE =
   'rate limits may use half of the space that other data leaves free; use fewer names, or raise the quota';
 
 /** The state of one store's rate limits. */
-class Limits {
+class RateLimiter {
   readonly #store: BasicStore;
-  readonly #slots: LimitChecks;
-  readonly #tokens: LimitChecks;
+  readonly #slidingWindows: LimitChecks;
+  readonly #tokenBuckets: LimitChecks;
   readonly #fixedWindows: FixedWindows;
-  readonly #periods = new Drift('perMs');
-  readonly #resets = new Drift('resetAt');
+  readonly #perMsDrift = new OptionDriftDetector('perMs');
+  readonly #resetAtDrift = new OptionDriftDetector('resetAt');
 
   constructor(store: BasicStore) {
     this.#store = store;
-    this.#slots = new LimitChecks(store, 'TAKE_SLOT');
-    this.#tokens = new LimitChecks(store, 'TAKE_TOKEN');
+    this.#slidingWindows = new LimitChecks(store, 'TAKE_SLOT');
+    this.#tokenBuckets = new LimitChecks(store, 'TAKE_TOKEN');
     this.#fixedWindows = new FixedWindows(store);
   }
 
-  until(name: string, count: number, resetAtMs: number, call: CallOptions): Promise<RateLimitResult> {
-    this.#resets.note(name, resetAtMs, this.#store.clock.dateMs());
+  checkFixedWindow(name: string, count: number, resetAtMs: number, call: CallOptions): Promise<RateLimitResult> {
+    this.#resetAtDrift.record(name, resetAtMs, this.#store.clock.dateMs());
     return this.#fixedWindows.check(`${PREFIX}${name}/`, count, resetAtMs, call);
   }
 
-  async per(
+  async checkPerPeriod(
     name: string,
     count: number,
     ttlMs: number,
     isBucket: boolean,
     call: CallOptions,
   ): Promise<RateLimitResult> {
-    this.#periods.note(name, ttlMs);
-    const left = budget(this.#store.clock, call);
+    this.#perMsDrift.record(name, ttlMs);
+    const remainingTime = shareDeadline(this.#store.clock, call);
     const prefix = `${PREFIX}${name}/`;
-    const answer =
-      (isBucket ? await this.#tokens.take({ key: `${prefix}${BUCKET_KEY}`, count, ttlMs }, call) : undefined) ??
-      (await this.#slots.take({ key: prefix, count, ttlMs }, isBucket ? left() : call).catch(unlessFull));
-    if (answer === undefined) return await checkHere(this.#store, prefix, count, ttlMs, left);
-    return { allowed: answer >= 0, remaining: Math.max(0, answer), retryAfterMs: Math.max(0, -answer) };
+    const result =
+      (isBucket ? await this.#tokenBuckets.take({ key: `${prefix}${BUCKET_KEY}`, count, ttlMs }, call) : undefined) ??
+      (await this.#slidingWindows
+        .take({ key: prefix, count, ttlMs }, isBucket ? remainingTime() : call)
+        .catch(ignoreNoSpace));
+    if (result === undefined) return await checkOnClient(this.#store, prefix, count, ttlMs, remainingTime);
+    return { allowed: result >= 0, remaining: Math.max(0, result), retryAfterMs: Math.max(0, -result) };
   }
 }
 
-const LIMITS = new WeakMap<BasicStore, Limits>();
+const LIMITERS = new WeakMap<BasicStore, RateLimiter>();
 
 /** Implements Store.rateLimit(). */
 export async function rateLimit(
@@ -81,26 +83,32 @@ export async function rateLimit(
   given: string,
   options: RateLimitOptions | FixedWindowOptions,
 ): Promise<RateLimitResult> {
-  const { count: calls, perMs, resetAt, algorithm, ...call } = checks.optionsOf('rateLimit', options, RATE_LIMIT);
-  const count = RATE_LIMIT.count('count', calls);
+  const {
+    count: calls,
+    perMs,
+    resetAt,
+    algorithm,
+    ...call
+  } = checks.optionsOf('rateLimit', options, RATE_LIMIT_CHECKS);
+  const count = RATE_LIMIT_CHECKS.count('count', calls);
   if (resetAt !== undefined && (perMs ?? algorithm) !== undefined)
     throw invalid('a rate limit cannot combine resetAt with perMs or algorithm');
-  const ttlMs = resetAt === undefined ? Math.ceil(RATE_LIMIT.perMs('perMs', perMs)) : undefined;
+  const ttlMs = resetAt === undefined ? Math.ceil(RATE_LIMIT_CHECKS.perMs('perMs', perMs)) : undefined;
   const name = checks.name('name', given);
   const isBucket = algorithm === 'token-bucket';
-  let limits = LIMITS.get(store);
-  if (limits === undefined) LIMITS.set(store, (limits = new Limits(store)));
+  let limits = LIMITERS.get(store);
+  if (limits === undefined) LIMITERS.set(store, (limits = new RateLimiter(store)));
   try {
-    if (ttlMs === undefined) return await limits.until(name, count, resetAt, call);
-    return await limits.per(name, count, ttlMs, isBucket, call);
+    if (ttlMs === undefined) return await limits.checkFixedWindow(name, count, resetAt, call);
+    return await limits.checkPerPeriod(name, count, ttlMs, isBucket, call);
   } catch (error) {
     if (!(error instanceof StoreError) || error.code !== 'no-space') throw error;
-    const advice = isBucket || ttlMs === undefined ? NO_ROOM_FOR_NAME : NO_ROOM;
+    const advice = isBucket || ttlMs === undefined ? NO_SPACE_NAMES_ADVICE : NO_SPACE_WINDOW_ADVICE;
     throw new StoreError(error.code, error.outcome, `${error.message}: ${advice}`, { cause: error });
   }
 }
 
 /** A full store of an older release rejects every put, but a read can still tell that the limit is reached. */
-function unlessFull(error: unknown): undefined {
+function ignoreNoSpace(error: unknown): undefined {
   if (!(error instanceof StoreError) || error.kind !== 'no-space') throw error;
 }

@@ -1,6 +1,6 @@
 /** The options of schedule(), and what its function receives. */
-import { CALL } from '../../arguments/call-options.js';
-import type { Table } from '../../arguments/checks.js';
+import { CALL_OPTION_CHECKS } from '../../arguments/call-options.js';
+import type { OptionChecks } from '../../arguments/checks.js';
 import { checks } from '../../arguments/kinds.js';
 import type { Hold } from '../wait-queue.js';
 
@@ -21,12 +21,12 @@ export interface ScheduleOptions {
   readonly onError?: (error: unknown) => void;
 }
 
-export const SCHEDULE: Table<ScheduleOptions> = {
+export const SCHEDULE_CHECKS: OptionChecks<ScheduleOptions> = {
   timeZone: checks.text,
-  ttlMs: checks.storedTime(1),
+  ttlMs: checks.ttlMs(1),
   attempts: checks.integer(1),
   catchUp: checks.flag,
-  ...CALL,
+  ...CALL_OPTION_CHECKS,
   onError: checks.callback(),
 };
 

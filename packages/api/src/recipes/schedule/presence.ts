@@ -1,20 +1,20 @@
 /** Publishes a schedule's settings and processes for operators. Only the detection of missed runs depends on these keys. */
 import { StoreError } from '../../common/errors.js';
-import { linked, onAbort } from '../../common/signals.js';
+import { linkSignals, onAbort } from '../../common/signals.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import type { Lease } from '../../store/leases.js';
 import { op } from '../../store/operations.js';
-import { commit, leasesOf } from '../reserve.js';
-import { isRetryable, persist } from '../retry.js';
+import { commit, leasesWithReserve } from '../reserve.js';
+import { isRetryable, retryUntilAborted } from '../retry.js';
 import type { ScheduleKeys, ScheduleProcess } from './state.js';
 
 /** Milliseconds for which a dead process is still listed. Most schedules are idle for hours, so lease renewals should be rare. */
-const SHOWN_MS = 60_000;
+const PRESENCE_TTL_MS = 60_000;
 /** Longest wait in milliseconds for the revocation of a lease, which otherwise expires. */
-const REVOKE_MS = 1_000;
+const REVOKE_TIMEOUT_MS = 1_000;
 
 /** Keeps this process registered until the signal is aborted. Registers again whenever the lease is lost. */
-export async function show(
+export async function publishPresence(
   store: BasicStore,
   keys: ScheduleKeys,
   settings: ScheduleProcess,
@@ -22,15 +22,15 @@ export async function show(
   signal: AbortSignal,
 ): Promise<void> {
   const value = JSON.stringify(settings);
-  const during = async (lease: Lease, held: AbortSignal): Promise<void> => {
+  const register = async (lease: Lease, held: AbortSignal): Promise<void> => {
     const puts = [
       op.put(`${keys.processes}${lease.id.toString(16)}`, value, { lease: lease.id }),
       op.put(keys.settings, JSON.stringify({ ...settings, since })),
     ];
-    await persist(store, held, () => commit(store, [], puts, [], { signal: held }), isRetryable);
+    await retryUntilAborted(store, held, () => commit(store, [], puts, [], { signal: held }), isRetryable);
     await new Promise<void>((resolve) => void onAbort(held, resolve));
   };
-  while (!signal.aborted) await withLease(store, SHOWN_MS, signal, during);
+  while (!signal.aborted) await withLease(store, PRESENCE_TTL_MS, signal, register);
 }
 
 /**
@@ -43,9 +43,14 @@ export async function withLease(
   signal: AbortSignal,
   use: (lease: Lease, held: AbortSignal) => Promise<void>,
 ): Promise<void> {
-  const lease = await persist(store, signal, () => leasesOf(store).unused({ ttlMs, signal }), isRetryable);
+  const lease = await retryUntilAborted(
+    store,
+    signal,
+    () => leasesWithReserve(store).unused({ ttlMs, signal }),
+    isRetryable,
+  );
   if (lease === undefined) return;
-  const held = linked(signal, lease.signal);
+  const held = linkSignals(signal, lease.signal);
   try {
     await use(lease, held.signal);
   } catch (error) {
@@ -53,6 +58,6 @@ export async function withLease(
   } finally {
     held.end();
     lease.stopKeepAlive();
-    await lease.revoke({ deadlineMs: REVOKE_MS }).catch(() => {});
+    await lease.revoke({ deadlineMs: REVOKE_TIMEOUT_MS }).catch(() => {});
   }
 }

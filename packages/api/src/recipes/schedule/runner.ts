@@ -2,25 +2,32 @@
 import { textOf } from '../../arguments/values.js';
 import { StoreError } from '../../common/errors.js';
 import { octets } from '../../common/octets.js';
-import { type Linked, linked, onAbort } from '../../common/signals.js';
-import { RUNS } from '../../common/tracing.js';
+import { type LinkedSignal, linkSignals, onAbort } from '../../common/signals.js';
+import { RUN_TRACING } from '../../common/tracing.js';
 import type { Condition, Operation } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import type { Lease } from '../../store/leases.js';
 import { op, when } from '../../store/operations.js';
-import { type FollowedChange, idOf } from '../follow.js';
+import { type FollowedChange, keyIdOf } from '../follow.js';
 import { messageWithCauses } from '../messages.js';
 import { commit } from '../reserve.js';
-import { firstOf } from '../results.js';
-import { isRetryable, persist } from '../retry.js';
-import type { Miss } from './misses.js';
+import { firstKeyValueOf } from '../results.js';
+import { isRetryable, retryUntilAborted } from '../retry.js';
+import type { MissedRun } from './misses.js';
 import type { Run } from './options.js';
-import { isLastWrong } from './plan.js';
+import { isLastRunInFuture } from './plan.js';
 import { withLease } from './presence.js';
-import { type BegunRun, type EndedRun, RUNS_MAX, type ScheduleKeys, type ScheduleState, startedOf } from './state.js';
+import {
+  type BegunRun,
+  type EndedRun,
+  RUNS_MAX,
+  type ScheduleKeys,
+  type ScheduleState,
+  toStartedRun,
+} from './state.js';
 
-const CRASHED = 'the process ended before the run did';
-const MISSED = 'no process was up when the run was due';
+const CRASHED_MESSAGE = 'the process ended before the run did';
+const MISSED_MESSAGE = 'no process was up when the run was due';
 
 export interface ScheduleParticipant {
   readonly store: BasicStore;
@@ -38,9 +45,9 @@ export interface ScheduleParticipant {
 }
 
 /** A run that is to start, or to be repeated. */
-export type Wanted = Pick<BegunRun, 'plannedAt' | 'triggered'> & Partial<Pick<BegunRun, 'attempt' | 'counted'>>;
+export type PendingRun = Pick<BegunRun, 'plannedAt' | 'triggered'> & Partial<Pick<BegunRun, 'attempt' | 'counted'>>;
 
-interface ClaimedRun {
+interface LockedRun {
   readonly key: string;
   readonly revision: number;
   readonly lease: Lease;
@@ -48,42 +55,42 @@ interface ClaimedRun {
   /** The schedule just before the lock was taken. */
   readonly state: ScheduleState;
   /** The run's signal. */
-  readonly ends: Linked;
+  readonly controller: LinkedSignal;
 }
 
-function runsWith(newest: EndedRun, { runs }: ScheduleState): string {
+function encodeRunHistory(newest: EndedRun, { runs }: ScheduleState): string {
   return JSON.stringify([newest, ...runs].slice(0, RUNS_MAX));
 }
 
 export class Runner {
   readonly #participant: ScheduleParticipant;
-  #claim: ClaimedRun | undefined;
+  #current: LockedRun | undefined;
 
   constructor(participant: ScheduleParticipant) {
     this.#participant = participant;
   }
 
   /** Aborts the current run if its lock has been deleted. */
-  notice({ state, revision }: FollowedChange): void {
-    const claim = this.#claim;
-    if (claim === undefined || revision < claim.revision || state.has(idOf(octets(claim.key)))) return;
-    claim.ends.abort(new StoreError('lock-lost', 'rejected', `${claim.key} was deleted`));
+  abortIfLockDeleted({ state, revision }: FollowedChange): void {
+    const locked = this.#current;
+    if (locked === undefined || revision < locked.revision || state.has(keyIdOf(octets(locked.key)))) return;
+    locked.controller.abort(new StoreError('lock-lost', 'rejected', `${locked.key} was deleted`));
   }
 
   /** Executes a run, unless the schedule has changed since `state`, in which the lock was free. */
-  async run(state: ScheduleState, wanted: Wanted): Promise<void> {
+  async run(state: ScheduleState, wanted: PendingRun): Promise<void> {
     const { store, ttlMs, attempts, stopping } = this.#participant;
     if (state.begun !== undefined && state.begun.counted >= attempts) return await this.#giveUp(state, state.begun);
     await withLease(store, ttlMs, stopping, async (lease, held) => {
-      const claim = await this.#take(state, wanted, lease, held);
-      if (claim === undefined) return;
-      this.#claim = claim;
+      const locked = await this.#lockAndBegin(state, wanted, lease, held);
+      if (locked === undefined) return;
+      this.#current = locked;
       try {
-        await store.running(this.#attempt(claim));
+        await store.running(this.#attempt(locked));
       } finally {
-        this.#claim = undefined;
-        claim.ends.abort(new StoreError('lock-lost', 'rejected', 'the run has ended'));
-        claim.ends.end();
+        this.#current = undefined;
+        locked.controller.abort(new StoreError('lock-lost', 'rejected', 'the run has ended'));
+        locked.controller.end();
       }
     });
   }
@@ -91,21 +98,21 @@ export class Runner {
   /**
    * Records and reports a missed run. The key `last` is unchanged, so a process that was only cut off from the store still starts the run.
    */
-  async miss(state: ScheduleState, { plannedAt, untilMs }: Miss): Promise<void> {
+  async recordMissedRun(state: ScheduleState, { plannedAt, untilMs }: MissedRun): Promise<void> {
     const { store, name, keys, onError, stopping: signal } = this.#participant;
     const run = { plannedAt, startedAt: untilMs, process: store.processName, attempt: 0, triggered: false };
-    const runs = runsWith({ ...run, error: MISSED }, state);
+    const runs = encodeRunHistory({ ...run, error: MISSED_MESSAGE }, state);
     if (await this.#commitRuns(state.unchanged, [op.put(keys.runs, runs)], runs, signal))
-      onError(new Error(`${MISSED}; ${name} has missed its run of ${new Date(plannedAt).toISOString()}`));
+      onError(new Error(`${MISSED_MESSAGE}; ${name} has missed its run of ${new Date(plannedAt).toISOString()}`));
   }
 
   /** Takes the lock and marks the run as begun, in one transaction. */
-  async #take(
+  async #lockAndBegin(
     state: ScheduleState,
-    wanted: Wanted,
+    wanted: PendingRun,
     lease: Lease,
     signal: AbortSignal,
-  ): Promise<ClaimedRun | undefined> {
+  ): Promise<LockedRun | undefined> {
     const { store, keys, stopping, interrupted } = this.#participant;
     const key = `${keys.lock}/${lease.id.toString(16)}`;
     const begun: BegunRun = {
@@ -122,32 +129,32 @@ export class Runner {
     if (begun.triggered && begun.attempt === 1) writes.push(op.delete(keys.trigger));
     // The failure branch finds the key of an earlier try whose response was lost.
     const take = (): ReturnType<typeof commit> => commit(store, state.unchanged, writes, [op.get(key)], { signal });
-    const result = await persist(store, signal, take, isRetryable);
+    const result = await retryUntilAborted(store, signal, take, isRetryable);
     // The transaction may have been applied although its process was told to stop.
-    if (result === undefined && stopping.aborted) await this.#excuse(begun);
-    const revision = result?.succeeded === true ? result.revision : firstOf(result?.results[0])?.createRevision;
+    if (result === undefined && stopping.aborted) await this.#refundAttempt(begun);
+    const revision = result?.succeeded === true ? result.revision : firstKeyValueOf(result?.results[0])?.createRevision;
     if (revision === undefined) return undefined;
-    return { key, revision, lease, begun, state, ends: linked(lease.signal, interrupted) };
+    return { key, revision, lease, begun, state, controller: linkSignals(lease.signal, interrupted) };
   }
 
-  async #attempt(claim: ClaimedRun): Promise<void> {
+  async #attempt(locked: LockedRun): Promise<void> {
     const { store, keys, work, onError, stopping, interrupted } = this.#participant;
-    const { key, revision, begun } = claim;
-    const { signal } = claim.ends;
+    const { key, revision, begun } = locked;
+    const { signal } = locked.controller;
     // An aborted signal fires no further event, so a function that started now could wait for ever.
-    if (stopping.aborted || signal.aborted) return await this.#excuse(begun);
+    if (stopping.aborted || signal.aborted) return await this.#refundAttempt(begun);
     const startedMs = store.clock.nowMs();
     let recorded: Promise<boolean> | undefined;
     let isSignalRead = false;
     const end = (failure?: { readonly error: string }): Promise<boolean> => {
       const durationMs = Math.round(store.clock.nowMs() - startedMs);
       const mayHaveQuit = isSignalRead && signal.aborted;
-      recorded ??= this.#record(claim, { durationMs, ...failure }, !mayHaveQuit && failure === undefined);
+      recorded ??= this.#recordResult(locked, { durationMs, ...failure }, !mayHaveQuit && failure === undefined);
       return recorded;
     };
     const release = async (): Promise<void> => {
       if (!signal.aborted) await end().catch(() => {});
-      claim.ends.abort(new StoreError('lock-lost', 'rejected', 'the lock was released'));
+      locked.controller.abort(new StoreError('lock-lost', 'rejected', 'the lock was released'));
     };
     const run: Run = {
       name: keys.lock,
@@ -164,18 +171,18 @@ export class Runner {
       [Symbol.asyncDispose]: release,
     };
     // Refund the attempt as soon as the run is interrupted, because the process may exit before the function ends.
-    let excused: Promise<void> | undefined;
-    const forget = onAbort(interrupted, () => {
-      excused = this.#excuse(begun);
+    let refund: Promise<void> | undefined;
+    const unsubscribe = onAbort(interrupted, () => {
+      refund = this.#refundAttempt(begun);
     });
     let failure: { readonly error: unknown } | undefined;
     try {
-      await RUNS.run({ name: this.#participant.name }, () => work(run));
+      await RUN_TRACING.run({ name: this.#participant.name }, () => work(run));
     } catch (error) {
       failure = { error };
     }
-    forget();
-    await excused;
+    unsubscribe();
+    await refund;
     // An error after an abort does not fail the run. The run stays unfinished and is retried.
     if (failure !== undefined && signal.aborted && recorded === undefined) return;
     // A failed run is recorded too. Otherwise each process would repeat the run and hit the same error.
@@ -184,7 +191,7 @@ export class Runner {
   }
 
   /** Excludes the attempt from the `attempts` limit, so that a rolling deployment cannot use up the attempts of a long run. */
-  async #excuse(begun: BegunRun): Promise<void> {
+  async #refundAttempt(begun: BegunRun): Promise<void> {
     const { store, keys } = this.#participant;
     const put = op.put(keys.begun, JSON.stringify({ ...begun, counted: begun.counted - 1 }));
     await commit(store, [when.exists(begun.key), when.exists(keys.begun)], [put]).catch(() => {});
@@ -195,16 +202,16 @@ export class Runner {
    * even if another process repeats it by now: a function that blocks its process for longer than `ttlMs` would otherwise run again and
    * again.
    */
-  async #record(
-    claim: ClaimedRun,
+  async #recordResult(
+    locked: LockedRun,
     result: Pick<EndedRun, 'durationMs' | 'error'>,
     isComplete: boolean,
   ): Promise<boolean> {
     const { keys, interrupted } = this.#participant;
-    const { key, revision, begun, state } = claim;
-    const runs = runsWith({ ...startedOf(begun), ...result }, state);
-    const writes = [...this.#ending(state, begun, runs), op.delete(key)];
-    if (await this.#commitRuns([when.createRevision(key, '=', revision)], writes, runs, claim.lease.signal))
+    const { key, revision, begun, state } = locked;
+    const runs = encodeRunHistory({ ...toStartedRun(begun), ...result }, state);
+    const writes = [...this.#endRunWrites(state, begun, runs), op.delete(key)];
+    if (await this.#commitRuns([when.createRevision(key, '=', revision)], writes, runs, locked.lease.signal))
       return true;
     const isStillBegun = [
       when.exists(keys.begun),
@@ -224,27 +231,27 @@ export class Runner {
     const { store, keys } = this.#participant;
     // The failure branch finds the record of an earlier try whose response was lost.
     const write = (): ReturnType<typeof commit> => commit(store, conditions, writes, [op.get(keys.runs)]);
-    const done = await persist(store, signal, write, isRetryable);
-    const stored = firstOf(done?.results[0]);
+    const done = await retryUntilAborted(store, signal, write, isRetryable);
+    const stored = firstKeyValueOf(done?.results[0]);
     return done?.succeeded === true || (stored !== undefined && textOf(stored.value) === runs);
   }
 
   /** Records a run as failed. Without a limit, a run that kills its process would do so after every restart. */
   async #giveUp(state: ScheduleState, begun: BegunRun): Promise<void> {
     const { store, name, onError, stopping: signal } = this.#participant;
-    const runs = runsWith({ ...startedOf(begun), error: CRASHED }, state);
-    const writes = this.#ending(state, begun, runs);
+    const runs = encodeRunHistory({ ...toStartedRun(begun), error: CRASHED_MESSAGE }, state);
+    const writes = this.#endRunWrites(state, begun, runs);
     const record = (): ReturnType<typeof commit> => commit(store, state.unchanged, writes, [], { signal });
-    if ((await persist(store, signal, record, isRetryable))?.succeeded !== true) return;
-    onError(new Error(`${CRASHED}; ${name} abandons the run after ${begun.attempt} attempts`));
+    if ((await retryUntilAborted(store, signal, record, isRetryable))?.succeeded !== true) return;
+    onError(new Error(`${CRASHED_MESSAGE}; ${name} abandons the run after ${begun.attempt} attempts`));
   }
 
   /** Returns the writes that end a run. `last` gets the present time, so every process skips the runs that fell due meanwhile. */
-  #ending(state: ScheduleState, { plannedAt, triggered }: BegunRun, runs: string): readonly Operation[] {
+  #endRunWrites(state: ScheduleState, { plannedAt, triggered }: BegunRun, runs: string): readonly Operation[] {
     const { store, keys } = this.#participant;
     const nowMs = store.clock.dateMs();
     // `last` must not go back, or a run that a process with a faster clock has done would fall due again.
-    const doneMs = Number.isNaN(state.lastMs) || isLastWrong(state, nowMs) ? 0 : state.lastMs;
+    const doneMs = Number.isNaN(state.lastMs) || isLastRunInFuture(state, nowMs) ? 0 : state.lastMs;
     const last = new Date(Math.max(nowMs, doneMs, triggered ? 0 : plannedAt));
     return [op.put(keys.last, last.toISOString()), op.put(keys.runs, runs), op.delete(keys.begun)];
   }

@@ -1,28 +1,28 @@
 /** Administration of schedules: list, inspect, trigger, pause and destroy. None of these calls executes runs. */
 
-import { CALL, type CallOptions } from '../../arguments/call-options.js';
-import type { Table } from '../../arguments/checks.js';
+import { CALL_OPTION_CHECKS, type CallOptions } from '../../arguments/call-options.js';
+import type { OptionChecks } from '../../arguments/checks.js';
 import { checks } from '../../arguments/kinds.js';
 import { textOf } from '../../arguments/values.js';
-import { budget } from '../../common/bounds.js';
+import { shareDeadline } from '../../common/bounds.js';
 import { StoreError } from '../../common/errors.js';
 import { withFallback } from '../../common/fallback.js';
-import { clipped } from '../../common/records.js';
-import { showCallers } from '../../common/stacks.js';
+import { truncateText } from '../../common/records.js';
+import { addCallerStacks } from '../../common/stacks.js';
 import { BasicStore } from '../../store/basic-store.js';
 import { op, when } from '../../store/operations.js';
 import { commit } from '../reserve.js';
 import {
   type EndedRun,
+  handledUntilMs,
   keysOf,
-  nameIn,
+  readScheduleState,
   SCHEDULES_PREFIX,
   type ScheduleKeys,
   type ScheduleProcess,
   type StartedRun,
-  settledMsOf,
-  startedOf,
-  stateOf,
+  scheduleNameOf,
+  toStartedRun,
 } from './state.js';
 
 export interface SchedulesOptions extends CallOptions {
@@ -30,7 +30,7 @@ export interface SchedulesOptions extends CallOptions {
   readonly prefix?: string;
 }
 
-const SCHEDULES: Table<SchedulesOptions> = { ...CALL, prefix: checks.text };
+const SCHEDULES_CHECKS: OptionChecks<SchedulesOptions> = { ...CALL_OPTION_CHECKS, prefix: checks.text };
 
 /** A schedule at one revision. Times are milliseconds since 1970. */
 export interface ScheduleStatus {
@@ -58,14 +58,14 @@ export interface ScheduleStatus {
 }
 
 export async function schedules(store: BasicStore, options?: SchedulesOptions): Promise<readonly string[]> {
-  const { prefix = '', ...call } = checks.optionsOf('schedules', options, SCHEDULES);
+  const { prefix = '', ...call } = checks.optionsOf('schedules', options, SCHEDULES_CHECKS);
   const { keyValues } = await store.kv.range({ prefix: SCHEDULES_PREFIX + prefix, keysOnly: true, ...call });
-  return [...new Set(keyValues.flatMap(({ key }) => nameIn(key) ?? []))].toSorted();
+  return [...new Set(keyValues.flatMap(({ key }) => scheduleNameOf(key) ?? []))].toSorted();
 }
 
 export class Schedule {
   static {
-    showCallers(Schedule.prototype);
+    addCallerStacks(Schedule.prototype);
   }
 
   readonly #store: BasicStore;
@@ -81,15 +81,20 @@ export class Schedule {
 
   /** Reads the schedule's settings, processes and runs. Returns undefined if no schedule has this name. */
   async status(options?: CallOptions): Promise<ScheduleStatus | undefined> {
-    const state = await stateOf(this.#store, this.#keys, checks.optionsOf('status', options, CALL), true);
+    const state = await readScheduleState(
+      this.#store,
+      this.#keys,
+      checks.optionsOf('status', options, CALL_OPTION_CHECKS),
+      true,
+    );
     const { holder, paused, triggeredAt, runs, processes, badKeys } = state;
     const settings = processes.at(-1) ?? state.settings;
     if ((settings ?? state.last ?? holder ?? badKeys[0]) === undefined) return undefined;
-    const begun = state.begun && startedOf(state.begun);
+    const begun = state.begun && toStartedRun(state.begun);
     const nowMs = this.#store.clock.dateMs();
-    const isDeserted = processes.length === 0 && holder === undefined;
-    const sinceMs = Math.max(settledMsOf(state), state.sinceMs ?? 0);
-    const dates = isDeserted ? [nowMs, sinceMs] : [nowMs];
+    const hasNoProcess = processes.length === 0 && holder === undefined;
+    const sinceMs = Math.max(handledUntilMs(state), state.sinceMs ?? 0);
+    const dates = hasNoProcess ? [nowMs, sinceMs] : [nowMs];
     const times = settings === undefined || paused ? [] : await timesAfter(settings, dates);
     const [nextAt, dueAt] = typeof times === 'string' ? [] : times;
     const optional = {
@@ -98,8 +103,9 @@ export class Schedule {
       nextAt,
       missedAt: dueAt !== undefined && dueAt < nowMs ? dueAt : undefined,
       triggeredAt,
-      running: holder && ((state.isBegunHeld ? begun : undefined) ?? { process: clipped(textOf(holder.value)) }),
-      interrupted: state.isBegunHeld ? undefined : begun,
+      running:
+        holder && ((state.isRunInProgress ? begun : undefined) ?? { process: truncateText(textOf(holder.value)) }),
+      interrupted: state.isRunInProgress ? undefined : begun,
       problem: problemOf(badKeys) ?? (typeof times === 'string' ? times : undefined),
     };
     const present = Object.fromEntries(Object.entries(optional).filter(([, value]) => value !== undefined));
@@ -111,7 +117,7 @@ export class Schedule {
    * start share the run. Returns false if no process has recorded a schedule of this name.
    */
   async trigger(options?: CallOptions): Promise<boolean> {
-    const call = checks.optionsOf('trigger', options, CALL);
+    const call = checks.optionsOf('trigger', options, CALL_OPTION_CHECKS);
     return await this.#put(this.#keys.trigger, String(this.#store.clock.dateMs()), call);
   }
 
@@ -120,7 +126,7 @@ export class Schedule {
    * schedule of this name.
    */
   async pause(options?: CallOptions): Promise<boolean> {
-    const call = checks.optionsOf('pause', options, CALL);
+    const call = checks.optionsOf('pause', options, CALL_OPTION_CHECKS);
     return (
       await withFallback(BasicStore.backendOf(this.#store), call, (bounds) => this.#put(this.#keys.paused, '', bounds))
     ).result;
@@ -128,7 +134,7 @@ export class Schedule {
 
   /** Lets a paused schedule go on with its next planned time. */
   async resume(options?: CallOptions): Promise<void> {
-    const call = checks.optionsOf('resume', options, CALL);
+    const call = checks.optionsOf('resume', options, CALL_OPTION_CHECKS);
     const [store, { paused, resumed }] = [this.#store, this.#keys];
     const writes = [op.delete(paused), op.put(resumed, String(store.clock.dateMs()))];
     await withFallback(BasicStore.backendOf(store), call, (bounds) =>
@@ -139,11 +145,11 @@ export class Schedule {
   /** Deletes all that is stored about the schedule, including an interrupted run. Rejects with `conflict` while a process takes part. */
   async destroy(options?: CallOptions): Promise<void> {
     const [store, keys] = [this.#store, this.#keys];
-    const left = budget(store.clock, checks.optionsOf('destroy', options, CALL));
+    const remaining = shareDeadline(store.clock, checks.optionsOf('destroy', options, CALL_OPTION_CHECKS));
     const deletions = [op.delete(keys.last), op.delete({ prefix: keys.own })];
     for (;;) {
-      const { holder, processes, unchanged } = await stateOf(store, keys, left(), true);
-      const process = holder === undefined ? processes[0]?.process : clipped(textOf(holder.value));
+      const { holder, processes, unchanged } = await readScheduleState(store, keys, remaining(), true);
+      const process = holder === undefined ? processes[0]?.process : truncateText(textOf(holder.value));
       if (process !== undefined) {
         throw new StoreError(
           'conflict',
@@ -151,7 +157,7 @@ export class Schedule {
           `${process} still runs the schedule ${this.#name}: stop its processes first`,
         );
       }
-      if ((await commit(store, unchanged, deletions, [], left())).succeeded) return;
+      if ((await commit(store, unchanged, deletions, [], remaining())).succeeded) return;
     }
   }
 
@@ -162,7 +168,7 @@ export class Schedule {
 
 function problemOf([first, ...others]: readonly Uint8Array[]): string | undefined {
   const more = others.length === 0 ? '' : `, like ${others.length} more of its keys`;
-  return first && `the value of ${clipped(textOf(first))} is too large or is not the record of a schedule${more}`;
+  return first && `the value of ${truncateText(textOf(first))} is too large or is not the record of a schedule${more}`;
 }
 
 async function timesAfter(

@@ -9,18 +9,18 @@ import type { Cron } from 'croner';
 import { checks } from '../../arguments/kinds.js';
 import { pause } from '../../common/clock.js';
 import { StoreError } from '../../common/errors.js';
-import { linked, onAbort } from '../../common/signals.js';
+import { linkSignals, onAbort } from '../../common/signals.js';
 import type { BasicStore } from '../../store/basic-store.js';
-import { deadlineOf } from '../deadline.js';
+import { startDeadline } from '../deadline.js';
 import { follow } from '../follow.js';
-import { persist, tell, warn } from '../retry.js';
-import { type Miss, Misses } from './misses.js';
+import { callHook, retryUntilAborted, warn } from '../retry.js';
+import { type MissedRun, MissedRunDetector } from './misses.js';
 import { checkSchedule } from './mistakes.js';
-import { type Run, SCHEDULE, type ScheduleOptions } from './options.js';
+import { type Run, SCHEDULE_CHECKS, type ScheduleOptions } from './options.js';
 import { SchedulePlan } from './plan.js';
-import { show } from './presence.js';
-import { Runner, type ScheduleParticipant, type Wanted } from './runner.js';
-import { keysOf, type ScheduleState, stateOf } from './state.js';
+import { publishPresence } from './presence.js';
+import { type PendingRun, Runner, type ScheduleParticipant } from './runner.js';
+import { keysOf, readScheduleState, type ScheduleState } from './state.js';
 
 /** Maximum sleep in milliseconds before rereading the wall clock, which may have been adjusted. */
 const WAIT_MS_MAX = 60_000;
@@ -41,19 +41,19 @@ export async function schedule(
     attempts = 10,
     catchUp = false,
     onError: hook = (error: unknown) => warn(`the schedule ${name}`, error),
-  } = checks.optionsOf('schedule', options, SCHEDULE);
+  } = checks.optionsOf('schedule', options, SCHEDULE_CHECKS);
   // Import lazily: few programs need the cron library.
-  const { timesOf } = await import('../times.js');
+  const { parseCron: timesOf } = await import('../times.js');
   const times = timesOf(checks.text('pattern', pattern), timeZone);
   checks.callback()('work', work);
   const keys = keysOf(checks.name('name', name));
   const startedAt = store.clock.dateMs();
-  if (deadlineMs !== undefined) await reach(store, name, deadlineMs, signal);
-  const interrupted = linked(signal, store.closing);
-  const stopping = linked(interrupted.signal, store.draining);
+  if (deadlineMs !== undefined) await waitForStore(store, name, deadlineMs, signal);
+  const interrupted = linkSignals(signal, store.closing);
+  const stopping = linkSignals(interrupted.signal, store.draining);
   checkSchedule(store, { name, pattern, timeZone }, stopping.signal);
   const signals = { stopping: stopping.signal, interrupted: interrupted.signal };
-  const onError = (error: unknown): void => void tell(`onError of the schedule ${name}`, () => hook(error));
+  const onError = (error: unknown): void => void callHook(`onError of the schedule ${name}`, () => hook(error));
   const scheduler = new Scheduler(
     { store, name, keys, work, onError, ttlMs, attempts, catchUp, ...signals },
     times,
@@ -65,14 +65,14 @@ export async function schedule(
     if (!stopping.signal.aborted || !(error instanceof StoreError)) errors.push(error);
     interrupted.abort(error);
   };
-  const read = (): Promise<ScheduleState> => stateOf(store, keys, { signal: stopping.signal }, true);
-  const found = await persist(store, stopping.signal, read).catch(failed);
+  const read = (): Promise<ScheduleState> => readScheduleState(store, keys, { signal: stopping.signal }, true);
+  const found = await retryUntilAborted(store, stopping.signal, read).catch(failed);
   if (found !== undefined) {
-    const misses = new Misses(times, settings, found);
+    const misses = new MissedRunDetector(times, settings, found);
     await Promise.all([
       scheduler.run(misses).then(() => interrupted.abort(), failed),
       scheduler.watch().catch(failed),
-      show(store, keys, settings, misses.sinceMs, interrupted.signal).catch(failed),
+      publishPresence(store, keys, settings, misses.sinceMs, interrupted.signal).catch(failed),
     ]);
   }
   stopping.end();
@@ -81,15 +81,17 @@ export async function schedule(
 }
 
 /** Rejects if the store does not respond before the deadline. */
-async function reach(store: BasicStore, name: string, deadlineMs: number, signal?: AbortSignal): Promise<void> {
-  const ends = linked(signal, store.draining);
-  const deadline = deadlineOf(store, name, ends, deadlineMs);
+async function waitForStore(store: BasicStore, name: string, deadlineMs: number, signal?: AbortSignal): Promise<void> {
+  const controller = linkSignals(signal, store.draining);
+  const deadline = startDeadline(store, name, controller, deadlineMs);
   try {
-    await persist(store, ends.signal, () => store.kv.get(keysOf(name).last, { signal: ends.signal }));
+    await retryUntilAborted(store, controller.signal, () =>
+      store.kv.get(keysOf(name).last, { signal: controller.signal }),
+    );
     deadline.throwIfMissed();
   } finally {
     deadline.clear();
-    ends.end();
+    controller.end();
   }
 }
 
@@ -109,28 +111,28 @@ class Scheduler {
   async watch(): Promise<void> {
     const { store, keys, interrupted } = this.#participant;
     for await (const change of follow(store, { prefix: keys.prefix }, { signal: interrupted, keysOnly: true })) {
-      this.#runner.notice(change);
+      this.#runner.abortIfLockDeleted(change);
       this.#changed.abort(null);
     }
   }
 
   /** Resolves when the process stops, or the pattern has no further time. */
-  async run(misses: Misses): Promise<void> {
+  async run(misses: MissedRunDetector): Promise<void> {
     const { store, keys, catchUp, stopping: signal } = this.#participant;
-    const forget = onAbort(signal, () => this.#changed.abort(null));
+    const unsubscribe = onAbort(signal, () => this.#changed.abort(null));
     try {
       while (!signal.aborted) {
         this.#changed = new AbortController();
-        const askedMs = store.clock.dateMs();
-        const state = await persist(store, signal, () => stateOf(store, keys, { signal }));
+        const requestedMs = store.clock.dateMs();
+        const state = await retryUntilAborted(store, signal, () => readScheduleState(store, keys, { signal }));
         if (state === undefined) return;
-        if (this.#plan.followClock()) continue;
-        const wanted = this.#wanted(state, askedMs);
-        const miss = this.#unplanned(misses.firstIn(state, askedMs));
+        if (this.#plan.replanIfClockSetBack()) continue;
+        const wanted = this.#nextPendingRun(state, requestedMs);
+        const miss = this.#unlessPlanned(misses.findFirst(state, requestedMs));
         // The next run would hide the missed run, so handle the missed run first, even if another process might still start it.
-        if (miss !== undefined && (catchUp || wanted !== undefined || miss.certainAt <= askedMs)) {
+        if (miss !== undefined && (catchUp || wanted !== undefined || miss.certainAt <= requestedMs)) {
           if (catchUp) await this.#runner.run(state, { plannedAt: miss.plannedAt, triggered: false });
-          else await this.#runner.miss(state, miss);
+          else await this.#runner.recordMissedRun(state, miss);
           continue;
         }
         if (wanted === undefined && this.#plan.nextMs === Infinity) return;
@@ -138,13 +140,13 @@ class Scheduler {
         else await this.#sleep(this.#plan.isDue ? Infinity : Math.min(this.#plan.nextMs, miss?.certainAt ?? Infinity));
       }
     } finally {
-      forget();
+      unsubscribe();
     }
   }
 
-  #wanted(state: ScheduleState, askedMs: number): Wanted | undefined {
+  #nextPendingRun(state: ScheduleState, requestedMs: number): PendingRun | undefined {
     const plan = this.#plan;
-    plan.update(state, askedMs, this.#participant.store.clock.dateMs());
+    plan.update(state, requestedMs, this.#participant.store.clock.dateMs());
     if (state.begun !== undefined) return state.begun;
     if (plan.isDue) return { plannedAt: plan.nextMs, triggered: false };
     return state.triggeredAt === undefined ? undefined : { plannedAt: state.triggeredAt, triggered: true };
@@ -154,7 +156,7 @@ class Scheduler {
    * Ignores a missed run that the plan already covers. The plan can hold a time from before the process started: after the clock was set
    * back, or when a process of release 0.3.0 holds the lock.
    */
-  #unplanned(miss: Miss | undefined): Miss | undefined {
+  #unlessPlanned(miss: MissedRun | undefined): MissedRun | undefined {
     return miss !== undefined && miss.plannedAt < this.#plan.nextMs ? miss : undefined;
   }
 
@@ -162,7 +164,7 @@ class Scheduler {
   async #sleep(untilMs: number): Promise<void> {
     const { clock } = this.#participant.store;
     const { signal } = this.#changed;
-    while (!signal.aborted && clock.dateMs() < untilMs && !this.#plan.followClock()) {
+    while (!signal.aborted && clock.dateMs() < untilMs && !this.#plan.replanIfClockSetBack()) {
       await pause(clock, Math.min(untilMs - clock.dateMs(), WAIT_MS_MAX), signal);
       // Reading once a minute finds a free lock even if the watch is stuck at a member that has lost its cluster.
       if (untilMs === Infinity) return;

@@ -17,7 +17,14 @@
  */
 import type { CallOptions } from '../../arguments/call-options.js';
 import { textOf } from '../../arguments/values.js';
-import { type FieldTypes, fieldsOf, isNumber, RECORD_BYTES_MAX, recordIn, wholeTextOf } from '../../common/records.js';
+import {
+  decodeStrictUtf8,
+  type FieldTypes,
+  fieldsOf,
+  isNumber,
+  parseRecord,
+  RECORD_BYTES_MAX,
+} from '../../common/records.js';
 import type { Condition, KeyValue } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { op, when } from '../../store/operations.js';
@@ -96,8 +103,10 @@ export function keysOf(
 }
 
 /** Returns the schedule's name if the key is its `last` or `settings` key. */
-export function nameIn(key: Uint8Array): string | undefined {
-  return /^([^]+)\/(?:last|\.schedule\/settings)$/.exec(wholeTextOf(key)?.slice(SCHEDULES_PREFIX.length) ?? '')?.[1];
+export function scheduleNameOf(key: Uint8Array): string | undefined {
+  return /^([^]+)\/(?:last|\.schedule\/settings)$/.exec(
+    decodeStrictUtf8(key)?.slice(SCHEDULES_PREFIX.length) ?? '',
+  )?.[1];
 }
 
 /** Number of ended runs that are kept. */
@@ -105,17 +114,21 @@ export const RUNS_MAX = 10;
 /** Maximum number of process records to read. */
 const PROCESSES_MAX = 1_000;
 
-const STARTED: FieldTypes<StartedRun> = {
+const STARTED_RUN_FIELDS: FieldTypes<StartedRun> = {
   plannedAt: 'number',
   startedAt: 'number',
   process: 'string',
   attempt: 'number',
   triggered: 'boolean',
 };
-const ENDED: FieldTypes<EndedRun> = { ...STARTED, durationMs: 'number', error: 'string' };
-const BEGUN: FieldTypes<Omit<BegunRun, 'key'>> = { ...STARTED, counted: 'number', lastVersion: 'number' };
-const OF_EVERY_RUN = ['plannedAt', 'startedAt', 'attempt', 'process'] as const;
-const PROCESS: FieldTypes<ScheduleProcess> = {
+const ENDED_RUN_FIELDS: FieldTypes<EndedRun> = { ...STARTED_RUN_FIELDS, durationMs: 'number', error: 'string' };
+const BEGUN_RUN_FIELDS: FieldTypes<Omit<BegunRun, 'key'>> = {
+  ...STARTED_RUN_FIELDS,
+  counted: 'number',
+  lastVersion: 'number',
+};
+const REQUIRED_RUN_FIELDS = ['plannedAt', 'startedAt', 'attempt', 'process'] as const;
+const PROCESS_FIELDS: FieldTypes<ScheduleProcess> = {
   process: 'string',
   startedAt: 'number',
   pattern: 'string',
@@ -132,12 +145,12 @@ export interface ScheduleState {
   /** The time stored in the key `last`, up to which all runs are done or skipped. NaN if there is none. */
   readonly lastMs: number;
   /** Whether `lastMs` is the end of a run. Release 0.3.0 writes the planned time. */
-  readonly isLastAnEnd: boolean;
+  readonly isLastMsEndTime: boolean;
   /** The key that holds the lock. */
   readonly holder: KeyValue | undefined;
   readonly begun: BegunRun | undefined;
   /** Whether the lock's holder is executing the unfinished run, `begun`. */
-  readonly isBegunHeld: boolean;
+  readonly isRunInProgress: boolean;
   readonly runs: readonly EndedRun[];
   readonly triggeredAt: number | undefined;
   readonly paused: boolean;
@@ -152,45 +165,45 @@ export interface ScheduleState {
 }
 
 /** Reads only the keys that a schedule writes, so that other keys below its name cost nothing. */
-export async function stateOf(
+export async function readScheduleState(
   store: BasicStore,
   keys: ScheduleKeys,
   call: CallOptions,
   withProcesses: boolean = false,
 ): Promise<ScheduleState> {
-  const line = { from: `${keys.lock}/0`, to: `${keys.lock}/g` };
+  const lockRange = { from: `${keys.lock}/0`, to: `${keys.lock}/g` };
   const singles = [keys.last, keys.begun, keys.runs, keys.trigger, keys.resumed, keys.settings].map((key) =>
     op.get(key),
   );
   const listed = withProcesses ? [op.range({ prefix: keys.processes, limit: PROCESSES_MAX })] : [];
   const { results, revision } = await store
     .txn()
-    .do(op.range(line), op.range({ key: keys.paused, keysOnly: true }), ...singles, ...listed)
+    .do(op.range(lockRange), op.range({ key: keys.paused, keysOnly: true }), ...singles, ...listed)
     .commit(call);
   const found = results.map((result) => (result.kind === 'range' ? result.keyValues : []));
   const [paused, last, begunKey, runsKey, trigger, resumed, settingsKey] = found.slice(1).map(([first]) => first);
   const badKeys: Uint8Array[] = [];
   const read = <Value>(at: KeyValue | undefined, parse: (record: unknown) => Value | undefined): Value | undefined => {
     // A run's record contains the lock key, and JSON escaping can turn one character into six.
-    const value = at && parse(recordIn(at.value, RECORD_BYTES_MAX + 6 * keys.lock.length));
+    const value = at && parse(parseRecord(at.value, RECORD_BYTES_MAX + 6 * keys.lock.length));
     if (at !== undefined && value === undefined) badKeys.push(at.key);
     return value;
   };
   const [holder] = queueOf(keys.lock, found[0] ?? []);
   const lastMs = last === undefined ? Number.NaN : Date.parse(textOf(last.value));
-  const begun = read(begunKey, begunOf);
-  const settings = read(settingsKey, settingsOf);
+  const begun = read(begunKey, parseBegunRun);
+  const settings = read(settingsKey, parseSettings);
   return {
-    unchanged: [{ key: keys.last }, line, { prefix: keys.own }].map((range) =>
+    unchanged: [{ key: keys.last }, lockRange, { prefix: keys.own }].map((range) =>
       when.modRevision(range, '<', revision + 1),
     ),
     last,
     lastMs,
-    isLastAnEnd: last?.modRevision === runsKey?.modRevision,
+    isLastMsEndTime: last?.modRevision === runsKey?.modRevision,
     holder,
     begun: begun !== undefined && !wasRepeated(begun, last?.version ?? 0, lastMs) ? begun : undefined,
-    isBegunHeld: holder !== undefined && textOf(holder.key) === begun?.key,
-    runs: read(runsKey, runsOf) ?? [],
+    isRunInProgress: holder !== undefined && textOf(holder.key) === begun?.key,
+    runs: read(runsKey, parseRuns) ?? [],
     triggeredAt: read(trigger, timeOf),
     paused: paused !== undefined,
     resumedAt: read(resumed, timeOf),
@@ -198,7 +211,7 @@ export async function stateOf(
     sinceMs: settings?.since ?? settings?.startedAt,
     processes: (found[2 + singles.length] ?? [])
       .toSorted((one, other) => one.createRevision - other.createRevision)
-      .flatMap((process) => read(process, processOf) ?? []),
+      .flatMap((process) => read(process, parseProcess) ?? []),
     badKeys,
   };
 }
@@ -218,7 +231,7 @@ export function isMissed(run: Partial<StartedRun> | undefined): boolean {
 }
 
 /** Returns the time until which every planned run has begun, was skipped on purpose, or is recorded as missed. */
-export function settledMsOf({ lastMs, begun, resumedAt, runs: [newest] }: ScheduleState): number {
+export function handledUntilMs({ lastMs, begun, resumedAt, runs: [newest] }: ScheduleState): number {
   const foundAt = isMissed(newest) ? newest?.startedAt : undefined;
   return Math.max(lastMs || 0, begun?.plannedAt ?? 0, resumedAt ?? 0, foundAt ?? 0);
 }
@@ -227,27 +240,29 @@ function timeOf(record: unknown): number | undefined {
   return isNumber(record) ? record : undefined;
 }
 
-function settingsOf(record: unknown): (ScheduleProcess & { readonly since: number | undefined }) | undefined {
-  const process = processOf(record);
+function parseSettings(record: unknown): (ScheduleProcess & { readonly since: number | undefined }) | undefined {
+  const process = parseProcess(record);
   return process && { ...process, since: timeOf((record as { readonly since?: unknown }).since) };
 }
 
-export function runsOf(record: unknown): readonly EndedRun[] | undefined {
+export function parseRuns(record: unknown): readonly EndedRun[] | undefined {
   if (!Array.isArray(record)) return undefined;
-  return record.slice(0, RUNS_MAX).flatMap((run: unknown) => fieldsOf(run, ENDED, OF_EVERY_RUN) ?? []);
+  return record
+    .slice(0, RUNS_MAX)
+    .flatMap((run: unknown) => fieldsOf(run, ENDED_RUN_FIELDS, REQUIRED_RUN_FIELDS) ?? []);
 }
 
-function begunOf(record: unknown): BegunRun | undefined {
-  const begun = fieldsOf(record, BEGUN, [...OF_EVERY_RUN, 'counted', 'lastVersion']);
+function parseBegunRun(record: unknown): BegunRun | undefined {
+  const begun = fieldsOf(record, BEGUN_RUN_FIELDS, [...REQUIRED_RUN_FIELDS, 'counted', 'lastVersion']);
   const key = (record as Partial<BegunRun> | null | undefined)?.key;
   return begun && { ...begun, key: typeof key === 'string' ? key : '' };
 }
 
-function processOf(record: unknown): ScheduleProcess | undefined {
-  return fieldsOf(record, PROCESS, ['process', 'pattern', 'timeZone']);
+function parseProcess(record: unknown): ScheduleProcess | undefined {
+  return fieldsOf(record, PROCESS_FIELDS, ['process', 'pattern', 'timeZone']);
 }
 
 /** Leaves out the fields that only the schedule itself needs. */
-export function startedOf({ plannedAt, startedAt, process, attempt, triggered }: StartedRun): StartedRun {
+export function toStartedRun({ plannedAt, startedAt, process, attempt, triggered }: StartedRun): StartedRun {
   return { plannedAt, startedAt, process, attempt, triggered };
 }

@@ -1,15 +1,15 @@
 /** The reads of one run of a transaction's function. All see one revision, and become the conditions of the commit. */
-import { contains, isOneKey, overlaps, type Span, spanOf } from '../../arguments/key-order.js';
+import { contains, isOneKey, type KeySpan, overlaps, spanOf } from '../../arguments/key-order.js';
 import type { KeyRange } from '../../arguments/selection.js';
 import type { Bounds } from '../../common/bounds.js';
 import { textOfId } from '../../common/key-texts.js';
-import { idOf } from '../../common/octets.js';
+import { keyIdOf } from '../../common/octets.js';
 import type { Backend, Condition, KeyValue } from '../../store/backend.js';
 import { when } from '../../store/operations.js';
-import type { RangeFound } from '../../store/revision-reads.js';
-import { SharedReads } from './shared-reads.js';
+import type { RangeData } from '../../store/revision-reads.js';
+import { ReadBatcher } from './shared-reads.js';
 
-export interface ReadPage {
+export interface PageOptions {
   /** 0 for no limit. */
   readonly limit: number;
   readonly descending: boolean;
@@ -17,23 +17,23 @@ export interface ReadPage {
 }
 
 /** Maximum bytes of values that a retry prefetches. */
-const FETCHED_BYTES_MAX = 1024 * 1024;
+const PREFETCH_BYTES_MAX = 1024 * 1024;
 
 export class ReadSet {
-  readonly #reads: SharedReads;
-  readonly #keys = new Map<string, Condition>();
-  readonly #ranges = new Map<string, { readonly selected: Span; readonly condition: Condition }>();
+  readonly #reads: ReadBatcher;
+  readonly #keyConditions = new Map<string, Condition>();
+  readonly #rangeConditions = new Map<string, { readonly selected: KeySpan; readonly condition: Condition }>();
   /** The single keys that the function has read, by id, up to PREFETCH_BYTES_MAX. */
-  readonly #asked = new Map<string, Uint8Array>();
-  #askedBytes = 0;
+  readonly #readKeys = new Map<string, Uint8Array>();
+  #readBytes = 0;
   /** The keys that the previous attempt read. The first read prefetches them and empties this list. */
-  #expected: readonly Uint8Array[];
+  #keysToPrefetch: readonly Uint8Array[];
   /** The prefetched keys that the function has not read yet. */
-  readonly #fetched = new Map<string, Promise<KeyValue | undefined>>();
+  readonly #prefetched = new Map<string, Promise<KeyValue | undefined>>();
 
-  constructor(backend: Backend, left: () => Bounds, revision: number, previous?: ReadSet) {
-    this.#reads = new SharedReads(backend, left, revision);
-    this.#expected = previous === undefined ? [] : [...previous.#asked.values()];
+  constructor(backend: Backend, remaining: () => Bounds, revision: number, previous?: ReadSet) {
+    this.#reads = new ReadBatcher(backend, remaining, revision);
+    this.#keysToPrefetch = previous === undefined ? [] : [...previous.#readKeys.values()];
   }
 
   get revision(): number {
@@ -47,64 +47,67 @@ export class ReadSet {
 
   async keys(keys: readonly Uint8Array[], isGuarded: boolean): Promise<readonly (KeyValue | undefined)[]> {
     if (keys.length === 0) return [];
-    this.#fetchExpected();
-    const found = await (this.#fetched.size === 0 ? this.#read(keys) : this.#withFetched(keys));
+    this.#prefetch();
+    const found = await (this.#prefetched.size === 0 ? this.#read(keys) : this.#readWithPrefetched(keys));
     for (const [at, key] of keys.entries()) {
-      this.#askedBytes += found[at]?.value.length ?? 0;
-      if (this.#askedBytes <= FETCHED_BYTES_MAX) this.#asked.set(idOf(key), key);
+      this.#readBytes += found[at]?.value.length ?? 0;
+      if (this.#readBytes <= PREFETCH_BYTES_MAX) this.#readKeys.set(keyIdOf(key), key);
       if (isGuarded) this.#guardKey(key, found[at]?.modRevision ?? 0);
     }
     return found;
   }
 
   /** Reads a range. The caller passes the part that it uses to guardRange(). */
-  async range(range: KeyRange, { limit, descending, keysOnly }: ReadPage): Promise<RangeFound> {
-    this.#fetchExpected();
+  async range(range: KeyRange, { limit, descending, keysOnly }: PageOptions): Promise<RangeData> {
+    this.#prefetch();
     const request = { ...range, limit, keysOnly, sortOrder: descending ? 'DESCEND' : 'NONE' } as const;
-    return (await this.#reads.read([request]))[0] as RangeFound;
+    return (await this.#reads.read([request]))[0] as RangeData;
   }
 
   /**
    * Adds commit conditions for a `part` of the range `selected`, in which the store had the keys `found`. A comparison over a range sees
    * only the keys that exist at the commit. It thus notices an insertion, but a deletion shows only in the comparison of that key.
    */
-  guardRange(selected: Span, part: KeyRange, found: readonly KeyValue[]): void {
+  guardRange(selected: KeySpan, part: KeyRange, found: readonly KeyValue[]): void {
     const condition: Condition = { ...part, target: 'MOD', result: 'LESS', modRevision: this.revision + 1 };
-    this.#ranges.set(JSON.stringify(spanOf(part)), { selected, condition });
+    this.#rangeConditions.set(JSON.stringify(spanOf(part)), { selected, condition });
     for (const { key, modRevision } of found) this.#guardKey(key, modRevision);
   }
 
   /** Conditions that are all true only while every read would still give the same result. */
   get conditions(): readonly Condition[] {
-    return [...this.#keys.values(), ...Array.from(this.#ranges.values(), ({ condition }) => condition)];
+    return [
+      ...this.#keyConditions.values(),
+      ...Array.from(this.#rangeConditions.values(), ({ condition }) => condition),
+    ];
   }
 
   /** Whether a write in the span could fail the commit. */
-  guards(span: Span): boolean {
+  conflictsWith(span: KeySpan): boolean {
     const hasKey = isOneKey(span)
-      ? this.#keys.has(span.start)
-      : [...this.#keys.keys()].some((id) => contains(span, id));
-    return hasKey || [...this.#ranges.values()].some(({ condition }) => overlaps(spanOf(condition), span));
+      ? this.#keyConditions.has(span.start)
+      : [...this.#keyConditions.keys()].some((id) => contains(span, id));
+    return hasKey || [...this.#rangeConditions.values()].some(({ condition }) => overlaps(spanOf(condition), span));
   }
 
   /** Returns a name for each key and range that was read and that the transaction changes. Transactions that share a name conflict. */
-  contended(isChanged: (span: Span) => boolean): readonly string[] {
-    const keys = [...this.#keys.keys()].filter((id) => isChanged({ start: id, end: `${id}\0` }));
-    const ranges = Array.from(this.#ranges.values(), ({ selected }) => selected).filter(isChanged);
+  contendedKeys(isChanged: (span: KeySpan) => boolean): readonly string[] {
+    const keys = [...this.#keyConditions.keys()].filter((id) => isChanged({ start: id, end: `${id}\0` }));
+    const ranges = Array.from(this.#rangeConditions.values(), ({ selected }) => selected).filter(isChanged);
     return [...keys, ...ranges.map(({ start }) => start)];
   }
 
   /** Describes the keys and ranges that changed between an earlier attempt's reads and this one's. */
   changedSince(earlier: ReadSet): readonly string[] {
     const changed = new Set<string>();
-    for (const id of new Set([...this.#keys.keys(), ...earlier.#keys.keys()])) {
-      const [now, before] = [this.#keys.get(id), earlier.#keys.get(id)];
+    for (const id of new Set([...this.#keyConditions.keys(), ...earlier.#keyConditions.keys()])) {
+      const [now, before] = [this.#keyConditions.get(id), earlier.#keyConditions.get(id)];
       if (now !== undefined && before !== undefined) {
         if (now.modRevision !== before.modRevision) changed.add(textOfId(id));
       } else if ((now ?? before)?.modRevision !== 0) {
-        const ranges = [...(now === undefined ? this : earlier).#ranges.values()];
+        const ranges = [...(now === undefined ? this : earlier).#rangeConditions.values()];
         const range = ranges.find(({ condition }) => contains(spanOf(condition), id));
-        if (range !== undefined) changed.add(described(range.selected));
+        if (range !== undefined) changed.add(describeRange(range.selected));
       }
     }
     return [...changed];
@@ -112,8 +115,8 @@ export class ReadSet {
 
   /** Descriptions of all ranges and keys that the commit checks for conflicts. */
   get guarded(): readonly string[] {
-    const ranges = Array.from(this.#ranges.values(), ({ selected }) => described(selected));
-    return [...ranges, ...Array.from(this.#keys.keys(), textOfId)];
+    const ranges = Array.from(this.#rangeConditions.values(), ({ selected }) => describeRange(selected));
+    return [...ranges, ...Array.from(this.#keyConditions.keys(), textOfId)];
   }
 
   async #read(keys: readonly Uint8Array[]): Promise<readonly (KeyValue | undefined)[]> {
@@ -124,23 +127,23 @@ export class ReadSet {
    * A repeated run most likely reads the keys of the previous run, so its first request fetches them all. A function that reads one key
    * after another would otherwise take so long that a hot key among them always changes before the commit.
    */
-  #fetchExpected(): void {
-    const keys = this.#expected;
+  #prefetch(): void {
+    const keys = this.#keysToPrefetch;
     if (keys.length === 0) return;
-    this.#expected = [];
+    this.#keysToPrefetch = [];
     const fetching = this.#read(keys);
     for (const [at, key] of keys.entries()) {
       const found = fetching.then((all) => all[at]);
       found.catch(() => {});
-      this.#fetched.set(idOf(key), found);
+      this.#prefetched.set(keyIdOf(key), found);
     }
   }
 
-  async #withFetched(keys: readonly Uint8Array[]): Promise<readonly (KeyValue | undefined)[]> {
+  async #readWithPrefetched(keys: readonly Uint8Array[]): Promise<readonly (KeyValue | undefined)[]> {
     const fetched = keys.map((key) => {
-      const found = this.#fetched.get(idOf(key));
+      const found = this.#prefetched.get(keyIdOf(key));
       // The function may change the bytes that it gets, so a second read needs its own copy.
-      this.#fetched.delete(idOf(key));
+      this.#prefetched.delete(keyIdOf(key));
       return found;
     });
     const others = keys.filter((_, at) => fetched[at] === undefined);
@@ -155,10 +158,10 @@ export class ReadSet {
   }
 
   #guardKey(key: Uint8Array, modRevision: number): void {
-    this.#keys.set(idOf(key), when.modRevision(key, '=', modRevision));
+    this.#keyConditions.set(keyIdOf(key), when.modRevision(key, '=', modRevision));
   }
 }
 
-function described({ start }: Span): string {
+function describeRange({ start }: KeySpan): string {
   return start === '\0' ? 'the range from the first key' : `the range from ${textOfId(start)}`;
 }

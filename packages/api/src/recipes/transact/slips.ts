@@ -5,7 +5,7 @@ import type { Backend, KeyValue } from '../../store/backend.js';
 import { BasicStore } from '../../store/basic-store.js';
 import { hasLifetime, type PutSettings } from '../../store/operations.js';
 
-const SLIPS = {
+const MISTAKES = {
   nested: () => 'calls transact() again, which reads and commits on its own: pass tx to the helper',
   read: (key: string) =>
     `reads ${key} outside the transaction, so the commit cannot detect a conflict: use tx.get() or tx.range(), and pass tx to helpers`,
@@ -19,24 +19,24 @@ const SLIPS = {
     `writes ${key} after reading it with guard: false, so it may overwrite another write: use tx.update()`,
 } as const;
 
-type Slip = keyof typeof SLIPS;
+type Mistake = keyof typeof MISTAKES;
 
-const warned = new WeakMap<Backend, Set<Slip>>();
+const warned = new WeakMap<Backend, Set<Mistake>>();
 
 /** Warns once for each store and kind of mistake. `id` is the affected key (see keyIdOf). */
-export function warnOf(backend: Backend, slip: Slip, id: string = ''): void {
+export function warnOnce(backend: Backend, mistake: Mistake, id: string = ''): void {
   const known = warned.get(backend) ?? new Set();
-  if (known.has(slip)) return;
-  warned.set(backend, known.add(slip));
-  warnOfMistake('QUORATE_TRANSACTION', `a transaction's function ${SLIPS[slip](textOfId(id))}`);
+  if (known.has(mistake)) return;
+  warned.set(backend, known.add(mistake));
+  warnOfMistake('QUORATE_TRANSACTION', `a transaction's function ${MISTAKES[mistake](textOfId(id))}`);
 }
 
 /** Turns off a store's warnings, for the simulator. */
-export function muteSlips(store: BasicStore): void {
-  warned.set(BasicStore.backendOf(store), new Set(Object.keys(SLIPS) as Slip[]));
+export function muteTransactionWarnings(store: BasicStore): void {
+  warned.set(BasicStore.backendOf(store), new Set(Object.keys(MISTAKES) as Mistake[]));
 }
 
-interface Use {
+interface KeyUsage {
   /** The number of reads that have begun since the last put. */
   reads: number;
   /** Whether the key was read more than once before a put, which left one of those reads stale. */
@@ -48,7 +48,7 @@ interface Use {
 /** Detects likely mistakes, such as lost updates, by comparing each put of an attempt with the earlier reads of its key. */
 export class KeyUses {
   readonly #backend: Backend;
-  readonly #uses = new Map<string, Use>();
+  readonly #uses = new Map<string, KeyUsage>();
 
   constructor(backend: Backend) {
     this.#backend = backend;
@@ -69,9 +69,9 @@ export class KeyUses {
   notePut(id: string, settings: PutSettings): void {
     const use = this.#uses.get(id);
     if (use === undefined) return;
-    if (use.reads === 0 && use.hasStaleRead) warnOf(this.#backend, 'overwritten', id);
-    if (use.hasLease && !hasLifetime(settings)) warnOf(this.#backend, 'permanent', id);
-    if (!use.isGuarded) warnOf(this.#backend, 'unguarded', id);
+    if (use.reads === 0 && use.hasStaleRead) warnOnce(this.#backend, 'overwritten', id);
+    if (use.hasLease && !hasLifetime(settings)) warnOnce(this.#backend, 'permanent', id);
+    if (!use.isGuarded) warnOnce(this.#backend, 'unguarded', id);
     use.hasStaleRead ||= use.reads > 1;
     use.reads = 0;
   }

@@ -3,17 +3,17 @@
  * store, whose conditions say that nothing read has changed since. It is then as if the whole function had run at the commit's revision.
  */
 import { checks } from '../../arguments/kinds.js';
-import { type Bounds, bounded, budget } from '../../common/bounds.js';
+import { type Bounds, bounded, shareDeadline } from '../../common/bounds.js';
 import { CONFLICT, isOutOfTime, type OptimisticWrite } from '../../common/contention.js';
 import { invalid, isTooLarge, messageOf, StoreError, withDetail } from '../../common/errors.js';
 import { jsonOf } from '../../common/json.js';
-import { listed, textOfId } from '../../common/key-texts.js';
+import { formatNameList, textOfId } from '../../common/key-texts.js';
 import { BasicStore } from '../../store/basic-store.js';
 import { op } from '../../store/operations.js';
 import { withRefusedKey } from '../../store/refused-keys.js';
-import { COMMIT, type CommitOptions } from '../../store/txn.js';
+import { COMMIT_CHECKS, type CommitOptions } from '../../store/txn.js';
 import type { FirstWrite, GuardedResult, Guards, Transaction } from '../../store/writes.js';
-import { DirectCalls } from './direct-calls.js';
+import { OutsideCallDetector } from './direct-calls.js';
 import { ReadSet } from './read-set.js';
 import { KeyUses } from './slips.js';
 import { Tx } from './tx.js';
@@ -31,9 +31,10 @@ type Work<Result> = (tx: Tx) => Result | PromiseLike<Result>;
 
 /** The deadline at a store that has no default of its own. */
 const DEADLINE_MS = 10_000;
-const UNAWAITED =
+const UNAWAITED_READ_MESSAGE =
   "the transaction's function returned before one of its reads finished, so nothing was written through tx: await every read and update";
-const IN_DOUBT = 'the transaction may have committed, so retry it only if both calls have the same `once` id';
+const OUTCOME_UNKNOWN_ADVICE =
+  'the transaction may have committed, so retry it only if both calls have the same `once` id';
 
 /** Implements Store.transact(). */
 export async function transact<Result>(
@@ -42,55 +43,55 @@ export async function transact<Result>(
   options?: TransactOptions,
 ): Promise<Result> {
   const work = checks.callback<Work<Result>>()('the function', given);
-  const taken = checks.optionsOf('transact', options, COMMIT);
-  const deadlineMs = taken.deadlineMs ?? BasicStore.backendOf(store).callTimeoutMs ?? DEADLINE_MS;
-  const call = new TransactCall(store, work, { ...taken, deadlineMs });
+  const checked = checks.optionsOf('transact', options, COMMIT_CHECKS);
+  const deadlineMs = checked.deadlineMs ?? BasicStore.backendOf(store).callTimeoutMs ?? DEADLINE_MS;
+  const call = new TransactCall(store, work, { ...checked, deadlineMs });
   try {
     return await BasicStore.writesOf(store).contention.run(call);
   } catch (cause) {
-    if (!isOutOfTime(cause, call.left()) || (cause as StoreError).outcome === 'unknown') throw cause;
+    if (!isOutOfTime(cause, call.remaining()) || (cause as StoreError).outcome === 'unknown') throw cause;
     const message = `the transaction has not committed within ${deadlineMs} ms, so nothing was written through tx`;
     throw new StoreError('timeout', 'rejected', message, { cause });
   }
 }
 
 class TransactCall<Result> implements OptimisticWrite<Result> {
-  readonly left: () => Bounds;
+  readonly remaining: () => Bounds;
   readonly #store: BasicStore;
   readonly #work: Work<Result>;
-  readonly #direct: DirectCalls;
+  readonly #outsideCalls: OutsideCallDetector;
   readonly #guards: Guards;
   readonly #deadlineMs: number | undefined;
   /** The reads of the last three runs, newest first. The deadline may have cut the newest short. */
-  #runs: readonly ReadSet[] = [];
+  #recentReadSets: readonly ReadSet[] = [];
   /**
    * The keys under which the `once` marker is stored: here the id itself, treated as a key. The written keys cannot serve, because a second
    * attempt may write other keys than the first, or none.
    */
-  readonly #scope: Transaction['scope'];
+  readonly #onceScope: Transaction['scope'];
 
   constructor(store: BasicStore, work: Work<Result>, options: TransactOptions) {
     const { fence, once } = options;
     this.#store = store;
     this.#work = work;
-    this.#direct = new DirectCalls(BasicStore.backendOf(store));
+    this.#outsideCalls = new OutsideCallDetector(BasicStore.backendOf(store));
     this.#guards = { ...(fence && { fence }), ...(once !== undefined && { once: `transact ${once}` }) };
-    this.#scope = once === undefined ? undefined : [op.put(once, '')];
+    this.#onceScope = once === undefined ? undefined : [op.put(once, '')];
     this.#deadlineMs = options.deadlineMs;
-    this.left = budget(store.clock, options);
+    this.remaining = shareDeadline(store.clock, options);
   }
 
   async attempt(mayCommit: (names: readonly string[]) => boolean): Promise<Result | typeof CONFLICT> {
     // The function reads at the revision of this lookup, so it never sees the writes of an earlier call with its own id.
-    const { revision, first } = await this.#lookUp();
+    const { revision, first } = await this.#lookUpOnce();
     if (first !== undefined) return savedResultOf(first) as Result;
     const backend = BasicStore.backendOf(this.#store);
-    const [reads, writes] = [new ReadSet(backend, this.left, revision, this.#runs[0]), new WriteSet()];
-    this.#runs = [reads, ...this.#runs.slice(0, 2)];
+    const [reads, writes] = [new ReadSet(backend, this.remaining, revision, this.#recentReadSets[0]), new WriteSet()];
+    this.#recentReadSets = [reads, ...this.#recentReadSets.slice(0, 2)];
     let ran: { readonly result: Result } & Pick<Transaction, 'success'>;
     try {
-      ran = await this.#direct.during(() =>
-        bounded(this.#store.clock, this.left(), 'rejected', async () => ({
+      ran = await this.#outsideCalls.observe(() =>
+        bounded(this.#store.clock, this.remaining(), 'rejected', async () => ({
           result: await this.#run(new Tx(reads, writes, new KeyUses(backend))),
           success: await writes.operations(),
         })),
@@ -102,38 +103,44 @@ class TransactCall<Result> implements OptimisticWrite<Result> {
     const { result, success } = ran;
     if (reads.isCompacted) return this.#conflict(reads);
     if (success.length === 0) return result;
-    if (!mayCommit(reads.contended((span) => writes.changes(span)))) return this.#conflict(reads);
-    const note = this.#scope && { text: result === undefined ? '' : jsonOf('with once, the result', result) };
-    const commit = await this.#commit({ compare: reads.conditions, success, failure: [], note, scope: this.#scope });
+    if (!mayCommit(reads.contendedKeys((span) => writes.changes(span)))) return this.#conflict(reads);
+    const note = this.#onceScope && { text: result === undefined ? '' : jsonOf('with once, the result', result) };
+    const commit = await this.#commit({
+      compare: reads.conditions,
+      success,
+      failure: [],
+      note,
+      scope: this.#onceScope,
+    });
     if (commit.first !== undefined) return savedResultOf(commit.first) as Result;
     return commit.succeeded ? result : this.#conflict(reads);
   }
 
   #conflict(reads: ReadSet): typeof CONFLICT {
-    this.#direct.checkRepeatable(reads);
+    this.#outsideCalls.checkRepeatable(reads);
     return CONFLICT;
   }
 
-  refusal(busy: string | undefined): StoreError {
+  contentionError(hotKey: string | undefined): StoreError {
     const message = `the transaction cannot commit within ${this.#deadlineMs} ms, so nothing was written through tx`;
-    return new StoreError('conflict', 'rejected', `${message}: ${this.#obstacle(busy)}`);
+    return new StoreError('conflict', 'rejected', `${message}: ${this.#describeConflict(hotKey)}`);
   }
 
   /** Explains the conflict. A failed commit does not say which condition was false, so compare the reads of successive attempts. */
-  #obstacle(busy: string | undefined): string {
-    const runs = this.#runs;
+  #describeConflict(hotKey: string | undefined): string {
+    const runs = this.#recentReadSets;
     const changed = runs.slice(1).flatMap((earlier, at) => runs[at]?.changedSince(earlier) ?? []);
-    if (busy !== undefined) changed.unshift(textOfId(busy));
-    if (changed.length > 0) return `other writes keep changing ${listed(changed)}`;
+    if (hotKey !== undefined) changed.unshift(textOfId(hotKey));
+    if (changed.length > 0) return `other writes keep changing ${formatNameList(changed)}`;
     if (runs.some(({ isCompacted }) => isCompacted)) return 'a compaction has discarded the revision that it read';
-    return `another write has changed something that it read: ${listed(runs.flatMap(({ guarded }) => guarded))}`;
+    return `another write has changed something that it read: ${formatNameList(runs.flatMap(({ guarded }) => guarded))}`;
   }
 
   async #run(tx: Tx): Promise<Result> {
     try {
       const result = await this.#work(tx);
       // A forgotten `await`, as in `forEach(async ...)`, would otherwise commit half of the writes.
-      if (!Tx.end(tx)) throw invalid(UNAWAITED);
+      if (!Tx.end(tx)) throw invalid(UNAWAITED_READ_MESSAGE);
       Tx.checkUpdates(tx);
       return result;
     } finally {
@@ -141,11 +148,11 @@ class TransactCall<Result> implements OptimisticWrite<Result> {
     }
   }
 
-  async #lookUp(): Promise<Pick<GuardedResult, 'revision' | 'first'>> {
+  async #lookUpOnce(): Promise<Pick<GuardedResult, 'revision' | 'first'>> {
     const { once } = this.#guards;
     if (once === undefined) return { revision: 0 };
     try {
-      return await BasicStore.writesOf(this.#store).lookUp(once, this.#scope ?? [], this.left());
+      return await BasicStore.writesOf(this.#store).lookUp(once, this.#onceScope ?? [], this.remaining());
     } catch (cause) {
       if (!(cause instanceof StoreError) || cause.code !== 'permission-denied') throw cause;
       const advice =
@@ -156,10 +163,10 @@ class TransactCall<Result> implements OptimisticWrite<Result> {
 
   async #commit(transaction: Transaction): Promise<GuardedResult> {
     try {
-      return await BasicStore.writesOf(this.#store).run(transaction, { ...this.#guards, ...this.left() });
+      return await BasicStore.writesOf(this.#store).run(transaction, { ...this.#guards, ...this.remaining() });
     } catch (cause) {
-      if (cause instanceof StoreError && cause.outcome === 'unknown' && isOutOfTime(cause, this.left()))
-        throw withDetail(cause, IN_DOUBT);
+      if (cause instanceof StoreError && cause.outcome === 'unknown' && isOutOfTime(cause, this.remaining()))
+        throw withDetail(cause, OUTCOME_UNKNOWN_ADVICE);
       if (!isTooLarge(cause)) throw withRefusedKey(cause, transaction.success);
       const size = `it has read ${transaction.compare.length} keys and ranges, and has ${transaction.success.length} writes`;
       const allowed =

@@ -1,23 +1,23 @@
 /** The argument of a transaction's function. Its reads combine the store's keys (read-set.ts) with the function's writes (write-set.ts). */
-import { ownBytes, type Table } from '../../arguments/checks.js';
+import { type OptionChecks, toOwnedBytes } from '../../arguments/checks.js';
 import { contains, rangeAfter, spanOf, successorOf } from '../../arguments/key-order.js';
 import { checks } from '../../arguments/kinds.js';
 import {
   type KeyRange,
   readRangeOf,
-  SELECTION,
+  SELECTION_CHECKS,
   type Selecting,
   type SelectionOptions,
 } from '../../arguments/selection.js';
 import { type Bytes, textOf } from '../../arguments/values.js';
 import { invalid, messageOf } from '../../common/errors.js';
-import { idOf } from '../../common/octets.js';
+import { keyIdOf } from '../../common/octets.js';
 import type { KeyValue, Operation } from '../../store/backend.js';
-import { RANGE, type RangeOptions } from '../../store/kv-options.js';
-import { checkLifetime, hasLifetime, PUT, type PutSettings } from '../../store/operations.js';
+import { RANGE_CHECKS, type RangeOptions } from '../../store/kv-options.js';
+import { checkLifetime, hasLifetime, PUT_CHECKS, type PutSettings } from '../../store/operations.js';
 import { checkedOperation } from '../../store/txn.js';
 import { Value, type ValueParts } from '../value.js';
-import type { ReadPage, ReadSet } from './read-set.js';
+import type { PageOptions, ReadSet } from './read-set.js';
 import type { KeyUses } from './slips.js';
 import { keyValueOf, type WriteSet } from './write-set.js';
 
@@ -44,16 +44,20 @@ export interface TxRangeResult {
 
 export type TxPutOptions = Omit<PutSettings, 'previous'>;
 
-const TX_READ: Table<TxReadOptions> = { guard: checks.flag };
-const TX_RANGE: Table<TxRangeOptions> = {
-  ...TX_READ,
-  ...SELECTION,
-  limit: RANGE.limit,
-  descending: RANGE.descending,
-  after: RANGE.after,
-  keysOnly: RANGE.keysOnly,
+const TX_READ_CHECKS: OptionChecks<TxReadOptions> = { guard: checks.flag };
+const TX_RANGE_CHECKS: OptionChecks<TxRangeOptions> = {
+  ...TX_READ_CHECKS,
+  ...SELECTION_CHECKS,
+  limit: RANGE_CHECKS.limit,
+  descending: RANGE_CHECKS.descending,
+  after: RANGE_CHECKS.after,
+  keysOnly: RANGE_CHECKS.keysOnly,
 };
-const TX_PUT: Table<TxPutOptions> = { lease: PUT.lease, keepLease: PUT.keepLease, ttlMs: PUT.ttlMs };
+const TX_PUT_CHECKS: OptionChecks<TxPutOptions> = {
+  lease: PUT_CHECKS.lease,
+  keepLease: PUT_CHECKS.keepLease,
+  ttlMs: PUT_CHECKS.ttlMs,
+};
 
 /** Reads and writes within `store.transact()`. get(), getMany(), put() and delete() take keys, or typed values from `store.value()`. */
 export class Tx {
@@ -65,7 +69,7 @@ export class Tx {
   /** The newest update() of each key. */
   readonly #updates = new Map<string, Promise<unknown>>();
   /** The id of the key whose `change` is on the call stack. */
-  #changing: string | undefined;
+  #updatingKeyId: string | undefined;
   #failedUpdate: { readonly error: unknown } | undefined;
   #pendingReads = 0;
   #hasEnded = false;
@@ -92,7 +96,9 @@ export class Tx {
   get(key: Bytes, options?: TxReadOptions): Promise<KeyValue | undefined>;
   get<Input, Output, Absent>(value: Value<Input, Output, Absent>, options?: TxReadOptions): Promise<Output | Absent>;
   get(key: unknown, options?: TxReadOptions): Promise<unknown> {
-    return this.#reading(async () => (await this.#getMany([key], checks.optionsOf('get', options, TX_READ)))[0]);
+    return this.#trackRead(
+      async () => (await this.#getMany([key], checks.optionsOf('get', options, TX_READ_CHECKS)))[0],
+    );
   }
 
   /** Reads several keys with few requests. The results are in the order of the keys. */
@@ -102,18 +108,20 @@ export class Tx {
     options?: TxReadOptions,
   ): Promise<{ -readonly [At in keyof Values]: TxRead<Values[At]> }>;
   getMany(keys: readonly unknown[], options?: TxReadOptions): Promise<unknown[]> {
-    return this.#reading(() => this.#getMany(keys, checks.optionsOf('getMany', options, TX_READ)));
+    return this.#trackRead(() => this.#getMany(keys, checks.optionsOf('getMany', options, TX_READ_CHECKS)));
   }
 
   /** Reads a range in the order of its keys. The function runs again if a key is added, changed or deleted in the part that was read. */
   range<Given extends Selecting<Given, TxRangeOptions>>(options?: Given): Promise<TxRangeResult> {
-    return this.#reading(async () => {
-      const taken = checks.optionsOf<TxRangeOptions>('range', options, TX_RANGE);
-      const { limit = 0, descending = false, keysOnly = false, guard = true, after } = taken;
-      const range = rangeAfter(readRangeOf('range', taken), after as Uint8Array | undefined, descending);
+    return this.#trackRead(async () => {
+      const checked = checks.optionsOf<TxRangeOptions>('range', options, TX_RANGE_CHECKS);
+      const { limit = 0, descending = false, keysOnly = false, guard = true, after } = checked;
+      const range = rangeAfter(readRangeOf('range', checked), after as Uint8Array | undefined, descending);
       // One key beyond the limit decides `more`, and is guarded like the others.
       const keyValues =
-        range === undefined ? [] : await this.#page(range, { limit: limit && limit + 1, descending, keysOnly }, guard);
+        range === undefined
+          ? []
+          : await this.#readPage(range, { limit: limit && limit + 1, descending, keysOnly }, guard);
       if (limit === 0 || keyValues.length <= limit) return { keyValues, more: false, count: keyValues.length };
       const page = { keyValues: keyValues.slice(0, limit), more: true };
       return Object.defineProperty(page, 'count', { get: refuseCount }) as typeof page & TxRangeResult;
@@ -130,13 +138,14 @@ export class Tx {
     change: (old: NoInfer<Output>) => NoInfer<Input> | PromiseLike<NoInfer<Input>>,
     options?: TxPutOptions,
   ): Promise<Output> {
-    return this.#reading(() => {
+    return this.#trackRead(() => {
       const typed = Value.partsOf(value);
-      if (typed === undefined) throw checks.wrong('value', value, 'a typed value, such as store.value(key).json()');
+      if (typed === undefined)
+        throw checks.invalidValue('value', value, 'a typed value, such as store.value(key).json()');
       const make = checks.callback<(old: unknown) => unknown>()('change', change);
-      const settings = checks.optionsOf('update', options, TX_PUT);
+      const settings = checks.optionsOf('update', options, TX_PUT_CHECKS);
       checkLifetime(settings);
-      if (this.#changing === idOf(typed.key))
+      if (this.#updatingKeyId === keyIdOf(typed.key))
         throw invalid(
           `tx.update() of ${textOf(typed.key)} is called inside its own change, and would wait for itself: return the new value`,
         );
@@ -145,8 +154,8 @@ export class Tx {
           this.#failedUpdate ??= { error };
           throw error;
         });
-      const updating = this.#updates.get(idOf(typed.key))?.then(run, run) ?? run();
-      this.#updates.set(idOf(typed.key), updating);
+      const updating = this.#updates.get(keyIdOf(typed.key))?.then(run, run) ?? run();
+      this.#updates.set(keyIdOf(typed.key), updating);
       return updating as Promise<Output>;
     });
   }
@@ -156,7 +165,7 @@ export class Tx {
   put<Input, Output, Absent>(key: Value<Input, Output, Absent>, value: NoInfer<Input>, options?: TxPutOptions): void;
   put(target: unknown, given: unknown, options?: TxPutOptions): void {
     this.#checkOpen();
-    const settings = checks.optionsOf('put', options, TX_PUT);
+    const settings = checks.optionsOf('put', options, TX_PUT_CHECKS);
     checkLifetime(settings);
     const typed = Value.partsOf(target);
     const value = typed === undefined ? Promise.resolve(checks.bytes('value', given)) : this.#encode(typed, given);
@@ -164,7 +173,7 @@ export class Tx {
     value.catch(() => {});
     const key = typed?.key ?? checks.key('key', target);
     this.#writes.write({ key, value, settings });
-    this.#uses.notePut(idOf(key), settings);
+    this.#uses.notePut(keyIdOf(key), settings);
   }
 
   /** Deletes one key at the commit. */
@@ -172,7 +181,7 @@ export class Tx {
     this.#checkOpen();
     const bytes = Value.partsOf(key)?.key ?? checks.key('key', key);
     this.#writes.write({ key: bytes });
-    this.#uses.noteDeletion(idOf(bytes));
+    this.#uses.noteDeletion(keyIdOf(bytes));
   }
 
   /** Adds operations to the commit, such as `op.increment()` or a prepared job. The function cannot read the keys that they change afterwards. */
@@ -186,11 +195,11 @@ export class Tx {
     const [own] = this.#writes.seenBy({ key });
     const [found] = (await this.#getMany([key], {})) as (KeyValue | undefined)[];
     const { next, written } = await typed.changed(found, (old) => {
-      this.#changing = idOf(key);
+      this.#updatingKeyId = keyIdOf(key);
       try {
         return change(old);
       } finally {
-        this.#changing = undefined;
+        this.#updatingKeyId = undefined;
       }
     });
     if (this.#writes.seenBy({ key })[0] !== own) {
@@ -199,8 +208,8 @@ export class Tx {
     }
     const mayExpire = found !== undefined && (own !== undefined || found.lease !== 0n);
     const settings = mayExpire && !hasLifetime(given) ? { keepLease: true } : given;
-    this.#writes.write({ key, value: Promise.resolve(ownBytes(next)), settings });
-    this.#uses.notePut(idOf(key), settings);
+    this.#writes.write({ key, value: Promise.resolve(toOwnedBytes(next)), settings });
+    this.#uses.notePut(keyIdOf(key), settings);
     return written;
   }
 
@@ -208,7 +217,7 @@ export class Tx {
   async #encode(typed: ValueParts, given: unknown): Promise<Uint8Array> {
     const encoding = typed.encode(given);
     if (!(encoding instanceof Promise)) return checks.bytes('value', encoding);
-    const id = idOf(typed.key);
+    const id = keyIdOf(typed.key);
     const [wasRead, found] = [this.#typedReads.has(id), this.#typedReads.get(id)];
     const encoded = await encoding.catch((cause: unknown) => {
       throw invalid(`the value for ${textOf(typed.key)} is invalid: ${messageOf(cause)}`, cause);
@@ -216,15 +225,15 @@ export class Tx {
     // The function may be replacing a stored value that does not fit the schema.
     const old = wasRead ? await typed.decode(found).catch(() => undefined) : undefined;
     if (old !== undefined) await typed.checkUpdate?.(old, encoded);
-    return ownBytes(encoded);
+    return toOwnedBytes(encoded);
   }
 
   async #getMany(targets: readonly unknown[], { guard = true }: TxReadOptions): Promise<unknown[]> {
-    if (!Array.isArray(targets)) throw checks.wrong('keys', targets, 'a list of keys');
+    if (!Array.isArray(targets)) throw checks.invalidValue('keys', targets, 'a list of keys');
     const wanted = Array.from(targets, (target) => {
       const typed = Value.partsOf(target);
       const key = typed?.key ?? checks.bytes('key', target);
-      const id = idOf(key);
+      const id = keyIdOf(key);
       this.#uses.noteRead(id, guard);
       // The empty key never exists, like a deleted one.
       return { typed, key, id, write: key.length === 0 ? { key } : this.#writes.seenBy({ key })[0] };
@@ -244,19 +253,19 @@ export class Tx {
     return results;
   }
 
-  async #page(range: KeyRange, page: ReadPage, isGuarded: boolean): Promise<readonly KeyValue[]> {
+  async #readPage(range: KeyRange, page: PageOptions, isGuarded: boolean): Promise<readonly KeyValue[]> {
     const { limit, descending, keysOnly } = page;
     const writes = this.#writes.seenBy(range);
     const deletions = writes.filter(({ value }) => value === undefined).length;
     const { keyValues: stored } = await this.#reads.range(range, { ...page, limit: limit && limit + deletions });
-    const merged = new Map<string, KeyValue | undefined>(stored.map((found) => [idOf(found.key), found]));
-    for (const write of writes) merged.set(idOf(write.key), await keyValueOf(write, keysOnly));
+    const merged = new Map<string, KeyValue | undefined>(stored.map((found) => [keyIdOf(found.key), found]));
+    for (const write of writes) merged.set(keyIdOf(write.key), await keyValueOf(write, keysOnly));
     const ids = [...merged.keys()].toSorted();
     const seen = (descending ? ids.toReversed() : ids)
       .flatMap((id) => merged.get(id) ?? [])
       .slice(0, limit || undefined);
     for (const found of seen) {
-      const id = idOf(found.key);
+      const id = keyIdOf(found.key);
       this.#uses.noteRead(id, isGuarded);
       this.#uses.noteFound(id, found);
     }
@@ -267,12 +276,12 @@ export class Tx {
     this.#reads.guardRange(
       spanOf(range),
       part,
-      stored.filter(({ key }) => contains(span, idOf(key))),
+      stored.filter(({ key }) => contains(span, keyIdOf(key))),
     );
     return seen;
   }
 
-  async #reading<Result>(read: () => Promise<Result>): Promise<Result> {
+  async #trackRead<Result>(read: () => Promise<Result>): Promise<Result> {
     this.#checkOpen();
     this.#pendingReads += 1;
     try {

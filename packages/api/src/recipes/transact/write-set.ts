@@ -1,13 +1,13 @@
 /** The writes of one run of a transaction's function. They stay in this process until the commit. */
-import { ownBytes } from '../../arguments/checks.js';
-import { contains, isOneKey, overlaps, type Span, spanOf } from '../../arguments/key-order.js';
+import { toOwnedBytes } from '../../arguments/checks.js';
+import { contains, isOneKey, type KeySpan, overlaps, spanOf } from '../../arguments/key-order.js';
 import { textOf } from '../../arguments/values.js';
 import { invalid } from '../../common/errors.js';
-import { idOf, octets } from '../../common/octets.js';
+import { keyIdOf, octets } from '../../common/octets.js';
 import type { Condition, KeyValue, Operation } from '../../store/backend.js';
 import { isIncrement } from '../../store/bounded-increments.js';
 import { spansChangedBy } from '../../store/markers.js';
-import { op, type PutSettings, putOf, sumOf } from '../../store/operations.js';
+import { mergeIncrements, op, type PutSettings, putOf } from '../../store/operations.js';
 
 /** The last put or deletion of a key. A commit may write each key only once. */
 export interface Write {
@@ -21,14 +21,14 @@ export class WriteSet {
   readonly #writes = new Map<string, Write>();
   /** The operations of do(), whose effects only the store can compute, and the keys and ranges that they may change. */
   readonly #operations: Operation[] = [];
-  readonly #unknownKeys = new Set<string>();
-  readonly #unknownRanges: Span[] = [];
+  readonly #operationKeys = new Set<string>();
+  readonly #operationRanges: KeySpan[] = [];
   /** For each incremented key, the position of its operation. */
   readonly #increments = new Map<string, number>();
 
   write(write: Write): void {
-    const id = idOf(write.key);
-    if (this.#isUnknown(spanOf(write))) throw mixed(write.key);
+    const id = keyIdOf(write.key);
+    if (this.#isChangedByOperation(spanOf(write))) throw mixedWriteError(write.key);
     const earlier = write.settings?.keepLease === true ? this.#writes.get(id) : undefined;
     if (earlier !== undefined && earlier.value === undefined)
       throw invalid(`keepLease needs a key that exists, and this transaction has deleted ${textOf(write.key)}`);
@@ -38,25 +38,27 @@ export class WriteSet {
   add(operations: readonly Operation[]): void {
     const changed = spansChangedBy(operations);
     // The store checks an operation's conditions before it applies any write of the commit.
-    const [clash] = [...changed, ...operations.flatMap(conditionsOf).map(spanOf)].flatMap((span) => this.#within(span));
-    if (clash !== undefined) throw mixed(clash.key);
+    const [clash] = [...changed, ...operations.flatMap(conditionsOf).map(spanOf)].flatMap((span) =>
+      this.#writesIn(span),
+    );
+    if (clash !== undefined) throw mixedWriteError(clash.key);
     for (const operation of operations) this.#addOne(operation);
     for (const span of changed) {
-      if (isOneKey(span)) this.#unknownKeys.add(span.start);
-      else this.#unknownRanges.push(span);
+      if (isOneKey(span)) this.#operationKeys.add(span.start);
+      else this.#operationRanges.push(span);
     }
   }
 
   /** Returns the writes that a read must see. Throws if the read would have to see an operation of do(). */
   seenBy(read: { readonly key: Uint8Array; readonly rangeEnd?: Uint8Array }): readonly Write[] {
     const span = spanOf(read);
-    if (!this.#isUnknown(span)) return this.#within(span);
+    if (!this.#isChangedByOperation(span)) return this.#writesIn(span);
     const cause = 'an operation of tx.do() changes it, and runs only at the commit';
     throw invalid(`${textOf(read.key)} cannot be read: ${cause}. Read before tx.do(), or write with tx.put()`);
   }
 
-  changes(span: Span): boolean {
-    return this.#isUnknown(span) || this.#within(span).length > 0;
+  changes(span: KeySpan): boolean {
+    return this.#isChangedByOperation(span) || this.#writesIn(span).length > 0;
   }
 
   /** Rejects if a schema has refused a value. */
@@ -74,27 +76,29 @@ export class WriteSet {
       this.#operations.push(operation);
       return;
     }
-    const at = this.#increments.get(idOf(put.key)) ?? this.#operations.length;
-    this.#increments.set(idOf(put.key), at);
+    const at = this.#increments.get(keyIdOf(put.key)) ?? this.#operations.length;
+    this.#increments.set(keyIdOf(put.key), at);
     const first = this.#operations[at];
-    this.#operations[at] = first === undefined ? operation : sumOf(first, operation);
+    this.#operations[at] = first === undefined ? operation : mergeIncrements(first, operation);
   }
 
-  #within(span: Span): readonly Write[] {
+  #writesIn(span: KeySpan): readonly Write[] {
     const ids = isOneKey(span) ? [span.start] : [...this.#writes.keys()].filter((id) => contains(span, id));
     return ids.flatMap((id) => this.#writes.get(id) ?? []);
   }
 
-  #isUnknown(span: Span): boolean {
-    if (this.#unknownRanges.some((range) => overlaps(range, span))) return true;
-    return isOneKey(span) ? this.#unknownKeys.has(span.start) : [...this.#unknownKeys].some((id) => contains(span, id));
+  #isChangedByOperation(span: KeySpan): boolean {
+    if (this.#operationRanges.some((range) => overlaps(range, span))) return true;
+    return isOneKey(span)
+      ? this.#operationKeys.has(span.start)
+      : [...this.#operationKeys].some((id) => contains(span, id));
   }
 }
 
 /** Returns a write as the function reads it back. Revisions and version are 0, because only the commit decides them. */
 export async function keyValueOf({ key, value, settings }: Write, keysOnly = false): Promise<KeyValue | undefined> {
   if (value === undefined) return undefined;
-  const copies = { key: octets(ownBytes(key)), value: octets(ownBytes(keysOnly ? '' : await value)) };
+  const copies = { key: octets(toOwnedBytes(key)), value: octets(toOwnedBytes(keysOnly ? '' : await value)) };
   return { ...copies, createRevision: 0, modRevision: 0, version: 0, lease: settings?.lease ?? 0n };
 }
 
@@ -103,7 +107,7 @@ function conditionsOf({ requestTxn }: Operation): readonly Condition[] {
   return [...compare, ...[...success, ...failure].flatMap(conditionsOf)];
 }
 
-function mixed(key: Uint8Array): Error {
+function mixedWriteError(key: Uint8Array): Error {
   return invalid(
     `${textOf(key)} is used by tx.do(), and also written by tx.put() or tx.delete(): use only one of them for a key`,
   );

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Store } from '@quorate/api';
 import { type TestStore, testStore } from '@quorate/replica/test-store';
-import type { Applicant } from '../../../src/store/backend.js';
+import type { DispatchWorker } from '../../../src/store/backend.js';
 import { clientOf, PLACES, wait } from './fleet.js';
 
 test('sixteen idle workers take turns, and make two writes for a job between them', async (t) => {
@@ -102,7 +102,7 @@ test('a job whose offer has lapsed does not go back to the frozen worker while t
   assert.equal(runs.length, 8);
 });
 
-const older = (worker: Applicant): Applicant => ({
+const older = (worker: DispatchWorker): DispatchWorker => ({
   ...worker,
   receive: (response, ask) => worker.receive(response, (request) => ask({ ...request, declined: [] })),
 });
@@ -112,7 +112,9 @@ function olderClientOf(member: TestStore): TestStore {
   const client = clientOf(member);
   const backend = Store.backendOf(client);
   const { dispatch = assert.fail } = backend;
-  Object.assign(backend, { dispatch: (worker: Applicant, signal: AbortSignal) => dispatch(older(worker), signal) });
+  Object.assign(backend, {
+    dispatch: (worker: DispatchWorker, signal: AbortSignal) => dispatch(older(worker), signal),
+  });
   return client;
 }
 

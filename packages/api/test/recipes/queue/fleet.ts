@@ -1,8 +1,8 @@
 /** Processes of a test store whose workers share a dispatcher, as the clients of one member do. */
 import { Store } from '@quorate/api';
 import type { TestStore } from '@quorate/replica/test-store';
-import { dispatchHere } from '../../../src/recipes/queue/dispatch/dispatcher.js';
-import type { Applicant, Backend } from '../../../src/store/backend.js';
+import { dispatchLocally } from '../../../src/recipes/queue/dispatch/dispatcher.js';
+import type { Backend, DispatchWorker } from '../../../src/store/backend.js';
 
 export function wait(store: Store, delayMs: number): Promise<void> {
   return new Promise((resolve) => void store.clock.after(delayMs, resolve));
@@ -12,8 +12,8 @@ export function wait(store: Store, delayMs: number): Promise<void> {
 export function clientOf(member: TestStore): TestStore {
   const client = member.another();
   const dispatch: Backend['dispatch'] = (worker, signal) => {
-    const receive: Applicant['receive'] = (...given) => void client.clock.after(1, () => worker.receive(...given));
-    return dispatchHere(member, { ...worker, receive }, signal);
+    const receive: DispatchWorker['receive'] = (...given) => void client.clock.after(1, () => worker.receive(...given));
+    return dispatchLocally(member, { ...worker, receive }, signal);
   };
   Object.assign(Store.backendOf(client), { dispatch });
   return client;

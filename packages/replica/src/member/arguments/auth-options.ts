@@ -33,17 +33,17 @@ export interface AuthOptions {
   readonly users?: readonly AuthUser[];
 }
 
-function secret<T>(allowed: string, isOf: (value: unknown) => boolean, check: Check<T>): Check<T> {
+function secretCheck<T>(allowed: string, isOf: (value: unknown) => boolean, check: Check<T>): Check<T> {
   return (name, value) => {
     if (!isOf(value)) throw invalidArgument(`${name} is not ${allowed}`);
     return check(name, value);
   };
 }
 
-const FILLED = 'a non-empty string';
-const isFilled = (value: unknown): boolean => typeof value === 'string' && value !== '';
-const filled = checks.kind<string>(FILLED, isFilled);
-const password = secret(FILLED, isFilled, filled);
+const NON_EMPTY_DESCRIPTION = 'a non-empty string';
+const isNonEmpty = (value: unknown): boolean => typeof value === 'string' && value !== '';
+const nonEmptyString = checks.kind<string>(NON_EMPTY_DESCRIPTION, isNonEmpty);
+const password = secretCheck(NON_EMPTY_DESCRIPTION, isNonEmpty, nonEmptyString);
 const keyCopy = checks.optional((name, value): Buffer => Buffer.from(checks.textOrBytes(name, value)));
 
 const permissionFields = checks.record<{
@@ -74,22 +74,29 @@ const permission: Check<AuthRole['permissions'][number]> = (name, value) => {
   return checked as AuthRole['permissions'][number];
 };
 
-const role = checks.record<AuthRole>({ name: filled, permissions: checks.listOf(permission, 'a list of permissions') });
-const user = checks.record<AuthUser>({
-  name: filled,
-  password: checks.optional(password),
-  roles: checks.optional(checks.listOf(filled, 'a list of names')),
+const role = checks.record<AuthRole>({
+  name: nonEmptyString,
+  permissions: checks.listOf(permission, 'a list of permissions'),
 });
-const USERS = 'a list of { name, password, roles }';
+const user = checks.record<AuthUser>({
+  name: nonEmptyString,
+  password: checks.optional(password),
+  roles: checks.optional(checks.listOf(nonEmptyString, 'a list of names')),
+});
+const USERS_DESCRIPTION = 'a list of { name, password, roles }';
 const fields = checks.record<AuthOptions>({
   rootPassword: password,
   roles: checks.optional(checks.listOf(role, 'a list of { name, permissions }')),
   users: checks.optional(
-    secret(USERS, (value) => Array.isArray(value) && value.every(isObject), checks.listOf(user, USERS)),
+    secretCheck(
+      USERS_DESCRIPTION,
+      (value) => Array.isArray(value) && value.every(isObject),
+      checks.listOf(user, USERS_DESCRIPTION),
+    ),
   ),
 });
 
-export const authOptions: Check<AuthOptions> = secret('an object with rootPassword', isObject, (name, value) => {
+export const authOptions: Check<AuthOptions> = secretCheck('an object with rootPassword', isObject, (name, value) => {
   const checked = fields(name, value);
   const { roles = [], users = [] } = checked;
   if (new Set(['root', ...users.map((one) => one.name)]).size <= users.length) {

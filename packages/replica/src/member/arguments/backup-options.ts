@@ -1,5 +1,5 @@
 /** Checks the option `backup` of open(). The bucket is not contacted, because a bucket that is down must not keep a member from starting. */
-import type { Check, Shape } from '@quorate/api/arguments';
+import type { Check, FieldChecks } from '@quorate/api/arguments';
 import { BACKUP_INTERVAL_MS, BACKUP_KEEP_MS, type BackupOptions, type BackupS3Options } from '@quorate/backup/options';
 import { checks, invalidArgument } from './kinds.js';
 
@@ -8,18 +8,18 @@ const BACKUP_URL = /^(?:s3:\/\/[\w.-]+(?:\/[^\p{Cc}?#]*)?|file:\/\/\/[^\p{Cc}?#]
 const BACKUP_ENDPOINT = /^https?:\/\/[^\s/?#@]+(?:\/[^\s?#]*)?$/;
 
 /** Checks a string without showing it in the error, because it may hold a secret. */
-function hidden(allowed: string, pattern: RegExp = /^\S+$/): Check<string> {
+function secretString(allowed: string, pattern: RegExp = /^\S+$/): Check<string> {
   return (name, value) => {
     if (typeof value === 'string' && pattern.test(value)) return value;
     throw invalidArgument(`${name} must be ${allowed}`);
   };
 }
 
-const word = checks.optional(hidden('a string without spaces'));
-const file = checks.optional(hidden('the path of a file', /^[^\0]+$/));
+const word = checks.optional(secretString('a string without spaces'));
+const file = checks.optional(secretString('the path of a file', /^[^\0]+$/));
 
-const S3: Shape<BackupS3Options> = {
-  endpoint: checks.optional(hidden('a URL such as https://s3.example.org', BACKUP_ENDPOINT)),
+const S3_CHECKS: FieldChecks<BackupS3Options> = {
+  endpoint: checks.optional(secretString('a URL such as https://s3.example.org', BACKUP_ENDPOINT)),
   region: word,
   addressing: checks.optional(checks.oneOf('path', 'host')),
   caFile: file,
@@ -31,18 +31,18 @@ const S3: Shape<BackupS3Options> = {
   variables: (_, value) => value as BackupS3Options['variables'],
 };
 
-const BACKUP: Shape<BackupOptions> = {
-  url: hidden('s3://bucket/prefix or file:///directory', BACKUP_URL),
+const BACKUP_CHECKS: FieldChecks<BackupOptions> = {
+  url: secretString('s3://bucket/prefix or file:///directory', BACKUP_URL),
   keyFile: file,
   keepMs: checks.optional(checks.integer(BACKUP_KEEP_MS.min, BACKUP_KEEP_MS.max)),
   intervalMs: checks.optional(checks.integer(BACKUP_INTERVAL_MS.min, BACKUP_INTERVAL_MS.max)),
-  s3: checks.optional(checks.record(S3)),
+  s3: checks.optional(checks.record(S3_CHECKS)),
 };
 
-const checked = checks.record(BACKUP);
+const checkFields = checks.record(BACKUP_CHECKS);
 
 export const backupOptions: Check<BackupOptions> = (name, value) => {
-  const options = checked(name, value);
+  const options = checkFields(name, value);
   if (options.url.startsWith('s3:') && options.keyFile === undefined) {
     throw invalidArgument(
       `${name}.keyFile is needed for S3: the path of a file with keys, or 'none' for no encryption`,

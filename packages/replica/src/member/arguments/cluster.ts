@@ -1,7 +1,7 @@
 /** Validates the arguments of `member.cluster`. Addresses, URLs and the safety of a change are checked later by the leader. */
 
-import { type Check, isObject, type Shape } from '@quorate/api/arguments';
-import { showCallers } from '@quorate/api/common';
+import { type Check, type FieldChecks, isObject } from '@quorate/api/arguments';
+import { addCallerStacks } from '@quorate/api/common';
 import { type CheckStatus, overlongField } from '@quorate/core';
 import type {
   AddByUrls,
@@ -22,7 +22,7 @@ type AddRequest = JoinRequest & { readonly promoteWhenCaughtUp?: boolean };
 /** Validates a member id. Accepts 0, although no member has that id. */
 const memberId = checks.integer(0);
 
-const JOIN: Shape<JoinRequest> = {
+const JOIN_CHECKS: FieldChecks<JoinRequest> = {
   name: checks.text,
   peerAddress: checks.text,
   clientAddress: checks.optional(checks.text),
@@ -34,7 +34,7 @@ const JOIN: Shape<JoinRequest> = {
  * Extends a validator with the limits on field lengths. The leader checks the same limits, but a request that is too long for a network
  * frame would never reach the leader.
  */
-function limited<Request extends JoinRequest>(check: Check<Request>): Check<Request> {
+function withLengthLimits<Request extends JoinRequest>(check: Check<Request>): Check<Request> {
   return (name, value) => {
     const request = check(name, value);
     const overlong = overlongField(request);
@@ -43,8 +43,10 @@ function limited<Request extends JoinRequest>(check: Check<Request>): Check<Requ
   };
 }
 
-const joinRequest = limited(checks.foreignRecord(JOIN));
-const addRequest = limited(checks.record<AddRequest>({ ...JOIN, promoteWhenCaughtUp: checks.optional(checks.flag) }));
+const joinRequest = withLengthLimits(checks.lenientRecord(JOIN_CHECKS));
+const addRequest = withLengthLimits(
+  checks.record<AddRequest>({ ...JOIN_CHECKS, promoteWhenCaughtUp: checks.optional(checks.flag) }),
+);
 const addByUrls = checks.record<AddByUrls>({
   peerUrls: publishedUrls,
   isLearner: checks.optional(checks.flag),
@@ -59,13 +61,13 @@ const promoteOptions = checks.optionalRecord<{ readonly learnerOnly?: boolean }>
 });
 
 export const memberAddresses: Check<readonly MemberAddress[]> = checks.listOf(
-  checks.foreignRecord<MemberAddress>({ id: memberId, peerAddress: checks.text }),
+  checks.lenientRecord<MemberAddress>({ id: memberId, peerAddress: checks.text }),
   'a list of { id, peerAddress }',
 );
 
 export class CheckedCluster implements Cluster {
   static {
-    showCallers(CheckedCluster.prototype);
+    addCallerStacks(CheckedCluster.prototype);
   }
 
   readonly #cluster: Required<Cluster>;

@@ -3,7 +3,7 @@
  * A field may be omitted if its type allows `false` or undefined.
  */
 
-import { type Check, isObject, type Shape } from '@quorate/api/arguments';
+import { type Check, type FieldChecks, isObject } from '@quorate/api/arguments';
 import { messageOf } from '@quorate/api/common';
 import { nodePlatform } from '@quorate/io/node';
 import type { CounterBounds } from '@quorate/proto/counter-bounds';
@@ -21,13 +21,13 @@ import {
   type TxnOperation,
 } from '@quorate/store';
 import { QuorateError } from '../interface/api.js';
-import { LIMITS } from './calls.js';
+import { LIMITS_CHECKS } from './calls.js';
 import { anyInteger, checks, invalidArgument } from './kinds.js';
 
 /** Any operation except an auth operation. Users and roles are changed through `member.auth` instead. */
 type AnyOperation = Exclude<Operation | Command['operation'], { readonly kind: 'auth' }>;
 type Checks<Each extends { readonly kind: string }> = {
-  readonly [Kind in Each['kind']]: Shape<Extract<Each, { readonly kind: Kind }>>;
+  readonly [Kind in Each['kind']]: FieldChecks<Extract<Each, { readonly kind: Kind }>>;
 };
 
 const ONE_BYTE_CHARS = /^[\0-\xff]*$/;
@@ -42,13 +42,13 @@ export const leaseId: Check<LeaseId> = checks.kind(
   (value) => typeof value === 'bigint' && BigInt.asIntN(64, value) === value,
 );
 
-export const unsetFlag: Check<boolean> = (name, value) => value !== undefined && checks.flag(name, value);
-export const KEY_RANGE: Shape<KeyRange> = { key: storeKey, rangeEnd: checks.optional(storeKey) };
+export const optionalFlag: Check<boolean> = (name, value) => value !== undefined && checks.flag(name, value);
+export const KEY_RANGE_CHECKS: FieldChecks<KeyRange> = { key: storeKey, rangeEnd: checks.optional(storeKey) };
 
 const kindIs = <T extends string>(name: T): Check<T> => checks.oneOf(name);
 
-const COMPARED = {
-  ...KEY_RANGE,
+const COMPARE_CHECKS = {
+  ...KEY_RANGE_CHECKS,
   result: checks.oneOf('equal', 'greater', 'less', 'not-equal'),
   target: checks.oneOf('version', 'create', 'mod', 'value', 'lease'),
 } as const;
@@ -56,20 +56,20 @@ const COMPARED = {
 const compare: Check<Compare> = (name, value) => {
   const { target } = (value ?? {}) as { readonly target?: unknown };
   const operand: Check<unknown> = target === 'value' ? checks.uint8Array : target === 'lease' ? leaseId : anyInteger;
-  return checks.record<object>({ ...COMPARED, operand })(name, value) as Compare;
+  return checks.record<object>({ ...COMPARE_CHECKS, operand })(name, value) as Compare;
 };
 
 const useReserve = checks.optional(checks.kind<true>('true', (value) => value === true));
 
-const OPERATIONS: Checks<AnyOperation> = {
+const OPERATION_CHECKS: Checks<AnyOperation> = {
   put: {
     kind: kindIs('put'),
     key: storeKey,
     value: checks.uint8Array,
     lease: leaseId,
-    returnPrevious: unsetFlag,
-    ignoreValue: unsetFlag,
-    ignoreLease: unsetFlag,
+    returnPrevious: optionalFlag,
+    ignoreValue: optionalFlag,
+    ignoreLease: optionalFlag,
     update: checks.optional(
       checks.record<PutUpdate>({
         computation: checks.optional(checks.oneOf('increment', 'append', 'merge')),
@@ -80,16 +80,16 @@ const OPERATIONS: Checks<AnyOperation> = {
       }),
     ),
   },
-  delete: { ...KEY_RANGE, kind: kindIs('delete'), returnPrevious: unsetFlag },
+  delete: { ...KEY_RANGE_CHECKS, kind: kindIs('delete'), returnPrevious: optionalFlag },
   range: {
-    ...KEY_RANGE,
+    ...KEY_RANGE_CHECKS,
     kind: kindIs('range'),
     limit: anyInteger,
     revision: anyInteger,
     sortOrder: checks.oneOf('none', 'ascending', 'descending'),
     sortTarget: checks.oneOf('key', 'version', 'create', 'mod', 'value'),
-    keysOnly: unsetFlag,
-    countOnly: unsetFlag,
+    keysOnly: optionalFlag,
+    countOnly: optionalFlag,
     minModRevision: anyInteger,
     maxModRevision: anyInteger,
     minCreateRevision: anyInteger,
@@ -134,9 +134,9 @@ const OPERATIONS: Checks<AnyOperation> = {
 /** Builds a validator that accepts only operations of the given kinds. */
 function operationOf<T extends AnyOperation>(...kinds: readonly T['kind'][]): Check<T> {
   const known = checks.oneOf(...kinds);
-  const records = new Map(kinds.map((one) => [one, checks.record(OPERATIONS[one] as unknown as Shape<T>)]));
+  const records = new Map(kinds.map((one) => [one, checks.record(OPERATION_CHECKS[one] as unknown as FieldChecks<T>)]));
   return (name, value) => {
-    if (!isObject(value)) throw checks.wrong(name, value, `an operation: ${kinds.join(', ')}`);
+    if (!isObject(value)) throw checks.invalidValue(name, value, `an operation: ${kinds.join(', ')}`);
     const check = records.get(known(`${name}.kind`, (value as T).kind)) as Check<T>;
     return check(name, value);
   };
@@ -167,7 +167,7 @@ const command: Check<Command> = checks.record<Omit<Command, 'author' | 'ticket'>
     'lease-expire',
     'alarm',
   ),
-  limits: checks.optional(checks.foreignRecord(LIMITS)),
+  limits: checks.optional(checks.lenientRecord(LIMITS_CHECKS)),
   // Accepted but ignored: the leader sets the timestamp.
   timeMs: checks.optional(checks.integer(0)),
 });

@@ -31,21 +31,21 @@ import {
   type StoreRights,
 } from '../interface/api.js';
 import { ForwardingDoor } from '../interface/forwarding-door.js';
-import { commandOf, KEY_RANGE, unsetFlag } from './commands.js';
+import { commandOf, KEY_RANGE_CHECKS, optionalFlag } from './commands.js';
 import { copyOfEvent, copyOfResponse } from './copies.js';
 import { anyInteger, checks, invalidArgument } from './kinds.js';
 import { CheckedStoreReader } from './store-reader.js';
 
-const done = checks.callback<(result: Result<never>) => void>();
+const checkCallback = checks.callback<(result: Result<never>) => void>();
 const checkListener = checks.callback<(...args: never[]) => void>();
 const consistencyOf = checks.oneOf<Consistency>('linearizable', 'serializable');
 
 const watchOptions = checks.record<WatchOptions>({
-  ...KEY_RANGE,
+  ...KEY_RANGE_CHECKS,
   startRevision: checks.integer(0),
-  previous: unsetFlag,
-  noPut: unsetFlag,
-  noDelete: unsetFlag,
+  previous: optionalFlag,
+  noPut: optionalFlag,
+  noDelete: optionalFlag,
   holdersMax: checks.optional(checks.integer(0)),
 });
 
@@ -75,17 +75,17 @@ export class CheckedDoor extends ForwardingDoor implements MemberDoor {
     return #direct in door ? door.#direct : door;
   }
 
-  execute(command: Command, answer: (result: Result<Response>) => void): void {
-    done('done', answer);
-    const checked = attempt(() => commandOf(command));
-    if (checked.ok) this.#door.execute(checked.value, (result) => answer(own(result)));
-    else answer(checked);
+  execute(command: Command, respond: (result: Result<Response>) => void): void {
+    checkCallback('done', respond);
+    const checked = tryCheck(() => commandOf(command));
+    if (checked.ok) this.#door.execute(checked.value, (result) => respond(copyOfResult(result)));
+    else respond(checked);
   }
 
   put(command: Uint8Array, waiter: PutWaiter): void {
-    const { put, done: answer } = (waiter ?? {}) as Partial<PutWaiter>;
-    if (typeof put !== 'function') throw checks.wrong('waiter.put', put, 'a function');
-    if (typeof answer !== 'function') throw checks.wrong('waiter.done', answer, 'a function');
+    const { put, done: respond } = (waiter ?? {}) as Partial<PutWaiter>;
+    if (typeof put !== 'function') throw checks.invalidValue('waiter.put', put, 'a function');
+    if (typeof respond !== 'function') throw checks.invalidValue('waiter.done', respond, 'a function');
     const checked = encodedCommand(command);
     if (!checked.ok) {
       waiter.done(checked);
@@ -94,15 +94,15 @@ export class CheckedDoor extends ForwardingDoor implements MemberDoor {
     const { bytes, hasAuthor } = checked.value;
     (hasAuthor ? this.#direct : this.#door).put(bytes, {
       put: (revision) => waiter.put(revision),
-      done: (result) => waiter.done(own(result)),
+      done: (result) => waiter.done(copyOfResult(result)),
     });
   }
 
-  read(consistency: Consistency, answer: (result: Result<undefined>) => void): void {
-    done('done', answer);
-    const checked = attempt(() => consistencyOf('consistency', consistency));
-    if (checked.ok) this.#door.read(checked.value, answer);
-    else answer(checked);
+  read(consistency: Consistency, respond: (result: Result<undefined>) => void): void {
+    checkCallback('done', respond);
+    const checked = tryCheck(() => consistencyOf('consistency', consistency));
+    if (checked.ok) this.#door.read(checked.value, respond);
+    else respond(checked);
   }
 
   store(): StoreReader {
@@ -116,13 +116,14 @@ export class CheckedDoor extends ForwardingDoor implements MemberDoor {
   watch(options: WatchOptions, sink: WatchSink): Watcher {
     const range = watchOptions('', options);
     const { events, compacted, isFull, caughtUp, prepare } = (sink ?? {}) as Partial<WatchSink>;
-    if (typeof events !== 'function') throw checks.wrong('sink.events', events, 'a function');
-    if (typeof compacted !== 'function') throw checks.wrong('sink.compacted', compacted, 'a function');
-    if (isFull !== undefined && typeof isFull !== 'function') throw checks.wrong('sink.isFull', isFull, 'a function');
+    if (typeof events !== 'function') throw checks.invalidValue('sink.events', events, 'a function');
+    if (typeof compacted !== 'function') throw checks.invalidValue('sink.compacted', compacted, 'a function');
+    if (isFull !== undefined && typeof isFull !== 'function')
+      throw checks.invalidValue('sink.isFull', isFull, 'a function');
     if (caughtUp !== undefined && typeof caughtUp !== 'function')
-      throw checks.wrong('sink.caughtUp', caughtUp, 'a function');
+      throw checks.invalidValue('sink.caughtUp', caughtUp, 'a function');
     if (prepare !== undefined && typeof prepare !== 'function')
-      throw checks.wrong('sink.prepare', prepare, 'a function');
+      throw checks.invalidValue('sink.prepare', prepare, 'a function');
     const { key, rangeEnd } = range;
     if (rangeEnd !== undefined && rangeEnd !== EVERY_KEY_FROM && rangeEnd <= key) {
       throw invalidArgument('the range is empty: rangeEnd must be greater than key');
@@ -141,11 +142,11 @@ export class CheckedDoor extends ForwardingDoor implements MemberDoor {
     });
   }
 
-  hash(revision: number, answer: (result: Result<StoreHash | ErrorResponse>) => void): void {
-    done('done', answer);
-    const checked = attempt(() => anyInteger('revision', revision));
-    if (checked.ok) this.#door.hash(checked.value, answer);
-    else answer(checked);
+  hash(revision: number, respond: (result: Result<StoreHash | ErrorResponse>) => void): void {
+    checkCallback('done', respond);
+    const checked = tryCheck(() => anyInteger('revision', revision));
+    if (checked.ok) this.#door.hash(checked.value, respond);
+    else respond(checked);
   }
 
   onLeaderChange(listener: (leaderId: number) => void): () => void {
@@ -181,10 +182,10 @@ export function directDoor(door: MemberDoor): MemberDoor {
 
 /** Validates an encoded command and returns a copy. The log keeps the bytes, so the caller must not be able to modify them. */
 function encodedCommand(given: Uint8Array): Result<{ readonly bytes: Uint8Array; readonly hasAuthor: boolean }> {
-  const bytes = attempt(() => checks.uint8Array('command', given));
+  const bytes = tryCheck(() => checks.uint8Array('command', given));
   if (!bytes.ok) return bytes;
   if (given.length > COMMAND_BYTES_MAX) return commandTooLarge(given.length, COMMAND_BYTES_MAX);
-  return attempt(() => {
+  return tryCheck(() => {
     const command = new Uint8Array(given);
     try {
       return { bytes: command, hasAuthor: decodeCommand(nodePlatform, command).author !== undefined };
@@ -194,12 +195,12 @@ function encodedCommand(given: Uint8Array): Result<{ readonly bytes: Uint8Array;
   });
 }
 
-function own(result: Result<Response>): Result<Response> {
+function copyOfResult(result: Result<Response>): Result<Response> {
   return result.ok ? { ok: true, value: copyOfResponse(result.value) } : result;
 }
 
 /** Runs a validator and converts its exception to a failure that can be passed to a callback. */
-function attempt<T>(check: () => T): Result<T> {
+function tryCheck<T>(check: () => T): Result<T> {
   try {
     return { ok: true, value: check() };
   } catch (error) {

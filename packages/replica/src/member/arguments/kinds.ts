@@ -1,6 +1,6 @@
 /** The member's argument checks, which throw a QuorateError `invalid-argument`. */
 import { type Check, Checks } from '@quorate/api/arguments';
-import { DIRECTORY_FULL_BYTES, NAME_CHARS_MAX, URLS_MAX } from '@quorate/core';
+import { MEMBER_LIST_FULL_BYTES, NAME_CHARS_MAX, URLS_MAX } from '@quorate/core';
 import { ADDRESS_CHARS_MAX } from '@quorate/transport/wire';
 import { QuorateError } from '../interface/api.js';
 
@@ -33,7 +33,7 @@ export const publishedUrls: Check<readonly string[]> = (name, value) => {
 
 /** Refuses a `members` option whose encoded size is too large for the member list. */
 export function requireMembersFit(bytes: number): void {
-  if (bytes > DIRECTORY_FULL_BYTES) {
-    throw invalidArgument(`members is too long; allowed: ${DIRECTORY_FULL_BYTES} bytes of names and addresses`);
+  if (bytes > MEMBER_LIST_FULL_BYTES) {
+    throw invalidArgument(`members is too long; allowed: ${MEMBER_LIST_FULL_BYTES} bytes of names and addresses`);
   }
 }

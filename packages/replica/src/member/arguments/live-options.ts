@@ -1,8 +1,8 @@
 /** The options of open() that can change while a member runs. */
-import type { Shape } from '@quorate/api/arguments';
+import type { FieldChecks } from '@quorate/api/arguments';
 import type { StoreLimits } from '@quorate/core';
 import { checks } from './kinds.js';
-import { historyBytesWithin, memoryThere, quotaOptions, userLeasesWithin } from './memory-quota.js';
+import { historyBytesWithin, machineMemory, quotaOptions, userLeasesWithin } from './memory-quota.js';
 
 /** The options of `configure()`. Each means the same as in open(). */
 export interface LiveOptions {
@@ -14,7 +14,7 @@ export interface LiveOptions {
   readonly historyBytesMax?: number | undefined;
 }
 
-export const LIVE_OPTIONS: Shape<LiveOptions> = {
+export const LIVE_OPTIONS: FieldChecks<LiveOptions> = {
   quotaBytes: checks.optional(checks.integer(Number.MIN_SAFE_INTEGER)),
   userLeasesMax: checks.optional(checks.integer(0)),
   historyBytesMax: checks.optional(checks.integer(0)),
@@ -26,7 +26,7 @@ export function storeLimitsOf({
   userLeasesMax,
   historyBytesMax,
 }: LiveOptions): StoreLimits & { readonly userLeasesMax: number } {
-  const quota = quotaOptions(quotaBytes, memoryThere());
+  const quota = quotaOptions(quotaBytes, machineMemory());
   return {
     quotaGrownBytes: undefined,
     ...quota,

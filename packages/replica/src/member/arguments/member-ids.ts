@@ -1,14 +1,14 @@
 /** Derives cluster and member ids from the member list, so that every member computes the same ids, as in etcd. */
 import { createHash } from 'node:crypto';
-import type { FoundingMember } from '@quorate/core';
+import type { InitialMember } from '@quorate/core';
 
 export interface StaticIds {
   readonly clusterId: number;
-  readonly members: readonly FoundingMember[];
+  readonly members: readonly InitialMember[];
 }
 
 /** Derives the cluster and member ids. Clusters with the same members get different ids if their tokens differ. */
-export function idsOf(token: string, members: readonly Omit<FoundingMember, 'id'>[]): StaticIds {
+export function idsOf(token: string, members: readonly Omit<InitialMember, 'id'>[]): StaticIds {
   const sorted = members
     .map((member) => ({ ...member, id: hash53(['member', token, ...member.peerUrls]) }))
     .toSorted((a, b) => a.id - b.id);
@@ -19,7 +19,7 @@ export function idsOf(token: string, members: readonly Omit<FoundingMember, 'id'
 }
 
 /** Identifies the snapshot being restored, and the amount by which the restore raises its revision. */
-export interface Restored {
+export interface RestoreOrigin {
   readonly clusterId: number;
   readonly memberId: number;
   readonly term: number;
@@ -34,7 +34,7 @@ export interface Restored {
  * The token depends on the snapshot, and on the amount by which the restore raises the revision. Members restored to different states
  * therefore get different cluster ids and cannot form one cluster.
  */
-export function restoredToken(token: string, restored: Restored): string {
+export function restoredToken(token: string, restored: RestoreOrigin): string {
   const { clusterId, memberId, term, index, bumpRevision } = restored;
   const raised = bumpRevision > 0 ? `, revisions raised by ${bumpRevision}` : '';
   return `${token} restored from ${clusterId}/${memberId} at ${term}.${index}${raised}`;

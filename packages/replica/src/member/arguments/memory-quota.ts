@@ -45,9 +45,9 @@ export interface MachineMemory {
   readonly oldBytes?: number;
 }
 
-const OLD_BYTES = oldBytesOfFlags();
+const OLD_GENERATION_BYTES = oldBytesOfFlags();
 
-export function memoryThere(): MachineMemory {
+export function machineMemory(): MachineMemory {
   // Not all runtimes have constrainedMemory(). If the process has no memory limit, that function returns either 0 or a value above the
   // machine's total memory.
   const constrained = (process as Partial<NodeJS.Process>).constrainedMemory?.() ?? 0;
@@ -55,7 +55,7 @@ export function memoryThere(): MachineMemory {
   return {
     totalBytes: constrained > 0 ? Math.min(constrained, totalmem()) : totalmem(),
     heapBytes: heapBytes > 0 ? heapBytes : Number.POSITIVE_INFINITY,
-    oldBytes: OLD_BYTES,
+    oldBytes: OLD_GENERATION_BYTES,
   };
 }
 

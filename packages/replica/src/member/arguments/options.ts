@@ -1,6 +1,6 @@
 /** The options of open(): units, defaults and checks. */
 
-import type { Check, Shape } from '@quorate/api/arguments';
+import type { Check, FieldChecks } from '@quorate/api/arguments';
 import type { BackupOptions } from '@quorate/backup/options';
 import { CHECK_INTERVAL_MS, LEARNERS_MAX, type QuotaOptions, SNAPSHOT_LOG_BYTES_MIN } from '@quorate/core';
 import type { TlsOptions, Trace } from '@quorate/io';
@@ -282,7 +282,7 @@ export function memberSettings(given: OpenOptions): MemberSettings {
   };
 }
 
-export const folder: Check<string> = checks.kind(
+export const directoryPath: Check<string> = checks.kind(
   'the path of a directory',
   (value) => typeof value === 'string' && value !== '' && !value.includes('\0'),
 );
@@ -310,7 +310,7 @@ const peerToken: Check<string> = (name, value) => {
   throw invalidArgument(`${name} must be a string of at least 16 characters`);
 };
 
-const PEER: Shape<PeerOptions> = {
+const PEER_CHECKS: FieldChecks<PeerOptions> = {
   listen: address(0),
   advertise: checks.optional(address(1)),
   alsoListen: checks.optional(checks.listOf(address(1), 'a list of host:port')),
@@ -326,7 +326,7 @@ const file: Check<string> = checks.kind(
   (value) => typeof value === 'string' && value !== '' && !value.includes('\0'),
 );
 
-const TLS: Shape<TlsOptions> = {
+const TLS_CHECKS: FieldChecks<TlsOptions> = {
   certFile: file,
   keyFile: file,
   clientCertFile: checks.optional(file),
@@ -346,11 +346,11 @@ const TLS: Shape<TlsOptions> = {
   plainAt: checks.optional(checks.listOf(address(1), 'a list of host:port')),
 };
 
-const OPEN: Shape<OpenOptions> = {
-  dir: folder,
+const OPEN_CHECKS: FieldChecks<OpenOptions> = {
+  dir: directoryPath,
   name: checks.optional(memberName),
-  peer: checks.optional(checks.record(PEER)),
-  tls: checks.optional(checks.record(TLS)),
+  peer: checks.optional(checks.record(PEER_CHECKS)),
+  tls: checks.optional(checks.record(TLS_CHECKS)),
   auth: checks.optional(authOptions),
   backup: checks.optional(backupOptions),
   restore: checks.optional(checks.oneOf('never', 'if-empty', 'required')),
@@ -387,11 +387,11 @@ const OPEN: Shape<OpenOptions> = {
   onFault: checks.optional(checks.callback()),
 };
 
-const checked = checks.record(OPEN);
+const checkFields = checks.record(OPEN_CHECKS);
 
 /**
  * Validates the options of open() one by one, but not against each other, and returns a copy. Throws the same errors as memberSettings().
  */
 export function openOptions(given: OpenOptions | undefined): OpenOptions {
-  return checked('', given ?? {});
+  return checkFields('', given ?? {});
 }

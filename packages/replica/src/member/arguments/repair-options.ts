@@ -1,5 +1,5 @@
 /** The options of open() for a member's repair, and for the check of its files. */
-import type { Shape } from '@quorate/api/arguments';
+import type { FieldChecks } from '@quorate/api/arguments';
 import { checks } from './kinds.js';
 
 export interface RepairTuning {
@@ -24,7 +24,7 @@ const DAY_MS = 24 * 3_600_000;
 
 export const REPAIR_DEFAULTS: RepairTuning = { repair: true, fileCheckMs: DAY_MS, stopsForRepair: false };
 
-export const REPAIR_OPTIONS: Shape<Partial<RepairTuning>> = {
+export const REPAIR_OPTIONS: FieldChecks<Partial<RepairTuning>> = {
   repair: checks.optional(checks.flag),
   fileCheckMs: checks.optional(checks.integer(0, 21 * DAY_MS)),
   stopsForRepair: checks.optional(checks.flag),

@@ -1,12 +1,12 @@
 /** Validates the options of restore() and builds a restore plan, before anything is written. */
 
 import { type Check, isObject } from '@quorate/api/arguments';
-import { Directory, type RecordedMember } from '@quorate/core';
+import { MemberList, type RecordedMember } from '@quorate/core';
 import { parseAddress } from '@quorate/transport/tcp';
 import { SEGMENT_BYTES_DEFAULT } from '@quorate/wal';
 import { randomId } from '../interface/data-directory.js';
 import { checks, invalidArgument, memberName, publishedAddress, publishedUrls, requireMembersFit } from './kinds.js';
-import { folder, segmentBytes as segmentSize } from './options.js';
+import { directoryPath, segmentBytes as segmentSize } from './options.js';
 
 /** Bytes of a snapshot: all at once, or as a stream of pieces. */
 export type SavedState = AsyncIterable<Uint8Array> | Iterable<Uint8Array> | Uint8Array;
@@ -53,7 +53,7 @@ export const savedState: Check<SavedState> = (name, value) => {
   const { [Symbol.iterator]: pieces, [Symbol.asyncIterator]: laterPieces } = (value ?? {}) as Iterable<Uint8Array> &
     AsyncIterable<Uint8Array>;
   const isIterable = (isObject(value) || Array.isArray(value)) && typeof (laterPieces ?? pieces) === 'function';
-  if (!isIterable) throw checks.wrong(name, value, 'an iterable of Uint8Arrays, such as a stream');
+  if (!isIterable) throw checks.invalidValue(name, value, 'an iterable of Uint8Arrays, such as a stream');
   return checkedPieces(name, value as Exclude<SavedState, Uint8Array>);
 };
 
@@ -72,7 +72,7 @@ const restoredMember = checks.record<RestoredMember>({
 
 const restoreOptions = checks.record<RestoreOptions>({
   source: savedState,
-  dir: folder,
+  dir: directoryPath,
   name: checks.optional(memberName),
   members: checks.optional(checks.listOf(restoredMember, 'a list of members')),
   clusterId: checks.optional(checks.integer(1)),
@@ -119,7 +119,7 @@ export function planRestore(given: RestoreOptions): RestorePlan {
   }
   const memberId = (recorded[own] as RecordedMember).id;
   const clusterId = options.clusterId ?? randomId();
-  requireMembersFit(Directory.of(recorded).encode().length);
+  requireMembersFit(MemberList.of(recorded).encode().length);
   return { source, dir, name, clusterId, memberId, members: recorded, bumpRevision, segmentBytes, requireDigest };
 }
 
@@ -132,6 +132,10 @@ function requireAddress(name: string, peerAddress: string): void {
   try {
     if (peerAddress !== '') parseAddress(peerAddress);
   } catch {
-    throw checks.wrong(`the peerAddress of "${name}"`, peerAddress, "host:port, or '' for a member that is alone");
+    throw checks.invalidValue(
+      `the peerAddress of "${name}"`,
+      peerAddress,
+      "host:port, or '' for a member that is alone",
+    );
   }
 }

@@ -27,24 +27,24 @@ export interface StaticCluster {
 }
 
 /** Validators for a static cluster's token and member list. staticIds() makes additional checks on the peer URLs. */
-const LISTED = {
+const MEMBER_LIST_CHECKS = {
   token: checks.text,
   members: checks.listOf(
-    checks.foreignRecord<StaticMember>({ name: memberName, peerUrls: urls }),
+    checks.lenientRecord<StaticMember>({ name: memberName, peerUrls: urls }),
     'a list of { name, peerUrls }',
   ),
 } as const;
 
-export const staticCluster: Check<StaticCluster> = checks.foreignRecord({
-  ...LISTED,
+export const staticCluster: Check<StaticCluster> = checks.lenientRecord({
+  ...MEMBER_LIST_CHECKS,
   state: checks.oneOf('new', 'existing'),
 });
 
-const listed = checks.foreignRecord<Pick<StaticCluster, 'token' | 'members'>>(LISTED);
+const checkMemberList = checks.lenientRecord<Pick<StaticCluster, 'token' | 'members'>>(MEMBER_LIST_CHECKS);
 
 /** Computes the ids of a static cluster and its members. As in etcd, every member derives the same ids from the member list. */
 export function staticIds(cluster: Pick<StaticCluster, 'token' | 'members'>): StaticIds {
-  const { token, members: given } = listed('', cluster);
+  const { token, members: given } = checkMemberList('', cluster);
   const members = given.map(({ name, peerUrls }) => {
     const ordered = orderedPeerUrls(peerUrls);
     if (ordered === undefined) {

@@ -13,8 +13,8 @@ import {
   type RangeResponse,
   type Response,
   type StoreHash,
-  slicesThrough,
   type TxnOperation,
+  wrapRangeInSlices,
 } from '@quorate/store';
 import { QuorateError, type StoreReader } from '../interface/api.js';
 import { leaseId, rangeOperation, readOnlyTxn, storeKey } from './commands.js';
@@ -107,7 +107,7 @@ export class CheckedStoreReader implements StoreReader {
     const slices = this.#store().rangeInSlices(rangeOperation('operation', operation));
     if ('kind' in slices) return slices;
     let isReleased = false;
-    return slicesThrough(slices, {
+    return wrapRangeInSlices(slices, {
       next: () => {
         if (isReleased && !slices.isDone) throw invalidArgument('this range was released before its end');
         try {

@@ -3,7 +3,7 @@
 import type { Tracer } from '@quorate/io';
 import type { MemberSettings } from '../arguments/options.js';
 import type { StartOptions } from '../start/start.js';
-import type { LatestBackup } from './latest-backup.js';
+import type { LatestBackupReader } from './latest-backup.js';
 
 /** Returns undefined unless the member restores. `foundNothing` is called if the member goes on without a backup. */
 export function backupReader(
@@ -18,18 +18,18 @@ export function backupReader(
     if (settings.trace === undefined)
       process.emitWarning(`open() waits to restore: ${reason}`, { code: 'QUORATE_BACKUP' });
   };
-  let latest: LatestBackup | undefined;
-  return async (isWhole) => {
+  let latest: LatestBackupReader | undefined;
+  return async (shouldRebuild) => {
     const isRequired = restore === 'required';
-    latest ??= new (await import('./latest-backup.js')).LatestBackup({
+    latest ??= new (await import('./latest-backup.js')).LatestBackupReader({
       backup,
       isRequired,
       trace,
       warn,
       signal,
     });
-    const answer = await latest.read(isWhole);
-    if (answer.kind === 'empty') foundNothing?.();
-    return answer;
+    const result = await latest.read(shouldRebuild);
+    if (result.kind === 'empty') foundNothing?.();
+    return result;
   };
 }

@@ -11,17 +11,17 @@ import {
   type Archive,
   ArchiveError,
   BucketError,
-  isGrowing,
-  noteLatest,
+  isBackupGrowing,
   openArchive,
   parseTimelineName,
+  prepareForNewCluster,
   readCatalog,
   rebuild,
-  renew,
+  recordLatestRestore,
   TIMELINES_FOLDER,
 } from '@quorate/backup';
 import type { BackupOptions } from '@quorate/backup/options';
-import type { BackupAnswer } from '@quorate/core';
+import type { ReadBackupResult } from '@quorate/core';
 import type { Tracer } from '@quorate/io';
 import { QuorateError } from '../interface/api.js';
 import { randomId } from '../interface/data-directory.js';
@@ -30,8 +30,8 @@ const PAUSE_FIRST_MS = 500;
 const PAUSE_MAX_MS = 10_000;
 const PROGRESS_MS = 5_000;
 
-const UNREADABLE = 'the bucket cannot be read, and may hold a backup';
-const NO_BACKUP =
+const UNREADABLE_BUCKET_REASON = 'the bucket cannot be read, and may hold a backup';
+const NO_BACKUP_REASON =
   "holds no backup, and one is required: check the URL and the mount, or use 'if-empty' for a cluster's first start";
 const ADVICE = 'Nothing was restored: see docs/operating/emergencies/everything-lost.md';
 
@@ -45,27 +45,27 @@ export interface LatestBackupOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-export class LatestBackup {
+export class LatestBackupReader {
   readonly #options: LatestBackupOptions;
   #retries = 0;
-  #reason = '';
+  #lastWaitReason = '';
 
   constructor(options: LatestBackupOptions) {
     this.#options = options;
   }
 
-  async read(isWhole: boolean): Promise<BackupAnswer> {
+  async read(shouldRebuild: boolean): Promise<ReadBackupResult> {
     const { backup, isRequired, signal } = this.#options;
     try {
       // Each attempt opens the bucket anew, so that corrected credentials take effect.
-      const waiting = (problem: string): void => this.#report(`${UNREADABLE}: ${problem}`);
+      const waiting = (problem: string): void => this.#reportWaiting(`${UNREADABLE_BUCKET_REASON}: ${problem}`);
       const archive = await openArchive(backup, { mustExist: true, waiting });
       if (!(await hasTimeline(archive, signal)))
-        return isRequired ? await this.#wait(`${backup.url} ${NO_BACKUP}`) : { kind: 'empty' };
-      return isWhole ? await this.#rebuild(archive) : { kind: 'present' };
+        return isRequired ? await this.#wait(`${backup.url} ${NO_BACKUP_REASON}`) : { kind: 'empty' };
+      return shouldRebuild ? await this.#rebuild(archive) : { kind: 'present' };
     } catch (error) {
       if (error instanceof BucketError || (error instanceof ArchiveError && error.kind === 'denied')) {
-        return await this.#wait(`${UNREADABLE}: ${error.message}`);
+        return await this.#wait(`${UNREADABLE_BUCKET_REASON}: ${error.message}`);
       }
       if (!(error instanceof ArchiveError)) throw error;
       const message = `the backup cannot be restored: ${error.message}. ${ADVICE}`;
@@ -73,7 +73,7 @@ export class LatestBackup {
     }
   }
 
-  async #rebuild(archive: Archive): Promise<BackupAnswer> {
+  async #rebuild(archive: Archive): Promise<ReadBackupResult> {
     const { signal, trace, backup } = this.#options;
     let reportedAtMs = Number.NEGATIVE_INFINITY;
     const progress = (bytes: number, totalBytes: number, timeline: string): void => {
@@ -83,29 +83,31 @@ export class LatestBackup {
     };
     const rebuilt = await rebuild(archive, { kind: 'latest' }, { signal, progress });
     // A running cluster that this member cannot contact, such as a lone embedded member, can be detected only by its uploads.
-    if (await isGrowing(archive, rebuilt, backup.intervalMs, signal)) {
+    if (await isBackupGrowing(archive, rebuilt, backup.intervalMs, signal)) {
       return await this.#wait(
         'the backup is still growing, so the cluster that writes it is alive: join it or stop it. To join it, list its members in QUORATE_JOIN',
       );
     }
-    const report = await renew(rebuilt);
+    const report = await prepareForNewCluster(rebuilt);
     const newClusterId = randomId();
-    const advice = [report.advice, ...rebuilt.warnings, ...(await noteLatest(archive, rebuilt, newClusterId))].join(
-      '; ',
-    );
+    const advice = [
+      report.advice,
+      ...rebuilt.warnings,
+      ...(await recordLatestRestore(archive, rebuilt, newClusterId)),
+    ].join('; ');
     const { state, clusterId } = rebuilt;
     return { kind: 'rebuilt', state, clusterId, newClusterId, report: { ...report, advice } };
   }
 
-  #report(reason: string): void {
+  #reportWaiting(reason: string): void {
     const { trace, warn } = this.#options;
     trace.event('waiting-to-restore', { reason });
-    if (reason !== this.#reason) warn?.(reason);
-    this.#reason = reason;
+    if (reason !== this.#lastWaitReason) warn?.(reason);
+    this.#lastWaitReason = reason;
   }
 
-  async #wait(reason: string): Promise<BackupAnswer> {
-    this.#report(reason);
+  async #wait(reason: string): Promise<ReadBackupResult> {
+    this.#reportWaiting(reason);
     await delay(backoffMs(this.#retries, PAUSE_FIRST_MS, PAUSE_MAX_MS), undefined, { signal: this.#options.signal });
     this.#retries += 1;
     return { kind: 'again' };

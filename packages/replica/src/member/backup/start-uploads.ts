@@ -3,19 +3,19 @@ import { messageOf } from '@quorate/api/common';
 import {
   ContinuousBackup,
   type ContinuousBackupOptions,
-  LastSeen,
   openArchive,
+  ProgressFile,
   UPLOAD_LIMITS,
-  type UploadSeams,
+  type UploadIo,
 } from '@quorate/backup';
 import type { BackupOptions } from '@quorate/backup/options';
 import type { Driver, Replica } from '@quorate/core';
 import type { Tracer } from '@quorate/io';
 import { invalidArgument } from '../arguments/kinds.js';
 
-type Self = Pick<ContinuousBackupOptions, 'clusterId' | 'memberId' | 'clusterVersionMax' | 'isUnrestored'>;
+type MemberInfo = Pick<ContinuousBackupOptions, 'clusterId' | 'memberId' | 'clusterVersionMax' | 'isUnrestored'>;
 
-export type StartBackup = (self: Self, seams: Omit<UploadSeams, 'archive'>, driver: Driver) => ContinuousBackup;
+export type StartBackup = (self: MemberInfo, io: Omit<UploadIo, 'archive'>, driver: Driver) => ContinuousBackup;
 
 /** Reads the keys and checks the settings, without a request to the bucket. `hasTrace` is true if the application listens to events. */
 export async function prepareBackup(
@@ -24,27 +24,27 @@ export async function prepareBackup(
   hasTrace: boolean,
 ): Promise<StartBackup> {
   const destination = options.url.replace(/\/+$/, '');
-  const lastSeen = new LastSeen(dataDirectory, destination);
+  const lastSeen = new ProgressFile(dataDirectory, destination);
   let replica: Replica | undefined;
   const lastGeneration = (): number | undefined => {
-    const place = replica?.state.directory.places.find(({ url }) => url === destination);
+    const location = replica?.state.directory.places.find(({ url }) => url === destination);
     const { generation } = lastSeen.seen;
-    return place === undefined ? generation : Math.max(place.generation, generation ?? 0);
+    return location === undefined ? generation : Math.max(location.generation, generation ?? 0);
   };
   // The member's trace does not exist yet when the credentials are first read.
-  const early: string[] = [];
-  let warn = (warning: string): void => void early.push(warning);
+  const earlyWarnings: string[] = [];
+  let warn = (warning: string): void => void earlyWarnings.push(warning);
   const archive = await openArchive(options, { lastGeneration, warn: (warning) => warn(warning) }).catch(
     (error: unknown) => {
       throw invalidArgument(`backup: ${messageOf(error)}`);
     },
   );
   const { url, intervalMs = UPLOAD_LIMITS.intervalMs, keepMs = UPLOAD_LIMITS.keepMs } = options;
-  return ({ clusterId, memberId, clusterVersionMax, isUnrestored }, seams, driver) => {
+  return ({ clusterId, memberId, clusterVersionMax, isUnrestored }, io, driver) => {
     ({ replica } = driver);
-    const trace = hasTrace ? seams.trace : warningTrace(url);
+    const trace = hasTrace ? io.trace : warningTrace(url);
     warn = (warning) => trace.event('backup-warning', { warning });
-    for (const warning of early.splice(0)) warn(warning);
+    for (const warning of earlyWarnings.splice(0)) warn(warning);
     return new ContinuousBackup(
       {
         clusterId,
@@ -55,7 +55,7 @@ export async function prepareBackup(
         destination,
         limits: { intervalMs, keepMs },
       },
-      { ...seams, archive, lastSeen, trace },
+      { ...io, archive, lastSeen, trace },
       driver,
     );
   };

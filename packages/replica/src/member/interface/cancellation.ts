@@ -6,7 +6,11 @@ import { type Outcome, QuorateError } from './api.js';
  * Runs `work`, but rejects as soon as the signal is aborted, with `outcomeOnAbort` as the error's `outcome`. Aborting does not stop work
  * that has begun. If the signal is already aborted, the work never starts.
  */
-export function until<T>(signal: AbortSignal | undefined, outcomeOnAbort: Outcome, work: () => Promise<T>): Promise<T> {
+export function abortable<T>(
+  signal: AbortSignal | undefined,
+  outcomeOnAbort: Outcome,
+  work: () => Promise<T>,
+): Promise<T> {
   if (signal === undefined) return work();
   if (signal.aborted) return Promise.reject(cancelled(signal, 'rejected'));
   return new Promise((resolve, reject) => {

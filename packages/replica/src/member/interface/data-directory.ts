@@ -10,7 +10,7 @@ export function randomId(): number {
   return 1 + randomInt(2 ** 48 - 2) + randomInt(31) * 2 ** 48;
 }
 
-export function unusable(error: unknown, advice = ''): QuorateError {
+export function unusableDirectoryError(error: unknown, advice = ''): QuorateError {
   return new QuorateError(
     'data-folder',
     'rejected',
@@ -22,7 +22,7 @@ export function unusable(error: unknown, advice = ''): QuorateError {
 }
 
 /** Turns a disk operation into a promise. */
-export function done(operation: (callback: DiskDone) => void): Promise<void> {
+export function awaitDiskOperation(operation: (callback: DiskDone) => void): Promise<void> {
   return new Promise((resolve, reject) => {
     operation((error) => (error === undefined ? resolve() : reject(error)));
   });

@@ -6,14 +6,17 @@ import { LostEntriesError } from '@quorate/raft';
 import { StoreVersionError } from '@quorate/store';
 import { WalError } from '@quorate/wal';
 import { QuorateError } from './api.js';
-import { unusable } from './data-directory.js';
+import { unusableDirectoryError } from './data-directory.js';
 
 export function toError({ code, outcome, message }: Failure): QuorateError {
   return new QuorateError(code, outcome, message);
 }
 
 /** Callback that resolves or rejects a promise with a result. */
-export function settler<T>(resolve: (value: T) => void, reject: (error: Error) => void): (result: Result<T>) => void {
+export function promiseCallback<T>(
+  resolve: (value: T) => void,
+  reject: (error: Error) => void,
+): (result: Result<T>) => void {
   return (result) => (result.ok ? resolve(result.value) : reject(toError(result)));
 }
 
@@ -52,7 +55,7 @@ export function openError(error: unknown, signal: AbortSignal | undefined): Quor
   const isStopped = signal?.aborted === true;
   if (error instanceof QuorateError && !(isStopped && error.code === 'cancelled')) return error;
   if (error instanceof StartRefused) return toError(error.failure);
-  if (error instanceof WalError) return unusable(error, isDamage(error) ? DAMAGE_ADVICE : '');
+  if (error instanceof WalError) return unusableDirectoryError(error, isDamage(error) ? DAMAGE_ADVICE : '');
   if (error instanceof DiskError) return new QuorateError('disk', 'rejected', error.message, { cause: error });
   const reason: unknown = isStopped ? signal.reason : error;
   const message = messageOf(reason);

@@ -12,7 +12,7 @@ import {
   type Result,
   stopping,
 } from '@quorate/core';
-import { forget, later, nodePlatform } from '@quorate/io/node';
+import { clearTimer, nodePlatform, realSetTimeout } from '@quorate/io/node';
 import {
   type Command,
   decodeCommand,
@@ -35,26 +35,26 @@ import {
 import { ForwardingDoor } from '../interface/forwarding-door.js';
 import type { Reports } from '../reports/reports.js';
 import type { LongWaiter, ServedDoor, ServedStore } from '../user-door.js';
-import { LastingWatcher } from './lasting-watcher.js';
+import { ReopeningWatcher } from './lasting-watcher.js';
 
 /** Maximum number of requests that wait for a repair. */
 const WAITING_MAX = 10_000;
 const BUSY = failure('busy', 'rejected', 'too many requests are waiting for the repair of this member');
-const LATE = failure('timeout', 'rejected', 'this member is being repaired');
+const REPAIR_TIMED_OUT = failure('timeout', 'rejected', 'this member is being repaired');
 
-export interface LastingDoorOptions {
+export interface ReopeningDoorOptions {
   readonly requestTimeoutMs: number;
   /** Receives errors thrown by callbacks. */
   readonly faulted: (error: unknown) => void;
 }
 
 /** The `Record` makes the compiler ask for each new method of a member's door. */
-export class LastingDoor
+export class ReopeningDoor
   extends ForwardingDoor
   implements Record<Exclude<keyof ServedDoor, 'user' | 'awaitsRepair'>, unknown>, ServedDoor
 {
   readonly header: DoorHeader;
-  readonly #options: LastingDoorOptions;
+  readonly #options: ReopeningDoorOptions;
   #door: ServedDoor;
   /** The requests that wait, or undefined unless a repair is under way or has failed. */
   #waiting: Set<() => void> | undefined;
@@ -62,29 +62,29 @@ export class LastingDoor
   #lastRevision = 0;
   /** The changes of configure(), which the next member gets too. */
   #configured: LiveOptions | undefined;
-  readonly #watchers = new Set<LastingWatcher>();
+  readonly #watchers = new Set<ReopeningWatcher>();
   readonly #leaderListeners = new Set<(leaderId: number) => void>();
   /** Undefined once the member has stopped for good. */
   #stopListeners: Set<() => void> | undefined = new Set();
 
-  constructor(door: ServedDoor, options: LastingDoorOptions) {
+  constructor(door: ServedDoor, options: ReopeningDoorOptions) {
     super(() => this.#door);
     this.#options = options;
     this.#door = door;
-    const present = (): DoorHeader => this.#door.header;
+    const currentHeader = (): DoorHeader => this.#door.header;
     this.header = {
       clusterId: door.header.clusterId,
       get memberId(): number {
-        return present().memberId;
+        return currentHeader().memberId;
       },
       get revision(): number {
-        return present().revision;
+        return currentHeader().revision;
       },
       get raftTerm(): number {
-        return present().raftTerm;
+        return currentHeader().raftTerm;
       },
     };
-    this.follow(door);
+    this.switchTo(door);
   }
 
   get fileLoss(): Error | undefined {
@@ -92,29 +92,29 @@ export class LastingDoor
   }
 
   /** Switches to a new member. Requests go on waiting until resume(). */
-  follow(door: ServedDoor): void {
+  switchTo(door: ServedDoor): void {
     this.#door = door;
     if (this.#configured !== undefined) door.configure?.(this.#configured);
-    door.onLeaderChange((leaderId) => this.#announce(leaderId));
+    door.onLeaderChange((leaderId) => this.#notifyLeaderChange(leaderId));
     door.onStop(() => (door.awaitsRepair === true ? this.#pause() : this.stop()));
   }
 
   /** Ends the repair. The new member must have caught up, or reads would go back in time. */
   resume(): void {
     if (this.#waiting === undefined || this.#stopListeners === undefined) return;
-    for (const watcher of this.#watchers) this.#guard(() => watcher.attach(this.#door));
+    for (const watcher of this.#watchers) this.#callSafely(() => watcher.attach(this.#door));
     const waiting = this.#waiting;
     this.#waiting = undefined;
-    for (const release of waiting) this.#guard(release);
+    for (const release of waiting) this.#callSafely(release);
   }
 
   /** Fails the waiting requests and notifies the stop listeners, because the member has stopped for good. */
   stop(): void {
     const listeners = this.#stopListeners ?? [];
     this.#stopListeners = undefined;
-    for (const release of this.#waiting ?? []) this.#guard(release);
+    for (const release of this.#waiting ?? []) this.#callSafely(release);
     this.#waiting?.clear();
-    for (const listener of listeners) this.#guard(listener);
+    for (const listener of listeners) this.#callSafely(listener);
   }
 
   execute(command: Command, done: (result: Result<Response>) => void, long?: LongListener): void {
@@ -143,7 +143,7 @@ export class LastingDoor
   }
 
   watch(options: WatchOptions, sink: WatchSink): Watcher {
-    const watcher = new LastingWatcher(options, sink, this.#watchers);
+    const watcher = new ReopeningWatcher(options, sink, this.#watchers);
     if (this.#waiting === undefined) watcher.attach(this.#door);
     else watcher.detach(this.#lastRevision);
     this.#watchers.add(watcher);
@@ -156,7 +156,7 @@ export class LastingDoor
   }
 
   snapshot(encode?: Parameters<ServedDoor['snapshot']>[0]): StateSnapshot {
-    if (this.#waiting !== undefined) throw new QuorateError('busy', 'rejected', LATE.message);
+    if (this.#waiting !== undefined) throw new QuorateError('busy', 'rejected', REPAIR_TIMED_OUT.message);
     return this.#door.snapshot(encode);
   }
 
@@ -205,7 +205,7 @@ export class LastingDoor
     this.#waiting = new Set();
     this.#lastRevision = this.#door.header.revision;
     for (const watcher of this.#watchers) watcher.detach();
-    this.#announce(0);
+    this.#notifyLeaderChange(0);
   }
 
   // These two are methods of their own, because a closure would cost put() and read() an allocation at every call.
@@ -226,22 +226,22 @@ export class LastingDoor
       refuse(this.#stopListeners === undefined ? stopping : BUSY);
       return;
     }
-    const timer = later(() => {
+    const timer = realSetTimeout(() => {
       waiting.delete(release);
-      this.#guard(() => refuse(LATE));
+      this.#callSafely(() => refuse(REPAIR_TIMED_OUT));
     }, this.#options.requestTimeoutMs);
     const release = (): void => {
-      forget(timer);
+      clearTimer(timer);
       retry();
     };
     waiting.add(release);
   }
 
-  #announce(leaderId: number): void {
-    for (const listener of this.#leaderListeners) this.#guard(() => listener(leaderId));
+  #notifyLeaderChange(leaderId: number): void {
+    for (const listener of this.#leaderListeners) this.#callSafely(() => listener(leaderId));
   }
 
-  #guard(callback: () => void): void {
+  #callSafely(callback: () => void): void {
     try {
       callback();
     } catch (error) {

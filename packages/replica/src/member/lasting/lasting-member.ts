@@ -6,25 +6,25 @@
 import { CheckedCluster } from '../arguments/cluster.js';
 import { ValidatingMember } from '../arguments/member.js';
 import { memberSettings, type OpenOptions } from '../arguments/options.js';
-import { faultsTo } from '../door.js';
+import { deferredErrorHandler } from '../door.js';
 import { type BareMember, type Cluster, type MemberMetrics, QuorateError } from '../interface/api.js';
 import { open } from '../member.js';
-import { ownerDoor, servedDoor } from '../owner-door.js';
-import { LastingDoor } from './lasting-door.js';
+import { privilegedDoor, servedDoor } from '../owner-door.js';
+import { ReopeningDoor } from './lasting-door.js';
 
 /** Like open(), but the result outlasts the member's repairs. */
-export async function openLasting(options: OpenOptions): Promise<BareMember> {
+export async function openReopeningMember(options: OpenOptions): Promise<BareMember> {
   const { peer, repair, stopsForRepair, requestTimeoutMs, onFault } = memberSettings(options);
   const first = await open(options);
   if (peer === undefined || !repair || stopsForRepair) return first;
-  const door = new LastingDoor(servedDoor(first.door), { requestTimeoutMs, faulted: faultsTo(onFault) });
-  const lasting = new LastingMember(first, door, (signal) => open({ ...options, signal }));
-  return new ValidatingMember(lasting, ownerDoor(door));
+  const door = new ReopeningDoor(servedDoor(first.door), { requestTimeoutMs, faulted: deferredErrorHandler(onFault) });
+  const member = new ReopeningMember(first, door, (signal) => open({ ...options, signal }));
+  return new ValidatingMember(member, privilegedDoor(door));
 }
 
-class LastingMember implements BareMember {
+class ReopeningMember implements BareMember {
   readonly cluster: Cluster;
-  readonly door: LastingDoor;
+  readonly door: ReopeningDoor;
   readonly stopped: Promise<Error | undefined>;
   readonly #reopen: (signal: AbortSignal) => Promise<BareMember>;
   readonly #closing = new AbortController();
@@ -33,11 +33,11 @@ class LastingMember implements BareMember {
   #replaced: Promise<boolean> = Promise.resolve(false);
   #error: Error | undefined;
 
-  constructor(first: BareMember, door: LastingDoor, reopen: (signal: AbortSignal) => Promise<BareMember>) {
+  constructor(first: BareMember, door: ReopeningDoor, reopen: (signal: AbortSignal) => Promise<BareMember>) {
     this.#member = first;
     this.#reopen = reopen;
     this.door = door;
-    this.cluster = forwarding(() => CheckedCluster.direct(this.#member.cluster));
+    this.cluster = forwardingProxy(() => CheckedCluster.direct(this.#member.cluster));
     this.stopped = this.#run();
   }
 
@@ -82,7 +82,7 @@ class LastingMember implements BareMember {
       this.#error = signal.aborted ? undefined : (error as Error);
       return false;
     }
-    this.door.follow(servedDoor(this.#member.door));
+    this.door.switchTo(servedDoor(this.#member.door));
     if (signal.aborted) void this.#member.close();
     // The next call of this method handles a member that stops before it is ready.
     this.#member.ready().then(
@@ -94,7 +94,7 @@ class LastingMember implements BareMember {
 }
 
 /** Returns an object whose properties are those of `present()` at the time of each use. */
-function forwarding<Target extends object>(present: () => Target): Target {
+function forwardingProxy<Target extends object>(present: () => Target): Target {
   return new Proxy({} as Target, {
     has: (_, name) => name in present(),
     get: (_, name) => {

@@ -2,19 +2,19 @@
 import type { Watcher, WatchOptions, WatchSink } from '@quorate/store';
 import type { MemberDoor } from '../interface/api.js';
 
-export class LastingWatcher implements Watcher {
+export class ReopeningWatcher implements Watcher {
   #options: WatchOptions;
   readonly #sink: WatchSink;
-  readonly #open: Set<LastingWatcher>;
+  readonly #openWatchers: Set<ReopeningWatcher>;
   /** Undefined during a repair. */
   #watcher: Watcher | undefined;
   /** The last revision that was delivered before the repair. */
   #revision = 0;
 
   /** `open` is the set that the watcher leaves when it ends. */
-  constructor(options: WatchOptions, sink: WatchSink, open: Set<LastingWatcher>) {
+  constructor(options: WatchOptions, sink: WatchSink, open: Set<ReopeningWatcher>) {
     this.#options = options;
-    this.#open = open;
+    this.#openWatchers = open;
     this.#sink = {
       events: sink.events.bind(sink),
       ...(sink.prepare && { prepare: sink.prepare.bind(sink) }),
@@ -45,7 +45,7 @@ export class LastingWatcher implements Watcher {
   }
 
   close(): void {
-    this.#open.delete(this);
+    this.#openWatchers.delete(this);
     this.#watcher?.close();
   }
 

@@ -10,12 +10,12 @@ import { readdir } from 'node:fs';
 import { backoffMs } from '@quorate/api/common';
 import { isFormerState, type Replica } from '@quorate/core';
 import { DiskError, type Ownership, type Tracer } from '@quorate/io';
-import { forget, later, systemCalendar } from '@quorate/io/node';
+import { clearTimer, realSetTimeout, systemWallClock } from '@quorate/io/node';
 import { type Identity, WalError } from '@quorate/wal';
-import { done } from '../interface/data-directory.js';
+import { awaitDiskOperation } from '../interface/data-directory.js';
 import type { FileDamage, FileMetrics } from '../interface/files.js';
 import { isDamage } from '../interface/member-errors.js';
-import { absolute, type OpenDirectory } from '../start/open-directory.js';
+import { absolutePath, type OpenDirectory } from '../start/open-directory.js';
 import { FileVerifier } from './file-verifier.js';
 import { type NeededFile, NeededFiles } from './needed-files.js';
 import { readRepairs } from './records.js';
@@ -23,13 +23,13 @@ import { readRepairs } from './records.js';
 /** Rate of reading: 16 MiB per second. */
 const BYTES_PER_MS = (16 * 1024 * 1024) / 1000;
 const PROBE_MS = 1_000;
-const REPORTED_MS = 24 * 3_600_000;
+const DAMAGE_REPORT_MS = 24 * 3_600_000;
 /**
  * Milliseconds between checks whether a file is replaced. The pause doubles every POLLS_PER_DOUBLING, because each may start a snapshot.
  */
-const LOOK_MS = 50;
-const LOOK_MS_MAX = 10_000;
-const LOOKS_PER_DOUBLING = 8;
+const POLL_MS = 50;
+const POLL_MS_MAX = 10_000;
+const POLLS_PER_DOUBLING = 8;
 
 export interface FileCheckOptions extends Identity {
   readonly dir: string;
@@ -49,7 +49,7 @@ export class FileCheck {
   readonly #damaged = new Map<string, Promise<void>>();
   #lastDamage: Omit<FileDamage, 'isReplaced'> | undefined;
   #isClosed = false;
-  #isLooking = false;
+  #isCheckingFormerState = false;
 
   constructor(replica: Replica, { disk, ownership }: OpenDirectory, options: FileCheckOptions) {
     const { clusterId, memberId } = options;
@@ -65,14 +65,14 @@ export class FileCheck {
       repairs,
       repairedAtMs,
       checks: 0,
-      checkedAtMs: systemCalendar.dateMs(),
+      checkedAtMs: systemWallClock.dateMs(),
       damagedTotal: 0,
     };
   }
 
   get metrics(): FileMetrics {
     const { hasFormerState } = this.#replica.snapshots;
-    if (hasFormerState) this.#lookForFormerState();
+    if (hasFormerState) this.#checkFormerState();
     return { ...this.#metrics, damaged: Math.min(1, this.#damaged.size), formerState: Number(hasFormerState) };
   }
 
@@ -80,16 +80,17 @@ export class FileCheck {
   get damage(): FileDamage | undefined {
     const last = this.#lastDamage;
     const isReplaced = this.#damaged.size === 0;
-    if (last === undefined || (isReplaced && systemCalendar.dateMs() - last.timeMs > REPORTED_MS)) return undefined;
+    if (last === undefined || (isReplaced && systemWallClock.dateMs() - last.timeMs > DAMAGE_REPORT_MS))
+      return undefined;
     return { ...last, isReplaced };
   }
 
   /** The operator deletes the file to end the alert. A scrape must not wait for the disk, so the next one gets the result. */
-  #lookForFormerState(): void {
-    if (this.#isLooking) return;
-    this.#isLooking = true;
-    readdir(absolute(this.#options.dir), (error, names) => {
-      this.#isLooking = false;
+  #checkFormerState(): void {
+    if (this.#isCheckingFormerState) return;
+    this.#isCheckingFormerState = true;
+    readdir(absolutePath(this.#options.dir), (error, names) => {
+      this.#isCheckingFormerState = false;
       if (error === null && !names.some(isFormerState)) this.#replica.snapshots.hasFormerState = false;
     });
   }
@@ -102,7 +103,7 @@ export class FileCheck {
 
   close(): void {
     this.#isClosed = true;
-    for (const timer of this.#timers) forget(timer);
+    for (const timer of this.#timers) clearTimer(timer);
   }
 
   /** Probes the files, and begins to replace the damaged ones. */
@@ -116,7 +117,7 @@ export class FileCheck {
   }
 
   /** Resolves once all damaged files are replaced, and a probe has found their replacements in place. */
-  async whole(): Promise<void> {
+  async waitUntilIntact(): Promise<void> {
     while (this.#damaged.size > 0) {
       await Promise.all(this.#damaged.values());
       await this.probe();
@@ -142,33 +143,33 @@ export class FileCheck {
   async #verify(): Promise<void> {
     const files = this.#files.list();
     for (const needed of files) await this.#check(needed, needed.verify);
-    await this.whole();
+    await this.waitUntilIntact();
     this.#metrics.checks += 1;
-    this.#metrics.checkedAtMs = systemCalendar.dateMs();
+    this.#metrics.checkedAtMs = systemWallClock.dateMs();
     this.#options.trace.event('files-checked', { files: files.length });
   }
 
   async #check(needed: NeededFile, read: () => Promise<void>): Promise<void> {
     const { file } = needed;
-    const isOpen = (): boolean => !this.#isClosed && !this.#damaged.has(file) && needed.isNeeded();
-    const reason = isOpen() ? await damageOf(file, read) : undefined;
+    const needsCheck = (): boolean => !this.#isClosed && !this.#damaged.has(file) && needed.isNeeded();
+    const reason = needsCheck() ? await damageOf(file, read) : undefined;
     if (reason === undefined) return;
     // The files differ as well if another process has taken the directory. This member then stops, and must write nothing.
-    await done((next) => this.#ownership.confirm(next));
+    await awaitDiskOperation((next) => this.#ownership.confirm(next));
     // The member may be removing the file, and learns only afterwards that the removal is over.
-    while (this.#replica.wal.isReleasing) await this.#pause(LOOK_MS);
-    if (!isOpen()) return;
+    while (this.#replica.wal.isReleasing) await this.#pause(POLL_MS);
+    if (!needsCheck()) return;
     this.#metrics.damagedTotal += 1;
-    this.#lastDamage = { file, reason, timeMs: systemCalendar.dateMs() };
+    this.#lastDamage = { file, reason, timeMs: systemWallClock.dateMs() };
     this.#options.trace.event('file-damaged', { file, reason });
     const earlier = Promise.all(this.#damaged.values());
     this.#damaged.set(file, earlier.then(() => this.#replace(needed)).catch(this.#options.faulted));
   }
 
   async #replace(needed: NeededFile): Promise<void> {
-    for (let looks = 0; needed.isNeeded(); looks += 1) {
+    for (let polls = 0; needed.isNeeded(); polls += 1) {
       if (!this.#isClosed) await this.#attempt(() => needed.replace());
-      await this.#pause(backoffMs(Math.floor(looks / LOOKS_PER_DOUBLING), LOOK_MS, LOOK_MS_MAX));
+      await this.#pause(backoffMs(Math.floor(polls / POLLS_PER_DOUBLING), POLL_MS, POLL_MS_MAX));
     }
     // A cleanup may have removed another file just after its probe. The member must not count as intact without that file.
     await this.probe();
@@ -180,7 +181,7 @@ export class FileCheck {
   #pause(milliseconds: number): Promise<void> {
     return new Promise((resolve) => {
       if (this.#isClosed) return;
-      const timer = later(() => {
+      const timer = realSetTimeout(() => {
         this.#timers.delete(timer);
         resolve();
       }, milliseconds).unref();

@@ -5,10 +5,10 @@
 import { open } from 'node:fs/promises';
 import { nodePlatform, toDiskError } from '@quorate/io/node';
 import {
-  type DirectoryIds,
+  type ClusterAndMemberIds,
   decodeIdentity,
   decodeSegmentHeader,
-  type FrameReading,
+  type FrameReadResult,
   IDENTITY_BYTES_MAX,
   IDENTITY_FILE,
   PayloadMemory,
@@ -22,7 +22,7 @@ import {
   type WrittenSegment,
 } from '@quorate/wal';
 
-export interface VerifierOptions extends DirectoryIds {
+export interface VerifierOptions extends ClusterAndMemberIds {
   /** Absolute path of the data directory. */
   readonly dir: string;
   /** Called after each read. Waits as long as the rate limit demands. */
@@ -119,7 +119,7 @@ export class FileVerifier {
     const memory = new PayloadMemory(nodePlatform);
     const reader = new SegmentReader(window, nodePlatform, path, sequence, memory);
     for (let offset = SEGMENT_HEADER_BYTES; ; ) {
-      let reading: FrameReading;
+      let reading: FrameReadResult;
       try {
         reading = reader.readFrame(offset, chain);
       } catch (error) {

@@ -9,7 +9,7 @@ import type { Replica } from '@quorate/core';
 import type { Disk } from '@quorate/io';
 import { nodePlatform } from '@quorate/io/node';
 import { IDENTITY_FILE, type Identity, WAL_DIRECTORY, type WrittenSegment, writeIdentity } from '@quorate/wal';
-import { done } from '../interface/data-directory.js';
+import { awaitDiskOperation } from '../interface/data-directory.js';
 import type { FileVerifier } from './file-verifier.js';
 
 export interface NeededFile {
@@ -30,7 +30,7 @@ export class NeededFiles {
   readonly #identity: Identity;
   readonly #verifier: FileVerifier;
   /** The newest segment that has passed a probe, with its end at that time. */
-  #probed: WrittenSegment | undefined;
+  #lastProbedSegment: WrittenSegment | undefined;
   #identityWrites = 0;
 
   constructor(replica: Replica, disk: Disk, identity: Identity, verifier: FileVerifier) {
@@ -42,8 +42,10 @@ export class NeededFiles {
 
   /** Lists the files in the order for replacing them. The snapshot that replaces the newest segment also replaces all files after it. */
   list(): readonly NeededFile[] {
-    const segments = this.#replica.wal.written.toReversed().map((segment) => this.#segment(segment, this.#probed));
-    return [this.#identityFile(), ...this.#prepared(), ...segments, ...this.#snapshot()];
+    const segments = this.#replica.wal.writtenSegments
+      .toReversed()
+      .map((segment) => this.#segment(segment, this.#lastProbedSegment));
+    return [this.#identityFile(), ...this.#preparedSegment(), ...segments, ...this.#snapshot()];
   }
 
   #identityFile(): NeededFile {
@@ -55,19 +57,19 @@ export class NeededFiles {
       verify,
       isNeeded: () => this.#identityWrites === writes,
       replace: async () => {
-        await done((next) => writeIdentity(this.#disk, nodePlatform, this.#identity, next));
+        await awaitDiskOperation((next) => writeIdentity(this.#disk, nodePlatform, this.#identity, next));
         this.#identityWrites += 1;
       },
     };
   }
 
   /** The log keeps its next file open, and would write to it even after its removal. */
-  #prepared(): readonly NeededFile[] {
+  #preparedSegment(): readonly NeededFile[] {
     const { wal } = this.#replica;
-    const { prepared } = wal;
+    const { preparedSegment: prepared } = wal;
     if (prepared === undefined) return [];
     const verify = (): Promise<void> => this.#verifier.size(prepared.path, prepared.sizeBytes);
-    const isNeeded = (): boolean => wal.prepared === prepared;
+    const isNeeded = (): boolean => wal.preparedSegment === prepared;
     return [{ file: prepared.path, probe: verify, verify, isNeeded, replace: () => wal.prepareAgain() }];
   }
 
@@ -80,13 +82,13 @@ export class NeededFiles {
       file: path,
       probe: async () => {
         await this.#verifier.segmentEnds(segment, ends);
-        if (sequence >= (this.#probed?.sequence ?? 0)) this.#probed = segment;
+        if (sequence >= (this.#lastProbedSegment?.sequence ?? 0)) this.#lastProbedSegment = segment;
       },
       verify: () => this.#verifier.segment(segment, () => wal.endsWith(segment)),
-      isNeeded: () => wal.needs(sequence),
+      isNeeded: () => wal.needsSegment(sequence),
       replace: async () => {
-        await done((next) => this.#disk.makeDirectory(WAL_DIRECTORY, next));
-        if (wal.needs(sequence) && wal.leave(sequence) && !wal.isReleasing) snapshots.takeSoon();
+        await awaitDiskOperation((next) => this.#disk.makeDirectory(WAL_DIRECTORY, next));
+        if (wal.needsSegment(sequence) && wal.rotatePast(sequence) && !wal.isReleasing) snapshots.takeSoon();
       },
     };
   }

@@ -4,8 +4,8 @@
  */
 import { backoffMs, messageOf } from '@quorate/api/common';
 import {
-  type AdminAnswer,
-  decodeAnswer,
+  type AdminResponse,
+  decodeAdminResponse,
   decodeFailure,
   decodePeerView,
   dialAddress,
@@ -19,10 +19,10 @@ import {
 } from '@quorate/core';
 import type { Tracer } from '@quorate/io';
 import { nodePlatform, sleep, systemClock } from '@quorate/io/node';
-import { askPeer, type Query, type ReplacementRequest, type Transport } from '@quorate/transport/tcp';
+import { type Query, queryPeer, type ReplacementRequest, type Transport } from '@quorate/transport/tcp';
 import { memberAddresses } from '../arguments/cluster.js';
 import type { MemberSettings } from '../arguments/options.js';
-import { until } from '../interface/cancellation.js';
+import { abortable } from '../interface/cancellation.js';
 import type { PendingRepair } from './records.js';
 
 const VIEW_TIMEOUT_MS = 2_000;
@@ -30,12 +30,12 @@ const REPLACE_TIMEOUT_MS = 5_000;
 const PAUSE_MS = 50;
 const PAUSE_MS_MAX = 1_000;
 
-export const ALONE: Failure = failure('invalid-argument', 'invalid', 'no other member is known');
+export const NO_OTHER_MEMBER: Failure = failure('invalid-argument', 'invalid', 'no other member is known');
 const OTHER_CLUSTER = failure('no-leader', 'rejected', 'a member of another cluster has responded');
-const BEHIND = failure('no-leader', 'rejected', 'a member has not caught up with its cluster');
+const NOT_CAUGHT_UP = failure('no-leader', 'rejected', 'a member has not caught up with its cluster');
 const OLD_RELEASE = failure('invalid-argument', 'invalid', 'a member runs a release that cannot repair');
 
-export interface AskingOptions extends Pick<MemberSettings, 'name' | 'cluster' | 'locate' | 'signal'> {
+export interface NewIdOptions extends Pick<MemberSettings, 'name' | 'cluster' | 'locate' | 'signal'> {
   readonly transport: Transport;
   readonly trace: Tracer;
   /** The peer addresses that the member recorded while it ran. */
@@ -43,57 +43,57 @@ export interface AskingOptions extends Pick<MemberSettings, 'name' | 'cluster' |
   /** Milliseconds to wait for a healthy majority. */
   readonly retryForMs: number;
   /** Records the pending repair on disk. Called before the first request, so a member that reaches nobody writes nothing. */
-  readonly asking: () => Promise<void>;
+  readonly beforeRequest: () => Promise<void>;
 }
 
 /** The other side of askForNewId(): a running member passes the request to its leader. */
-export function answerReplacement(
+export function handleReplacementRequest(
   replica: Pick<Replica, 'state' | 'read' | 'administer'>,
   clusterId: number,
   { clusterId: asked, id, instance }: ReplacementRequest,
   respond: (json: Uint8Array) => void,
 ): void {
-  const end = (result: Result<AdminAnswer>): void => respond(encodeJson(result.ok ? result.value : result));
+  const end = (result: Result<AdminResponse>): void => respond(encodeJson(result.ok ? result.value : result));
   const tooOld = (): Failure | undefined => tooOldToReplace(replica.state.store.clusterVersion);
-  const pass = (): void => replica.administer({ kind: 'replace', id, instance }, end);
+  const forward = (): void => replica.administer({ kind: 'replace', id, instance }, end);
   if (asked !== clusterId) end(OTHER_CLUSTER);
-  else if (tooOld() === undefined) pass();
+  else if (tooOld() === undefined) forward();
   else {
     // A member that is catching up has a low cluster version too, and this refusal is final.
     replica.read((read) => {
-      const refusal = read.ok ? tooOld() : BEHIND;
-      if (refusal === undefined) pass();
+      const refusal = read.ok ? tooOld() : NOT_CAUGHT_UP;
+      if (refusal === undefined) forward();
       else end(refusal);
     });
   }
 }
 
 /** Resolves with the cluster's response, or with its last refusal. */
-export async function askForNewId(pending: PendingRepair, options: AskingOptions): Promise<Result<AdminAnswer>> {
+export async function askForNewId(pending: PendingRepair, options: NewIdOptions): Promise<Result<AdminResponse>> {
   const { signal, trace, retryForMs } = options;
   let deadlineMs = systemClock.nowMs() + retryForMs;
   let reported = '';
   let asked: Promise<void> | undefined;
-  const asking = (): Promise<void> => (asked ??= options.asking());
+  const beforeRequest = (): Promise<void> => (asked ??= options.beforeRequest());
   for (let retries = 0; ; retries += 1) {
-    const result = await askOnce(pending, { ...options, asking });
+    const result = await askOnce(pending, { ...options, beforeRequest });
     if (result.ok || result.code === 'removed' || result.code === 'invalid-argument') return result;
     // A majority that is busy with another member's repair is healthy.
     if (result.code === 'busy') deadlineMs = systemClock.nowMs() + retryForMs;
     if (systemClock.nowMs() >= deadlineMs) return result;
     if (result.message !== reported) trace.event('repair-waits', { reason: result.message });
     reported = result.message;
-    await until(signal, 'rejected', () => sleep(backoffMs(retries, PAUSE_MS, PAUSE_MS_MAX)));
+    await abortable(signal, 'rejected', () => sleep(backoffMs(retries, PAUSE_MS, PAUSE_MS_MAX)));
   }
 }
 
-async function askOnce(pending: PendingRepair, options: AskingOptions): Promise<Result<AdminAnswer>> {
+async function askOnce(pending: PendingRepair, options: NewIdOptions): Promise<Result<AdminResponse>> {
   const { clusterId, memberId: id, instance } = pending;
   const { signal, transport, retryForMs } = options;
   const ask = (address: string, query: Query, timeoutMs: number): Promise<Uint8Array> =>
-    askPeer(nodePlatform, address, query, timeoutMs, signal, transport);
-  const addresses = await until(signal, 'rejected', () => addressesOf(clusterId, options));
-  if (addresses.length === 0) return ALONE;
+    queryPeer(nodePlatform, address, query, timeoutMs, signal, transport);
+  const addresses = await abortable(signal, 'rejected', () => addressesOf(clusterId, options));
+  if (addresses.length === 0) return NO_OTHER_MEMBER;
   const problems = await Promise.all(
     addresses.map(async (address) => {
       try {
@@ -106,11 +106,11 @@ async function askOnce(pending: PendingRepair, options: AskingOptions): Promise<
   );
   let refusal: Failure = failure('no-leader', 'rejected', `no other member responds (${problems.join('; ')})`);
   for (const address of addresses.filter((_, position) => problems[position] === undefined)) {
-    await options.asking();
+    await options.beforeRequest();
     try {
       const response = await ask(address, { clusterId, id, instance }, Math.min(REPLACE_TIMEOUT_MS, retryForMs));
-      const answer = decodeAnswer(response);
-      if (answer !== undefined) return success(answer);
+      const result = decodeAdminResponse(response);
+      if (result !== undefined) return success(result);
       refusal = decodeFailure(response) ?? OLD_RELEASE;
     } catch (error) {
       refusal = failure('no-leader', 'rejected', `${address}: ${(error as Error).message}`);
@@ -123,7 +123,7 @@ async function askOnce(pending: PendingRepair, options: AskingOptions): Promise<
     : refusal;
 }
 
-async function addressesOf(clusterId: number, options: AskingOptions): Promise<readonly string[]> {
+async function addressesOf(clusterId: number, options: NewIdOptions): Promise<readonly string[]> {
   const { name, cluster, locate, addresses, trace } = options;
   const others = cluster?.members.filter((member) => member.name !== name) ?? [];
   const all = new Set([...addresses, ...others.map(({ peerUrls }) => dialAddress(peerUrls[0] ?? '') ?? '')]);

@@ -1,5 +1,5 @@
 /** The two small JSON files that a repair needs, because it cannot rely on the log or the snapshot (docs/internals/disk-format.md). */
-import { hasShape, isInteger, isText, type JsonShape, shaped } from '@quorate/core';
+import { hasShape, isInteger, isText, type JsonShape, parseWithShape } from '@quorate/core';
 import type { Disk, DiskDone, Network, PeerAddress, Tracer } from '@quorate/io';
 import { type Identity, inOrder } from '@quorate/wal';
 import { isDamage } from '../interface/member-errors.js';
@@ -32,30 +32,30 @@ export interface RepairRecord {
   readonly pending?: PendingRepair | undefined;
 }
 
-const OWNER: JsonShape<DirectoryOwner> = { clusterId: isInteger, memberId: isInteger, name: isText };
-const PEERS: JsonShape<PeerRecord> = {
-  ...OWNER,
+const OWNER_SHAPE: JsonShape<DirectoryOwner> = { clusterId: isInteger, memberId: isInteger, name: isText };
+const PEERS_SHAPE: JsonShape<PeerRecord> = {
+  ...OWNER_SHAPE,
   peers: (value) => Array.isArray(value) && value.every((peer) => hasShape(peer, { id: isInteger, address: isText })),
 };
-const PENDING: JsonShape<PendingRepair> = {
-  ...OWNER,
+const PENDING_SHAPE: JsonShape<PendingRepair> = {
+  ...OWNER_SHAPE,
   cause: (value) => value === 'differs' || value === 'damaged',
   reason: isText,
   instance: isText,
   newId: [isInteger],
 };
-const REPAIR: JsonShape<RepairRecord> = {
+const REPAIR_SHAPE: JsonShape<RepairRecord> = {
   repairs: isInteger,
   repairedAtMs: isInteger,
-  pending: [(value) => hasShape(value, PENDING)],
+  pending: [(value) => hasShape(value, PENDING_SHAPE)],
 };
 
 export function readPeers(disk: Disk): PeerRecord | undefined {
-  return read(disk, PEERS_FILE, PEERS);
+  return read(disk, PEERS_FILE, PEERS_SHAPE);
 }
 
 export function readRepairs(disk: Disk): RepairRecord {
-  return read(disk, REPAIR_FILE, REPAIR) ?? { repairs: 0, repairedAtMs: 0 };
+  return read(disk, REPAIR_FILE, REPAIR_SHAPE) ?? { repairs: 0, repairedAtMs: 0 };
 }
 
 export function writeRepairs(disk: Disk, record: RepairRecord, done: DiskDone): void {
@@ -96,7 +96,7 @@ export function recordingPeers(network: Network, disk: Disk, owner: DirectoryOwn
 /** Returns undefined if the file is missing or damaged. */
 function read<T>(disk: Disk, file: string, shape: JsonShape<T>): T | undefined {
   const bytes = readableBytes(disk, file);
-  return bytes && shaped(bytes, shape);
+  return bytes && parseWithShape(bytes, shape);
 }
 
 /** Returns undefined if the file is missing, or lies on a sector that the disk cannot read. */

@@ -16,7 +16,7 @@ import { randomBytes } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import { FORCED_FILE, initialiseDirectory } from '@quorate/core';
 import type { Disk, PeerAddress, Tracer } from '@quorate/io';
-import { nodePlatform, systemCalendar } from '@quorate/io/node';
+import { nodePlatform, systemWallClock } from '@quorate/io/node';
 import type { Transport } from '@quorate/transport/tcp';
 import {
   FORMER_IDENTITY_FILE,
@@ -28,10 +28,10 @@ import {
 } from '@quorate/wal';
 import type { MemberSettings } from '../arguments/options.js';
 import { QuorateError } from '../interface/api.js';
-import { done, unusable } from '../interface/data-directory.js';
+import { awaitDiskOperation, unusableDirectoryError } from '../interface/data-directory.js';
 import { DAMAGE_ADVICE, isDamage } from '../interface/member-errors.js';
-import { absolute } from '../start/open-directory.js';
-import { ALONE, askForNewId } from './new-id.js';
+import { absolutePath } from '../start/open-directory.js';
+import { askForNewId, NO_OTHER_MEMBER } from './new-id.js';
 import {
   type DirectoryOwner,
   type PendingRepair,
@@ -63,7 +63,7 @@ export async function withRepair<Booted extends { readonly peers: readonly PeerA
   await repair.resume();
   const booted = await boot().catch(async (error: unknown) => {
     if (!isDamage(error)) throw error;
-    await repair.mend(error);
+    await repair.repairDamage(error);
     return await boot();
   });
   return repair.peers === undefined ? booted : { ...booted, peers: repair.peers };
@@ -73,7 +73,7 @@ export async function withRepair<Booted extends { readonly peers: readonly PeerA
 export function requestRepair(disk: Disk, owner: DirectoryOwner, reason: string): Promise<void> {
   const record = readRepairs(disk);
   const pending = pendingOf(record, owner, 'differs', reason);
-  return done((next) => writeRepairs(disk, { ...record, pending }, next));
+  return awaitDiskOperation((next) => writeRepairs(disk, { ...record, pending }, next));
 }
 
 /** An earlier request for the same id may have been granted, so its instance id stays. */
@@ -108,7 +108,7 @@ class Repair {
     const identity = this.#identity();
     const isPending = identity === undefined || identity.memberId === pending.memberId;
     if (pending.newId !== undefined) {
-      if (isPending) await this.#renew(pending, pending.newId);
+      if (isPending) await this.#reinitialiseDirectory(pending, pending.newId);
       if (isPending || identity.memberId === pending.newId) await this.#finish(pending, pending.newId);
       return;
     }
@@ -121,20 +121,21 @@ class Repair {
   }
 
   /** Repairs damaged files. Throws if the member has to refuse its start instead. */
-  async mend(damage: Error): Promise<void> {
+  async repairDamage(damage: Error): Promise<void> {
     const { repair, peer, name, requestTimeoutMs } = this.#options;
     const owner = this.#identity() ?? readPeers(this.#disk);
     if (!repair || peer === undefined || this.#isForced || owner?.name !== name || owner.memberId === 0) throw damage;
     const refusal = await this.#run(pendingOf(this.#record, owner, 'damaged', damage.message), requestTimeoutMs);
-    if (refusal === ALONE.message) throw damage;
-    if (refusal !== undefined) throw unusable(damage, `${DAMAGE_ADVICE}. No automatic repair, because ${refusal}`);
+    if (refusal === NO_OTHER_MEMBER.message) throw damage;
+    if (refusal !== undefined)
+      throw unusableDirectoryError(damage, `${DAMAGE_ADVICE}. No automatic repair, because ${refusal}`);
   }
 
   /** Returns the reason why the member is not repaired, if any. */
   async #run(pending: PendingRepair, retryForMs: number): Promise<string | undefined> {
     const { repairedAtMs } = this.#record;
     // The clock may have been set back since.
-    if (Math.abs(systemCalendar.dateMs() - repairedAtMs) < REPAIR_PAUSE_MS) {
+    if (Math.abs(systemWallClock.dateMs() - repairedAtMs) < REPAIR_PAUSE_MS) {
       return (
         `it was repaired at ${new Date(repairedAtMs).toISOString()}, less than a day ago: check this machine's memory and disk. ` +
         `To allow another repair now, delete ${REPAIR_FILE} in the data directory`
@@ -146,7 +147,7 @@ class Repair {
       ...this.#options,
       addresses: peers.map(({ address }) => address),
       retryForMs,
-      asking: async () => {
+      beforeRequest: async () => {
         this.#options.trace.event('repair-begun', { reason: pending.reason });
         await this.#save({ pending });
       },
@@ -158,52 +159,52 @@ class Repair {
     const { memberId: newId, members } = result.value;
     this.peers = members.filter(({ id }) => id !== newId).map(({ id, peerAddress: address }) => ({ id, address }));
     // Delete the previous repair's files now: after the next write, the folder may hold files of this repair.
-    await rm(this.#kept, { recursive: true, force: true });
+    await rm(this.#formerDataPath, { recursive: true, force: true });
     await this.#save({ pending: { ...pending, newId } });
-    await this.#renew(pending, newId);
+    await this.#reinitialiseDirectory(pending, newId);
     await this.#finish(pending, newId);
     return undefined;
   }
 
-  async #renew({ clusterId, name, instance }: PendingRepair, memberId: number): Promise<void> {
+  async #reinitialiseDirectory({ clusterId, name, instance }: PendingRepair, memberId: number): Promise<void> {
     const disk = this.#disk;
     // Once the identity has moved, a log in the data directory is the beginning of the new one.
     if (this.#has(IDENTITY_FILE)) await this.#setAside();
     const identity = { clusterId, memberId, name, instance };
     const { segmentBytes } = this.#options;
-    await done((next) =>
+    await awaitDiskOperation((next) =>
       initialiseDirectory({ disk, platform: nodePlatform }, identity, segmentBytes, undefined, next),
     );
   }
 
   async #setAside(): Promise<void> {
     const disk = this.#disk;
-    await done((next) => disk.makeDirectory(FORMER_DATA, next));
+    await awaitDiskOperation((next) => disk.makeDirectory(FORMER_DATA, next));
     for (const name of [SNAPSHOT_DIRECTORY, WAL_DIRECTORY]) {
-      if (this.#has(name)) await done((next) => disk.rename(name, `${FORMER_DATA}/${name}`, next));
+      if (this.#has(name)) await awaitDiskOperation((next) => disk.rename(name, `${FORMER_DATA}/${name}`, next));
     }
     // With a copy of the identity, the folder is a whole data directory.
     const copy = `${FORMER_DATA}/${IDENTITY_FILE}`;
     const bytes = readableBytes(disk, IDENTITY_FILE);
     if (bytes !== undefined) {
-      await done((next) => disk.create(copy, 0, next));
-      await done((next) => disk.writeSynced(copy, 0, [bytes], next));
+      await awaitDiskOperation((next) => disk.create(copy, 0, next));
+      await awaitDiskOperation((next) => disk.writeSynced(copy, 0, [bytes], next));
     }
-    await done((next) => disk.syncDirectory(FORMER_DATA, next));
-    await done((next) => disk.syncDirectory('', next));
+    await awaitDiskOperation((next) => disk.syncDirectory(FORMER_DATA, next));
+    await awaitDiskOperation((next) => disk.syncDirectory('', next));
     // The former identity forbids a bootstrap even if the record of this repair gets lost [M9].
-    await done((next) => disk.rename(IDENTITY_FILE, FORMER_IDENTITY_FILE, next));
-    await done((next) => disk.syncDirectory('', next));
+    await awaitDiskOperation((next) => disk.rename(IDENTITY_FILE, FORMER_IDENTITY_FILE, next));
+    await awaitDiskOperation((next) => disk.syncDirectory('', next));
   }
 
   async #finish({ memberId: formerId }: PendingRepair, id: number): Promise<void> {
-    await this.#save({ repairs: this.#record.repairs + 1, repairedAtMs: systemCalendar.dateMs(), pending: undefined });
-    this.#options.trace.event('repair-set-aside', { kept: this.#kept, formerId, id });
+    await this.#save({ repairs: this.#record.repairs + 1, repairedAtMs: systemWallClock.dateMs(), pending: undefined });
+    this.#options.trace.event('repair-set-aside', { kept: this.#formerDataPath, formerId, id });
   }
 
   async #save(change: Partial<RepairRecord>): Promise<void> {
     this.#record = { ...this.#record, ...change };
-    await done((next) => writeRepairs(this.#disk, this.#record, next));
+    await awaitDiskOperation((next) => writeRepairs(this.#disk, this.#record, next));
   }
 
   /** Undefined if the identity is missing or damaged. */
@@ -221,8 +222,8 @@ class Repair {
     return this.#options.forceNewCluster === true && !this.#has(FORCED_FILE);
   }
 
-  get #kept(): string {
-    return `${absolute(this.#options.dir)}/${FORMER_DATA}`;
+  get #formerDataPath(): string {
+    return `${absolutePath(this.#options.dir)}/${FORMER_DATA}`;
   }
 
   #has(name: string): boolean {

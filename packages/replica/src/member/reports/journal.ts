@@ -9,7 +9,7 @@ const SLOW_TURN_PAUSE_MS = 60_000;
 const SLOW_TURN_MS_MIN = 200;
 
 /** The events that are kept, and their fields. Every user may see these, so none holds a path, a key or a client's address. */
-const KEPT = {
+const RECORDED_FIELDS = {
   recovered: [],
   'forced-new-cluster': [],
   'cluster-version': ['to'],
@@ -27,22 +27,22 @@ const KEPT = {
   role: ['term'],
 } as const;
 
-type JournalName = keyof typeof KEPT;
+type JournalName = keyof typeof RECORDED_FIELDS;
 /** An event's name with the fields that are kept. */
-export type Kept = {
+export type JournalEventData = {
   [Name in JournalName]: {
     readonly name: Name;
-    readonly data: Pick<TraceEvents[Name], (typeof KEPT)[Name][number] & keyof TraceEvents[Name]>;
+    readonly data: Pick<TraceEvents[Name], (typeof RECORDED_FIELDS)[Name][number] & keyof TraceEvents[Name]>;
   };
 }[JournalName];
 
 type Fields = Readonly<Record<string, unknown>>;
 
-interface Recorded extends Omit<JournalEvent, 'agoMs'> {
+interface RecordedEvent extends Omit<JournalEvent, 'agoMs'> {
   readonly atMs: number;
 }
 
-interface Span {
+interface LeadershipSpan {
   readonly term: number;
   readonly leaderId: number;
   readonly fromMs: number;
@@ -52,8 +52,8 @@ interface Span {
 export class Journal implements Tracer {
   readonly #clock: Clock;
   readonly #next: Tracer;
-  readonly #events: Recorded[] = [];
-  readonly #spans: Span[] = [];
+  readonly #events: RecordedEvent[] = [];
+  readonly #spans: LeadershipSpan[] = [];
   #count = 0;
   #slowTurnMs = Number.NEGATIVE_INFINITY;
 
@@ -64,8 +64,8 @@ export class Journal implements Tracer {
   }
 
   event<Name extends TraceEventName>(name: Name, data: Readonly<TraceEvents[Name]>): void {
-    if (name === 'role') this.#follow(data as Fields as TraceEvents['role']);
-    if (Object.hasOwn(KEPT, name) && this.#isNotable(name, data)) this.#record(name as JournalName, data);
+    if (name === 'role') this.#trackLeader(data as Fields as TraceEvents['role']);
+    if (Object.hasOwn(RECORDED_FIELDS, name) && this.#isNotable(name, data)) this.#record(name as JournalName, data);
     this.#next.event(name, data);
   }
 
@@ -98,13 +98,13 @@ export class Journal implements Tracer {
   }
 
   #record(name: JournalName, fields: Fields): void {
-    const data = Object.fromEntries(KEPT[name].map((field) => [field, fields[field]]));
+    const data = Object.fromEntries(RECORDED_FIELDS[name].map((field) => [field, fields[field]]));
     this.#count += 1;
     this.#events.push({ number: this.#count, name, data, atMs: this.#clock.nowMs() });
     if (this.#events.length > EVENTS_MAX) this.#events.shift();
   }
 
-  #follow({ term, leader: leaderId }: TraceEvents['role']): void {
+  #trackLeader({ term, leader: leaderId }: TraceEvents['role']): void {
     const nowMs = this.#clock.nowMs();
     const last = this.#spans.at(-1);
     if (last?.term === term && last.leaderId === leaderId) {

@@ -10,7 +10,7 @@ import {
   isText,
   type JsonCheck,
   type JsonShape,
-  shaped,
+  parseWithShape,
 } from '@quorate/core';
 import type { HistogramSnapshot, MemberStatus } from '../interface/api.js';
 import type { FileDamage, FileMetrics } from '../interface/files.js';
@@ -120,9 +120,9 @@ function listOf<Item>(shape: JsonShape<Item>): JsonCheck {
 }
 
 const isNumberList: JsonCheck = (value) => Array.isArray(value) && value.every(isNumber);
-const HISTOGRAM: JsonShape<HistogramSnapshot> = { bounds: isNumberList, cumulative: isNumberList, sum: isNumber };
+const HISTOGRAM_SHAPE: JsonShape<HistogramSnapshot> = { bounds: isNumberList, cumulative: isNumberList, sum: isNumber };
 
-const STATUS: JsonShape<ReportedStatus> = {
+const STATUS_SHAPE: JsonShape<ReportedStatus> = {
   clusterId: isNumber,
   id: isNumber,
   name: isText,
@@ -156,25 +156,25 @@ const STATUS: JsonShape<ReportedStatus> = {
   backup: [isObject],
 };
 
-const FILES: JsonShape<ReportedFiles> = {
+const FILES_SHAPE: JsonShape<ReportedFiles> = {
   checkedAtMs: isNumber,
   damaged: isInteger,
   repairs: isInteger,
   repairedAtMs: isNumber,
 };
 
-const REPORT: JsonShape<MemberReport> = {
+const REPORT_SHAPE: JsonShape<MemberReport> = {
   run: isNumber,
   uptimeMs: isNumber,
-  status: STATUS,
+  status: STATUS_SHAPE,
   processBytes: isNumber,
   reads: isInteger,
-  readSeconds: HISTOGRAM,
-  writeSeconds: HISTOGRAM,
-  syncSeconds: HISTOGRAM,
+  readSeconds: HISTOGRAM_SHAPE,
+  writeSeconds: HISTOGRAM_SHAPE,
+  syncSeconds: HISTOGRAM_SHAPE,
   diskHang: [(value) => hasShape<DiskHang>(value, { operation: isText, milliseconds: isNumber })],
   isReceivingSnapshot: isFlag,
-  files: [(value) => hasShape(value, FILES)],
+  files: [(value) => hasShape(value, FILES_SHAPE)],
   roundTripMs: areNumbers,
   watchers: isInteger,
   slowWatchers: isInteger,
@@ -204,12 +204,12 @@ const REPORT: JsonShape<MemberReport> = {
 
 /** Returns undefined if the JSON is malformed. */
 export function decodeReport(json: Uint8Array): MemberReport | undefined {
-  return shaped(json, REPORT);
+  return parseWithShape(json, REPORT_SHAPE);
 }
 
 /** Returns undefined if the JSON is malformed. */
 export function decodeReportRequest(json: Uint8Array): ReportRequest | undefined {
-  return shaped<ReportRequest>(json, {
+  return parseWithShape<ReportRequest>(json, {
     run: isNumber,
     eventNumber: isInteger,
     withWatchers: isFlag,

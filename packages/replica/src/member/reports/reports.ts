@@ -138,7 +138,7 @@ export class Reports {
   }
 
   #worstWatchers(): readonly ReportedWatcher[] {
-    return this.#sources.watches.worst(WATCHERS_MAX).map(({ key, rangeEnd, behind, isPaused, client }) => ({
+    return this.#sources.watches.listSlowest(WATCHERS_MAX).map(({ key, rangeEnd, behind, isPaused, client }) => ({
       key: key.slice(0, KEY_BYTES_MAX),
       rangeEnd: rangeEnd?.slice(0, KEY_BYTES_MAX),
       isCut: Math.max(key.length, rangeEnd?.length ?? 0) > KEY_BYTES_MAX,

@@ -3,11 +3,11 @@
  * addition and one comparison.
  */
 import type { Clock } from '@quorate/io';
-import { doubling, Histogram } from '../histogram.js';
+import { exponentialBuckets, Histogram } from '../histogram.js';
 import type { HistogramSnapshot } from '../interface/api.js';
 
 /** 50 µs to 26 s. */
-const BOUNDS_SECONDS = doubling(0.00005, 20);
+const BOUNDS_SECONDS = exponentialBuckets(0.00005, 20);
 const SAMPLES_PER_SECOND = 500;
 /** Milliseconds after the latest report at which the sampling ends. */
 const SAMPLING_MS = 5_000;
@@ -19,7 +19,7 @@ export class RequestTimes {
   readonly #seconds = new Histogram(BOUNDS_SECONDS);
   #count = 0;
   /** The count at which the next request is timed. */
-  #due = NEVER;
+  #nextSampleCount = NEVER;
   /** Number of requests that one timed request stands for. */
   #stride = 1;
   #untilMs = 0;
@@ -34,13 +34,13 @@ export class RequestTimes {
   /** Counts a request. If the request is to be timed, returns the function to call at its end. */
   begin(): (() => void) | undefined {
     this.#count += 1;
-    return this.#count === this.#due ? this.#sample() : undefined;
+    return this.#count === this.#nextSampleCount ? this.#sample() : undefined;
   }
 
   /** Returns the durations so far, and keeps the sampling going. */
   report(): HistogramSnapshot {
     const nowMs = this.#clock.nowMs();
-    if (this.#due === NEVER) this.#restart(nowMs, 1);
+    if (this.#nextSampleCount === NEVER) this.#restart(nowMs, 1);
     else if (nowMs - this.#windowMs >= 1000) this.#adapt(nowMs);
     this.#untilMs = nowMs + SAMPLING_MS;
     return this.#seconds.snapshot();
@@ -49,11 +49,11 @@ export class RequestTimes {
   #sample(): (() => void) | undefined {
     const begunMs = this.#clock.nowMs();
     if (begunMs > this.#untilMs) {
-      this.#due = NEVER;
+      this.#nextSampleCount = NEVER;
       return undefined;
     }
     const weight = this.#stride;
-    this.#due += weight;
+    this.#nextSampleCount += weight;
     this.#samples += 1;
     if (this.#samples >= SAMPLES_PER_SECOND) this.#adapt(begunMs);
     return () => this.#seconds.observe((this.#clock.nowMs() - begunMs) / 1000, weight);
@@ -66,7 +66,7 @@ export class RequestTimes {
 
   #restart(nowMs: number, stride: number): void {
     this.#stride = stride;
-    this.#due = this.#count + stride;
+    this.#nextSampleCount = this.#count + stride;
     this.#windowMs = nowMs;
     this.#samples = 0;
   }

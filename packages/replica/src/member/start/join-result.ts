@@ -1,23 +1,23 @@
 /** Validates the result of the user's `join` callback, which could be anything: an unrelated reply, an error page or undefined. */
 
 import { isObject } from '@quorate/api/arguments';
-import type { BootstrapList, JoinAnswer } from '@quorate/core';
+import type { BootstrapList, JoinStepResult } from '@quorate/core';
 import { checks } from '../arguments/kinds.js';
 import { type StaticCluster, staticCluster, staticIds } from '../arguments/static-cluster.js';
 
 const NAME = 'the result of join';
 
-const joined = checks.foreignRecord({
+const checkJoinedFields = checks.lenientRecord({
   clusterId: checks.integer(1),
   memberId: checks.integer(1),
   members: checks.listOf(
-    checks.foreignRecord({ id: checks.integer(1), peerAddress: checks.text }),
+    checks.lenientRecord({ id: checks.integer(1), peerAddress: checks.text }),
     'a list of members',
   ),
 });
 
 /** Throws a QuorateError `invalid-argument` for a response of the wrong form. */
-export function checkedAnswer(given: unknown): JoinAnswer {
+export function checkJoinResult(given: unknown): JoinStepResult {
   if (given === undefined) return { kind: 'nothing' };
   if (isObject(given) && 'found' in given) {
     const { found } = given;
@@ -25,7 +25,7 @@ export function checkedAnswer(given: unknown): JoinAnswer {
       ? { kind: 'found' }
       : { kind: 'found', list: bootstrapList(staticCluster(`${NAME}: found`, found)) };
   }
-  const { clusterId, memberId, members } = joined(NAME, given);
+  const { clusterId, memberId, members } = checkJoinedFields(NAME, given);
   return {
     kind: 'joined',
     clusterId,

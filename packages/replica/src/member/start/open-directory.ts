@@ -2,34 +2,34 @@
 import { isAbsolute, resolve } from 'node:path';
 import type { Tracer } from '@quorate/io';
 import {
+  clearTimer,
   DirectoryInUse,
   type DirectoryLock,
   FileDisk,
-  forget,
   lockDirectory,
   makeFolder,
   operatingSystem,
-  repeatedly,
+  realSetInterval,
 } from '@quorate/io/node';
-import { unusable } from '../interface/data-directory.js';
+import { unusableDirectoryError } from '../interface/data-directory.js';
 
 const IN_USE_ADVICE = '; stop the member that uses it, or choose another directory';
-const LOOKS_PER_TIMEOUT = 10;
+const CHECKS_PER_TIMEOUT = 10;
 
 export class OpenDirectory {
   /** The directory's absolute path. */
   readonly path: string;
   readonly disk: FileDisk;
   readonly #lock: DirectoryLock;
-  #looking: NodeJS.Timeout | undefined;
+  #hangCheckTimer: NodeJS.Timeout | undefined;
   /** Handles errors thrown by disk callbacks. Also called with a DiskError if the lock file is gone. */
-  escaped: (error: unknown) => void = () => {};
+  onError: (error: unknown) => void = () => {};
 
   private constructor(lock: DirectoryLock, path: string) {
     const disk = new FileDisk(path);
     this.path = path;
-    disk.guardBy(lock);
-    disk.escaped = (error) => this.escaped(error);
+    disk.setLock(lock);
+    disk.onCallbackError = (error) => this.onError(error);
     this.#lock = lock;
     this.disk = disk;
   }
@@ -40,16 +40,16 @@ export class OpenDirectory {
   }
 
   /** Creates the directory if necessary, and locks it. Rejects with a QuorateError if the directory is unusable or already in use. */
-  static async claim(dir: string, mayAttach: boolean): Promise<OpenDirectory> {
+  static async lock(dir: string, mayAttach: boolean): Promise<OpenDirectory> {
     try {
-      const root = absolute(dir);
+      const root = absolutePath(dir);
       await makeFolder(root);
-      let folder: OpenDirectory | undefined;
-      const lock = await lockDirectory(root, { mayAttach, lost: (error) => folder?.escaped(error) });
-      folder = new OpenDirectory(lock, root);
-      return folder;
+      let directory: OpenDirectory | undefined;
+      const lock = await lockDirectory(root, { mayAttach, lost: (error) => directory?.onError(error) });
+      directory = new OpenDirectory(lock, root);
+      return directory;
     } catch (error) {
-      throw unusable(error, error instanceof DirectoryInUse ? IN_USE_ADVICE : '');
+      throw unusableDirectoryError(error, error instanceof DirectoryInUse ? IN_USE_ADVICE : '');
     }
   }
 
@@ -57,18 +57,23 @@ export class OpenDirectory {
   watchDisk(dir: string, timeoutMs: number, trace: Tracer): void {
     const { disk } = this;
     // Syncing the lock file reaches the device without a new file, because each renewal changes the file's metadata.
-    disk.watch.start({ directory: absolute(dir), timeoutMs, trace, probe: () => disk.probe(this.#lock.file) });
-    this.#looking = repeatedly(() => disk.watch.look(), timeoutMs / LOOKS_PER_TIMEOUT).unref();
+    disk.hangDetector.start({
+      directory: absolutePath(dir),
+      timeoutMs,
+      trace,
+      probe: () => disk.probe(this.#lock.file),
+    });
+    this.#hangCheckTimer = realSetInterval(() => disk.hangDetector.check(), timeoutMs / CHECKS_PER_TIMEOUT).unref();
   }
 
   /**
    * Waits for all disk operations to finish, and then unlocks the directory. This order keeps a write from landing after another process
    * has taken over the directory.
    */
-  leave(): Promise<void> {
+  unlock(): Promise<void> {
     return new Promise((resolve) => {
       this.disk.close(() => {
-        forget(this.#looking);
+        clearTimer(this.#hangCheckTimer);
         this.#lock.release();
         resolve();
       });
@@ -80,7 +85,7 @@ export class OpenDirectory {
  * Makes the path absolute, in case the working directory changes later. Does not resolve `..`, because `link/..` and `.` can be different
  * directories if `link` is a symbolic link.
  */
-export function absolute(dir: string): string {
+export function absolutePath(dir: string): string {
   if (isAbsolute(dir)) return dir;
   return operatingSystem().hasDrives ? resolve(dir) : `${process.cwd()}/${dir}`;
 }

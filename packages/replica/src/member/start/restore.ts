@@ -20,8 +20,8 @@ import type { DiskError } from '@quorate/io';
 import {
   type DirectoryLock,
   FileDisk,
-  isClaim,
   isFileManagerFile,
+  isLockFile,
   lockDirectory,
   makeFolder,
   nodePlatform,
@@ -36,7 +36,7 @@ import {
   savedState,
 } from '../arguments/restore-options.js';
 import { QuorateError } from '../interface/api.js';
-import { done, unusable } from '../interface/data-directory.js';
+import { awaitDiskOperation, unusableDirectoryError } from '../interface/data-directory.js';
 import { PIECE_BYTES, piecesOf } from './backup-pieces.js';
 import { ETCD_GUARD_FILE, guardFromEtcd, isEtcdGuard } from './etcd-guard.js';
 import { type Conversion, ConvertedStateReader, SavedStateReader } from './saved-state.js';
@@ -72,7 +72,7 @@ export interface RestoreResult {
 const DIGEST_MISSING =
   "the SHA-256 at its end is missing: the file is truncated, or not a backup but a member's own snapshot (requireDigest: false accepts that)";
 /** Names of the files and directories that restore() creates. */
-const WRITTEN = [ETCD_GUARD_FILE, SNAPSHOT_DIRECTORY, WAL_DIRECTORY, IDENTITY_FILE, `${IDENTITY_FILE}.tmp`];
+const CREATED_NAMES = [ETCD_GUARD_FILE, SNAPSHOT_DIRECTORY, WAL_DIRECTORY, IDENTITY_FILE, `${IDENTITY_FILE}.tmp`];
 const DIGEST_DIGITS = 8;
 /** Maximum number of pieces that wait for the disk. The queue lets the restore go on reading while the disk syncs. */
 const WRITES_MAX = 16;
@@ -81,7 +81,7 @@ const WRITES_MAX = 16;
 export async function inspectSnapshot(source: SavedState): Promise<SnapshotSummary> {
   const state = new StateSummary(nodePlatform);
   const reader = new SavedStateReader(state);
-  const { ids, metadata, hasDigest } = await understood(async () => {
+  const { ids, metadata, hasDigest } = await withSnapshotErrors(async () => {
     for await (const piece of piecesOf(savedState('source', source))) reader.push(piece);
     return reader.finish();
   });
@@ -106,18 +106,18 @@ export async function restoreConverted(options: RestoreOptions, conversion: Conv
 type SourceReader = SavedStateReader | ConvertedStateReader;
 
 async function copyState(plan: RestorePlan, readerFor: (sink: StateCopy) => SourceReader): Promise<RestoreResult> {
-  const output = new Output();
+  const output = new ChunkBuffer();
   const copy = new RestoredCopy(plan, () => reader, output);
   const reader: SourceReader = readerFor(copy);
-  const target = new Target(plan, () => reader.header);
+  const target = new RestoreTarget(plan, () => reader.header);
   await target.build(output, async () => {
-    for await (const piece of understoodPieces(plan.source)) {
+    for await (const piece of readSnapshotPieces(plan.source)) {
       if (target.failure !== undefined) throw target.failure;
-      await understood(() => reader.push(piece));
+      await withSnapshotErrors(() => reader.push(piece));
       if (output.full.length > 0 && reader.header !== undefined) await target.write(output);
     }
-    const { hasDigest } = await understood(() => reader.finish());
-    if (plan.requireDigest && !hasDigest) throw refused(DIGEST_MISSING);
+    const { hasDigest } = await withSnapshotErrors(() => reader.finish());
+    if (plan.requireDigest && !hasDigest) throw invalidArgumentError(DIGEST_MISSING);
   });
   const { revision, compactRevision, keys } = copy;
   const { clusterId, memberId } = plan;
@@ -135,8 +135,8 @@ export async function restoreState(
   progress: (bytes: number) => void,
 ): Promise<Pick<RestoreResult, 'clusterId' | 'memberId'>> {
   const plan = planRestore({ ...options, source: [] });
-  const output = new Output();
-  const target = new Target(plan, () => ({ ids, metadata: position }));
+  const output = new ChunkBuffer();
+  const target = new RestoreTarget(plan, () => ({ ids, metadata: position }));
   const members = directory.restored(plan.members, position.index);
   const state = new FrozenState(position, members.encode(), store.freeze());
   const chunks = state.chunks();
@@ -165,40 +165,42 @@ export function checkRestore(options: RestoreOptions): void {
   try {
     if (existsSync(dir)) requireEmpty(dir);
   } catch (error) {
-    throw error instanceof QuorateError ? error : unusable(error);
+    throw error instanceof QuorateError ? error : unusableDirectoryError(error);
   }
 }
 
 /** A StateCopy that also validates the restore options against the snapshot, as soon as the snapshot's header has been read. */
 class RestoredCopy extends StateCopy {
   readonly #plan: RestorePlan;
-  readonly #saved: () => SourceReader;
-  readonly #output: Output;
+  readonly #source: () => SourceReader;
+  readonly #output: ChunkBuffer;
 
-  constructor(plan: RestorePlan, saved: () => SourceReader, output: Output) {
+  constructor(plan: RestorePlan, saved: () => SourceReader, output: ChunkBuffer) {
     super(nodePlatform, plan.bumpRevision, (piece) => output.add(piece));
     this.#plan = plan;
-    this.#saved = saved;
+    this.#source = saved;
     this.#output = output;
   }
 
   override header(...[header, ...rest]: Parameters<StateCopy['header']>): void {
     const { clusterId, bumpRevision } = this.#plan;
-    if (this.#saved().header?.ids.clusterId === clusterId) {
-      throw refused(`clusterId is ${clusterId}, the id of the old cluster; the new one needs another`);
+    if (this.#source().header?.ids.clusterId === clusterId) {
+      throw invalidArgumentError(`clusterId is ${clusterId}, the id of the old cluster; the new one needs another`);
     }
     const { revision } = header;
     const bumpMax = Math.max(0, REVISION_MAX - revision);
     if (bumpRevision > bumpMax) {
-      throw refused(`bumpRevision is ${bumpRevision}; allowed after revision ${revision}: at most ${bumpMax}`);
+      throw invalidArgumentError(
+        `bumpRevision is ${bumpRevision}; allowed after revision ${revision}: at most ${bumpMax}`,
+      );
     }
-    this.#output.add(encodeHead(this.#saved().restored(this.#plan.members).encode()));
+    this.#output.add(encodeHead(this.#source().restored(this.#plan.members).encode()));
     super.header(header, ...rest);
   }
 }
 
 /** Buffers small writes into chunks of PIECE_BYTES. */
-class Output {
+class ChunkBuffer {
   readonly full: Uint8Array[] = [];
   /** Buffers that can be filled again. A new buffer for each chunk would cause many full garbage collections. */
   readonly #free: Uint8Array[] = [];
@@ -235,9 +237,9 @@ interface OpenTarget {
 }
 
 /** The data directory being restored. It is created on the first write, and deleted if the backup turns out to be corrupt. */
-class Target {
+class RestoreTarget {
   readonly #plan: RestorePlan;
-  readonly #saved: () => SnapshotHeader | undefined;
+  readonly #source: () => SnapshotHeader | undefined;
   #open: OpenTarget | undefined;
   #isNew = false;
   /** Disk writes that may still be in progress, oldest first. */
@@ -247,11 +249,11 @@ class Target {
 
   constructor(plan: RestorePlan, saved: () => SnapshotHeader | undefined) {
     this.#plan = plan;
-    this.#saved = saved;
+    this.#source = saved;
   }
 
   /** Runs `produce`, writes the rest of its output and completes the directory. After a failure, nothing is left. */
-  async build(output: Output, produce: () => Promise<void>): Promise<void> {
+  async build(output: ChunkBuffer, produce: () => Promise<void>): Promise<void> {
     try {
       await produce();
       output.end();
@@ -265,12 +267,12 @@ class Target {
     }
   }
 
-  async write(output: Output): Promise<void> {
+  async write(output: ChunkBuffer): Promise<void> {
     const isFirst = this.#open === undefined;
     const { folder } = this.#open ?? (await this.#make());
     for (const piece of output.full.splice(0)) {
       if (this.#writing.length === WRITES_MAX) await this.#writing.shift();
-      const writing = written((callback) => folder.write(piece, callback)).then(() => output.reuse(piece));
+      const writing = awaitWrite((callback) => folder.write(piece, callback)).then(() => output.reuse(piece));
       writing.catch((error: unknown) => {
         this.failure ??= error;
       });
@@ -284,9 +286,9 @@ class Target {
   async #finish(): Promise<void> {
     await Promise.all(this.#writing);
     guardFromEtcd(this.#plan.dir);
-    await written((callback) => this.#open?.folder.finish(callback));
+    await awaitWrite((callback) => this.#open?.folder.finish(callback));
     await this.#close();
-    await handOver(this.#plan.dir, this.#isNew);
+    await chownToOwner(this.#plan.dir, this.#isNew);
   }
 
   /** Deletes everything written so far, so that a retry starts with an empty directory. */
@@ -295,8 +297,8 @@ class Target {
     await Promise.allSettled(this.#writing);
     await this.#close(async ({ lock }) => {
       // Delete nothing if another machine may have taken over the directory while this process was paused.
-      if (lock.isDoubtful) return;
-      for (const name of WRITTEN) await rm(join(dir, name), { recursive: true, force: true });
+      if (lock.mayBeLost) return;
+      for (const name of CREATED_NAMES) await rm(join(dir, name), { recursive: true, force: true });
     });
     if (this.#isNew) await rmdir(dir).catch(() => {});
   }
@@ -304,9 +306,9 @@ class Target {
   async #make(): Promise<OpenTarget> {
     const { dir, clusterId, memberId, name, members, segmentBytes } = this.#plan;
     this.#isNew = !existsSync(dir);
-    const lock = await claim(dir);
+    const lock = await lockEmptyDirectory(dir);
     const disk = new FileDisk(dir);
-    disk.guardBy(lock);
+    disk.setLock(lock);
     try {
       // Check again, because another process may have written files just before this process locked the directory.
       requireEmpty(dir);
@@ -314,10 +316,10 @@ class Target {
       disk.close(() => lock.release());
       throw error;
     }
-    const instance = restoredInstance(digestOf(this.#saved(), this.#plan), randomBytes(16).toString('hex'));
+    const instance = restoredInstance(digestOf(this.#source(), this.#plan), randomBytes(16).toString('hex'));
     const identity = { clusterId, memberId, name, instance };
-    const seams = { disk, platform: nodePlatform };
-    const folder = new RestoredDirectory(seams, identity, restoredPosition(members), segmentBytes);
+    const io = { disk, platform: nodePlatform };
+    const folder = new RestoredDirectory(io, identity, restoredPosition(members), segmentBytes);
     this.#open = { lock, disk, folder };
     return this.#open;
   }
@@ -334,7 +336,7 @@ class Target {
 }
 
 /** Gives the files that root has restored to the owner of the directory, or of a new directory's parent, so that the member can open them. */
-async function handOver(dir: string, isNew: boolean): Promise<void> {
+async function chownToOwner(dir: string, isNew: boolean): Promise<void> {
   if (process.geteuid?.() !== 0) return;
   const { uid, gid } = statSync(isNew ? dirname(dir) : dir);
   if (uid === 0) return;
@@ -352,13 +354,13 @@ function digestOf(saved: SnapshotHeader | undefined, { bumpRevision }: RestorePl
   return createHash('sha256').update(position.join(' ')).digest('hex').slice(0, DIGEST_DIGITS);
 }
 
-async function claim(dir: string): Promise<DirectoryLock> {
+async function lockEmptyDirectory(dir: string): Promise<DirectoryLock> {
   try {
     await makeFolder(dir);
     requireEmpty(dir);
     return await lockDirectory(dir);
   } catch (error) {
-    throw error instanceof QuorateError ? error : unusable(error);
+    throw error instanceof QuorateError ? error : unusableDirectoryError(error);
   }
 }
 
@@ -368,7 +370,7 @@ function requireEmpty(dir: string): void {
     (name) =>
       name !== 'lost+found' &&
       !isFileManagerFile(name) &&
-      !isClaim(name) &&
+      !isLockFile(name) &&
       !isEtcdGuard(dir, name) &&
       !isUnfinished(dir, name),
   );
@@ -392,35 +394,35 @@ function asDiskError(error: unknown): QuorateError {
   return new QuorateError('disk', 'rejected', `the directory could not be written: ${message}`, { cause: error });
 }
 
-async function written(operation: Parameters<typeof done>[0]): Promise<void> {
+async function awaitWrite(operation: Parameters<typeof awaitDiskOperation>[0]): Promise<void> {
   try {
-    await done(operation);
+    await awaitDiskOperation(operation);
   } catch (error) {
     throw asDiskError(error);
   }
 }
 
-async function* understoodPieces(source: SavedState): AsyncGenerator<Uint8Array> {
+async function* readSnapshotPieces(source: SavedState): AsyncGenerator<Uint8Array> {
   try {
     yield* piecesOf(source);
   } catch (error) {
-    throw unreadable(error);
+    throw unreadableSnapshotError(error);
   }
 }
 
-async function understood<T>(work: () => T | Promise<T>): Promise<T> {
+async function withSnapshotErrors<T>(work: () => T | Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (error) {
-    throw unreadable(error);
+    throw unreadableSnapshotError(error);
   }
 }
 
-function unreadable(error: unknown): QuorateError {
+function unreadableSnapshotError(error: unknown): QuorateError {
   if (error instanceof QuorateError) return error;
-  return refused(`the snapshot cannot be used: ${messageOf(error)}`, error);
+  return invalidArgumentError(`the snapshot cannot be used: ${messageOf(error)}`, error);
 }
 
-function refused(message: string, cause?: unknown): QuorateError {
+function invalidArgumentError(message: string, cause?: unknown): QuorateError {
   return new QuorateError('invalid-argument', 'invalid', message, { cause });
 }

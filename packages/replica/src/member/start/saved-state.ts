@@ -4,7 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import type { EtcdBackup } from '@quorate/backup/etcd';
-import { type Directory, type RecordedMember, StateStream } from '@quorate/core';
+import { type MemberList, type RecordedMember, StateStream } from '@quorate/core';
 import { DIGEST_BYTES, SECTOR_BYTES } from '@quorate/etcd-files/seal';
 import { nodePlatform } from '@quorate/io/node';
 import { StateReader, type StateSink } from '@quorate/store';
@@ -33,7 +33,7 @@ export class SavedStateReader {
   }
 
   /** The member list of a cluster that is restored from this backup. It is known once the sink has received data. */
-  restored(members: readonly RecordedMember[]): Directory {
+  restored(members: readonly RecordedMember[]): MemberList {
     return this.#stream.finish().restored(members, this.header?.metadata.index ?? 0);
   }
 
@@ -53,7 +53,7 @@ export class SavedStateReader {
   finish(): SnapshotHeader & { readonly hasDigest: boolean } {
     const { trailer, ...header } = this.#unframer.finish();
     const hasDigest = trailer.length > 0;
-    if (hasDigest && !isFilled(trailer)) throw new Error('the bytes after its end are no SHA-256');
+    if (hasDigest && !isPaddedDigest(trailer)) throw new Error('the bytes after its end are no SHA-256');
     if (hasDigest && !this.#digest.digest().equals(this.#tail)) throw new Error('its SHA-256 does not match');
     this.#stream.finish();
     this.#store.finish();
@@ -78,7 +78,7 @@ export class ConvertedStateReader {
     this.#stream = new StateStream(this.#store);
   }
 
-  restored(members: readonly RecordedMember[]): Directory {
+  restored(members: readonly RecordedMember[]): MemberList {
     return this.#stream.finish().restored(members, this.header.metadata.index);
   }
 
@@ -94,7 +94,9 @@ export class ConvertedStateReader {
 }
 
 /** Returns true if the trailer is zero padding followed by a digest, as in etcdctl's files. The padding must be shorter than SECTOR_BYTES. */
-function isFilled(trailer: Uint8Array): boolean {
-  const fillBytes = trailer.length - DIGEST_BYTES;
-  return fillBytes >= 0 && fillBytes < SECTOR_BYTES && trailer.subarray(0, fillBytes).every((byte) => byte === 0);
+function isPaddedDigest(trailer: Uint8Array): boolean {
+  const paddingBytes = trailer.length - DIGEST_BYTES;
+  return (
+    paddingBytes >= 0 && paddingBytes < SECTOR_BYTES && trailer.subarray(0, paddingBytes).every((byte) => byte === 0)
+  );
 }

@@ -1,26 +1,26 @@
 /** Performs the I/O for a member's boot steps (core/src/boot/boot.ts): disk operations, the `join` callback, peer queries and the backup. */
 import { messageOf } from '@quorate/api/common';
 import {
-  type BackupAnswer,
-  type BootAnswer,
-  type Booted,
-  type Booting,
-  type BootQuestion,
+  AWAIT_PEER_CONNECTION_MS,
+  type BootPeerQuery,
+  type BootResult,
+  type BootSequence,
   type BootStep,
-  CALLER_MS,
-  type CallingPeer,
-  type Consulted,
+  type BootStepResult,
+  type ConnectingPeer,
   decodePeerView,
   encodePeerView,
+  type PeerQueryResult,
   type PeerView,
+  type ReadBackupResult,
   StartRefused,
 } from '@quorate/core';
-import { nodePlatform, sleep, soon } from '@quorate/io/node';
-import { askPeer, parseAddress, QueryListener, QueryRefused, type Transport } from '@quorate/transport/tcp';
+import { nodePlatform, realSetImmediate, sleep } from '@quorate/io/node';
+import { parseAddress, QueryListener, QueryRefused, queryPeer, type Transport } from '@quorate/transport/tcp';
 import type { OpenOptions } from '../arguments/options.js';
-import { until } from '../interface/cancellation.js';
-import { done } from '../interface/data-directory.js';
-import { checkedAnswer } from './join-result.js';
+import { abortable } from '../interface/cancellation.js';
+import { awaitDiskOperation } from '../interface/data-directory.js';
+import { checkJoinResult } from './join-result.js';
 import type { OpenDirectory } from './open-directory.js';
 
 const ASK_TIMEOUT_MS = 1_000;
@@ -33,17 +33,17 @@ export interface StartOptions extends Pick<OpenOptions, 'join' | 'beforeBootstra
   /** False without a peer port, or if the system chose the port. No cluster can then know this member from an earlier start. */
   readonly hasFixedPort: boolean;
   /** Performs the step `read-backup`. Absent unless the member restores. */
-  readonly readBackup?: ((isWhole: boolean) => Promise<BackupAnswer>) | undefined;
+  readonly readBackup?: ((isWhole: boolean) => Promise<ReadBackupResult>) | undefined;
 }
 
 /** Runs the boot sequence. Stops and rejects as soon as a step fails. */
-export async function start(booting: Booting<Booted>, options: StartOptions): Promise<Booted> {
+export async function start(booting: BootSequence<BootResult>, options: StartOptions): Promise<BootResult> {
   const listener = new StartListener(options.listen, options.transport);
   try {
     for (let step = booting.next(); ; ) {
       if (step.done === true) return step.value;
-      const answer = await carriedOut(step.value, options, listener);
-      step = booting.next(answer);
+      const result = await runStepUnlessDiskFails(step.value, options, listener);
+      step = booting.next(result);
     }
   } finally {
     await listener.close();
@@ -51,47 +51,53 @@ export async function start(booting: Booting<Booted>, options: StartOptions): Pr
 }
 
 /** Runs a boot step. Rejects immediately if the data directory fails or is lost, even while the step is waiting for something else. */
-function carriedOut(step: BootStep, options: StartOptions, listener: StartListener): Promise<BootAnswer> {
+function runStepUnlessDiskFails(
+  step: BootStep,
+  options: StartOptions,
+  listener: StartListener,
+): Promise<BootStepResult> {
   return new Promise((resolve, reject) => {
-    options.folder.escaped = reject;
-    carryOut(step, options, listener).then(resolve, reject);
+    options.folder.onError = reject;
+    runStep(step, options, listener).then(resolve, reject);
   });
 }
 
-async function carryOut(step: BootStep, options: StartOptions, listener: StartListener): Promise<BootAnswer> {
+async function runStep(step: BootStep, options: StartOptions, listener: StartListener): Promise<BootStepResult> {
   const { join, beforeBootstrap = refuseIfDialled, signal } = options;
   switch (step.kind) {
     case 'join':
-      return await until(signal, 'rejected', async () => checkedAnswer(await join?.(step.request)));
+      return await abortable(signal, 'rejected', async () => checkJoinResult(await join?.(step.request)));
     case 'before-bootstrap': {
       // A cluster's first member often knows no other member. If it loses its disk after the cluster has grown, only the dials of the
       // others show that the cluster exists.
-      const findCaller = async (): Promise<CallingPeer | undefined> =>
-        step.isAlone && options.hasFixedPort && !listener.isUndialled ? await listener.caller(CALLER_MS) : undefined;
-      await until(signal, 'rejected', () => beforeBootstrap(findCaller, step.isAlone));
+      const findCaller = async (): Promise<ConnectingPeer | undefined> =>
+        step.isAlone && options.hasFixedPort && !listener.sawNoPeer
+          ? await listener.waitForPeer(AWAIT_PEER_CONNECTION_MS)
+          : undefined;
+      await abortable(signal, 'rejected', () => beforeBootstrap(findCaller, step.isAlone));
       break;
     }
     case 'await-caller':
-      return await until(signal, 'rejected', () => listener.caller(step.forMs));
+      return await abortable(signal, 'rejected', () => listener.waitForPeer(step.forMs));
     case 'consult':
-      await until(signal, 'rejected', () => sleep(step.pauseMs));
-      await listener.answer(step.own);
-      return await until(signal, 'rejected', () => ask(step, options));
+      await abortable(signal, 'rejected', () => sleep(step.pauseMs));
+      await listener.serveView(step.own);
+      return await abortable(signal, 'rejected', () => queryPeers(step, options));
     case 'read-backup':
-      return await until(signal, 'rejected', async () => await options.readBackup?.(step.isWhole));
+      return await abortable(signal, 'rejected', async () => await options.readBackup?.(step.isWhole));
     case 'write':
       // Close the temporary listener, because the member is about to listen on the same ports.
       await listener.close();
-      await done(step.begin);
+      await awaitDiskOperation(step.begin);
       break;
     case 'breathe':
-      await new Promise((resolve) => soon(resolve));
+      await new Promise((resolve) => realSetImmediate(resolve));
       break;
   }
   return undefined;
 }
 
-async function refuseIfDialled(findCaller: () => Promise<CallingPeer | undefined>): Promise<void> {
+async function refuseIfDialled(findCaller: () => Promise<ConnectingPeer | undefined>): Promise<void> {
   if ((await findCaller()) === undefined) return;
   throw new StartRefused(
     'the data directory is empty, but a running cluster dials this peer address, so this member bootstraps no second one. ' +
@@ -99,16 +105,16 @@ async function refuseIfDialled(findCaller: () => Promise<CallingPeer | undefined
   );
 }
 
-async function ask(
-  { others, about, timeoutMs = ASK_TIMEOUT_MS }: BootQuestion,
+async function queryPeers(
+  { others, about, timeoutMs = ASK_TIMEOUT_MS }: BootPeerQuery,
   { signal, transport }: Pick<StartOptions, 'signal' | 'transport'>,
-): Promise<Consulted> {
+): Promise<PeerQueryResult> {
   const views = new Map<number, PeerView>();
   const refusing: number[] = [];
   const problems: string[] = [];
   const askOne = async (id: number, address: string): Promise<void> => {
     try {
-      const view = await askPeer(nodePlatform, address, about, timeoutMs, signal, transport);
+      const view = await queryPeer(nodePlatform, address, about, timeoutMs, signal, transport);
       views.set(id, decodePeerView(view));
     } catch (error) {
       if (error instanceof QueryRefused) refusing.push(id);
@@ -125,9 +131,9 @@ class StartListener {
   readonly #transport: Transport;
   #listener: QueryListener | undefined;
   #view: Uint8Array = new Uint8Array(0);
-  #called: (caller: CallingPeer) => void = () => {};
+  #onPeer: (caller: ConnectingPeer) => void = () => {};
   /** Whether no peer connected during the last waitForPeer(). */
-  isUndialled = false;
+  sawNoPeer = false;
 
   constructor(addresses: readonly string[], transport: Transport) {
     this.#addresses = addresses;
@@ -135,19 +141,19 @@ class StartListener {
   }
 
   /** Starts listening, and responds to the peers' membership queries with the given view. */
-  async answer(own: PeerView): Promise<void> {
+  async serveView(own: PeerView): Promise<void> {
     this.#view = encodePeerView(own);
     await this.#listen();
   }
 
   /** Waits for a peer to attempt a handshake, and resolves with that peer. Resolves with undefined if none does within `forMs`. */
-  async caller(forMs: number): Promise<CallingPeer | undefined> {
-    const called = new Promise<CallingPeer>((resolve) => {
-      this.#called = resolve;
+  async waitForPeer(forMs: number): Promise<ConnectingPeer | undefined> {
+    const called = new Promise<ConnectingPeer>((resolve) => {
+      this.#onPeer = resolve;
     });
     await this.#listen();
     const caller = await Promise.race([called, sleep(forMs).then(() => undefined)]);
-    this.isUndialled = caller === undefined;
+    this.sawNoPeer = caller === undefined;
     return caller;
   }
 
@@ -163,7 +169,7 @@ class StartListener {
     const listener = new QueryListener(
       nodePlatform,
       () => this.#view,
-      (caller) => this.#called(caller),
+      (caller) => this.#onPeer(caller),
       this.#transport,
     );
     this.#listener = listener;

@@ -195,7 +195,7 @@ describe('a member with damaged files', () => {
       const seams = { disk, platform: nodePlatform, clock: systemClock, random: systemRandom, trace: noTrace };
       // A boot that found the directory empty would bootstrap a cluster, with an id of its own.
       const options = { ...settings, peerAddress: '', clientAddress: '', forceNewCluster: false };
-      const booting = (): ReturnType<typeof boot> => boot({ ...options, beginning: { kind: 'found' } }, seams);
+      const booting = (): ReturnType<typeof boot> => boot({ ...options, bootstrapMode: { kind: 'found' } }, seams);
       try {
         const booted = await withRepair({ ...settings, dir: at, disk, transport, trace: noTrace }, () =>
           start(booting(), { folder: {} as OpenDirectory, transport, listen: [], hasFixedPort: false }),

@@ -4,43 +4,47 @@ import { LOCKED_HASH } from '@quorate/io/passwords';
 import { GRPC_CODES, type Permission as PermissionMessage, type PermissionType, SERVICES } from '@quorate/proto';
 import { type AuthChange, type AuthState, type Permission, ROOT } from '@quorate/store';
 import { grantOf } from '@quorate/store/auth/cluster-permissions';
-import { type Callers, nameOf, textOf } from '../../auth/callers.js';
+import { type Callers, fromStoredName, toStoredName } from '../../auth/callers.js';
 import { newTokenKey } from '../../auth/signed-tokens.js';
 import { etcdFailure, invalidArgument, memberFailure, storeFailure } from '../common/errors.js';
 import { loginFailure, passwordFailure } from '../common/login-failures.js';
-import type { EtcdOwner } from '../common/owner.js';
-import { type CallContext, type Reply, type RpcFailure, type Served, unary } from '../common/service.js';
+import type { EtcdDependencies } from '../common/owner.js';
+import { type CallContext, type Reply, type RpcFailure, type ServedMethod, unary } from '../common/service.js';
 import { keyBytes, keyOf, rangeEndOf } from '../common/translate.js';
 
-const TYPES: Readonly<Record<PermissionType, Permission['type'] | undefined>> = {
+const PERMISSION_TYPES: Readonly<Record<PermissionType, Permission['type'] | undefined>> = {
   READ: 'read',
   WRITE: 'write',
   READWRITE: 'readwrite',
 };
 
 /** etcd's error for a login at a member that cannot sign JSON Web Tokens, because the member has only the public key. */
-const NO_TOKENS: RpcFailure = { code: GRPC_CODES.UNKNOWN, refusal: 'Failed', message: 'auth: verifying-only mode' };
+const CANNOT_SIGN_TOKENS: RpcFailure = {
+  code: GRPC_CODES.UNKNOWN,
+  refusal: 'Failed',
+  message: 'auth: verifying-only mode',
+};
 
 /** The error for a request with only `hashedPassword`. Ignoring that field would silently set the empty password. */
-const ONLY_HASHED = 'hashedPassword is not supported: send password';
+const HASHED_PASSWORD_UNSUPPORTED = 'hashedPassword is not supported: send password';
 
-type Header = ReturnType<EtcdOwner['headers']['now']>;
+type Header = ReturnType<EtcdDependencies['headers']['now']>;
 type LoginReply = Pick<Reply<{ header: Header; token: string }>, 'ok' | 'fail'>;
 
 export class AuthService {
-  readonly #owner: EtcdOwner;
+  readonly #deps: EtcdDependencies;
   readonly #callers: Callers;
 
-  constructor(owner: EtcdOwner, callers: Callers) {
-    this.#owner = owner;
+  constructor(deps: EtcdDependencies, callers: Callers) {
+    this.#deps = deps;
     this.#callers = callers;
   }
 
-  methods(): readonly Served[] {
-    return [...this.#switches(), ...this.#users(), ...this.#roles()];
+  methods(): readonly ServedMethod[] {
+    return [...this.#generalMethods(), ...this.#userMethods(), ...this.#roleMethods()];
   }
 
-  #switches(): readonly Served[] {
+  #generalMethods(): readonly ServedMethod[] {
     const methods = SERVICES['etcdserverpb.Auth'];
     return [
       unary(methods.AuthStatus, (_, _call, reply) =>
@@ -56,14 +60,14 @@ export class AuthService {
     ];
   }
 
-  #users(): readonly Served[] {
+  #userMethods(): readonly ServedMethod[] {
     const methods = SERVICES['etcdserverpb.Auth'];
     return [
       unary(methods.UserAdd, ({ name, password, hashedPassword, options }, _call, reply) => {
-        const user = nameOf(name);
+        const user = toStoredName(name);
         if (options?.noPassword === true) this.#change({ change: 'add-user', user, passwordHash: '' }, reply);
         else if (user === '') reply.fail(etcdFailure('UserEmpty'));
-        else if (password === '' && hashedPassword !== '') reply.fail(invalidArgument(ONLY_HASHED));
+        else if (password === '' && hashedPassword !== '') reply.fail(invalidArgument(HASHED_PASSWORD_UNSUPPORTED));
         else {
           this.#readAsRoot(reply, ({ users }) => {
             if (users.has(user)) reply.fail(etcdFailure('UserAlreadyExists'));
@@ -79,19 +83,19 @@ export class AuthService {
       ),
       unary(methods.UserGet, ({ name }, _call, reply) =>
         this.#list(reply, ({ users }, header) => {
-          const user = users.get(nameOf(name));
+          const user = users.get(toStoredName(name));
           if (user === undefined) reply.fail(etcdFailure('UserNotFound'));
-          else reply.ok({ header, roles: user.roles.map(textOf) });
+          else reply.ok({ header, roles: user.roles.map(fromStoredName) });
         }),
       ),
       unary(methods.UserDelete, ({ name }, _call, reply) =>
-        this.#change({ change: 'delete-user', user: nameOf(name) }, reply),
+        this.#change({ change: 'delete-user', user: toStoredName(name) }, reply),
       ),
       unary(methods.UserChangePassword, ({ name, password, hashedPassword }, _call, reply) => {
-        const user = nameOf(name);
+        const user = toStoredName(name);
         this.#readAsRoot(reply, ({ users }) => {
           if (!users.has(user)) reply.fail(etcdFailure('UserNotFound'));
-          else if (password === '' && hashedPassword !== '') reply.fail(invalidArgument(ONLY_HASHED));
+          else if (password === '' && hashedPassword !== '') reply.fail(invalidArgument(HASHED_PASSWORD_UNSUPPORTED));
           else {
             // As in etcd 3.7, a change to the empty password locks the user.
             this.#hash(password, reply, (hash) =>
@@ -104,46 +108,46 @@ export class AuthService {
         });
       }),
       unary(methods.UserGrantRole, ({ user, role }, _call, reply) =>
-        this.#change({ change: 'grant-role', user: nameOf(user), role: nameOf(role) }, reply),
+        this.#change({ change: 'grant-role', user: toStoredName(user), role: toStoredName(role) }, reply),
       ),
       unary(methods.UserRevokeRole, ({ name, role }, _call, reply) =>
-        this.#change({ change: 'revoke-role', user: nameOf(name), role: nameOf(role) }, reply),
+        this.#change({ change: 'revoke-role', user: toStoredName(name), role: toStoredName(role) }, reply),
       ),
     ];
   }
 
-  #roles(): readonly Served[] {
+  #roleMethods(): readonly ServedMethod[] {
     const methods = SERVICES['etcdserverpb.Auth'];
     return [
       unary(methods.RoleAdd, ({ name }, _call, reply) =>
-        this.#change({ change: 'add-role', role: nameOf(name) }, reply),
+        this.#change({ change: 'add-role', role: toStoredName(name) }, reply),
       ),
       unary(methods.RoleList, (_, _call, reply) =>
         this.#list(reply, ({ roles }, header) => reply.ok({ header, roles: namesOf(roles) })),
       ),
       unary(methods.RoleGet, ({ role }, _call, reply) =>
         this.#list(reply, ({ roles }, header) => {
-          const found = roles.get(nameOf(role));
+          const found = roles.get(toStoredName(role));
           if (found === undefined) reply.fail(etcdFailure('RoleNotFound'));
           else reply.ok({ header, perm: found.permissions.map(permissionMessage) });
         }),
       ),
       unary(methods.RoleDelete, ({ role }, _call, reply) =>
-        this.#change({ change: 'delete-role', role: nameOf(role) }, reply),
+        this.#change({ change: 'delete-role', role: toStoredName(role) }, reply),
       ),
       unary(methods.RoleGrantPermission, ({ name, perm }, _call, reply) => {
-        const type = perm && TYPES[perm.permType];
+        const type = perm && PERMISSION_TYPES[perm.permType];
         if (perm === undefined || type === undefined) reply.fail(etcdFailure('PermissionNotGiven'));
-        else this.#change(grantOf(nameOf(name), { type, ...rangeOf(perm) }), reply);
+        else this.#change(grantOf(toStoredName(name), { type, ...rangeOf(perm) }), reply);
       }),
       unary(methods.RoleRevokePermission, (request, _call, reply) =>
-        this.#change({ change: 'revoke-permission', role: nameOf(request.role), ...rangeOf(request) }, reply),
+        this.#change({ change: 'revoke-permission', role: toStoredName(request.role), ...rangeOf(request) }, reply),
       ),
     ];
   }
 
   #read(reply: Pick<Reply<never>, 'fail'>, then: (auth: AuthState, header: Header) => void): void {
-    const { door, headers } = this.#owner;
+    const { door, headers } = this.#deps;
     door.read('linearizable', (result) => {
       if (result.ok) then(door.rights().auth, headers.now());
       else reply.fail(memberFailure(result));
@@ -152,21 +156,21 @@ export class AuthService {
 
   /** Like #read(), for a response that grows with the users and roles. */
   #list(reply: Pick<Reply<never>, 'fail' | 'whenCapacity'>, then: (auth: AuthState, header: Header) => void): void {
-    const { door, headers } = this.#owner;
+    const { door, headers } = this.#deps;
     this.#read(reply, () => reply.whenCapacity(() => then(door.rights().auth, headers.now())));
   }
 
   /** Authorizes the caller again after the read, because the response reveals whether a user exists. */
   #readAsRoot(reply: Pick<Reply<never>, 'fail'>, then: (auth: AuthState) => void): void {
     this.#read(reply, (auth) => {
-      const refusal = this.#owner.refusalOf?.({ kind: 'root' });
+      const refusal = this.#deps.checkPermission?.({ kind: 'root' });
       if (refusal === undefined) then(auth);
       else reply.fail(refusal);
     });
   }
 
   #change(change: AuthChange, reply: Reply<{ header: Header }>): void {
-    this.#owner.door.execute({ operation: { kind: 'auth', ...change }, limits: undefined }, (result) => {
+    this.#deps.door.execute({ operation: { kind: 'auth', ...change }, limits: undefined }, (result) => {
       if (!result.ok && result.code === 'configuration-refused') {
         // `configuration-refused` has two causes here: the users and roles take up too much space, or some member runs a release that does
         // not support users.
@@ -178,7 +182,7 @@ export class AuthService {
       } else if (!result.ok && result.code === 'invalid-argument') reply.fail(invalidArgument(result.message));
       else if (!result.ok) reply.fail(memberFailure(result));
       else if (result.value.kind === 'error') reply.fail(storeFailure(result.value.code));
-      else reply.ok({ header: this.#owner.headers.now() });
+      else reply.ok({ header: this.#deps.headers.now() });
     });
   }
 
@@ -197,7 +201,7 @@ export class AuthService {
    * save a backup. A member that knows a newer password refuses such a token.
    */
   #logIn(name: string, password: string, call: CallContext, reply: LoginReply): void {
-    const { door } = this.#owner;
+    const { door } = this.#deps;
     door.read('linearizable', (result) => {
       if (result.ok) {
         this.#authenticate(name, password, call, reply);
@@ -205,7 +209,7 @@ export class AuthService {
       }
       // A refused password may be newer than this member's state, so the client gets the read's error and tries another member.
       const fail = (): void => reply.fail(memberFailure(result));
-      const isAdministrator = door.rights().auth.users.get(nameOf(name))?.roles.includes(ROOT) === true;
+      const isAdministrator = door.rights().auth.users.get(toStoredName(name))?.roles.includes(ROOT) === true;
       if (result.code !== 'no-leader' || !isAdministrator) fail();
       else this.#authenticate(name, password, call, { ok: (message) => reply.ok(message), fail });
     });
@@ -217,8 +221,8 @@ export class AuthService {
       .then(
         (login) => {
           if (login.outcome !== 'ok') reply.fail(loginFailure(login));
-          else if (login.token === undefined) reply.fail(NO_TOKENS);
-          else reply.ok({ header: this.#owner.headers.now(), token: login.token });
+          else if (login.token === undefined) reply.fail(CANNOT_SIGN_TOKENS);
+          else reply.ok({ header: this.#deps.headers.now(), token: login.token });
         },
         (error: unknown) => reply.fail(passwordFailure(error)),
       );
@@ -226,7 +230,7 @@ export class AuthService {
 }
 
 function namesOf(named: ReadonlyMap<string, unknown>): string[] {
-  return [...named.keys()].toSorted().map(textOf);
+  return [...named.keys()].toSorted().map(fromStoredName);
 }
 
 function rangeOf({ key, rangeEnd }: Pick<PermissionMessage, 'key' | 'rangeEnd'>): Pick<Permission, 'key' | 'rangeEnd'> {

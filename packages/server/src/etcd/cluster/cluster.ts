@@ -13,10 +13,10 @@ import {
   SERVICES,
 } from '@quorate/proto';
 import { type MemberInfo, QuorateError } from '@quorate/replica';
-import { RUNS_ALONE } from '../../common/problems.js';
+import { NO_PEER_PORT_MESSAGE } from '../../common/problems.js';
 import { errorFailure } from '../common/errors.js';
-import type { EtcdOwner } from '../common/owner.js';
-import { type Reply, type Served, unary } from '../common/service.js';
+import type { EtcdDependencies } from '../common/owner.js';
+import { type Reply, type ServedMethod, unary } from '../common/service.js';
 
 /** Membership changes have no revision, so their response headers carry 0, as in etcd. */
 const NO_REVISION = 0;
@@ -37,17 +37,17 @@ export function memberIdOf(id: bigint): number {
 }
 
 export class ClusterService {
-  readonly #owner: EtcdOwner;
+  readonly #deps: EtcdDependencies;
   readonly #isStrict: boolean;
 
-  constructor(owner: EtcdOwner) {
-    this.#owner = owner;
-    this.#isStrict = owner.settings.isStrict ?? true;
+  constructor(deps: EtcdDependencies) {
+    this.#deps = deps;
+    this.#isStrict = deps.settings.isStrict ?? true;
   }
 
-  methods(): readonly Served[] {
+  methods(): readonly ServedMethod[] {
     const methods = SERVICES['etcdserverpb.Cluster'];
-    const { cluster } = this.#owner;
+    const { cluster } = this.#deps;
     return [
       unary(methods.MemberAdd, (request, _call, reply) => this.#add(request, reply)),
       unary(methods.MemberRemove, ({ ID }, _call, reply) =>
@@ -62,9 +62,9 @@ export class ClusterService {
   }
 
   #add(request: MemberAddRequest, reply: Reply<MemberAddResponse>): void {
-    const { cluster, headers, settings } = this.#owner;
+    const { cluster, headers, settings } = this.#deps;
     if (settings.runsAlone === true) {
-      reply.fail({ code: GRPC_CODES.FAILED_PRECONDITION, refusal: 'Failed', message: RUNS_ALONE });
+      reply.fail({ code: GRPC_CODES.FAILED_PRECONDITION, refusal: 'Failed', message: NO_PEER_PORT_MESSAGE });
       return;
     }
     cluster.add({ peerUrls: request.peerURLs, isLearner: request.isLearner, isStrict: this.#isStrict }).then(
@@ -81,11 +81,11 @@ export class ClusterService {
   }
 
   #update(request: MemberUpdateRequest, reply: Reply<MemberUpdateResponse>): void {
-    const { cluster } = this.#owner;
+    const { cluster } = this.#deps;
     // Look up the member first, so that "member not found" takes precedence over errors about invalid URLs.
     const changed = cluster.members({ consistency: 'serializable' }).then((members) => {
-      const isThere = members.some(({ id }) => BigInt(id) === request.ID);
-      if (!isThere) throw new QuorateError('member-not-found', 'invalid', 'there is no such member');
+      const exists = members.some(({ id }) => BigInt(id) === request.ID);
+      if (!exists) throw new QuorateError('member-not-found', 'invalid', 'there is no such member');
       return cluster.update(memberIdOf(request.ID), request.peerURLs);
     });
     this.#change(changed, reply);
@@ -94,19 +94,19 @@ export class ClusterService {
   /** Waits for the membership change, then responds with the updated member list. */
   #change(changed: Promise<unknown>, reply: Reply<MemberRemoveResponse | MemberPromoteResponse>): void {
     changed
-      .then(() => this.#owner.cluster.members({ consistency: 'serializable' }))
+      .then(() => this.#deps.cluster.members({ consistency: 'serializable' }))
       .then(
-        (members) => reply.ok({ header: this.#owner.headers.now(NO_REVISION), members: members.map(memberMessage) }),
+        (members) => reply.ok({ header: this.#deps.headers.now(NO_REVISION), members: members.map(memberMessage) }),
         (error: unknown) => reply.fail(errorFailure(error)),
       );
   }
 
   #list(request: MemberListRequest, reply: Reply<MemberListResponse>): void {
     const consistency = request.linearizable ? 'linearizable' : 'serializable';
-    this.#owner.cluster.members({ consistency }).then(
+    this.#deps.cluster.members({ consistency }).then(
       (members) =>
         reply.whenCapacity(() =>
-          reply.ok({ header: this.#owner.headers.now(NO_REVISION), members: members.map(memberMessage) }),
+          reply.ok({ header: this.#deps.headers.now(NO_REVISION), members: members.map(memberMessage) }),
         ),
       (error: unknown) => reply.fail(errorFailure(error)),
     );

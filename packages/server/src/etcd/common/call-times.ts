@@ -4,7 +4,7 @@
  */
 import type { HistogramSnapshot } from '@quorate/replica';
 
-function doubling(first: number, length: number): readonly number[] {
+function exponentialBuckets(first: number, length: number): readonly number[] {
   return Array.from({ length }, (_, i) => first * 2 ** i);
 }
 
@@ -13,11 +13,11 @@ export const CALL_BOUNDS: Readonly<
   Record<'handling' | 'request' | 'range' | 'hash' | 'snapshot' | 'defrag', readonly number[]>
 > = {
   handling: [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10],
-  request: doubling(0.001, 14),
-  range: doubling(0.0001, 20),
-  hash: doubling(0.01, 15),
-  snapshot: doubling(0.01, 17),
-  defrag: doubling(0.1, 13),
+  request: exponentialBuckets(0.001, 14),
+  range: exponentialBuckets(0.0001, 20),
+  hash: exponentialBuckets(0.01, 15),
+  snapshot: exponentialBuckets(0.01, 17),
+  defrag: exponentialBuckets(0.1, 13),
 };
 
 const EVERY_BOUND: readonly number[] = [...new Set(Object.values(CALL_BOUNDS).flat())].toSorted((a, b) => a - b);
@@ -40,7 +40,7 @@ export class CallTimes {
   }
 
   /** Returns the histogram for the given bucket bounds, which must be one of the lists in CALL_BOUNDS. */
-  within(bounds: readonly number[]): HistogramSnapshot {
+  histogramFor(bounds: readonly number[]): HistogramSnapshot {
     const cumulative: number[] = [];
     let total = 0;
     for (const [index, count] of this.#counts.entries()) {
@@ -52,7 +52,7 @@ export class CallTimes {
 }
 
 /** Adds two histograms with the same bounds. */
-export function together(one: HistogramSnapshot, other: HistogramSnapshot): HistogramSnapshot {
+export function addHistograms(one: HistogramSnapshot, other: HistogramSnapshot): HistogramSnapshot {
   const cumulative = one.cumulative.map((count, index) => count + (other.cumulative[index] ?? 0));
   return { bounds: one.bounds, cumulative, sum: one.sum + other.sum };
 }

@@ -23,9 +23,9 @@ export function etcdFailure(name: EtcdErrorName): RpcFailure {
 /** The error for a call whose handler has thrown. It hides the cause, which belongs in the member's log. */
 export const INTERNAL: RpcFailure = { code: GRPC_CODES.INTERNAL, refusal: 'Failed', message: 'internal error' };
 
-type OwnErrorCode = UpdateRefusal | 'out-of-bounds' | 'session-lost' | 'result-not-kept';
+type ExtensionErrorCode = UpdateRefusal | 'out-of-bounds' | 'session-lost' | 'result-not-kept';
 
-const STORE_ERRORS: Readonly<Record<Exclude<StoreErrorCode, OwnErrorCode>, EtcdErrorName>> = {
+const STORE_ERRORS: Readonly<Record<Exclude<StoreErrorCode, ExtensionErrorCode>, EtcdErrorName>> = {
   'key-not-found': 'KeyNotFound',
   'key-empty': 'EmptyKey',
   'value-provided': 'ValueProvided',

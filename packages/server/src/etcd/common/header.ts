@@ -10,14 +10,14 @@ export class Headers {
   readonly #clusterId: bigint;
   readonly #memberId: bigint;
   /** The cluster id and member id, pre-encoded as protobuf. */
-  readonly #identities: Uint8Array;
-  #answer = new Uint8Array(0);
+  readonly #encodedIds: Uint8Array;
+  #responseBuffer = new Uint8Array(0);
 
   constructor(door: MemberDoor) {
     this.#door = door;
     this.#clusterId = BigInt(door.header.clusterId);
     this.#memberId = BigInt(door.header.memberId);
-    this.#identities = ResponseHeader.encode({ clusterId: this.#clusterId, memberId: this.#memberId });
+    this.#encodedIds = ResponseHeader.encode({ clusterId: this.#clusterId, memberId: this.#memberId });
   }
 
   get clusterId(): bigint {
@@ -32,21 +32,21 @@ export class Headers {
    * Encodes a response that contains only a header, which is the usual response to a put. The bytes are valid until this method is called
    * again.
    */
-  answer(revision: number): Uint8Array {
+  encodeEmptyResponse(revision: number): Uint8Array {
     const { raftTerm } = this.#door.header;
-    const revisionAt = 2 + this.#identities.length;
+    const revisionAt = 2 + this.#encodedIds.length;
     const termAt = revisionAt + varintFieldBytes(revision);
     const end = termAt + varintFieldBytes(raftTerm);
-    if (this.#answer.length !== end) {
-      this.#answer = new Uint8Array(end);
-      this.#answer[0] = 0x0a;
+    if (this.#responseBuffer.length !== end) {
+      this.#responseBuffer = new Uint8Array(end);
+      this.#responseBuffer[0] = 0x0a;
       // The length prefix fits in one byte, because two ids, a revision and a term take at most 44 bytes.
-      this.#answer[1] = end - 2;
-      this.#answer.set(this.#identities, 2);
+      this.#responseBuffer[1] = end - 2;
+      this.#responseBuffer.set(this.#encodedIds, 2);
     }
-    writeVarintField(this.#answer, revisionAt, 0x18, revision);
-    writeVarintField(this.#answer, termAt, 0x20, raftTerm);
-    return this.#answer;
+    writeVarintField(this.#responseBuffer, revisionAt, 0x18, revision);
+    writeVarintField(this.#responseBuffer, termAt, 0x20, raftTerm);
+    return this.#responseBuffer;
   }
 
   /** Builds a response header for `revision`, which defaults to the store's current revision [E4]. */

@@ -1,11 +1,11 @@
 /** Detects a lasting loss of the leader, so that a stream that requires one can send its client to another member. */
-import type { EtcdOwner } from './owner.js';
+import type { EtcdDependencies } from './owner.js';
 
 /** A stream that requires a leader is closed after this many election timeouts without one [E24]. */
 const LEADERLESS_ELECTIONS = 3;
 
 /** Calls `lost` after LEADERLESS_ELECTIONS election timeouts without a leader. Returns a function that cancels the wait. */
-export function whenLeaderless({ door, settings }: EtcdOwner, lost: () => void): () => void {
+export function whenLeaderless({ door, settings }: EtcdDependencies, lost: () => void): () => void {
   let timer: NodeJS.Timeout | undefined;
   const end = door.onLeaderChange((leaderId) => {
     clearTimeout(timer);

@@ -19,7 +19,7 @@ function isWithin(slackMs: number, from: ClockReadings, to: ClockReadings): bool
 }
 
 /** A renewal that went through the Raft log. */
-interface Logged {
+interface LoggedRenewal {
   readonly askedAt: ClockReadings;
   readonly ttlSeconds: number;
 }
@@ -32,22 +32,22 @@ export class LoggedRenewals {
    * New entries go into #latest. Periodically, #previous is dropped as a whole and #latest takes its place. By then, every renewal in
    * #previous is too old to let a later renewal skip the log.
    */
-  #latest = new Map<LeaseId, Logged>();
-  #former = new Map<LeaseId, Logged>();
+  #latest = new Map<LeaseId, LoggedRenewal>();
+  #previous = new Map<LeaseId, LoggedRenewal>();
   #latestSince: ClockReadings | undefined;
 
   /** Returns the lease's TTL if its last logged renewal is recent enough (renewalSlackMs()) for a new one to skip the log. */
   ttlWithinSlack(lease: LeaseId, at: ClockReadings): number | undefined {
-    const logged = this.#latest.get(lease) ?? this.#former.get(lease);
+    const logged = this.#latest.get(lease) ?? this.#previous.get(lease);
     return logged && isWithin(renewalSlackMs(logged.ttlSeconds), logged.askedAt, at) ? logged.ttlSeconds : undefined;
   }
 
-  add(lease: LeaseId, askedAt: ClockReadings, ttlSeconds: number): void {
-    if (this.#latestSince === undefined || !isWithin(RENEWAL_SLACK_MS_MAX, this.#latestSince, askedAt)) {
-      this.#former = this.#latest;
+  add(lease: LeaseId, requestedAt: ClockReadings, ttlSeconds: number): void {
+    if (this.#latestSince === undefined || !isWithin(RENEWAL_SLACK_MS_MAX, this.#latestSince, requestedAt)) {
+      this.#previous = this.#latest;
       this.#latest = new Map();
-      this.#latestSince = askedAt;
+      this.#latestSince = requestedAt;
     }
-    this.#latest.set(lease, { askedAt, ttlSeconds });
+    this.#latest.set(lease, { askedAt: requestedAt, ttlSeconds });
   }
 }

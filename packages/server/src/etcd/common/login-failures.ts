@@ -7,9 +7,9 @@ import { errorFailure, etcdFailure } from './errors.js';
 import type { RpcFailure } from './service.js';
 
 /** Prefix of the error message for a throttled login. */
-export const THROTTLED = 'etcdserver: too many failed logins';
+export const LOGIN_THROTTLED_PREFIX = 'etcdserver: too many failed logins';
 
-export const TOO_MANY: RpcFailure = {
+export const RATE_LIMITED: RpcFailure = {
   ...etcdFailure('TooManyRequests'),
   code: GRPC_CODES.RESOURCE_EXHAUSTED,
   refusal: 'RateLimited',
@@ -22,7 +22,7 @@ export function loginFailure(verdict: RefusedLogin): RpcFailure {
   return {
     code: GRPC_CODES.RESOURCE_EXHAUSTED,
     refusal: 'LoginThrottled',
-    message: `${THROTTLED}, try again in ${seconds} s`,
+    message: `${LOGIN_THROTTLED_PREFIX}, try again in ${seconds} s`,
     retryAfterMs: verdict.waitMs,
   };
 }

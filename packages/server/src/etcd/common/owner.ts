@@ -1,12 +1,12 @@
 /** The dependencies that the server provides to the etcd services. */
 import type { Cluster, ServedDoor } from '@quorate/replica';
-import type { Demand } from '@quorate/store';
+import type { AccessRequest } from '@quorate/store';
 import type { CallTimes } from './call-times.js';
 import type { Headers } from './header.js';
 import type { LoggedRenewals } from './logged-renewals.js';
 import type { CallContext, RpcFailure } from './service.js';
 import type { EtcdSettings } from './settings.js';
-import type { SortedLists } from './sorted-lists.js';
+import type { SortMemoryLimiter } from './sorted-lists.js';
 
 /** Time spent sending watch messages that carry no events. */
 export interface WatchTimes {
@@ -15,25 +15,25 @@ export interface WatchTimes {
   readonly progress: CallTimes;
 }
 
-export interface EtcdOwner {
+export interface EtcdDependencies {
   readonly door: ServedDoor;
   readonly cluster: Cluster;
   /** Memory limit for sorting, shared by all callers. Default: a separate limit per KvService. */
-  readonly sortedLists?: SortedLists | undefined;
+  readonly sortedLists?: SortMemoryLimiter | undefined;
   /** Cache of recent lease renewals, shared by all callers. Default: one per LeaseService. */
   readonly loggedRenewals?: LoggedRenewals | undefined;
   /**
    * Checks a permission. Returns the error if it is denied, else undefined. With `call`, the call's credentials must still be valid too.
    * Default: everything is allowed.
    */
-  readonly refusalOf?:
-    | ((demand: Demand, call?: CallContext, ifCostly?: 'denied') => RpcFailure | undefined)
+  readonly checkPermission?:
+    | ((access: AccessRequest, call?: CallContext, ifCostly?: 'denied') => RpcFailure | undefined)
     | undefined;
   /**
    * Returns the error that ends an open stream or watch whose caller has lost the permission. The check uses the current users and roles,
    * which may have changed since the caller logged in.
    */
-  readonly lossOf?: ((demand: Demand) => RpcFailure | undefined) | undefined;
+  readonly recheckPermission?: ((access: AccessRequest) => RpcFailure | undefined) | undefined;
   /**
    * Returns true while the member refuses clients because it has detected a second cluster (split brain). Only waiting calls need to check:
    * ClientGate refuses new ones.

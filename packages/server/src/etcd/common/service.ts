@@ -6,10 +6,10 @@
  */
 import type { Method, ResponseHeader } from '@quorate/proto';
 import { REFUSAL_TRAILER, type RefusalCode } from '@quorate/proto/refusals';
-import { FINAL_TRAILER, type SentTicket } from '@quorate/proto/tickets';
-import type { LongAnswer } from '@quorate/store';
+import { FINAL_TRAILER, type WireRequestId } from '@quorate/proto/tickets';
+import type { LongResponse } from '@quorate/store';
 import type { Requester } from '../../auth/callers.js';
-import type { BudgetClaim } from '../../budget/claim.js';
+import type { Reservation } from '../../budget/claim.js';
 
 /** A gRPC status code and its message. The message must match etcd's exactly, because etcd's clients recognize errors by their text. */
 export interface RpcFailure {
@@ -40,12 +40,12 @@ export interface CallContext extends Requester {
   /** Size of the received request, in bytes. */
   readonly requestBytes: number;
   /**
-   * The request id that deduplicates a retried write. Only gRPC carries it, and only to the methods of TICKET_PATHS, which must pass it to
+   * The request id that deduplicates a retried write. Only gRPC carries it, and only to the methods of REQUEST_ID_PATHS, which must pass it to
    * the store.
    */
-  readonly ticket?: SentTicket | undefined;
+  readonly ticket?: WireRequestId | undefined;
   /** The call's reservation in the memory budget. Undefined for trusted local callers, which the budget does not limit. */
-  readonly claim?: BudgetClaim | undefined;
+  readonly claim?: Reservation | undefined;
   /** Whether the client has stopped waiting for the response. */
   readonly isCancelled: boolean;
   /** Calls `listener` if the call ends without a response. The listener runs at most once. */
@@ -57,7 +57,7 @@ export function authorizationOf(call: Pick<CallContext, 'metadata'>): string | u
 }
 
 /** The response to a Range, DeleteRange or Txn call whose key-values are still to be read. A transport reads and sends them in slices. */
-export interface List extends LongAnswer {
+export interface ListResponse extends LongResponse {
   readonly header: ResponseHeader;
   /** Call this before each slice. Returns the reason if the response cannot be completed. */
   failure(): RpcFailure | undefined;
@@ -75,7 +75,7 @@ export interface Reply<Response> {
   ok(message: Response): void;
   fail(failure: RpcFailure): void;
   /** Responds with many key-values. They are encoded one slice at a time, at the pace at which the client reads them. */
-  list(list: List): void;
+  list(list: ListResponse): void;
   /**
    * Provides backpressure for large responses. The callback runs when the client has read enough of its earlier responses, which is
    * usually immediately. The callback never runs if the call ends first.
@@ -147,7 +147,7 @@ export type UnaryMethodHandler<Request, Response> = (
 export type StreamMethodHandler<Request, Response> = (stream: Duplex<Request, Response>, call: CallContext) => void;
 
 /** A method with its implementation. */
-export type Served =
+export type ServedMethod =
   | {
       readonly kind: 'unary';
       readonly method: Method<unknown, unknown>;
@@ -169,7 +169,7 @@ export function unary<Request, Response>(
   method: Method<Request, Response, 'unary'>,
   handler: UnaryMethodHandler<Request, Response>,
   direct?: DirectHandler,
-): Served {
+): ServedMethod {
   return {
     kind: 'unary',
     method: method as unknown as Method<unknown, unknown>,
@@ -181,7 +181,7 @@ export function unary<Request, Response>(
 export function stream<Request, Response>(
   method: Method<Request, Response, 'server-stream' | 'duplex'>,
   handler: StreamMethodHandler<Request, Response>,
-): Served {
+): ServedMethod {
   return {
     kind: 'stream',
     method: method as unknown as Method<unknown, unknown>,

@@ -9,7 +9,7 @@
 
 import type { ServedStore } from '@quorate/replica';
 import { slicedWork } from '@quorate/replica/serving';
-import { memoryThere } from '@quorate/replica/starting';
+import { machineMemory } from '@quorate/replica/starting';
 import type { Operation } from '@quorate/store';
 
 /** A request that sorts at most this number of results bypasses the queue. */
@@ -27,28 +27,28 @@ const KEYS_MAX = 4_000_000;
 const HEAP_BYTES_PER_KEY = 64;
 
 /** Requests that sort more than they have reserved may raise the total to this multiple of the limit for one request. */
-const OVERDRAFT = 1.5;
+const OVERCOMMIT_FACTOR = 1.5;
 
 /** Memory reserved for sorting one request's results. */
 export interface SortReservation {
   /** Grows the reservation to `keys` results if it is smaller. Returns false if there is no memory for them. */
-  holds(keys: number): boolean;
+  tryGrow(keys: number): boolean;
   /** May be called more than once. */
   release(): void;
 }
 
-interface Waiting {
+interface QueuedSort {
   readonly keys: number;
   readonly begin: () => void;
 }
 
-export class SortedLists {
+export class SortMemoryLimiter {
   #keys = 0;
-  readonly #waiting: Waiting[] = [];
+  readonly #waiting: QueuedSort[] = [];
   /** Maximum number of results that one request may sort. */
   readonly keysMax: number;
 
-  constructor(heapBytes: number = memoryThere().heapBytes) {
+  constructor(heapBytes: number = machineMemory().heapBytes) {
     this.keysMax = Math.floor(heapBytes / HEAP_BYTES_PER_KEY);
   }
 
@@ -78,10 +78,10 @@ export class SortedLists {
     let reserved = keys;
     this.#keys += keys;
     return {
-      holds: (sorted) => {
+      tryGrow: (sorted) => {
         if (sorted <= Math.max(reserved, SHORT_KEYS_MAX)) return true;
         const total = this.#keys - reserved + sorted;
-        if (sorted > this.keysMax || total > OVERDRAFT * this.keysMax) return false;
+        if (sorted > this.keysMax || total > OVERCOMMIT_FACTOR * this.keysMax) return false;
         this.#keys = total;
         reserved = sorted;
         return true;

@@ -21,7 +21,7 @@ import type {
   TxnRequest,
   TxnResponse,
 } from '@quorate/proto';
-import { type LeaseIds, requests, sharedLeaseIds } from '@quorate/replica/serving';
+import { type LeaseIdGenerator, requests, sharedLeaseIds } from '@quorate/replica/serving';
 import type {
   Compare,
   DeleteOperation,
@@ -37,14 +37,14 @@ import type {
   TxnResponse as StoreTxnResponse,
   TxnOperation,
 } from '@quorate/store';
-import { unlessUnder } from '@quorate/store';
+import { withExclusionPrefixes } from '@quorate/store';
 import { etcdFailure, invalidArgument } from './errors.js';
 import type { RpcFailure } from './service.js';
 
 export { keyOf, rangeEndOf, safeInteger } from '@quorate/replica/serving';
 
 /** An invalid request, rejected before execution. The translation functions throw this error, and their caller sends it to the client. */
-export class Refused extends Error {
+export class InvalidRequestError extends Error {
   readonly failure: RpcFailure;
 
   constructor(failure: RpcFailure) {
@@ -60,42 +60,46 @@ export function keyBytes(key: Key): Uint8Array {
 export function rangeOperation(request: RangeRequest): RangeOperation {
   requireKey(request.key);
   if (requests.SORT_ORDERS[request.sortOrder] === undefined || requests.SORT_TARGETS[request.sortTarget] === undefined)
-    throw new Refused(etcdFailure('InvalidSortOption'));
+    throw new InvalidRequestError(etcdFailure('InvalidSortOption'));
   return requests.rangeOperation(request);
 }
 
 /** Like rangeOperation(), for a read outside a transaction. */
-export function loneRangeOperation(request: RangeRequest): RangeOperation {
-  return unlessUnder(rangeOperation(request), request.unlessUnder, requests.keyOf);
+export function standaloneRangeOperation(request: RangeRequest): RangeOperation {
+  return withExclusionPrefixes(rangeOperation(request), request.unlessUnder, requests.keyOf);
 }
 
-export function putOperation(request: PutRequest, leaseIds?: LeaseIds): PutOperation {
+export function putOperation(request: PutRequest, leaseIds?: LeaseIdGenerator): PutOperation {
   requireKey(request.key);
   if ((request.min !== '' || request.max !== '') && request.change !== 'BOUNDED_INCREMENT')
-    throw new Refused(invalidArgument('min and max need the change BOUNDED_INCREMENT'));
-  if (request.change !== 'SET' || request.ttlMs !== 0) return updatingPut(request, leaseIds);
-  if (request.ignoreValue && request.value.length > 0) throw new Refused(etcdFailure('ValueProvided'));
-  if (request.ignoreLease && request.lease !== 0n) throw new Refused(etcdFailure('LeaseProvided'));
+    throw new InvalidRequestError(invalidArgument('min and max need the change BOUNDED_INCREMENT'));
+  if (request.change !== 'SET' || request.ttlMs !== 0) return extendedPutOperation(request, leaseIds);
+  if (request.ignoreValue && request.value.length > 0) throw new InvalidRequestError(etcdFailure('ValueProvided'));
+  if (request.ignoreLease && request.lease !== 0n) throw new InvalidRequestError(etcdFailure('LeaseProvided'));
   return requests.putOperation(request);
 }
 
 /** Translates a put request that uses a Quorate extension (`change` or `ttl_ms`). */
-function updatingPut(request: PutRequest, leaseIds: LeaseIds | undefined): PutOperation {
+function extendedPutOperation(request: PutRequest, leaseIds: LeaseIdGenerator | undefined): PutOperation {
   const { change, ttlMs, ignoreValue, lease, ignoreLease } = request;
-  if (ignoreValue) throw new Refused(invalidArgument('ignore_value excludes change and ttl_ms'));
+  if (ignoreValue) throw new InvalidRequestError(invalidArgument('ignore_value excludes change and ttl_ms'));
   // Allow `lease` together with `ignore_lease`, although etcd rejects that combination. Quorate's clients set both fields to provoke etcd's
   // rejection. Without it, etcd would accept the put and silently ignore `change` and `ttl_ms`.
-  if (lease !== 0n && !ignoreLease) throw new Refused(invalidArgument('lease excludes change and ttl_ms'));
-  if (ttlMs < 0) throw new Refused(invalidArgument(`ttl_ms is ${ttlMs}; allowed: milliseconds from 0`));
+  if (lease !== 0n && !ignoreLease) throw new InvalidRequestError(invalidArgument('lease excludes change and ttl_ms'));
+  if (ttlMs < 0) throw new InvalidRequestError(invalidArgument(`ttl_ms is ${ttlMs}; allowed: milliseconds from 0`));
   const put = requests.putOperation({ ...request, ttlMs: requests.safeInteger(ttlMs) }, leaseIds);
   if (put.update !== undefined) return put;
   if (change === 'BOUNDED_INCREMENT')
-    throw new Refused(invalidArgument('min and max are whole numbers between -2^53 and 2^53 as text, or empty'));
+    throw new InvalidRequestError(
+      invalidArgument('min and max are whole numbers between -2^53 and 2^53 as text, or empty'),
+    );
   if (change === 'TAKE_SLOT')
-    throw new Refused(invalidArgument('TAKE_SLOT needs ttl_ms, and a number of slots from 1 as its value'));
+    throw new InvalidRequestError(invalidArgument('TAKE_SLOT needs ttl_ms, and a number of slots from 1 as its value'));
   if (change === 'TAKE_TOKEN')
-    throw new Refused(invalidArgument('TAKE_TOKEN needs ttl_ms, and a number of tokens from 1 as its value'));
-  throw new Refused(
+    throw new InvalidRequestError(
+      invalidArgument('TAKE_TOKEN needs ttl_ms, and a number of tokens from 1 as its value'),
+    );
+  throw new InvalidRequestError(
     invalidArgument(
       `change is ${change}; allowed: SET, INCREMENT, APPEND, MERGE, TAKE_SLOT, TAKE_TOKEN and BOUNDED_INCREMENT`,
       'NeedsUpgrade',
@@ -115,10 +119,10 @@ export function deleteOperation(request: DeleteRangeRequest): DeleteOperation {
 export function txnOperation(
   request: TxnRequest,
   operationsMax: number,
-  leaseIds: LeaseIds = sharedLeaseIds(),
+  leaseIds: LeaseIdGenerator = sharedLeaseIds(),
 ): TxnOperation {
   const operations = Math.max(request.compare.length, request.success.length, request.failure.length);
-  if (operations > operationsMax) throw new Refused(etcdFailure('TooManyOps'));
+  if (operations > operationsMax) throw new InvalidRequestError(etcdFailure('TooManyOps'));
   for (const { key } of request.compare) requireKey(key);
   const left = operationsMax - operations;
   return {
@@ -130,13 +134,13 @@ export function txnOperation(
   };
 }
 
-function operationOf(operation: RequestOp, operationsMax: number, leaseIds: LeaseIds): Operation {
+function operationOf(operation: RequestOp, operationsMax: number, leaseIds: LeaseIdGenerator): Operation {
   if (operation.requestRange !== undefined) return rangeOperation(operation.requestRange);
   if (operation.requestPut !== undefined) return putOperation(operation.requestPut, leaseIds);
   if (operation.requestDeleteRange !== undefined) return deleteOperation(operation.requestDeleteRange);
   if (operation.requestTxn !== undefined) return txnOperation(operation.requestTxn, operationsMax, leaseIds);
   // etcd reports "key not found" for an empty operation. Return the same misleading error.
-  throw new Refused(etcdFailure('KeyNotFound'));
+  throw new InvalidRequestError(etcdFailure('KeyNotFound'));
 }
 
 const COMPARE_TARGETS: ReadonlySet<CompareMessage['target']> = new Set(['VERSION', 'CREATE', 'MOD', 'VALUE', 'LEASE']);
@@ -152,8 +156,8 @@ function compareOf(message: CompareMessage): Compare {
  *
  * A version comparison gives the same result: `version > -1` is always true, and `version > 0` is true only if the key exists.
  */
-function unknownResult({ key, rangeEnd }: Compare, isOfValue: boolean): Compare {
-  return { key, rangeEnd, target: 'version', result: 'greater', operand: isOfValue ? 0 : -1 };
+function unknownResult({ key, rangeEnd }: Compare, comparesValue: boolean): Compare {
+  return { key, rangeEnd, target: 'version', result: 'greater', operand: comparesValue ? 0 : -1 };
 }
 
 /**
@@ -166,7 +170,7 @@ function unknownTarget({ key, result }: Compare): Compare {
 }
 
 function requireKey(key: Uint8Array): void {
-  if (key.length === 0) throw new Refused(etcdFailure('EmptyKey'));
+  if (key.length === 0) throw new InvalidRequestError(etcdFailure('EmptyKey'));
 }
 
 export function keyValueMessage(stored: KeyValue): KeyValueMessage {
@@ -189,10 +193,10 @@ export function rangeMessage(response: StoreRangeResponse, header?: ResponseHead
   };
 }
 
-const NOTHING = new Uint8Array(0);
+const EMPTY_BYTES = new Uint8Array(0);
 
 export function putMessage(response: StorePutResponse, header?: ResponseHeader): PutResponse {
-  const { previous, value = NOTHING } = response;
+  const { previous, value = EMPTY_BYTES } = response;
   return { header, prevKv: previous && keyValueMessage(previous), value };
 }
 

@@ -16,7 +16,7 @@
  */
 import { type Key, type LeaseId, putOf, rangeOf, type TxnResponse } from '@quorate/store';
 import { etcdFailure } from '../common/errors.js';
-import type { EtcdOwner } from '../common/owner.js';
+import type { EtcdDependencies } from '../common/owner.js';
 import type { CallContext, Reply, RpcFailure } from '../common/service.js';
 import { keyBytes } from '../common/translate.js';
 import {
@@ -24,9 +24,9 @@ import {
   type CandidateWait,
   candidateKey,
   createdAt,
-  type Done,
   deletionOf,
-  oldestOf,
+  oldestCandidateRange,
+  type ResultCallback,
   succeeded,
   writtenAt,
 } from './candidates.js';
@@ -50,7 +50,7 @@ export interface CandidacyOptions {
   readonly call: CallContext;
   readonly reply: Pick<Reply<never>, 'queued'>;
   /** The error that the client gets if the key is deleted during the wait. */
-  readonly lost: RpcFailure;
+  readonly keyLostFailure: RpcFailure;
 }
 
 /** The key with which a call waits in the queue of candidates. */
@@ -65,82 +65,82 @@ export interface CandidateKey {
 }
 
 export class Candidacy {
-  readonly #owner: EtcdOwner;
+  readonly #deps: EtcdDependencies;
   readonly #candidates: Candidates;
   readonly #options: CandidacyOptions;
-  readonly #done: Done<CandidateKey>;
+  readonly #done: ResultCallback<CandidateKey>;
   #wait: CandidateWait | undefined;
-  #isOver = false;
+  #isEnded = false;
 
-  private constructor(owner: EtcdOwner, options: CandidacyOptions, done: Done<CandidateKey>) {
-    this.#owner = owner;
-    this.#candidates = new Candidates(owner);
+  private constructor(deps: EtcdDependencies, options: CandidacyOptions, done: ResultCallback<CandidateKey>) {
+    this.#deps = deps;
+    this.#candidates = new Candidates(deps);
     this.#options = options;
     this.#done = done;
   }
 
   /** Joins the queue. Calls `done` when the key reaches the front or the attempt fails, and never calls it twice. */
-  static begin(owner: EtcdOwner, options: CandidacyOptions, done: Done<CandidateKey>): void {
+  static begin(deps: EtcdDependencies, options: CandidacyOptions, done: ResultCallback<CandidateKey>): void {
     const { call, name, value } = options;
     const message = call.claim?.add(NAME_COPIES * name.length + VALUE_COPIES * value.length);
     if (message !== undefined)
       return done({ ok: false, failure: { ...etcdFailure('TooManyRequests'), refusal: 'NoRoom', message } });
-    const candidacy = new Candidacy(owner, options, done);
-    candidacy.#candidates.session(options.lease, (session) => {
+    const candidacy = new Candidacy(deps, options, done);
+    candidacy.#candidates.ensureLease(options.lease, (session) => {
       if (!session.ok) candidacy.#end(session.failure);
       else if (call.isCancelled) candidacy.#end(etcdFailure('RequestCanceled'));
-      else candidacy.#enter(session.value);
+      else candidacy.#joinQueue(session.value);
     });
   }
 
-  #enter(lease: LeaseId): void {
+  #joinQueue(lease: LeaseId): void {
     const { name, value } = this.#options;
     const key = candidateKey(name, lease);
     const own = rangeOf(key, undefined);
     const put = putOf(key, value, { lease });
-    const oldest = oldestOf(name);
-    this.#candidates.decide(createdAt(key, 0), [put, oldest], [own, put, oldest], (decision) => {
-      if (decision.ok) this.#entered(key, lease, decision.value);
+    const oldest = oldestCandidateRange(name);
+    this.#candidates.txn(createdAt(key, 0), [put, oldest], [own, put, oldest], (decision) => {
+      if (decision.ok) this.#onJoined(key, lease, decision.value);
       else this.#end(decision.failure);
     });
   }
 
-  #entered(key: Key, lease: LeaseId, { responses, revision, succeeded: isNew }: TxnResponse): void {
+  #onJoined(key: Key, lease: LeaseId, { responses, revision, succeeded: isNew }: TxnResponse): void {
     const found = responses.map((one) => (one.kind === 'range' ? one.keyValues[0] : undefined));
     const createRevision = isNew ? revision : (found[0]?.createRevision ?? revision);
     const isOldest = found.at(-1)?.createRevision === createRevision;
-    const ticket: CandidateKey = { key, lease, createRevision, revision, hasWaited: !isOldest };
+    const candidate: CandidateKey = { key, lease, createRevision, revision, hasWaited: !isOldest };
     const { call, name, reply } = this.#options;
     reply.queued?.({ key: keyBytes(key), lease }, !isOldest);
     if (call.isCancelled) {
       // If the key already existed and is first in the queue, an earlier call of the same session holds the lock: keep the key. Otherwise,
       // this cancelled call gives up the key and leaves the queue.
-      if (isNew || !isOldest) this.#giveUp(ticket, etcdFailure('RequestCanceled'));
+      if (isNew || !isOldest) this.#giveUp(candidate, etcdFailure('RequestCanceled'));
       else this.#end(etcdFailure('RequestCanceled'));
       return;
     }
     if (isOldest) {
-      this.#win(ticket);
+      this.#win(candidate);
       return;
     }
     this.#wait = this.#candidates.waitFor(name, createRevision, (outcome) => {
-      if (outcome.ok) this.#confirm(ticket);
-      else this.#giveUp(ticket, outcome.failure);
+      if (outcome.ok) this.#confirm(candidate);
+      else this.#giveUp(candidate, outcome.failure);
     });
     call.onCancel(() => {
       this.#wait?.cancel();
-      this.#giveUp(ticket, etcdFailure('RequestCanceled'));
+      this.#giveUp(candidate, etcdFailure('RequestCanceled'));
     });
   }
 
   /** Verifies that this call's key still exists, because the session may have expired during the wait. */
-  #confirm(ticket: CandidateKey): void {
-    this.#candidates.first(rangeOf(ticket.key, undefined), (outcome) => {
-      if (this.#isOver) return;
-      if (!outcome.ok) this.#giveUp(ticket, outcome.failure);
-      else if (outcome.value?.createRevision !== ticket.createRevision) this.#end(this.#options.lost);
-      else if (outcome.value.modRevision === ticket.revision) this.#win(ticket);
-      else this.#claim(ticket);
+  #confirm(candidate: CandidateKey): void {
+    this.#candidates.readFirst(rangeOf(candidate.key, undefined), (outcome) => {
+      if (this.#isEnded) return;
+      if (!outcome.ok) this.#giveUp(candidate, outcome.failure);
+      else if (outcome.value?.createRevision !== candidate.createRevision) this.#end(this.#options.keyLostFailure);
+      else if (outcome.value.modRevision === candidate.revision) this.#win(candidate);
+      else this.#rewriteAndWin(candidate);
     });
   }
 
@@ -150,32 +150,32 @@ export class Candidacy {
    * A cancelled call deletes the key if that call was the key's last writer. Without the new write, cancelling the other call would release
    * the lock.
    */
-  #claim(ticket: CandidateKey): void {
-    const { key, lease, createRevision } = ticket;
+  #rewriteAndWin(candidate: CandidateKey): void {
+    const { key, lease, createRevision } = candidate;
     const put = putOf(key, new Uint8Array(0), { lease, ignoreValue: true });
-    this.#candidates.decide(createdAt(key, createRevision), [put], [], (decision) => {
-      if (this.#isOver) return;
-      if (!decision.ok) this.#giveUp(ticket, decision.failure);
-      else if (decision.value.succeeded) this.#win(ticket);
-      else this.#end(this.#options.lost);
+    this.#candidates.txn(createdAt(key, createRevision), [put], [], (decision) => {
+      if (this.#isEnded) return;
+      if (!decision.ok) this.#giveUp(candidate, decision.failure);
+      else if (decision.value.succeeded) this.#win(candidate);
+      else this.#end(this.#options.keyLostFailure);
     });
   }
 
-  #win(ticket: CandidateKey): void {
-    if (this.#isOver) return;
+  #win(candidate: CandidateKey): void {
+    if (this.#isEnded) return;
     // Grant no lock during a split brain. The holder may have lost it only because this member now refuses lease renewals, and the second
     // cluster grants the same lock too.
-    if (ticket.hasWaited && this.#owner.isYielding?.() === true) {
-      this.#giveUp(ticket, etcdFailure('NoLeader'));
+    if (candidate.hasWaited && this.#deps.isYielding?.() === true) {
+      this.#giveUp(candidate, etcdFailure('NoLeader'));
       return;
     }
-    this.#isOver = true;
-    this.#done(succeeded(ticket));
+    this.#isEnded = true;
+    this.#done(succeeded(candidate));
   }
 
   #end(failure: RpcFailure): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
+    if (this.#isEnded) return;
+    this.#isEnded = true;
     this.#done({ ok: false, failure });
   }
 
@@ -183,25 +183,25 @@ export class Candidacy {
    * Deletes this call's key from the queue, and fails the call with `failure` after the first attempt to delete. If that attempt fails, the
    * deletion is retried in the background.
    */
-  #giveUp(ticket: CandidateKey, failure: RpcFailure): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
+  #giveUp(candidate: CandidateKey, failure: RpcFailure): void {
+    if (this.#isEnded) return;
+    this.#isEnded = true;
     // Keep the call's memory reservation during the retries. The response would otherwise release it.
     const unpin = this.#options.call.claim?.pin();
-    this.#release(ticket, 1, (attempt, isLast) => {
+    this.#release(candidate, 1, (attempt, isLast) => {
       if (attempt === 1) this.#done({ ok: false, failure });
       if (isLast) unpin?.();
     });
   }
 
   /** Deletes the key, with retries. If all attempts fail, the key remains until its lease ends. */
-  #release(ticket: CandidateKey, attempt: number, tried: (attempt: number, isLast: boolean) => void): void {
-    const { key, revision } = ticket;
-    this.#candidates.decide(writtenAt(key, revision), [deletionOf(key)], [], (decision) => {
+  #release(candidate: CandidateKey, attempt: number, tried: (attempt: number, isLast: boolean) => void): void {
+    const { key, revision } = candidate;
+    this.#candidates.txn(writtenAt(key, revision), [deletionOf(key)], [], (decision) => {
       const isLast =
         decision.ok || attempt === RELEASE_ATTEMPTS_MAX || decision.failure.message === etcdFailure('Stopped').message;
       tried(attempt, isLast);
-      if (!isLast) setTimeout(() => this.#release(ticket, attempt + 1, tried), RELEASE_PAUSE_MS).unref();
+      if (!isLast) setTimeout(() => this.#release(candidate, attempt + 1, tried), RELEASE_PAUSE_MS).unref();
     });
   }
 }

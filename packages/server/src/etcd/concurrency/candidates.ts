@@ -23,7 +23,7 @@ import {
   type TxnResponse,
 } from '@quorate/store';
 import { etcdFailure, memberFailure, storeFailure } from '../common/errors.js';
-import type { EtcdOwner } from '../common/owner.js';
+import type { EtcdDependencies } from '../common/owner.js';
 import type { Reply, RpcFailure } from '../common/service.js';
 import { ttlSecondsMin } from '../lease/lease.js';
 
@@ -34,7 +34,7 @@ export type CandidateResult<Value> =
   | { readonly ok: true; readonly value: Value }
   | { readonly ok: false; readonly failure: RpcFailure };
 
-export type Done<Value> = (outcome: CandidateResult<Value>) => void;
+export type ResultCallback<Value> = (outcome: CandidateResult<Value>) => void;
 
 export function succeeded<Value>(value: Value): CandidateResult<Value> {
   return { ok: true, value };
@@ -44,21 +44,25 @@ export function failed(failure: RpcFailure): { readonly ok: false; readonly fail
   return { ok: false, failure: { code: GRPC_CODES.UNKNOWN, refusal: failure.refusal, message: failure.message } };
 }
 
-export function candidatesOf(name: Key): Key {
+export function candidatePrefix(name: Key): Key {
   return `${name}/`;
 }
 
 export function candidateKey(name: Key, lease: LeaseId): Key {
-  return candidatesOf(name) + lease.toString(16);
+  return candidatePrefix(name) + lease.toString(16);
 }
 
 /** The oldest candidate, which has the lock or leads the election. */
-export function oldestOf(name: Key): RangeOperation {
-  return rangeOf(candidatesOf(name), endOf(name), { sortTarget: 'create', sortOrder: 'ascending', limit: 1 });
+export function oldestCandidateRange(name: Key): RangeOperation {
+  return rangeOf(candidatePrefix(name), candidateRangeEnd(name), {
+    sortTarget: 'create',
+    sortOrder: 'ascending',
+    limit: 1,
+  });
 }
 
 /** Returns the exclusive end of the key range with the prefix `name/`. That end is `name0`, because '0' follows '/' in ASCII. */
-export function endOf(name: Key): Key {
+export function candidateRangeEnd(name: Key): Key {
   return `${name}0`;
 }
 
@@ -77,19 +81,19 @@ export function deletionOf(key: Key): Extract<Operation, { readonly kind: 'delet
 }
 
 export class Candidates {
-  readonly #owner: EtcdOwner;
+  readonly #deps: EtcdDependencies;
 
-  constructor(owner: EtcdOwner) {
-    this.#owner = owner;
+  constructor(deps: EtcdDependencies) {
+    this.#deps = deps;
   }
 
   /** Calls `done` with the caller's lease, or with a new lease if the caller has none. */
-  session(lease: LeaseId, done: Done<LeaseId>): void {
+  ensureLease(lease: LeaseId, done: ResultCallback<LeaseId>): void {
     if (lease !== NO_LEASE) {
       done(succeeded(lease));
       return;
     }
-    const { door, settings } = this.#owner;
+    const { door, settings } = this.#deps;
     const ttlSeconds = Math.max(SESSION_TTL_SECONDS, ttlSecondsMin(settings.electionMs));
     const operation = { kind: 'lease-grant', lease: randomLeaseId(), ttlSeconds, timeMs: 0 } as const;
     door.execute({ operation, limits: undefined }, (result) => {
@@ -100,9 +104,14 @@ export class Candidates {
   }
 
   /** Runs a transaction: the `then` operations if the comparison holds, and the `otherwise` operations if it does not. */
-  decide(compare: Compare, then: readonly Operation[], otherwise: readonly Operation[], done: Done<TxnResponse>): void {
+  txn(
+    compare: Compare,
+    then: readonly Operation[],
+    otherwise: readonly Operation[],
+    done: ResultCallback<TxnResponse>,
+  ): void {
     const operation = { kind: 'txn', compares: [compare], success: then, failure: otherwise } as const;
-    this.#owner.door.execute({ operation, limits: undefined }, (result) => {
+    this.#deps.door.execute({ operation, limits: undefined }, (result) => {
       if (!result.ok) done(failed(memberFailure(result)));
       else if (result.value.kind === 'txn') done(succeeded(result.value));
       else if (result.value.kind === 'error') done(failed(storeFailure(result.value.code)));
@@ -110,8 +119,12 @@ export class Candidates {
   }
 
   /** Reads the first key of a range linearizably. Calls `done` before any further write is applied. */
-  first(range: RangeOperation, done: Done<KeyValue | undefined>, reply?: Pick<Reply<never>, 'whenCapacity'>): void {
-    const { door } = this.#owner;
+  readFirst(
+    range: RangeOperation,
+    done: ResultCallback<KeyValue | undefined>,
+    reply?: Pick<Reply<never>, 'whenCapacity'>,
+  ): void {
+    const { door } = this.#deps;
     door.read('linearizable', (result) => {
       const find = (): void => {
         const response = door.store().range(range);
@@ -125,54 +138,54 @@ export class Candidates {
   }
 
   /** Waits until all candidates that joined before `revision` have left the queue for `name`. */
-  waitFor(name: Key, revision: number, done: Done<undefined>): CandidateWait {
-    return new CandidateWait(this.#owner, this, { name, revision, done });
+  waitFor(name: Key, revision: number, done: ResultCallback<undefined>): CandidateWait {
+    return new CandidateWait(this.#deps, this, { name, revision, done });
   }
 }
 
 interface WaitOptions {
   readonly name: Key;
   readonly revision: number;
-  readonly done: Done<undefined>;
+  readonly done: ResultCallback<undefined>;
 }
 
 /** Waits until a candidate is first in its lock or election queue. */
 export class CandidateWait {
-  readonly #owner: EtcdOwner;
+  readonly #deps: EtcdDependencies;
   readonly #candidates: Candidates;
   readonly #options: WaitOptions;
-  #endStop: () => void = () => {};
+  #removeStopListener: () => void = () => {};
   #watcher: Watcher | undefined;
-  #isOver = false;
+  #isEnded = false;
 
-  constructor(owner: EtcdOwner, candidates: Candidates, options: WaitOptions) {
-    this.#owner = owner;
+  constructor(deps: EtcdDependencies, candidates: Candidates, options: WaitOptions) {
+    this.#deps = deps;
     this.#candidates = candidates;
     this.#options = options;
-    this.#endStop = owner.onStop(() => this.#end({ ok: false, failure: etcdFailure('Stopped') }));
-    this.#look();
+    this.#removeStopListener = deps.onStop(() => this.#end({ ok: false, failure: etcdFailure('Stopped') }));
+    this.#findPredecessor();
   }
 
   /** Stops waiting without calling `done`. */
   cancel(): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
+    if (this.#isEnded) return;
+    this.#isEnded = true;
     this.#watcher?.close();
-    this.#endStop();
+    this.#removeStopListener();
   }
 
   /** Finds the candidate directly ahead in the queue and waits for its key to be deleted. */
-  #look(): void {
-    if (this.#isOver) return;
+  #findPredecessor(): void {
+    if (this.#isEnded) return;
     const { name, revision } = this.#options;
-    const older = rangeOf(candidatesOf(name), endOf(name), {
+    const older = rangeOf(candidatePrefix(name), candidateRangeEnd(name), {
       sortTarget: 'create',
       sortOrder: 'descending',
       limit: 1,
       maxCreateRevision: revision - 1,
     });
-    this.#candidates.first(older, (outcome) => {
-      if (this.#isOver) return;
+    this.#candidates.readFirst(older, (outcome) => {
+      if (this.#isEnded) return;
       if (!outcome.ok) this.#end(outcome);
       else if (outcome.value === undefined) this.#end(succeeded(undefined));
       else this.#watch(outcome.value.key);
@@ -181,7 +194,7 @@ export class CandidateWait {
 
   /** Watches for the key's deletion. Must run synchronously after the read that found the key, or the deletion could be missed. */
   #watch(key: Key): void {
-    const { door } = this.#owner;
+    const { door } = this.#deps;
     if (!door.canWatch) {
       this.#end(failed(etcdFailure('TooManyRequests')));
       return;
@@ -191,12 +204,12 @@ export class CandidateWait {
       {
         events: () => {
           watcher.close();
-          this.#look();
+          this.#findPredecessor();
           return true;
         },
         // Compaction may have removed the delete event that this watch is waiting for. Read the queue again to see if the key is gone.
         compacted: () => {
-          this.#look();
+          this.#findPredecessor();
         },
       },
     );
@@ -204,7 +217,7 @@ export class CandidateWait {
   }
 
   #end(outcome: CandidateResult<undefined>): void {
-    if (this.#isOver) return;
+    if (this.#isEnded) return;
     this.cancel();
     this.#options.done(outcome);
   }

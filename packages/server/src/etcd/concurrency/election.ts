@@ -12,32 +12,32 @@ import {
 } from '@quorate/proto';
 import { type Key, type LeaseId, putOf, type TxnResponse } from '@quorate/store';
 import { etcdFailure } from '../common/errors.js';
-import type { EtcdOwner } from '../common/owner.js';
-import { type CallContext, type Reply, type Served, stream, unary } from '../common/service.js';
+import type { EtcdDependencies } from '../common/owner.js';
+import { type CallContext, type Reply, type ServedMethod, stream, unary } from '../common/service.js';
 import { keyBytes, keyOf, keyValueMessage, safeInteger } from '../common/translate.js';
 import { Candidacy } from './candidacy.js';
-import { Candidates, createdAt, type Done, deletionOf, failed, oldestOf } from './candidates.js';
+import { Candidates, createdAt, deletionOf, failed, oldestCandidateRange, type ResultCallback } from './candidates.js';
 import { Observation } from './observation.js';
 
 const NOT_LEADER = etcdFailure('ElectionNotLeader');
 
 export class ElectionService {
-  readonly #owner: EtcdOwner;
+  readonly #deps: EtcdDependencies;
   readonly #candidates: Candidates;
 
-  constructor(owner: EtcdOwner) {
-    this.#owner = owner;
-    this.#candidates = new Candidates(owner);
+  constructor(deps: EtcdDependencies) {
+    this.#deps = deps;
+    this.#candidates = new Candidates(deps);
   }
 
-  methods(): readonly Served[] {
+  methods(): readonly ServedMethod[] {
     const methods = SERVICES['v3electionpb.Election'];
     return [
       unary(methods.Campaign, (request, call, reply) => this.#campaign(request, call, reply)),
       unary(methods.Proclaim, (request, _call, reply) => this.#proclaim(request, reply)),
       unary(methods.Leader, (request, _call, reply) => this.#leader(request, reply)),
       unary(methods.Resign, (request, _call, reply) => this.#resign(request, reply)),
-      stream(methods.Observe, (leaders, call) => new Observation(this.#owner, leaders, call)),
+      stream(methods.Observe, (leaders, call) => new Observation(this.#deps, leaders, call)),
     ];
   }
 
@@ -48,14 +48,14 @@ export class ElectionService {
   #campaign(request: CampaignRequest, call: CallContext, reply: Reply<CampaignResponse>): void {
     const name = Uint8Array.from(request.name);
     const value = Uint8Array.from(request.value);
-    const options = { name: keyOf(name), lease: request.lease, value, call, reply, lost: NOT_LEADER };
-    Candidacy.begin(this.#owner, options, (outcome) => {
+    const options = { name: keyOf(name), lease: request.lease, value, call, reply, keyLostFailure: NOT_LEADER };
+    Candidacy.begin(this.#deps, options, (outcome) => {
       if (!outcome.ok) {
         reply.fail(outcome.failure);
         return;
       }
       const { key, lease, createRevision: rev, revision } = outcome.value;
-      reply.ok({ header: this.#owner.headers.now(revision), leader: { name, key: keyBytes(key), rev, lease } });
+      reply.ok({ header: this.#deps.headers.now(revision), leader: { name, key: keyBytes(key), rev, lease } });
     });
   }
 
@@ -71,26 +71,26 @@ export class ElectionService {
     const key = keyOf(leader.key);
     // Copy the value: the request's bytes are valid only until this function returns, and creating a session is asynchronous.
     const copy = Uint8Array.from(value);
-    this.#candidates.session(leader.lease, (session) => {
+    this.#candidates.ensureLease(leader.lease, (session) => {
       if (!session.ok) {
         reply.fail(session.failure);
         return;
       }
       const candidate = { key, revision: safeInteger(leader.rev), lease: session.value };
       proclaim(this.#candidates, candidate, copy, (outcome) => {
-        if (outcome.ok) reply.ok({ header: this.#owner.headers.now(outcome.value.revision) });
+        if (outcome.ok) reply.ok({ header: this.#deps.headers.now(outcome.value.revision) });
         else reply.fail(outcome.failure);
       });
     });
   }
 
   #leader(request: LeaderRequest, reply: Reply<LeaderResponse>): void {
-    this.#candidates.first(
-      oldestOf(keyOf(request.name)),
+    this.#candidates.readFirst(
+      oldestCandidateRange(keyOf(request.name)),
       (outcome) => {
         if (!outcome.ok) reply.fail(outcome.failure);
         else if (outcome.value === undefined) reply.fail(etcdFailure('ElectionNoLeader'));
-        else reply.ok({ header: this.#owner.headers.now(), kv: keyValueMessage(outcome.value) });
+        else reply.ok({ header: this.#deps.headers.now(), kv: keyValueMessage(outcome.value) });
       },
       reply,
     );
@@ -107,7 +107,7 @@ export class ElectionService {
       return;
     }
     resign(this.#candidates, { key: keyOf(leader.key), revision: safeInteger(leader.rev) }, (outcome) => {
-      if (outcome.ok) reply.ok({ header: this.#owner.headers.now(outcome.value.revision) });
+      if (outcome.ok) reply.ok({ header: this.#deps.headers.now(outcome.value.revision) });
       else reply.fail(outcome.failure);
     });
   }
@@ -123,14 +123,14 @@ function proclaim(
   candidates: Candidates,
   { key, revision, lease }: Candidate & { readonly lease: LeaseId },
   value: Uint8Array,
-  done: Done<TxnResponse>,
+  done: ResultCallback<TxnResponse>,
 ): void {
-  candidates.decide(createdAt(key, revision), [putOf(key, value, { lease })], [], (outcome) => {
+  candidates.txn(createdAt(key, revision), [putOf(key, value, { lease })], [], (outcome) => {
     if (!outcome.ok || outcome.value.succeeded) done(outcome);
     else done(failed(etcdFailure('ElectionNotLeader')));
   });
 }
 
-function resign(candidates: Candidates, { key, revision }: Candidate, done: Done<TxnResponse>): void {
-  candidates.decide(createdAt(key, revision), [deletionOf(key)], [], done);
+function resign(candidates: Candidates, { key, revision }: Candidate, done: ResultCallback<TxnResponse>): void {
+  candidates.txn(createdAt(key, revision), [deletionOf(key)], [], done);
 }

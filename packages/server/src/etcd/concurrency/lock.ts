@@ -1,8 +1,8 @@
 /** Implements etcd's Lock service (v3lockpb). A lock is held until its key is deleted. */
 import { type LockRequest, type LockResponse, SERVICES, type UnlockRequest, type UnlockResponse } from '@quorate/proto';
 import { etcdFailure, memberFailure, storeFailure } from '../common/errors.js';
-import type { EtcdOwner } from '../common/owner.js';
-import { type CallContext, type Reply, type Served, unary } from '../common/service.js';
+import type { EtcdDependencies } from '../common/owner.js';
+import { type CallContext, type Reply, type ServedMethod, unary } from '../common/service.js';
 import { keyBytes, keyOf } from '../common/translate.js';
 import { Candidacy } from './candidacy.js';
 import { deletionOf, failed } from './candidates.js';
@@ -11,13 +11,13 @@ const NO_VALUE = new Uint8Array(0);
 const SESSION_EXPIRED = etcdFailure('SessionExpired');
 
 export class LockService {
-  readonly #owner: EtcdOwner;
+  readonly #deps: EtcdDependencies;
 
-  constructor(owner: EtcdOwner) {
-    this.#owner = owner;
+  constructor(deps: EtcdDependencies) {
+    this.#deps = deps;
   }
 
-  methods(): readonly Served[] {
+  methods(): readonly ServedMethod[] {
     const methods = SERVICES['v3lockpb.Lock'];
     return [
       unary(methods.Lock, (request, call, reply) => this.#lock(request, call, reply)),
@@ -26,16 +26,16 @@ export class LockService {
   }
 
   #lock(request: LockRequest, call: CallContext, reply: Reply<LockResponse>): void {
-    const { headers } = this.#owner;
+    const { headers } = this.#deps;
     const options = {
       name: keyOf(request.name),
       lease: request.lease,
       value: NO_VALUE,
       call,
       reply,
-      lost: SESSION_EXPIRED,
+      keyLostFailure: SESSION_EXPIRED,
     };
-    Candidacy.begin(this.#owner, options, (outcome) => {
+    Candidacy.begin(this.#deps, options, (outcome) => {
       if (!outcome.ok) {
         reply.fail(outcome.failure);
         return;
@@ -46,7 +46,7 @@ export class LockService {
   }
 
   #unlock(request: UnlockRequest, reply: Reply<UnlockResponse>): void {
-    const { door, headers } = this.#owner;
+    const { door, headers } = this.#deps;
     if (request.key.length === 0) {
       reply.fail(failed(etcdFailure('EmptyKey')).failure);
       return;

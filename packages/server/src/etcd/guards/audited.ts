@@ -8,15 +8,22 @@ import {
   type WatchResponse,
 } from '@quorate/proto';
 import type { Audit, Release } from '../../auth/audit.js';
-import { type AuditFields, aboutOf, brieflyAbout, fieldsOf, readsOf, startOf } from '../../auth/audit-about.js';
-import { auditTrail, type LineDetails, whoOf } from '../../auth/audit-trail.js';
+import {
+  type AuditFields,
+  describeBriefly,
+  describeInFull,
+  fieldsOf,
+  readsOf,
+  truncateLists,
+} from '../../auth/audit-about.js';
+import { auditIdentityOf, auditTrail, type LineDetails } from '../../auth/audit-trail.js';
 import type { Callers } from '../../auth/callers.js';
-import { THROTTLED, TOO_MANY } from '../common/login-failures.js';
+import { LOGIN_THROTTLED_PREFIX, RATE_LIMITED } from '../common/login-failures.js';
 import type { CallContext, Duplex, Reply, RpcFailure } from '../common/service.js';
 import { txnMessage } from '../common/translate.js';
 
 /** Read-only methods, which are audited only when access is denied. */
-const READS: ReadonlySet<string> = new Set([
+const READ_METHODS: ReadonlySet<string> = new Set([
   'Range',
   'RangeStream',
   'LeaseTimeToLive',
@@ -40,7 +47,7 @@ const READS: ReadonlySet<string> = new Set([
 /** The methods with which any user can cause long audit log lines. */
 const KEY_WRITES: ReadonlySet<string> = new Set(['Put', 'DeleteRange', 'Txn']);
 
-const DENIED: ReadonlySet<number> = new Set([GRPC_CODES.PERMISSION_DENIED, GRPC_CODES.UNAUTHENTICATED]);
+const DENIED_CODES: ReadonlySet<number> = new Set([GRPC_CODES.PERMISSION_DENIED, GRPC_CODES.UNAUTHENTICATED]);
 
 /**
  * Errors with these messages also count as denied access. They are matched by message, because unrelated errors use the same gRPC codes,
@@ -56,7 +63,7 @@ const DENIED_TEXTS: ReadonlySet<string> = new Set([
 ]);
 
 /** A write that fails with one of these codes was not applied. After any other code, such as a timeout, it may have been. */
-const REFUSED: ReadonlySet<number> = new Set([
+const NOT_APPLIED_CODES: ReadonlySet<number> = new Set([
   GRPC_CODES.INVALID_ARGUMENT,
   GRPC_CODES.NOT_FOUND,
   GRPC_CODES.FAILED_PRECONDITION,
@@ -73,7 +80,7 @@ export interface AuditedReply extends Reply<unknown> {
 }
 
 function isDenial({ code, message }: RpcFailure): boolean {
-  return DENIED.has(code) || DENIED_TEXTS.has(message) || message.startsWith(THROTTLED);
+  return DENIED_CODES.has(code) || DENIED_TEXTS.has(message) || message.startsWith(LOGIN_THROTTLED_PREFIX);
 }
 
 /** Wraps the reply of a unary call. */
@@ -85,38 +92,38 @@ export function auditedReply(
   call: CallContext,
   reply: Reply<unknown>,
 ): AuditedReply {
-  const who = whoOf(callers, call);
+  const who = auditIdentityOf(callers, call);
   const trail = auditTrail(audit, name, call, who);
-  const isAdmitted = (): boolean => !callers.isNeeded || who().user !== undefined;
+  const isAuthenticated = (): boolean => !callers.isAuthEnabled || who().user !== undefined;
   // Do not log an unknown user name: it may be a password or token sent in the wrong field.
   const hidesName = name === 'Authenticate' && !callers.hasUser((request as { readonly name: string }).name);
   // An unauthenticated caller gets a truncated log line, unless its password proves correct.
-  let isWhole = isAdmitted();
-  let fields = fieldsOf(isWhole ? request : startOf(request));
+  let hasAllFields = isAuthenticated();
+  let fields = fieldsOf(hasAllFields ? request : truncateLists(request));
   const reads = name === 'Txn' ? readsOf(request as TxnRequest) : undefined;
   // fieldsOf() lists only a transaction's writes, so a transaction without fields is read-only.
-  const isRead = (): boolean => READS.has(name) || (name === 'Txn' && fields === undefined);
+  const isRead = (): boolean => READ_METHODS.has(name) || (name === 'Txn' && fields === undefined);
   let release: Release | undefined;
   const refuse = (): false => {
     release?.();
-    trail.record(TOO_MANY.message, { about: brieflyAbout(fields) }, true);
-    reply.fail(TOO_MANY);
+    trail.record(RATE_LIMITED.message, { about: describeBriefly(fields) }, true);
+    reply.fail(RATE_LIMITED);
     return false;
   };
   return {
     reserve: (admitted) => {
-      if (!isWhole && isAdmitted()) [fields, isWhole] = [fieldsOf(admitted), true];
+      if (!hasAllFields && isAuthenticated()) [fields, hasAllFields] = [fieldsOf(admitted), true];
       // An unauthenticated caller gets no reservation, or it could block the large writes of all users. isAuthenticated() comes first,
       // because it also caches the caller's identity before the call can change that caller's password.
-      if (!isAdmitted() || !KEY_WRITES.has(name) || release !== undefined) return true;
-      const room = trail.reserve(fields, call.requestBytes);
-      if (!(room instanceof Promise)) {
-        release = room;
-        return room !== undefined || refuse();
+      if (!isAuthenticated() || !KEY_WRITES.has(name) || release !== undefined) return true;
+      const reservation = trail.reserve(fields, call.requestBytes);
+      if (!(reservation instanceof Promise)) {
+        release = reservation;
+        return reservation !== undefined || refuse();
       }
       // A write that waits keeps only a brief description on the heap. reserve() is called again when the write runs.
-      [fields, isWhole] = [brieflyAbout(fields) as AuditFields | undefined, false];
-      return room.then((granted) => {
+      [fields, hasAllFields] = [describeBriefly(fields) as AuditFields | undefined, false];
+      return reservation.then((granted) => {
         release = granted;
         return (granted !== undefined && !call.isCancelled) || refuse();
       });
@@ -124,7 +131,7 @@ export function auditedReply(
     release: () => release?.(),
     queued: (candidate, mustWait) => {
       fields = { ...fields, ...fieldsOf(candidate) };
-      if (mustWait) trail.record('waiting', { about: aboutOf(fields) });
+      if (mustWait) trail.record('waiting', { about: describeInFull(fields) });
     },
     ok: (message) => {
       release?.();
@@ -139,8 +146,10 @@ export function auditedReply(
     fail: (failure) => {
       release?.();
       if (!isRead() || isDenial(failure)) {
-        const isRefusal = isDenial(failure) || REFUSED.has(failure.code) || !isAdmitted();
-        const about = isRefusal ? brieflyAbout(isDenial(failure) ? { ...fields, reads } : fields) : aboutOf(fields);
+        const isRefusal = isDenial(failure) || NOT_APPLIED_CODES.has(failure.code) || !isAuthenticated();
+        const about = isRefusal
+          ? describeBriefly(isDenial(failure) ? { ...fields, reads } : fields)
+          : describeInFull(fields);
         trail.record(failure.message, { about: hidesName ? undefined : about }, isRefusal);
       }
       reply.fail(failure);
@@ -155,29 +164,34 @@ function responseOf(list: Parameters<Reply<unknown>['list']>[0]): unknown {
 
 /** Describes a call that succeeded. The response tells which branches ran, and which key or id the member chose. */
 function detailsOf(name: string, fields: AuditFields | undefined, response: unknown): LineDetails {
-  const withChosen = (chosen: unknown): LineDetails => ({ about: aboutOf({ ...fields, ...fieldsOf(chosen) }) });
+  const withChosen = (chosen: unknown): LineDetails => ({ about: describeInFull({ ...fields, ...fieldsOf(chosen) }) });
   switch (name) {
     case 'Put':
     case 'DeleteRange':
-      return { about: aboutOf(fields), revision: (response as TxnResponse).header?.revision };
+      return { about: describeInFull(fields), revision: (response as TxnResponse).header?.revision };
     case 'Txn': {
       const txn = response as TxnResponse;
-      const nestedSucceeded = nestedOf(txn);
+      const nestedSucceeded = nestedOutcomes(txn);
       const nested = nestedSucceeded.length > 0 && { nestedSucceeded };
-      return { about: aboutOf(fields, txn), revision: txn.header?.revision, succeeded: txn.succeeded, ...nested };
+      return {
+        about: describeInFull(fields, txn),
+        revision: txn.header?.revision,
+        succeeded: txn.succeeded,
+        ...nested,
+      };
     }
     case 'LeaseGrant':
       return withChosen(response);
     case 'MemberAdd':
       return withChosen((response as MemberAddResponse).member);
     default:
-      return { about: aboutOf(fields) };
+      return { about: describeInFull(fields) };
   }
 }
 
-function nestedOf({ responses }: TxnResponse): readonly boolean[] {
+function nestedOutcomes({ responses }: TxnResponse): readonly boolean[] {
   return responses.flatMap(({ responseTxn }) =>
-    responseTxn ? [responseTxn.succeeded].concat(nestedOf(responseTxn)) : [],
+    responseTxn ? [responseTxn.succeeded].concat(nestedOutcomes(responseTxn)) : [],
   );
 }
 
@@ -189,7 +203,7 @@ export function auditedStream(
   call: CallContext,
   duplex: Duplex<unknown, unknown>,
 ): Duplex<unknown, unknown> {
-  const trail = auditTrail(audit, name, call, whoOf(callers, call));
+  const trail = auditTrail(audit, name, call, auditIdentityOf(callers, call));
   // Fields of the stream's latest request, kept for the audit log. One variable is enough, because each watch request gets its response
   // before the next request is read.
   let about: object | undefined;
@@ -199,7 +213,7 @@ export function auditedStream(
     const kept = watches.get(watchId);
     return kept && (JSON.parse(kept.toString()) as object);
   };
-  const follow = ({ watchId, created, canceled, cancelReason }: WatchResponse): void => {
+  const trackWatch = ({ watchId, created, canceled, cancelReason }: WatchResponse): void => {
     if (canceled) {
       if (cancelReason !== '') trail.record(cancelReason, { about: created ? about : aboutWatch(watchId) }, true);
       if (!created) watches.delete(watchId);
@@ -207,7 +221,7 @@ export function auditedStream(
   };
   // A backup begins with its first response, because the caller's permission is checked after the request.
   let isUnreportedBackup = name === 'Snapshot';
-  const sending = (): void => {
+  const recordBackupStart = (): void => {
     if (isUnreportedBackup) trail.record('begun');
     isUnreportedBackup = false;
   };
@@ -221,17 +235,17 @@ export function auditedStream(
           about =
             audit.isOff === true
               ? undefined
-              : brieflyAbout(fieldsOf((request as WatchRequest).createRequest ?? request));
+              : describeBriefly(fieldsOf((request as WatchRequest).createRequest ?? request));
         listener(request);
       }),
     onHalfClose: (listener) => duplex.onHalfClose(listener),
     send: (message) => {
-      if (name === 'Watch') follow(message as WatchResponse);
-      sending();
+      if (name === 'Watch') trackWatch(message as WatchResponse);
+      recordBackupStart();
       return duplex.send(message);
     },
     sendEncoded: (parts, head) => {
-      sending();
+      recordBackupStart();
       return duplex.sendEncoded(parts, head);
     },
     slices: duplex.slices,

@@ -4,9 +4,9 @@ import type { ServedStore } from '@quorate/replica';
 import type { RangeOperation } from '@quorate/store';
 import type { Budget } from '../../budget/budget.js';
 import { SMALL_BYTES } from '../../budget/unread.js';
-import type { EtcdOwner } from '../common/owner.js';
-import type { Served, UnaryMethodHandler } from '../common/service.js';
-import { loneRangeOperation, Refused, rangeOperation } from '../common/translate.js';
+import type { EtcdDependencies } from '../common/owner.js';
+import type { ServedMethod, UnaryMethodHandler } from '../common/service.js';
+import { InvalidRequestError, rangeOperation, standaloneRangeOperation } from '../common/translate.js';
 
 const { Range, Txn } = SERVICES['etcdserverpb.KV'];
 /** Maximum iterator steps spent on estimating the size of a response. */
@@ -14,20 +14,20 @@ const STEPS_MAX = 256;
 /** Bytes of a result besides its key and value. */
 const RESULT_BYTES = 64;
 
-export function budgeted(
-  { door }: EtcdOwner,
-  served: readonly Served[],
+export function withSmallReadCheck(
+  { door }: EtcdDependencies,
+  served: readonly ServedMethod[],
   budget: Budget | undefined,
-): readonly Served[] {
+): readonly ServedMethod[] {
   if (budget === undefined) return served;
   return served.map((one) => {
     const { path } = one.method;
     if (one.kind !== 'unary' || (path !== Range.path && path !== Txn.path)) return one;
     const { direct } = one;
     const handler: UnaryMethodHandler<unknown, unknown> = (request, call, reply) => {
-      const { claim } = call;
-      const reads = claim && readsOf(path, request);
-      if (claim !== undefined && reads !== undefined) claim.isSmall = () => isSmall(door.store(), reads);
+      const { claim: reservation } = call;
+      const reads = reservation && readsOf(path, request);
+      if (reservation !== undefined && reads !== undefined) reservation.isSmall = () => isSmall(door.store(), reads);
       one.handler(request, call, reply);
     };
     // The fast path cannot report that a read is small, so skip it while unread responses are filling the memory budget.
@@ -42,14 +42,14 @@ export function budgeted(
 /** Returns the call's range operations, or undefined if it has any other operation. */
 function readsOf(path: string, request: unknown): readonly RangeOperation[] | undefined {
   try {
-    if (path === Range.path) return [loneRangeOperation(request as RangeRequest)];
+    if (path === Range.path) return [standaloneRangeOperation(request as RangeRequest)];
     const { success, failure } = request as TxnRequest;
     if (success.length + failure.length > STEPS_MAX) return undefined;
     const ranges = [...success, ...failure].map(({ requestRange }) => requestRange);
     return ranges.every((range) => range !== undefined) ? ranges.map(rangeOperation) : undefined;
   } catch (error) {
     // The handler reports an invalid range.
-    if (error instanceof Refused) return undefined;
+    if (error instanceof InvalidRequestError) return undefined;
     throw error;
   }
 }

@@ -6,61 +6,61 @@ import type { Codec } from '@quorate/proto';
 import type { CallContext, Duplex, RpcFailure, SliceSender, StreamMethodHandler } from '../common/service.js';
 
 /** The permission checks of one stream. Each returns the error that ends the stream, if any. */
-export interface StreamJudge {
-  received(request: unknown): RpcFailure | undefined;
-  sending(): RpcFailure | undefined;
+export interface StreamAuthorizer {
+  checkRequest(request: unknown): RpcFailure | undefined;
+  checkResponse(): RpcFailure | undefined;
 }
 
-function nothing(): void {}
+function noop(): void {}
 
 /** The handler gets this object as its stream and as its call, so that a refusal looks like a cancellation and the handler cleans up. */
-export class JudgedStream implements Duplex<unknown, unknown>, CallContext {
+export class AuthorizedStream implements Duplex<unknown, unknown>, CallContext {
   readonly slices: SliceSender | undefined;
   readonly #stream: Duplex<unknown, unknown>;
   readonly #call: CallContext;
   /** Requests that arrived before the caller was authorized. Undefined afterwards. */
-  #early: unknown[] | undefined = [];
+  #bufferedRequests: unknown[] | undefined = [];
   #isWaiting = false;
   #isHalfClosed = false;
   #isRefused = false;
-  #judge: StreamJudge | undefined;
+  #authorizer: StreamAuthorizer | undefined;
   /** Releases the call's memory reservation at the handler's end(). refuse() may end the stream earlier, while the handler still waits. */
   #unpin: (() => void) | undefined;
-  #receive: (request: unknown) => void = nothing;
-  #halfClosed: () => void = nothing;
-  #cancelled: () => void = nothing;
+  #receive: (request: unknown) => void = noop;
+  #onHalfClose: () => void = noop;
+  #onCancel: () => void = noop;
 
   constructor(stream: Duplex<unknown, unknown>, call: CallContext, requests: Codec<unknown>) {
     this.#stream = stream;
     this.#call = call;
     this.slices = stream.slices;
     stream.onMessage((request) => {
-      if (this.#early === undefined) this.#deliver(request);
-      else this.#early.push(copyOf(requests, request));
+      if (this.#bufferedRequests === undefined) this.#deliver(request);
+      else this.#bufferedRequests.push(copyOf(requests, request));
     });
     stream.onHalfClose(() => {
       this.#isHalfClosed = true;
-      if (!this.#isRefused) this.#halfClosed();
+      if (!this.#isRefused) this.#onHalfClose();
     });
   }
 
   /** Stops reading until begin(), so that a caller who is not authorized yet cannot pile up requests. */
   wait(): void {
-    if (this.#early === undefined || this.#isRefused) return;
+    if (this.#bufferedRequests === undefined || this.#isRefused) return;
     this.#isWaiting = true;
     this.#stream.pause();
   }
 
   /** Hands the stream to its handler. Without `authorizer`, the handler makes its own checks. */
-  begin(handler: StreamMethodHandler<unknown, unknown>, judge: StreamJudge | undefined): void {
-    const early = this.#early ?? [];
-    this.#early = undefined;
-    this.#judge = judge;
+  begin(handler: StreamMethodHandler<unknown, unknown>, authorizer: StreamAuthorizer | undefined): void {
+    const early = this.#bufferedRequests ?? [];
+    this.#bufferedRequests = undefined;
+    this.#authorizer = authorizer;
     if (this.isCancelled) return this.end();
     this.#unpin = this.claim?.pin();
     handler(this, this);
     for (const request of early) this.#deliver(request);
-    if (this.#isHalfClosed && !this.#isRefused) this.#halfClosed();
+    if (this.#isHalfClosed && !this.#isRefused) this.#onHalfClose();
     if (this.#isWaiting) this.#stream.resume();
   }
 
@@ -72,16 +72,16 @@ export class JudgedStream implements Duplex<unknown, unknown>, CallContext {
   }
 
   #cancel(): void {
-    const cancelled = this.#cancelled;
-    this.#cancelled = nothing;
+    const cancelled = this.#onCancel;
+    this.#onCancel = noop;
     cancelled();
   }
 
   #deliver(request: unknown): void {
-    if (this.#passes(this.#judge?.received(request))) this.#receive(request);
+    if (this.#continueOrRefuse(this.#authorizer?.checkRequest(request))) this.#receive(request);
   }
 
-  #passes(failure: RpcFailure | undefined): boolean {
+  #continueOrRefuse(failure: RpcFailure | undefined): boolean {
     if (failure !== undefined) this.refuse(failure);
     return !this.#isRefused;
   }
@@ -93,15 +93,15 @@ export class JudgedStream implements Duplex<unknown, unknown>, CallContext {
   }
 
   onHalfClose(listener: () => void): void {
-    this.#halfClosed = listener;
+    this.#onHalfClose = listener;
   }
 
   send(message: unknown): boolean {
-    return !this.#passes(this.#judge?.sending()) || this.#stream.send(message);
+    return !this.#continueOrRefuse(this.#authorizer?.checkResponse()) || this.#stream.send(message);
   }
 
   sendEncoded(parts: readonly Uint8Array[], head?: Uint8Array): boolean {
-    return !this.#passes(this.#judge?.sending()) || this.#stream.sendEncoded(parts, head);
+    return !this.#continueOrRefuse(this.#authorizer?.checkResponse()) || this.#stream.sendEncoded(parts, head);
   }
 
   get isFull(): boolean {
@@ -156,7 +156,7 @@ export class JudgedStream implements Duplex<unknown, unknown>, CallContext {
   }
 
   onCancel(listener: () => void): void {
-    this.#cancelled = listener;
+    this.#onCancel = listener;
     if (this.#isRefused) this.#cancel();
     else this.#call.onCancel(() => this.#cancel());
   }

@@ -20,47 +20,47 @@ import {
 } from '@quorate/proto';
 import { isSerializable as isSerializableTxn } from '@quorate/proto/txn-parts';
 import type { ServedStore } from '@quorate/replica';
-import { hasCreated, ownStoreOf, withoutPrevious } from '@quorate/replica/serving';
+import { hasCreated, uncheckedStoreOf, withoutPrevious } from '@quorate/replica/serving';
 import {
   type Command,
   encodeCommand,
   type Operation,
+  postponedRangeResponse,
   type RangeOperation,
   type Response,
   type TxnOperation,
-  unreadRange,
 } from '@quorate/store';
-import { isLookup } from '@quorate/store/read/range';
+import { isPointLookup } from '@quorate/store/read/range';
 import { etcdFailure, memberFailure, storeFailure, writeFailure } from '../common/errors.js';
-import type { EtcdOwner } from '../common/owner.js';
+import type { EtcdDependencies } from '../common/owner.js';
 import {
   type CallContext,
   type DirectCall,
   type Duplex,
   type Reply,
-  type Served,
+  type ServedMethod,
   stream,
   type UnaryMethodHandler,
   unary,
 } from '../common/service.js';
-import { SortedLists, type SortReservation } from '../common/sorted-lists.js';
+import { SortMemoryLimiter, type SortReservation } from '../common/sorted-lists.js';
 import {
   deleteMessage,
   deleteOperation,
-  loneRangeOperation,
+  InvalidRequestError,
   putMessage,
   putOperation,
-  Refused,
   rangeMessage,
   rangeOperation,
   safeInteger,
+  standaloneRangeOperation,
   txnMessage,
   txnOperation,
 } from '../common/translate.js';
-import { executeWrite, ticketFailure } from '../common/writes.js';
-import { OpenList } from './list.js';
-import { answerPlainGet, plainGet } from './plain-get.js';
-import { omitsPrevious, omittingPut, PendingPut, plainPutCommand } from './plain-put.js';
+import { executeWrite, requestIdFailure } from '../common/writes.js';
+import { PendingListResponse } from './list.js';
+import { parsePlainGet, respondToPlainGet } from './plain-get.js';
+import { omitsPrevious, PendingPut, parseOmitPrevPut, plainPutCommand } from './plain-put.js';
 import { streamRange } from './range-stream.js';
 import { scannedKeys } from './txn-work.js';
 
@@ -71,37 +71,37 @@ const NO_BYTES = new Uint8Array(0);
 const EMPTY_PAIR = { key: NO_BYTES, value: NO_BYTES, createRevision: 0, modRevision: 0, version: 0, lease: 0n };
 
 /** The kinds of response that the store returns for a write. */
-type Changed = Extract<Response, { readonly kind: 'put' | 'delete' | 'txn' }>;
+type WriteResponse = Extract<Response, { readonly kind: 'put' | 'delete' | 'txn' }>;
 
 export class KvService {
-  readonly #owner: EtcdOwner;
-  readonly #sortedLists: SortedLists;
+  readonly #deps: EtcdDependencies;
+  readonly #sortedLists: SortMemoryLimiter;
 
-  constructor(owner: EtcdOwner) {
-    this.#owner = owner;
-    this.#sortedLists = owner.sortedLists ?? new SortedLists();
+  constructor(deps: EtcdDependencies) {
+    this.#deps = deps;
+    this.#sortedLists = deps.sortedLists ?? new SortMemoryLimiter();
   }
 
-  methods(): readonly Served[] {
+  methods(): readonly ServedMethod[] {
     const methods = SERVICES['etcdserverpb.KV'];
     return [
       unary(
         methods.Range,
-        refusing((request, _call, reply) => this.#range(request, reply)),
+        catchingInvalidRequests((request, _call, reply) => this.#range(request, reply)),
         (request, call) => this.#getDirectly(request, call),
       ),
       unary(
         methods.Put,
-        refusing((request, call, reply) => this.#put(request, call, reply)),
+        catchingInvalidRequests((request, call, reply) => this.#put(request, call, reply)),
         (request, call) => this.#putDirectly(request, call),
       ),
       unary(
         methods.DeleteRange,
-        refusing((request, call, reply) => this.#delete(request, call, reply)),
+        catchingInvalidRequests((request, call, reply) => this.#delete(request, call, reply)),
       ),
       unary(
         methods.Txn,
-        refusing((request, call, reply) => this.#txn(request, call, reply)),
+        catchingInvalidRequests((request, call, reply) => this.#txn(request, call, reply)),
       ),
       unary(methods.Compact, (request, call, reply) => this.#compact(request, call, reply)),
       stream(methods.RangeStream, (parts, call) => this.#rangeStream(parts, call)),
@@ -109,36 +109,36 @@ export class KvService {
   }
 
   #range(request: RangeRequest, reply: Reply<RangeResponse>): void {
-    const operation = loneRangeOperation(request);
-    const answer = (): void => this.#answerRange(operation, reply);
+    const operation = standaloneRangeOperation(request);
+    const respond = (): void => this.#respondToRange(operation, reply);
     // Throttle reads of an earlier revision, because counting their keys scans all changes since then.
     this.#readWithBackpressure(
       request.serializable,
       reply,
-      operation.revision > 0 ? this.#inTurn(reply, answer) : answer,
+      operation.revision > 0 ? this.#throttled(reply, respond) : respond,
     );
   }
 
   #getDirectly(request: Uint8Array, call: DirectCall): boolean {
-    const get = plainGet(request);
+    const get = parsePlainGet(request);
     if (get === undefined) return false;
     call.subject = get.operation.key;
     this.#readWithBackpressure(get.isSerializable, call, () => {
       const response = this.#store.range(get.operation);
       if (response.kind === 'error') call.fail(storeFailure(response.code));
-      else answerPlainGet(response, this.#owner.headers, call);
+      else respondToPlainGet(response, this.#deps.headers, call);
     });
     return true;
   }
 
-  #answerRange(operation: RangeOperation, reply: Reply<RangeResponse>): void {
-    if (!isLookup(operation)) {
+  #respondToRange(operation: RangeOperation, reply: Reply<RangeResponse>): void {
+    if (!isPointLookup(operation)) {
       this.#whenSortable([operation], reply, (reservation) => this.#list(operation, reply, reservation));
       return;
     }
     const response = this.#store.range(operation);
     if (response.kind === 'error') reply.fail(storeFailure(response.code));
-    else reply.ok(rangeMessage(response, this.#owner.headers.now()));
+    else reply.ok(rangeMessage(response, this.#deps.headers.now()));
   }
 
   #whenSortable(
@@ -168,9 +168,9 @@ export class KvService {
       reservation.release();
       reply.fail(storeFailure(walk.code));
     } else {
-      const header = this.#owner.headers.now();
-      const response = unreadRange(header.revision);
-      reply.list(new OpenList(header, { response, walks: new Map([[response, walk]]) }, reservation));
+      const header = this.#deps.headers.now();
+      const response = postponedRangeResponse(header.revision);
+      reply.list(new PendingListResponse(header, { response, walks: new Map([[response, walk]]) }, reservation));
     }
   }
 
@@ -180,30 +180,30 @@ export class KvService {
       this.#execute(operation, 'put', call, reply, putMessage);
       return;
     }
-    const { door } = this.#owner;
-    this.#execute<Extract<Changed, { kind: 'put' }>, PutResponse>(
+    const { door } = this.#deps;
+    this.#execute<Extract<WriteResponse, { kind: 'put' }>, PutResponse>(
       withoutPrevious(door, operation),
       'put',
       call,
       reply,
       ({ revision }, header) => {
-        const created = hasCreated(ownStoreOf(door), operation.key, revision);
-        if (!created.ok) throw new Refused(writeFailure(created));
+        const created = hasCreated(uncheckedStoreOf(door), operation.key, revision);
+        if (!created.ok) throw new InvalidRequestError(writeFailure(created));
         return { header, prevKv: { ...EMPTY_PAIR, version: created.value ? 0 : 1 }, value: NO_BYTES };
       },
     );
   }
 
   #putDirectly(request: Uint8Array, call: DirectCall): boolean {
-    if (request.length > this.#owner.settings.requestBytesMax) return false;
-    const { ticket } = call;
-    const bare = ticket === undefined ? plainPutCommand(request) : undefined;
-    const omitting = bare === undefined ? omittingPut(request) : undefined;
-    const operation = omitting && withoutPrevious(this.#owner.door, omitting);
-    const command = operation ? encodeCommand(nodePlatform, { operation, limits: undefined, ticket }) : bare;
-    if (command === undefined || ticketFailure(this.#owner, call.ticket) !== undefined) return false;
+    if (request.length > this.#deps.settings.requestBytesMax) return false;
+    const { ticket: requestId } = call;
+    const bare = requestId === undefined ? plainPutCommand(request) : undefined;
+    const omitting = bare === undefined ? parseOmitPrevPut(request) : undefined;
+    const operation = omitting && withoutPrevious(this.#deps.door, omitting);
+    const command = operation ? encodeCommand(nodePlatform, { operation, limits: undefined, ticket: requestId }) : bare;
+    if (command === undefined || requestIdFailure(this.#deps, call.ticket) !== undefined) return false;
     call.subject = command;
-    this.#owner.door.put(command, new PendingPut(call, this.#owner, omitting?.key));
+    this.#deps.door.put(command, new PendingPut(call, this.#deps, omitting?.key));
     return true;
   }
 
@@ -213,8 +213,8 @@ export class KvService {
   }
 
   #txn(request: TxnRequest, call: CallContext, reply: Reply<TxnResponse>): void {
-    const operation = txnOperation(request, this.#owner.settings.txnOperationsMax);
-    const isCostly = scannedKeys(this.#owner.door, operation) > CHEAP_KEYS_MAX;
+    const operation = txnOperation(request, this.#deps.settings.txnOperationsMax);
+    const isCostly = scannedKeys(this.#deps.door, operation) > CHEAP_KEYS_MAX;
     if (isReadOnly(request)) {
       this.#readTransaction(request, operation, reply, isCostly);
       return;
@@ -224,36 +224,36 @@ export class KvService {
 
   /** Runs a read-only transaction without a log entry. If all its ranges are serializable, no other member is contacted [E14]. */
   #readTransaction(request: TxnRequest, operation: TxnOperation, reply: Reply<TxnResponse>, isCostly: boolean): void {
-    const kept = withOwnOperands(operation);
+    const copy = withCopiedOperands(operation);
     const query = (): void => {
-      const operations = [...kept.success, ...kept.failure];
-      this.#whenSortable(operations, reply, (reservation) => this.#query(kept, reply, reservation));
+      const operations = [...copy.success, ...copy.failure];
+      this.#whenSortable(operations, reply, (reservation) => this.#query(copy, reply, reservation));
     };
-    this.#readWithBackpressure(isSerializableTxn(request), reply, isCostly ? this.#inTurn(reply, query) : query);
+    this.#readWithBackpressure(isSerializableTxn(request), reply, isCostly ? this.#throttled(reply, query) : query);
   }
 
   /** Throttles an expensive read, because one read barrier releases all waiting reads together. A deferred read repeats its checks. */
-  #inTurn(reply: Pick<Reply<never>, 'fail' | 'whenCapacity'>, read: () => void): () => void {
-    const inTurn = (): void => {
-      if (turns.isSpent) turns.wait(() => this.#readWithBackpressure(true, reply, inTurn));
+  #throttled(reply: Pick<Reply<never>, 'fail' | 'whenCapacity'>, read: () => void): () => void {
+    const runThrottled = (): void => {
+      if (turns.isSpent) turns.wait(() => this.#readWithBackpressure(true, reply, runThrottled));
       else turns.run(read);
     };
-    return inTurn;
+    return runThrottled;
   }
 
   #query(operation: TxnOperation, reply: Reply<TxnResponse>, reservation: SortReservation): void {
     const response = this.#store.longQuery(operation);
     if ('walks' in response) {
-      reply.list(new OpenList(this.#owner.headers.now(), response, reservation));
+      reply.list(new PendingListResponse(this.#deps.headers.now(), response, reservation));
       return;
     }
     reservation.release();
     if (response.kind === 'error') reply.fail(storeFailure(response.code));
-    else if (response.kind === 'txn') reply.ok(txnMessage(response, this.#owner.headers.now()));
+    else if (response.kind === 'txn') reply.ok(txnMessage(response, this.#deps.headers.now()));
   }
 
   get #store(): ServedStore {
-    return this.#owner.door.store();
+    return this.#deps.door.store();
   }
 
   /**
@@ -262,7 +262,7 @@ export class KvService {
    */
   #compact(request: CompactionRequest, call: CallContext, reply: Reply<CompactionResponse>): void {
     const operation = { kind: 'compact', revision: safeInteger(request.revision) } as const;
-    executeWrite(this.#owner, operation, call, reply, () => reply.ok({ header: this.#owner.headers.now() }));
+    executeWrite(this.#deps, operation, call, reply, () => reply.ok({ header: this.#deps.headers.now() }));
   }
 
   #rangeStream(parts: Duplex<RangeRequest, RangeStreamResponse>, call: CallContext): void {
@@ -277,10 +277,10 @@ export class KvService {
         this.#read(request.serializable, failed, () => {
           const walk = this.#store.walkRange(operation);
           if ('kind' in walk) parts.end(storeFailure(walk.code));
-          else streamRange(walk, parts, call, this.#owner.headers.now());
+          else streamRange(walk, parts, call, this.#deps.headers.now());
         });
       } catch (error) {
-        refused(error, failed);
+        failIfInvalidRequest(error, failed);
       }
     });
   }
@@ -300,7 +300,7 @@ export class KvService {
   }
 
   #read(isSerializable: boolean, reply: Pick<Reply<never>, 'fail'>, then: () => void): void {
-    this.#owner.door.read(isSerializable ? 'serializable' : 'linearizable', (result) => {
+    this.#deps.door.read(isSerializable ? 'serializable' : 'linearizable', (result) => {
       if (!result.ok) reply.fail(memberFailure(result));
       else if (this.#isCorrupt()) reply.fail(etcdFailure('Corrupt'));
       else then();
@@ -311,31 +311,32 @@ export class KvService {
     return this.#store.alarms().some(({ alarm }) => alarm === 'corrupt');
   }
 
-  #execute<Answer extends Changed, Body extends object>(
+  #execute<Expected extends WriteResponse, Body extends object>(
     operation: Command['operation'],
-    kind: Answer['kind'],
+    kind: Expected['kind'],
     call: CallContext,
     reply: Reply<Body>,
-    translate: (response: Answer, header: ResponseHeader) => Body,
+    translate: (response: Expected, header: ResponseHeader) => Body,
   ): void {
-    if (call.requestBytes > this.#owner.settings.requestBytesMax) throw new Refused(etcdFailure('RequestTooLarge'));
+    if (call.requestBytes > this.#deps.settings.requestBytesMax)
+      throw new InvalidRequestError(etcdFailure('RequestTooLarge'));
     const applied = (response: Response): void => {
       if (response.kind !== kind) return;
       try {
-        reply.ok(translate(response as Answer, this.#owner.headers.now((response as Answer).revision)));
+        reply.ok(translate(response as Expected, this.#deps.headers.now((response as Expected).revision)));
       } catch (error) {
-        refused(error, reply);
+        failIfInvalidRequest(error, reply);
       }
     };
-    executeWrite(this.#owner, operation, call, reply, applied, (answer) => {
-      const header = this.#owner.headers.now((answer.response as Answer).revision);
-      reply.list(new OpenList(header, answer, this.#sortedLists.reserve(0), true));
+    executeWrite(this.#deps, operation, call, reply, applied, (respond) => {
+      const header = this.#deps.headers.now((respond.response as Expected).revision);
+      reply.list(new PendingListResponse(header, respond, this.#sortedLists.reserve(0), true));
     });
   }
 }
 
 /** Copies the values in a transaction's comparisons, because the request's bytes are valid only during the call. */
-function withOwnOperands(operation: TxnOperation): TxnOperation {
+function withCopiedOperands(operation: TxnOperation): TxnOperation {
   const compares = operation.compares.map((compare) =>
     compare.target === 'value' ? { ...compare, operand: Uint8Array.from(compare.operand) } : compare,
   );
@@ -352,28 +353,28 @@ function isRange({ requestRange }: RequestOp): boolean {
 
 function checkStreamable(operation: RangeOperation): void {
   if (operation.sortOrder !== 'none' && (operation.sortTarget !== 'key' || operation.sortOrder !== 'ascending')) {
-    throw new Refused(etcdFailure('RangeStreamSortUnsupported'));
+    throw new InvalidRequestError(etcdFailure('RangeStreamSortUnsupported'));
   }
   const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = operation;
   if (minModRevision + maxModRevision + minCreateRevision + maxCreateRevision > 0) {
-    throw new Refused(etcdFailure('RangeStreamFilterUnsupported'));
+    throw new InvalidRequestError(etcdFailure('RangeStreamFilterUnsupported'));
   }
 }
 
 /** Wraps a handler to catch an InvalidRequestError and send it to the client. */
-function refusing<Request, Message>(
+function catchingInvalidRequests<Request, Message>(
   handler: UnaryMethodHandler<Request, Message>,
 ): UnaryMethodHandler<Request, Message> {
   return (request, call, reply) => {
     try {
       handler(request, call, reply);
     } catch (error) {
-      refused(error, reply);
+      failIfInvalidRequest(error, reply);
     }
   };
 }
 
-function refused(error: unknown, reply: Pick<Reply<never>, 'fail'>): void {
-  if (!(error instanceof Refused)) throw error;
+function failIfInvalidRequest(error: unknown, reply: Pick<Reply<never>, 'fail'>): void {
+  if (!(error instanceof InvalidRequestError)) throw error;
   reply.fail(error.failure);
 }

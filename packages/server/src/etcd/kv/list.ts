@@ -1,8 +1,8 @@
 /** Holds the memory of a response that is sent in slices, and ends the response if it takes too much. */
 import { GRPC_CODES, type ResponseHeader } from '@quorate/proto';
-import type { LongAnswer, RangeWalk, Response } from '@quorate/store';
+import type { LongResponse, RangeWalk, Response } from '@quorate/store';
 import { messageTooLarge } from '../common/errors.js';
-import type { List, RpcFailure } from '../common/service.js';
+import type { ListResponse, RpcFailure } from '../common/service.js';
 import type { SortReservation } from '../common/sorted-lists.js';
 
 /** The error for a client that reads its range results too slowly. Unread results tie up the server's memory. */
@@ -22,7 +22,7 @@ const NO_SORT_CAPACITY: RpcFailure = {
  * Builds the error for a write that was applied but whose response failed. It must not cause a retry. Quorate's client matches the start of
  * this text.
  */
-function appliedBut(reason: string): RpcFailure {
+function appliedWriteFailure(reason: string): RpcFailure {
   return {
     code: GRPC_CODES.RESOURCE_EXHAUSTED,
     refusal: 'AnswerTooLarge',
@@ -30,10 +30,10 @@ function appliedBut(reason: string): RpcFailure {
   };
 }
 
-const WRITE_TOO_SLOW = appliedBut('been read too slowly');
-const WRITE_NO_SORT_CAPACITY = appliedBut('more keys to sort than this member has memory for: ask for fewer');
+const WRITE_TOO_SLOW = appliedWriteFailure('been read too slowly');
+const WRITE_NO_SORT_CAPACITY = appliedWriteFailure('more keys to sort than this member has memory for: ask for fewer');
 
-export class OpenList implements List {
+export class PendingListResponse implements ListResponse {
   readonly header: ResponseHeader;
   readonly response: Response;
   readonly walks: ReadonlyMap<Response, RangeWalk>;
@@ -41,7 +41,12 @@ export class OpenList implements List {
   readonly #isWrite: boolean;
 
   /** The range iterators in `walks` must be retained with keep(), or have been created in the current event loop iteration. */
-  constructor(header: ResponseHeader, { response, walks }: LongAnswer, reservation: SortReservation, isWrite = false) {
+  constructor(
+    header: ResponseHeader,
+    { response, walks }: LongResponse,
+    reservation: SortReservation,
+    isWrite = false,
+  ) {
     this.header = header;
     this.response = response;
     this.walks = walks;
@@ -52,15 +57,17 @@ export class OpenList implements List {
   failure(): RpcFailure | undefined {
     let sortedKeys = 0;
     for (const walk of this.walks.values()) {
-      if (walk.isGivenUp) return this.#isWrite ? WRITE_TOO_SLOW : TOO_SLOW;
+      if (walk.isAborted) return this.#isWrite ? WRITE_TOO_SLOW : TOO_SLOW;
       sortedKeys += walk.sortedKeys;
     }
-    if (this.#reservation.holds(sortedKeys)) return undefined;
+    if (this.#reservation.tryGrow(sortedKeys)) return undefined;
     return this.#isWrite ? WRITE_NO_SORT_CAPACITY : NO_SORT_CAPACITY;
   }
 
   tooLarge(bytes: number, bytesMax: number): RpcFailure {
-    return this.#isWrite ? appliedBut(`more than ${bytesMax} bytes: ask for less`) : messageTooLarge(bytes, bytesMax);
+    return this.#isWrite
+      ? appliedWriteFailure(`more than ${bytesMax} bytes: ask for less`)
+      : messageTooLarge(bytes, bytesMax);
   }
 
   release(): void {

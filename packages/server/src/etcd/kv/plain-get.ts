@@ -33,7 +33,7 @@ const OTHER_BYTES_MAX = 128;
 
 /** Buffer for encoding responses. It is safe to reuse, because gRPC copies each response. */
 const memory = new ArrayBuffer(REFERENCED_BYTES_MIN + KEY_BYTES_MAX + OTHER_BYTES_MAX);
-const answer = new Uint8Array(memory);
+const responseBuffer = new Uint8Array(memory);
 
 export interface PlainGet {
   readonly operation: RangeOperation;
@@ -41,7 +41,7 @@ export interface PlainGet {
 }
 
 /** Parses an encoded RangeRequest. Returns undefined if the request does not qualify for the fast path. */
-export function plainGet(request: Uint8Array): PlainGet | undefined {
+export function parsePlainGet(request: Uint8Array): PlainGet | undefined {
   const keyBytes = request[1] ?? 0;
   if (request[0] !== KEY || keyBytes === 0 || keyBytes > KEY_BYTES_MAX) return undefined;
   const keyEnd = 2 + keyBytes;
@@ -66,12 +66,12 @@ export function plainGet(request: Uint8Array): PlainGet | undefined {
 }
 
 /** Encodes and sends the result of a fast-path read. */
-export function answerPlainGet(
+export function respondToPlainGet(
   response: RangeResponse,
   headers: Headers,
   call: Pick<DirectCall, 'ok' | 'okEncoded'>,
 ): void {
-  const header = headers.answer(response.revision);
+  const header = headers.encodeEmptyResponse(response.revision);
   if (response.keyValues.length === 0) {
     call.okEncoded(header);
     return;
@@ -83,20 +83,20 @@ export function answerPlainGet(
   }
   const numberBytes = 3 + varintBytes(createRevision) + varintBytes(modRevision) + varintBytes(version);
   const valueBytes = 1 + varintBytes(value.length) + value.length;
-  answer.set(header);
+  responseBuffer.set(header);
   let at = writeField(header.length, KVS, 2 + key.length + numberBytes + valueBytes);
   at = writeField(at, KEY, key.length);
-  at += nodePlatform.writeLatin1(key, answer, at);
+  at += nodePlatform.writeLatin1(key, responseBuffer, at);
   at = writeField(at, CREATE_REVISION, createRevision);
   at = writeField(at, MOD_REVISION, modRevision);
   at = writeField(at, VERSION, version);
   at = writeField(at, VALUE, value.length);
-  answer.set(value, at);
+  responseBuffer.set(value, at);
   call.okEncoded(new Uint8Array(memory, 0, writeField(at + value.length, COUNT, 1)));
 }
 
 /** Writes a tag and a number or length. Returns the offset after them. */
 function writeField(at: number, tag: number, number: number): number {
-  answer[at] = tag;
-  return writeVarint(answer, at + 1, number);
+  responseBuffer[at] = tag;
+  return writeVarint(responseBuffer, at + 1, number);
 }

@@ -8,13 +8,13 @@ import type { Result } from '@quorate/core';
 import { nodePlatform } from '@quorate/io/node';
 import { ProtoError, PutRequest } from '@quorate/proto';
 import type { PutWaiter } from '@quorate/replica';
-import { hasCreated, ownStoreOf } from '@quorate/replica/serving';
+import { hasCreated, uncheckedStoreOf } from '@quorate/replica/serving';
 import { PLAIN_PUT_HEAD, type PutOperation, type Response } from '@quorate/store';
 import { writeFailure } from '../common/errors.js';
-import type { EtcdOwner } from '../common/owner.js';
+import type { EtcdDependencies } from '../common/owner.js';
 import type { DirectCall } from '../common/service.js';
-import { putMessage, putOperation, Refused } from '../common/translate.js';
-import { refusedWrite } from '../common/writes.js';
+import { InvalidRequestError, putMessage, putOperation } from '../common/translate.js';
+import { refusedWriteFailure } from '../common/writes.js';
 
 const KEY_TAG = 0x0a;
 const VALUE_TAG = 0x12;
@@ -22,7 +22,7 @@ const VALUE_TAG = 0x12;
  * The log command for a put is this many bytes longer than the encoded PutRequest. The command adds a four-byte header and drops two
  * one-byte tags.
  */
-const MORE_BYTES = 2;
+const COMMAND_EXTRA_BYTES = 2;
 
 /** The response's field `prev_kv`, with an empty pair of version 0 or 1. */
 const [WAS_ABSENT, WAS_PRESENT] = [Uint8Array.of(0x12, 0), Uint8Array.of(0x12, 2, 0x20, 1)];
@@ -33,12 +33,12 @@ export function omitsPrevious({ omitPrev, prevKv, change }: PutRequest): boolean
 }
 
 /** Returns the operation of a valid request with `omit_prev`. */
-export function omittingPut(request: Uint8Array): PutOperation | undefined {
+export function parseOmitPrevPut(request: Uint8Array): PutOperation | undefined {
   try {
     const message = PutRequest.decode(request);
     return omitsPrevious(message) ? putOperation(message) : undefined;
   } catch (error) {
-    if (error instanceof ProtoError || error instanceof Refused) return undefined;
+    if (error instanceof ProtoError || error instanceof InvalidRequestError) return undefined;
     throw error;
   }
 }
@@ -66,9 +66,9 @@ export function plainPutCommand(request: Uint8Array): Uint8Array | undefined {
  * This function copies the request, shifts the key by one byte to overwrite the value's tag, and writes the command's head in front.
  */
 function bareCommand(request: Uint8Array, keyEnd: number): Uint8Array {
-  const command = nodePlatform.allocate(request.length + MORE_BYTES);
-  command.set(request, MORE_BYTES);
-  command.copyWithin(PLAIN_PUT_HEAD.length, MORE_BYTES + 1, MORE_BYTES + keyEnd);
+  const command = nodePlatform.allocate(request.length + COMMAND_EXTRA_BYTES);
+  command.set(request, COMMAND_EXTRA_BYTES);
+  command.copyWithin(PLAIN_PUT_HEAD.length, COMMAND_EXTRA_BYTES + 1, COMMAND_EXTRA_BYTES + keyEnd);
   for (let at = 0; at < PLAIN_PUT_HEAD.length; at++) command[at] = PLAIN_PUT_HEAD[at] as number;
   return command;
 }
@@ -76,32 +76,35 @@ function bareCommand(request: Uint8Array, keyEnd: number): Uint8Array {
 /** A put request that is waiting for its result. */
 export class PendingPut implements PutWaiter {
   readonly #call: DirectCall;
-  readonly #owner: EtcdOwner;
-  readonly #omittedKey: string | undefined;
+  readonly #deps: EtcdDependencies;
+  readonly #omitPrevKey: string | undefined;
 
-  /** `omittedKey` is the key of a put with `omit_prev`. */
-  constructor(call: DirectCall, owner: EtcdOwner, omittedKey?: string) {
-    this.#omittedKey = omittedKey;
+  /** `omitPrevKey` is the key of a put with `omit_prev`. */
+  constructor(call: DirectCall, deps: EtcdDependencies, omitPrevKey?: string) {
+    this.#omitPrevKey = omitPrevKey;
     this.#call = call;
-    this.#owner = owner;
+    this.#deps = deps;
   }
 
   put(revision: number): void {
-    if (this.#omittedKey === undefined) this.#call.okEncoded(this.#owner.headers.answer(revision));
-    else this.#putOmitting(this.#omittedKey, revision);
+    if (this.#omitPrevKey === undefined) this.#call.okEncoded(this.#deps.headers.encodeEmptyResponse(revision));
+    else this.#respondWithoutPrevious(this.#omitPrevKey, revision);
   }
 
-  #putOmitting(key: string, revision: number): void {
-    const { door, headers } = this.#owner;
-    const created = hasCreated(ownStoreOf(door), key, revision);
+  #respondWithoutPrevious(key: string, revision: number): void {
+    const { door, headers } = this.#deps;
+    const created = hasCreated(uncheckedStoreOf(door), key, revision);
     if (!created.ok) this.#call.fail(writeFailure(created));
-    else this.#call.okEncoded(Buffer.concat([headers.answer(revision), created.value ? WAS_ABSENT : WAS_PRESENT]));
+    else
+      this.#call.okEncoded(
+        Buffer.concat([headers.encodeEmptyResponse(revision), created.value ? WAS_ABSENT : WAS_PRESENT]),
+      );
   }
 
   done(result: Result<Response>): void {
     if (!result.ok) return this.#call.fail(writeFailure(result));
     const response = result.value;
-    if (response.kind === 'error') this.#call.fail(refusedWrite(this.#owner, response));
-    else if (response.kind === 'put') this.#call.ok(putMessage(response, this.#owner.headers.now(response.revision)));
+    if (response.kind === 'error') this.#call.fail(refusedWriteFailure(this.#deps, response));
+    else if (response.kind === 'put') this.#call.ok(putMessage(response, this.#deps.headers.now(response.revision)));
   }
 }

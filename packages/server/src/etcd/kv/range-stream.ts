@@ -18,7 +18,7 @@ export function streamRange(
 ): void {
   let isPaused = false;
   const sendPart = (): boolean => {
-    if (call.isCancelled || walk.isGivenUp) {
+    if (call.isCancelled || walk.isAborted) {
       walk.release();
       parts.end(TOO_SLOW);
       return false;
@@ -37,16 +37,16 @@ export function streamRange(
     if (kvs.length > 0) parts.send({ rangeResponse: { header: undefined, kvs, more: false, count: 0 } });
     return true;
   };
-  walk.keep();
-  const goOn = (): void => {
+  walk.retain();
+  const resume = (): void => {
     if (!isPaused) return;
     isPaused = false;
     slicedWork.add(sendPart, call.address);
   };
   call.onCancel(() => {
     walk.release();
-    goOn();
+    resume();
   });
-  parts.onDrain(goOn);
+  parts.onDrain(resume);
   if (!slicedWork.mayBegin() || sendPart()) slicedWork.add(sendPart, call.address);
 }

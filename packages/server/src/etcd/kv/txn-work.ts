@@ -1,11 +1,11 @@
 /** Refuses a transaction that scans too many keys before it enters the log. The store checks again, since earlier writes may add keys. */
 import { GRPC_CODES } from '@quorate/proto';
 import type { ServedDoor } from '@quorate/replica';
-import { ownStoreOf } from '@quorate/replica/serving';
+import { uncheckedStoreOf } from '@quorate/replica/serving';
 import { rangeOf, type TxnOperation } from '@quorate/store';
 import { countEntries } from '@quorate/store/read/read-view';
 import { SCANNED_KEYS_MAX, scansOf, totalWork } from '@quorate/store/write/scans';
-import { Refused } from '../common/translate.js';
+import { InvalidRequestError } from '../common/translate.js';
 
 /** Cost of skipping a deleted key, relative to visiting a live key. */
 const DELETED_WEIGHT = 1 / 8;
@@ -16,10 +16,10 @@ export function scannedKeys(door: ServedDoor, txn: TxnOperation): number {
     const counted = door.store().range(rangeOf(range.key, range.rangeEnd, { countOnly: true }));
     // A range that the caller may not read fails the transaction before any scan.
     if (counted.kind !== 'range') return 0;
-    const { tree, versions } = ownStoreOf(door).keyspace;
+    const { tree, versions } = uncheckedStoreOf(door).keyspace;
     return weight * counted.count + DELETED_WEIGHT * (countEntries(tree.root, versions, range) - counted.count);
   });
   if (total !== undefined) return total;
   const message = `etcdserver: the transaction's ranges cover too many keys; allowed: ${SCANNED_KEYS_MAX} in addition to the largest range`;
-  throw new Refused({ code: GRPC_CODES.INVALID_ARGUMENT, refusal: 'Invalid', message });
+  throw new InvalidRequestError({ code: GRPC_CODES.INVALID_ARGUMENT, refusal: 'Invalid', message });
 }

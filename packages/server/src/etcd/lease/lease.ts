@@ -15,17 +15,17 @@ import {
 } from '@quorate/proto';
 import { randomLeaseId } from '@quorate/replica/serving';
 import type { LeaseId } from '@quorate/store';
-import { textOf } from '../../auth/callers.js';
+import { fromStoredName } from '../../auth/callers.js';
 import { COSTS } from '../../budget/budget.js';
-import type { BudgetClaim } from '../../budget/claim.js';
+import type { Reservation } from '../../budget/claim.js';
 import { etcdFailure, memberFailure, storeFailure } from '../common/errors.js';
-import type { EtcdOwner } from '../common/owner.js';
+import type { EtcdDependencies } from '../common/owner.js';
 import {
   type CallContext,
   type Duplex,
   type Reply,
   type RpcFailure,
-  type Served,
+  type ServedMethod,
   stream,
   unary,
 } from '../common/service.js';
@@ -42,27 +42,27 @@ export function ttlSecondsMin(electionMs: number): number {
 }
 
 export class LeaseService {
-  readonly #owner: EtcdOwner;
+  readonly #deps: EtcdDependencies;
   readonly #renewals: Renewals;
 
-  constructor(owner: EtcdOwner) {
-    this.#owner = owner;
-    this.#renewals = new Renewals(owner);
+  constructor(deps: EtcdDependencies) {
+    this.#deps = deps;
+    this.#renewals = new Renewals(deps);
   }
 
-  methods(): readonly Served[] {
+  methods(): readonly ServedMethod[] {
     const methods = SERVICES['etcdserverpb.Lease'];
     return [
       unary(methods.LeaseGrant, (request, call, reply) => this.#grant(request, call, reply)),
       unary(methods.LeaseRevoke, (request, call, reply) => this.#revoke(request, call, reply)),
       unary(methods.LeaseTimeToLive, (request, _call, reply) => this.#timeToLive(request, reply)),
       unary(methods.LeaseLeases, (request, _call, reply) => this.#leases(request, reply)),
-      stream(methods.LeaseKeepAlive, (renewals, call) => new KeepAlive(this.#owner, this.#renewals, renewals, call)),
+      stream(methods.LeaseKeepAlive, (renewals, call) => new KeepAlive(this.#deps, this.#renewals, renewals, call)),
     ];
   }
 
   #grant(request: LeaseGrantRequest, call: CallContext, reply: Reply<LeaseGrantResponse>): void {
-    const { headers, settings } = this.#owner;
+    const { headers, settings } = this.#deps;
     if (request.TTL > TTL_SECONDS_MAX) {
       reply.fail(etcdFailure('LeaseTtlTooLarge'));
       return;
@@ -77,7 +77,7 @@ export class LeaseService {
       timeMs: 0,
       ...(request.useReserve && { useReserve: true as const }),
     } as const;
-    executeWrite(this.#owner, operation, call, reply, (granted) => {
+    executeWrite(this.#deps, operation, call, reply, (granted) => {
       // Use the lease id from the result: a deduplicated retry has generated a new id, but must return that of its first attempt.
       if (granted.kind === 'lease')
         reply.ok({ header: headers.now(), ID: granted.lease, TTL: granted.ttlSeconds, error: '' });
@@ -85,22 +85,22 @@ export class LeaseService {
   }
 
   #revoke(request: LeaseRevokeRequest, call: CallContext, reply: Reply<LeaseRevokeResponse>): void {
-    const { headers } = this.#owner;
+    const { headers } = this.#deps;
     const operation = { kind: 'lease-revoke', lease: request.ID } as const;
-    executeWrite(this.#owner, operation, call, reply, ({ revision }) => reply.ok({ header: headers.now(revision) }));
+    executeWrite(this.#deps, operation, call, reply, ({ revision }) => reply.ok({ header: headers.now(revision) }));
   }
 
   /** Lease deadlines are replicated, so any up-to-date member can serve this request. */
   #timeToLive(request: LeaseTimeToLiveRequest, reply: Reply<LeaseTimeToLiveResponse>): void {
-    this.#owner.door.read('linearizable', (result) => {
-      const answer = (): void => (result.ok ? reply.ok(this.#timeLeft(request)) : reply.fail(memberFailure(result)));
-      if (request.keys) inTurn(reply, answer);
-      else answer();
+    this.#deps.door.read('linearizable', (result) => {
+      const response = (): void => (result.ok ? reply.ok(this.#timeLeft(request)) : reply.fail(memberFailure(result)));
+      if (request.keys) runThrottled(reply, response);
+      else response();
     });
   }
 
   #timeLeft({ ID, keys: withKeys, ofKey }: LeaseTimeToLiveRequest): LeaseTimeToLiveResponse {
-    const { door, headers } = this.#owner;
+    const { door, headers } = this.#deps;
     const header = headers.now();
     const lease = door.store().lease(ID);
     // Report at most the lease's TTL as the remaining time. The lease can really last longer, because a renewal grants some extra time
@@ -120,17 +120,17 @@ export class LeaseService {
   }
 
   #leases({ users }: LeaseLeasesRequest, reply: Reply<LeaseLeasesResponse>): void {
-    const { door, headers } = this.#owner;
+    const { door, headers } = this.#deps;
     door.read('linearizable', (result) => {
       if (!result.ok) {
-        inTurn(reply, () => reply.fail(memberFailure(result)));
+        runThrottled(reply, () => reply.fail(memberFailure(result)));
         return;
       }
-      inTurn(reply, () => {
+      runThrottled(reply, () => {
         const leases = door
           .store()
           .leases()
-          .map(({ lease, user }) => ({ ID: lease, user: users && user !== undefined ? textOf(user) : '' }));
+          .map(({ lease, user }) => ({ ID: lease, user: users && user !== undefined ? fromStoredName(user) : '' }));
         reply.ok({ header: headers.now(), leases });
       });
     });
@@ -141,19 +141,19 @@ export class LeaseService {
  * Runs `list` once its response can be buffered and the event loop has time for expensive work. Failures wait too, because the permission
  * check before any response may visit all keys of the leases.
  */
-function inTurn(reply: Pick<Reply<never>, 'whenCapacity'>, list: () => void): void {
-  reply.whenCapacity(() => (turns.isSpent ? turns.wait(() => inTurn(reply, list)) : turns.run(list)));
+function runThrottled(reply: Pick<Reply<never>, 'whenCapacity'>, list: () => void): void {
+  reply.whenCapacity(() => (turns.isSpent ? turns.wait(() => runThrottled(reply, list)) : turns.run(list)));
 }
 
 /** Maximum renewals in flight per stream. */
 const RENEWALS_MAX = 1024;
 /** Renewals in flight that the stream's base memory reservation covers. */
-const RENEWALS_FREE = 1;
+const RENEWALS_BASE = 1;
 /** Up to this many renewals in flight, a stream competes for memory like any request. Beyond that, it gets only spare memory. */
-const RENEWALS_NEEDED = 32;
+const RENEWALS_SOFT_MAX = 32;
 
 /** The fields of a keep-alive response other than its header. */
-interface Renewed {
+interface RenewalResponse {
   readonly ID: LeaseId;
   readonly TTL: number;
   readonly encoded: readonly Uint8Array[];
@@ -164,48 +164,48 @@ interface Renewed {
  * too many renewals are in flight, while the memory budget cannot cover another, or while the client leaves responses unread.
  */
 class KeepAlive {
-  readonly #owner: EtcdOwner;
+  readonly #deps: EtcdDependencies;
   readonly #renewals: Renewals;
   readonly #stream: Duplex<LeaseKeepAliveRequest, LeaseKeepAliveResponse>;
-  readonly #claim: BudgetClaim | undefined;
+  readonly #reservation: Reservation | undefined;
   /** Releases the stream's memory reservation, which outlives the stream until its last renewal completes. */
   readonly #unpin: (() => void) | undefined;
   /** Number of renewals in flight for which memory is reserved. */
-  #allowed = RENEWALS_FREE;
-  #endStop: () => void = () => {};
+  #reservedRenewals = RENEWALS_BASE;
+  #removeStopListener: () => void = () => {};
   /** Responses that wait for earlier ones, by request number. */
-  readonly #answers = new Map<number, Renewed>();
+  readonly #queuedResponses = new Map<number, RenewalResponse>();
   /** The last response. Most streams renew one lease, so the next response is usually the same. */
-  #last: Renewed | undefined;
-  #received = 0;
-  #answered = 0;
+  #last: RenewalResponse | undefined;
+  #requestsReceived = 0;
+  #responsesSent = 0;
   /** Number of renewals that have no result yet. */
-  #undecided = 0;
+  #pendingRenewals = 0;
   #isFull = false;
   #isPaused = false;
   #isHalfClosed = false;
-  #isOver = false;
+  #isEnded = false;
 
   constructor(
-    owner: EtcdOwner,
+    deps: EtcdDependencies,
     renewals: Renewals,
     stream: Duplex<LeaseKeepAliveRequest, LeaseKeepAliveResponse>,
     call: CallContext,
   ) {
-    this.#owner = owner;
+    this.#deps = deps;
     this.#renewals = renewals;
     this.#stream = stream;
-    this.#claim = call.claim;
+    this.#reservation = call.claim;
     this.#unpin = call.claim?.pin();
-    this.#endStop = owner.onStop(() => this.#end(etcdFailure('Stopped')));
+    this.#removeStopListener = deps.onStop(() => this.#end(etcdFailure('Stopped')));
     call.onCancel(() => {
       this.#close();
-      this.#settle();
+      this.#endIfIdle();
     });
     stream.onMessage((request) => this.#renew(request.ID));
     stream.onDrain(() => {
       this.#isFull = false;
-      this.#regulate();
+      this.#applyBackpressure();
     });
     stream.onHalfClose(() => {
       this.#isHalfClosed = true;
@@ -214,12 +214,12 @@ class KeepAlive {
   }
 
   #renew(ID: LeaseId): void {
-    if (this.#isOver) return;
-    const number = this.#received++;
-    this.#undecided += 1;
+    if (this.#isEnded) return;
+    const number = this.#requestsReceived++;
+    this.#pendingRenewals += 1;
     this.#renewals.renew(ID, (result) => {
-      this.#undecided -= 1;
-      if (this.#isOver) return this.#settle();
+      this.#pendingRenewals -= 1;
+      if (this.#isEnded) return this.#endIfIdle();
       if (!result.ok) {
         this.#end(memberFailure(result));
         return;
@@ -233,75 +233,75 @@ class KeepAlive {
       if (this.#last?.ID !== ID || this.#last.TTL !== TTL) {
         this.#last = { ID, TTL, encoded: [LeaseKeepAliveResponse.encode({ ID, TTL })] };
       }
-      if (number === this.#answered) this.#answer(this.#last);
-      else this.#answers.set(number, this.#last);
+      if (number === this.#responsesSent) this.#respond(this.#last);
+      else this.#queuedResponses.set(number, this.#last);
       this.#send();
     });
-    this.#regulate();
+    this.#applyBackpressure();
   }
 
-  #answer({ encoded }: Renewed): void {
-    const { headers, door } = this.#owner;
-    this.#answered += 1;
-    if (!this.#stream.sendEncoded(encoded, headers.answer(door.header.revision))) this.#isFull = true;
+  #respond({ encoded }: RenewalResponse): void {
+    const { headers, door } = this.#deps;
+    this.#responsesSent += 1;
+    if (!this.#stream.sendEncoded(encoded, headers.encodeEmptyResponse(door.header.revision))) this.#isFull = true;
   }
 
   #send(): void {
     for (
-      let answer = this.#answers.get(this.#answered);
-      answer !== undefined;
-      answer = this.#answers.get(this.#answered)
+      let response = this.#queuedResponses.get(this.#responsesSent);
+      response !== undefined;
+      response = this.#queuedResponses.get(this.#responsesSent)
     ) {
-      this.#answers.delete(this.#answered);
-      this.#answer(answer);
+      this.#queuedResponses.delete(this.#responsesSent);
+      this.#respond(response);
     }
-    if (this.#isHalfClosed && this.#answered === this.#received) this.#end(undefined);
-    else this.#regulate();
+    if (this.#isHalfClosed && this.#responsesSent === this.#requestsReceived) this.#end(undefined);
+    else this.#applyBackpressure();
   }
 
-  #regulate(): void {
-    if (this.#isOver) return;
-    const mustPause = !this.#payForNext() || this.#isFull;
+  #applyBackpressure(): void {
+    if (this.#isEnded) return;
+    const mustPause = !this.#reserveForNext() || this.#isFull;
     // Reserving memory may have evicted this stream itself.
-    if (this.#isOver || mustPause === this.#isPaused) return;
+    if (this.#isEnded || mustPause === this.#isPaused) return;
     this.#isPaused = mustPause;
     if (mustPause) this.#stream.pause();
     else this.#stream.resume();
   }
 
   /** Adjusts the memory reservation to the renewals in flight. Returns whether it covers one more. */
-  #payForNext(): boolean {
-    const inFlight = this.#received - this.#answered;
-    if (inFlight === 0) this.#allow(RENEWALS_FREE);
-    else if (inFlight * 4 <= this.#allowed) this.#allow(this.#allowed / 2);
-    else if (inFlight >= this.#allowed && this.#allowed < RENEWALS_MAX) {
-      const isSpare = this.#claim?.hasSpareRoom(this.#allowed * COSTS.renewal) !== false;
-      if (this.#allowed < RENEWALS_NEEDED || isSpare) this.#allow(this.#allowed * 2);
+  #reserveForNext(): boolean {
+    const inFlight = this.#requestsReceived - this.#responsesSent;
+    if (inFlight === 0) this.#resizeReservation(RENEWALS_BASE);
+    else if (inFlight * 4 <= this.#reservedRenewals) this.#resizeReservation(this.#reservedRenewals / 2);
+    else if (inFlight >= this.#reservedRenewals && this.#reservedRenewals < RENEWALS_MAX) {
+      const isSpare = this.#reservation?.hasSpareCapacity(this.#reservedRenewals * COSTS.renewal) !== false;
+      if (this.#reservedRenewals < RENEWALS_SOFT_MAX || isSpare) this.#resizeReservation(this.#reservedRenewals * 2);
     }
-    return inFlight < this.#allowed;
+    return inFlight < this.#reservedRenewals;
   }
 
-  #allow(renewals: number): void {
-    const more = renewals - this.#allowed;
-    if (more !== 0 && this.#claim?.add(more * COSTS.renewal) === undefined) this.#allowed += more;
+  #resizeReservation(renewals: number): void {
+    const more = renewals - this.#reservedRenewals;
+    if (more !== 0 && this.#reservation?.add(more * COSTS.renewal) === undefined) this.#reservedRenewals += more;
   }
 
   #end(failure: RpcFailure | undefined): void {
-    if (this.#isOver) return;
+    if (this.#isEnded) return;
     this.#close();
     this.#stream.end(failure);
-    this.#settle();
+    this.#endIfIdle();
   }
 
-  #settle(): void {
-    if (this.#undecided > 0) return;
+  #endIfIdle(): void {
+    if (this.#pendingRenewals > 0) return;
     this.#unpin?.();
     this.#stream.end();
   }
 
   #close(): void {
-    this.#isOver = true;
-    this.#answers.clear();
-    this.#endStop();
+    this.#isEnded = true;
+    this.#queuedResponses.clear();
+    this.#removeStopListener();
   }
 }

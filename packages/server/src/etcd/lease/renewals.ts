@@ -18,49 +18,49 @@ import type { Result } from '@quorate/core';
 import type { LeaseId, Response } from '@quorate/store';
 import { SINCE } from '@quorate/store/model/features';
 import { type ClockReadings, LoggedRenewals } from '../common/logged-renewals.js';
-import type { EtcdOwner } from '../common/owner.js';
+import type { EtcdDependencies } from '../common/owner.js';
 
-type Done = (result: Result<Response>) => void;
+type ResultCallback = (result: Result<Response>) => void;
 
 function now(): ClockReadings {
   return { monotonicMs: performance.now(), wallMs: Date.now() };
 }
 
-type RenewalsOwner = Pick<EtcdOwner, 'door' | 'cluster' | 'refusalOf' | 'loggedRenewals'>;
+type RenewalsDependencies = Pick<EtcdDependencies, 'door' | 'cluster' | 'checkPermission' | 'loggedRenewals'>;
 
 export class Renewals {
-  readonly #owner: RenewalsOwner;
+  readonly #deps: RenewalsDependencies;
   readonly #logged: LoggedRenewals;
   readonly #now: () => ClockReadings;
   /** Whether the cluster has reached SINCE.renewalSlack. */
   #isVersionReached = false;
 
-  constructor(owner: RenewalsOwner, clock: () => ClockReadings = now) {
-    this.#owner = owner;
+  constructor(deps: RenewalsDependencies, clock: () => ClockReadings = now) {
+    this.#deps = deps;
     this.#now = clock;
-    this.#logged = owner.loggedRenewals ?? new LoggedRenewals();
+    this.#logged = deps.loggedRenewals ?? new LoggedRenewals();
   }
 
-  renew(lease: LeaseId, done: Done): void {
-    const askedAt = this.#now();
-    const ttlSeconds = this.#logged.ttlWithinSlack(lease, askedAt);
+  renew(lease: LeaseId, done: ResultCallback): void {
+    const requestedAt = this.#now();
+    const ttlSeconds = this.#logged.ttlWithinSlack(lease, requestedAt);
     if (ttlSeconds === undefined) {
-      this.#log(lease, askedAt, done);
+      this.#renewThroughLog(lease, requestedAt, done);
       return;
     }
-    const { door } = this.#owner;
-    if (door.isCurrentLeader()) this.#answer(lease, ttlSeconds, askedAt, done);
+    const { door } = this.#deps;
+    if (door.isCurrentLeader()) this.#renewLocally(lease, ttlSeconds, requestedAt, done);
     else
       door.read('linearizable', (result) => {
-        if (result.ok) this.#answer(lease, ttlSeconds, askedAt, done);
-        else this.#log(lease, askedAt, done);
+        if (result.ok) this.#renewLocally(lease, ttlSeconds, requestedAt, done);
+        else this.#renewThroughLog(lease, requestedAt, done);
       });
   }
 
-  #answer(lease: LeaseId, ttlSeconds: number, askedAt: ClockReadings, done: Done): void {
-    const { door } = this.#owner;
+  #renewLocally(lease: LeaseId, ttlSeconds: number, requestedAt: ClockReadings, done: ResultCallback): void {
+    const { door } = this.#deps;
     if (!this.#hasSlackLeft(lease, ttlSeconds)) {
-      this.#log(lease, askedAt, done);
+      this.#renewThroughLog(lease, requestedAt, done);
       return;
     }
     door.countRenewal();
@@ -72,27 +72,27 @@ export class Renewals {
    * it. Returns false for a lease that was revoked and granted again.
    */
   #hasSlackLeft(lease: LeaseId, ttlSeconds: number): boolean {
-    const { door, refusalOf } = this.#owner;
+    const { door, checkPermission: refusalOf } = this.#deps;
     const info = door.store().lease(lease);
     if (info?.ttlSeconds !== ttlSeconds || info.deadlineMs - door.timeMs() <= 1000 * ttlSeconds) return false;
     return refusalOf?.({ kind: 'lease-renew', lease, timeMs: 0 }, undefined, 'denied') === undefined;
   }
 
-  #log(lease: LeaseId, askedAt: ClockReadings, done: Done): void {
+  #renewThroughLog(lease: LeaseId, requestedAt: ClockReadings, done: ResultCallback): void {
     // Leave `timeMs` at 0. The leader fills in the time when it proposes the command.
     const operation = { kind: 'lease-renew', lease, timeMs: 0 } as const;
     // Check before proposing the renewal whether the cluster version grants extra time (slack). If it does now, it still will when the
     // renewal is applied, because the version never decreases.
-    const hasSlack = this.#hasSlack();
-    this.#owner.door.execute({ operation, limits: undefined }, (result) => {
+    const hasSlack = this.#clusterSupportsSlack();
+    this.#deps.door.execute({ operation, limits: undefined }, (result) => {
       if (hasSlack && result.ok && result.value.kind === 'lease')
-        this.#logged.add(lease, askedAt, result.value.ttlSeconds);
+        this.#logged.add(lease, requestedAt, result.value.ttlSeconds);
       done(result);
     });
   }
 
-  #hasSlack(): boolean {
-    this.#isVersionReached ||= (this.#owner.cluster.status().clusterVersion ?? 0) >= SINCE.renewalSlack;
+  #clusterSupportsSlack(): boolean {
+    this.#isVersionReached ||= (this.#deps.cluster.status().clusterVersion ?? 0) >= SINCE.renewalSlack;
     return this.#isVersionReached;
   }
 }

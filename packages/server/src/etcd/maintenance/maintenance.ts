@@ -25,8 +25,8 @@ import { SINCE } from '@quorate/store/model/features';
 import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../../common/version.js';
 import { memberIdOf } from '../cluster/cluster.js';
 import { errorFailure, etcdFailure, memberFailure, storeFailure } from '../common/errors.js';
-import type { EtcdOwner } from '../common/owner.js';
-import { type CallContext, type Reply, type Served, stream, unary } from '../common/service.js';
+import type { EtcdDependencies } from '../common/owner.js';
+import { type CallContext, type Reply, type ServedMethod, stream, unary } from '../common/service.js';
 import { streamSnapshot } from './snapshot-stream.js';
 
 const ALARM_TYPES: Readonly<Record<AlarmKind, AlarmType>> = { 'no-space': 'NOSPACE', corrupt: 'CORRUPT' };
@@ -40,13 +40,13 @@ function alarmMessage({ member, alarm }: Alarm): AlarmMember {
 }
 
 export class MaintenanceService {
-  readonly #owner: EtcdOwner;
+  readonly #deps: EtcdDependencies;
 
-  constructor(owner: EtcdOwner) {
-    this.#owner = owner;
+  constructor(deps: EtcdDependencies) {
+    this.#deps = deps;
   }
 
-  methods(): readonly Served[] {
+  methods(): readonly ServedMethod[] {
     const methods = SERVICES['etcdserverpb.Maintenance'];
     return [
       unary(methods.Status, (request, _call, reply) => reply.ok(this.#status(request))),
@@ -80,13 +80,13 @@ export class MaintenanceService {
    * Quorate's format.
    */
   #snapshot(call: CallContext): StateSnapshot {
-    const { door, settings } = this.#owner;
+    const { door, settings } = this.#deps;
     const isForEtcd = settings.hasEtcdSnapshots === true && call.metadata('user-agent') !== undefined;
     return door.snapshot(isForEtcd ? etcdDatabaseOf : undefined);
   }
 
   #status(request: StatusRequest): StatusResponse {
-    const { cluster, headers } = this.#owner;
+    const { cluster, headers } = this.#deps;
     const status = cluster.status();
     const { leaderId, alarms, quotaBytes } = status;
     // Report a size of at least 1, because etcdctl 3.7 divides by the size.
@@ -111,7 +111,7 @@ export class MaintenanceService {
       downgradeInfo: { enabled: false, targetVersion: '' },
       tickets: request.tickets && (status.clusterVersion ?? 0) >= SINCE.sessions,
       historyBytes: request.historyBytes ? status.historyBytes : 0,
-      dateMs: this.#dateOf(request.dateOfRevision),
+      dateMs: this.#wallTimeOf(request.dateOfRevision),
     };
   }
 
@@ -119,14 +119,14 @@ export class MaintenanceService {
    * Returns the wall-clock time of a revision, or 0 if unknown. For a revision that it has not applied yet, a lagging member would wrongly
    * report the time of its latest one.
    */
-  #dateOf(revision: number): number {
+  #wallTimeOf(revision: number): number {
     if (revision <= 0) return 0;
-    const store = this.#owner.door.store();
+    const store = this.#deps.door.store();
     return revision > store.revision ? 0 : (store.dates?.dateOf(revision) ?? 0);
   }
 
   #alarm(request: AlarmRequest, reply: Reply<AlarmResponse>): void {
-    const { door, headers } = this.#owner;
+    const { door, headers } = this.#deps;
     const alarm = alarmKindOf(request.alarm);
     if (request.action === 'GET') {
       this.#alarms(alarm, reply);
@@ -149,7 +149,7 @@ export class MaintenanceService {
 
   /** Lists the alarms of the given kind, or all alarms if `kind` is undefined. The read is linearizable, as in etcd. */
   #alarms(kind: AlarmKind | undefined, reply: Reply<AlarmResponse>): void {
-    const { door, headers } = this.#owner;
+    const { door, headers } = this.#deps;
     door.read('linearizable', (result) => {
       const failure = failureToCatchUp(result);
       if (failure !== undefined) {
@@ -165,18 +165,18 @@ export class MaintenanceService {
   }
 
   #hash(reply: Reply<HashResponse>): void {
-    this.#hashAt(0, reply, ({ hash }) => reply.ok({ header: this.#owner.headers.now(), hash }));
+    this.#hashAt(0, reply, ({ hash }) => reply.ok({ header: this.#deps.headers.now(), hash }));
   }
 
   #hashKv(request: HashKVRequest, reply: Reply<HashKVResponse>): void {
     this.#hashAt(request.revision, reply, ({ hash, compactRevision, revision: hashRevision }) =>
       // etcd reports -1 before the first compaction.
-      reply.ok({ header: this.#owner.headers.now(), hash, compactRevision: compactRevision || -1, hashRevision }),
+      reply.ok({ header: this.#deps.headers.now(), hash, compactRevision: compactRevision || -1, hashRevision }),
     );
   }
 
   #hashAt(revision: number, reply: Pick<Reply<never>, 'fail'>, done: (hash: StoreHash) => void): void {
-    this.#owner.door.hash(revision, (result) => {
+    this.#deps.door.hash(revision, (result) => {
       if (!result.ok) reply.fail(memberFailure(result));
       else if (result.value.kind === 'error') reply.fail(storeFailure(result.value.code));
       else done(result.value);
@@ -185,7 +185,7 @@ export class MaintenanceService {
 
   /** Only the leader accepts this request [E35]. */
   #moveLeader(request: MoveLeaderRequest, reply: Reply<MoveLeaderResponse>): void {
-    const { cluster } = this.#owner;
+    const { cluster } = this.#deps;
     const { leaderId, id } = cluster.status();
     const target = memberIdOf(request.targetID);
     if (leaderId !== id) {
@@ -218,7 +218,7 @@ export class MaintenanceService {
     const isOneBelow = Number(target[1]) === major && Number(target[2]) === minor - 1;
     if (!isOneBelow) reply.fail(etcdFailure('InvalidDowngradeTargetVersion'));
     else if (request.action === 'VALIDATE')
-      reply.ok({ header: this.#owner.headers.now(), version: ETCD_CLUSTER_VERSION });
+      reply.ok({ header: this.#deps.headers.now(), version: ETCD_CLUSTER_VERSION });
     else reply.fail(etcdFailure('NotCapable'));
   }
 }

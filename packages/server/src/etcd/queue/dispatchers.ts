@@ -12,10 +12,10 @@ import {
   type WatchBatch,
   type WatchSettings,
 } from '@quorate/api';
-import { type Applicant, BasicStore, Dispatcher } from '@quorate/api/internal';
+import { BasicStore, Dispatcher, type DispatchWorker } from '@quorate/api/internal';
 import type { MessageInit, RangeRequest } from '@quorate/proto';
 import type { ServedDoor } from '@quorate/replica';
-import { MemberBackend, ownerDoor, ownStoreOf } from '@quorate/replica/serving';
+import { MemberBackend, privilegedDoor, uncheckedStoreOf } from '@quorate/replica/serving';
 
 const HEAP_SHARE = 1 / 8;
 /** Estimated heap bytes of an idle dispatcher, and of one record or copied key, without the key's own bytes. */
@@ -24,7 +24,7 @@ const RECORD_BYTES = 256;
 /** Max events in one batch. After a larger deletion, reading the queue again costs less than copying the events. */
 const EVENTS_MAX = 10_000;
 
-const NO_ROOM = new Error("the dispatchers of queues have used up their share of this member's heap");
+const HEAP_SHARE_EXCEEDED = new Error("the dispatchers of queues have used up their share of this member's heap");
 
 export class Dispatchers {
   readonly #door: ServedDoor;
@@ -36,12 +36,12 @@ export class Dispatchers {
   }
 
   /** See Backend.dispatch(). A dispatcher has every permission, so check the worker's first. */
-  serve(worker: Applicant, signal: AbortSignal): Promise<void> {
+  serve(worker: DispatchWorker, signal: AbortSignal): Promise<void> {
     return (this.#queues.get(worker.queue) ?? this.#open(worker.queue)).dispatcher.serve(worker, signal);
   }
 
   #open(queue: string): MeteredBackend {
-    const backend = new MeteredBackend(ownerDoor(this.#door), queue, (bytes) => this.#grow(bytes));
+    const backend = new MeteredBackend(privilegedDoor(this.#door), queue, (bytes) => this.#grow(bytes));
     this.#queues.set(queue, backend);
     onAbort(backend.dispatcher.ended, () => {
       this.#queues.delete(queue);
@@ -54,9 +54,9 @@ export class Dispatchers {
 
   #grow(bytes: number): void {
     this.#bytes += bytes;
-    while (this.#bytes > HEAP_SHARE * ownStoreOf(this.#door).keyspace.heapLimitBytes) {
+    while (this.#bytes > HEAP_SHARE * uncheckedStoreOf(this.#door).keyspace.heapLimitBytes) {
       const largest = [...this.#queues.values()].reduce((one, other) => (one.bytes > other.bytes ? one : other));
-      largest.dispatcher.fail(NO_ROOM);
+      largest.dispatcher.fail(HEAP_SHARE_EXCEEDED);
     }
   }
 }

@@ -1,10 +1,10 @@
 /** Implements Quorate's own Queue service. Each stream connects one worker with its queue's dispatcher. */
-import type { Ask } from '@quorate/api/internal';
+import type { SendToDispatcher } from '@quorate/api/internal';
 import { type DispatchRequest, type DispatchResponse, GRPC_CODES, SERVICES } from '@quorate/proto';
 import { etcdFailure, invalidArgument } from '../common/errors.js';
 import { whenLeaderless } from '../common/leaderless.js';
-import type { EtcdOwner } from '../common/owner.js';
-import { type CallContext, type Duplex, type RpcFailure, type Served, stream } from '../common/service.js';
+import type { EtcdDependencies } from '../common/owner.js';
+import { type CallContext, type Duplex, type RpcFailure, type ServedMethod, stream } from '../common/service.js';
 import { keyOf } from '../common/translate.js';
 import type { Dispatchers } from './dispatchers.js';
 
@@ -12,54 +12,54 @@ import type { Dispatchers } from './dispatchers.js';
 const NAME_LENGTH_MAX = 512;
 
 export class QueueService {
-  readonly #owner: EtcdOwner;
+  readonly #deps: EtcdDependencies;
   readonly #dispatchers: Dispatchers;
 
-  constructor(owner: EtcdOwner, dispatchers: Dispatchers) {
-    this.#owner = owner;
+  constructor(deps: EtcdDependencies, dispatchers: Dispatchers) {
+    this.#deps = deps;
     this.#dispatchers = dispatchers;
   }
 
-  methods(): readonly Served[] {
+  methods(): readonly ServedMethod[] {
     return [stream(SERVICES['quoratepb.Queue'].Dispatch, (duplex, call) => this.#dispatch(duplex, call))];
   }
 
   #dispatch(duplex: Duplex<DispatchRequest, DispatchResponse>, call: CallContext): void {
-    const owner = this.#owner;
-    const ends = new AbortController();
+    const deps = this.#deps;
+    const controller = new AbortController();
     const cleanUps: (() => void)[] = [];
     const end = (failure?: RpcFailure): void => {
-      if (ends.signal.aborted) return;
-      ends.abort();
+      if (controller.signal.aborted) return;
+      controller.abort();
       for (const cleanUp of cleanUps) cleanUp();
       duplex.end(failure);
     };
     const passes = (failure: RpcFailure | undefined): boolean => {
       if (failure !== undefined) end(failure);
-      return !ends.signal.aborted;
+      return !controller.signal.aborted;
     };
-    let hear = ({ queue, lease, permits, periodMs }: DispatchRequest): void => {
+    let onRequest = ({ queue, lease, permits, periodMs }: DispatchRequest): void => {
       if (queue === '' || queue.length > NAME_LENGTH_MAX || permits < 0)
         return end(invalidArgument(`name a queue of 1 to ${NAME_LENGTH_MAX} characters, and 0 or more permits`));
       // The dispatcher reads and deletes the queue's keys on the worker's behalf, so the worker must be allowed to do both.
       const name = keyOf(Buffer.from(queue));
-      const demand = { kind: 'delete', key: `${name}/`, rangeEnd: `${name}0`, returnPrevious: true } as const;
-      if (!passes(owner.refusalOf?.(demand, call))) return;
-      let ask: Ask | undefined;
-      hear = (request) => void (passes(owner.lossOf?.(demand)) && ask?.(request));
-      const receive = (response: DispatchResponse, given: Ask): void => {
-        ask = given;
-        if (passes(owner.lossOf?.(demand))) duplex.send(response);
+      const access = { kind: 'delete', key: `${name}/`, rangeEnd: `${name}0`, returnPrevious: true } as const;
+      if (!passes(deps.checkPermission?.(access, call))) return;
+      let sendToDispatcher: SendToDispatcher | undefined;
+      onRequest = (request) => void (passes(deps.recheckPermission?.(access)) && sendToDispatcher?.(request));
+      const receive = (response: DispatchResponse, given: SendToDispatcher): void => {
+        sendToDispatcher = given;
+        if (passes(deps.recheckPermission?.(access))) duplex.send(response);
       };
-      this.#dispatchers.serve({ queue, lease, permits, periodMs, receive }, ends.signal).then(
+      this.#dispatchers.serve({ queue, lease, permits, periodMs, receive }, controller.signal).then(
         () => end(),
         (error: unknown) => end({ code: GRPC_CODES.FAILED_PRECONDITION, refusal: 'Failed', message: String(error) }),
       );
     };
     call.claim?.markForWatch();
-    cleanUps.push(whenLeaderless(owner, () => end(etcdFailure('NoLeader'))));
-    cleanUps.push(owner.onStop(() => end(etcdFailure('Stopped'))));
-    duplex.onMessage((request) => hear(request));
+    cleanUps.push(whenLeaderless(deps, () => end(etcdFailure('NoLeader'))));
+    cleanUps.push(deps.onStop(() => end(etcdFailure('Stopped'))));
+    duplex.onMessage((request) => onRequest(request));
     duplex.onHalfClose(() => end());
     call.onCancel(() => end());
   }

@@ -3,10 +3,10 @@ import { GRPC_CODES, type MethodKind } from '@quorate/proto';
 import type { Traffic } from '../../traffic/traffic.js';
 import { CallTimes } from '../common/call-times.js';
 import type { WatchTimes } from '../common/owner.js';
-import type { Served } from '../common/service.js';
+import type { ServedMethod } from '../common/service.js';
 import { CallTraffic } from './call-traffic.js';
 
-export type CountedMethod = Pick<Served['method'], 'path' | 'service' | 'name' | 'kind'>;
+export type CountedMethod = Pick<ServedMethod['method'], 'path' | 'service' | 'name' | 'kind'>;
 
 export class CallCount {
   readonly service: string;
@@ -41,8 +41,8 @@ export class CallCount {
   /**
    * Records the end of a call, and returns its duration in milliseconds. `startedMs` is the call's start time, from `performance.now()`.
    */
-  end(code: number, begunMs: number): number {
-    const milliseconds = performance.now() - begunMs;
+  end(code: number, startedMs: number): number {
+    const milliseconds = performance.now() - startedMs;
     const known = code < this.ended.length ? code : GRPC_CODES.UNKNOWN;
     this.ended[known] = (this.ended[known] ?? 0) + 1;
     (known === GRPC_CODES.OK ? this.succeeded : this.failed).observe(milliseconds / 1000);

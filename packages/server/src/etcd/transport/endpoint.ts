@@ -21,14 +21,14 @@ import type { Budget } from '../../budget/budget.js';
 import { Peer } from '../../listen/peer.js';
 import type { Traffic } from '../../traffic/traffic.js';
 import { Headers } from '../common/header.js';
-import type { EtcdOwner } from '../common/owner.js';
-import type { Served } from '../common/service.js';
+import type { EtcdDependencies } from '../common/owner.js';
+import type { ServedMethod } from '../common/service.js';
 import type { EtcdSettings } from '../common/settings.js';
 import { etcdServices, type ServicesOptions } from '../services.js';
 import { CallCounts, CLIENT_VERSION_HEADER, type CountedMethod } from './call-counts.js';
 import { Gateway, type GatewayOptions } from './gateway.js';
 import { grpcServer } from './grpc-binding.js';
-import { GrpcClaims } from './grpc-claims.js';
+import { GrpcMemoryAccountant } from './grpc-claims.js';
 
 /**
  * The gRPC message size limit is this many bytes higher than etcd's request size limit. A request that is only slightly too large
@@ -75,8 +75,8 @@ export class EtcdEndpoint {
   readonly #stopListeners = new Set<() => void>();
   #server: GrpcServer | undefined;
   #health: HealthService | undefined;
-  #services: readonly Served[] = [];
-  #rights: (() => StoreRights) | undefined;
+  #services: readonly ServedMethod[] = [];
+  #permissions: (() => StoreRights) | undefined;
   #isStopping = false;
 
   constructor(options: EtcdEndpointOptions) {
@@ -104,11 +104,11 @@ export class EtcdEndpoint {
 
   /** The revision of the auth state (users and roles), or 1 until attach() is called. */
   get authRevision(): number {
-    return this.#rights?.().auth.revision ?? 1;
+    return this.#permissions?.().auth.revision ?? 1;
   }
 
   /** All served methods. Empty before attach(). */
-  get services(): readonly Served[] {
+  get services(): readonly ServedMethod[] {
     return this.#services;
   }
 
@@ -117,7 +117,7 @@ export class EtcdEndpoint {
     const { cluster } = member;
     // Use the member's internal interface, whose store has more methods than the public one.
     const door = servedDoor(member.door);
-    const owner: EtcdOwner = {
+    const deps: EtcdDependencies = {
       door,
       cluster,
       headers: new Headers(door),
@@ -126,16 +126,17 @@ export class EtcdEndpoint {
       onStop: (listener) => this.#onStop(door, listener),
     };
     door.onStop(() => this.beginStop());
-    this.#rights = () => door.rights();
-    const callers = this.#options.callers ?? new Callers(this.#rights, CALLER_DEFAULTS, () => door.header.clusterId);
-    this.#services = etcdServices(owner, callers, this.#options);
+    this.#permissions = () => door.rights();
+    const callers =
+      this.#options.callers ?? new Callers(this.#permissions, CALLER_DEFAULTS, () => door.header.clusterId);
+    this.#services = etcdServices(deps, callers, this.#options);
     this.#server = grpcServer(this.#services, this.counts, {
       messageBytesMax: this.#messageBytesMax,
       txnOperationsMax: settings.txnOperationsMax,
       // Disable these two limits: the memory budget enforces them across all protocols.
       connectionsMax: Number.MAX_SAFE_INTEGER,
       serverQueueBytesMax: Number.MAX_SAFE_INTEGER,
-      accountantOf: (socket) => new GrpcClaims(budget, socket),
+      accountantOf: (socket) => new GrpcMemoryAccountant(budget, socket),
       onHandlerError: onFault,
     });
     this.#health = new HealthService(this.#server, healthCounts(this.counts));

@@ -9,9 +9,9 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { ETCD_ERRORS, GRPC_CODES, httpStatusOf } from '@quorate/proto';
 import { REFUSAL_TRAILER } from '@quorate/proto/refusals';
-import type { BudgetClaim, Cause } from '../../budget/claim.js';
+import type { EvictionCause, Reservation } from '../../budget/claim.js';
 import onDemand from '../../common/on-demand.cjs';
-import { claimOf, endCharged, onEviction } from '../../listen/claims.js';
+import { endAndChargeUnread, onEviction, reservationOf } from '../../listen/claims.js';
 import { onInputEnd } from '../../listen/input-end.js';
 import { Peer } from '../../listen/peer.js';
 import { discardBody } from '../../listen/request-body.js';
@@ -26,7 +26,7 @@ const DEADLINE: RpcFailure = {
 };
 
 /** The error for a call that the memory budget refuses or evicts. `isUnread` says that no handler has seen the request. */
-export function evicted(message: string, cause: Cause = 'full', isUnread = true): RpcFailure {
+export function evictionFailure(message: string, cause: EvictionCause = 'full', isUnread = true): RpcFailure {
   if (cause === 'late') return { code: GRPC_CODES.DEADLINE_EXCEEDED, refusal: 'DeadlineExceeded', message };
   return { code: GRPC_CODES.UNAVAILABLE, refusal: isUnread ? 'NoRoom' : 'Interrupted', message, retryAfterMs: 1000 };
 }
@@ -36,14 +36,14 @@ export class HttpCallContext implements CallContext {
   requestBytes = 0;
   /** Whether the call has been passed to its handler. */
   isServed = false;
-  readonly claim: BudgetClaim | undefined;
+  readonly claim: Reservation | undefined;
   readonly #incoming: IncomingMessage;
   readonly #outgoing: ServerResponse;
   readonly #timer: NodeJS.Timeout | undefined;
   #onCancel: (() => void) | undefined;
   #isCancelled = false;
   #isHalfClosed = false;
-  #isOver = false;
+  #isEnded = false;
 
   /**
    * Starts a timer for the request's `Grpc-Timeout`. When the timer fires, it calls `expired`, which must send the error response, and then
@@ -52,8 +52,8 @@ export class HttpCallContext implements CallContext {
   constructor(incoming: IncomingMessage, outgoing: ServerResponse, expired: (failure: RpcFailure) => void) {
     this.#incoming = incoming;
     this.#outgoing = outgoing;
-    this.claim = claimOf(incoming);
-    const cutShort = (failure: RpcFailure): void => {
+    this.claim = reservationOf(incoming);
+    const abort = (failure: RpcFailure): void => {
       if (this.isDone) return;
       this.#isCancelled = true;
       // Send the error before cancelling, because the handler may react to cancellation with a response of its own.
@@ -61,10 +61,10 @@ export class HttpCallContext implements CallContext {
       this.#onCancel?.();
     };
     const timeoutMs = timeoutOf(incoming);
-    if (typeof timeoutMs === 'number') this.#timer = setTimeout(() => cutShort(DEADLINE), timeoutMs);
-    onEviction(incoming, (reason, cause) => cutShort(evicted(reason, cause, !this.isServed)));
+    if (typeof timeoutMs === 'number') this.#timer = setTimeout(() => abort(DEADLINE), timeoutMs);
+    onEviction(incoming, (reason, cause) => abort(evictionFailure(reason, cause, !this.isServed)));
     const { socket } = incoming;
-    const stopListening = onInputEnd(socket, () => this.#halfClosed(socket));
+    const stopListening = onInputEnd(socket, () => this.#onHalfClose(socket));
     outgoing.once('close', () => {
       stopListening();
       this.cancel();
@@ -89,7 +89,7 @@ export class HttpCallContext implements CallContext {
 
   /** Whether the call has its response or was cancelled. */
   get isDone(): boolean {
-    return this.#isOver || this.#isCancelled;
+    return this.#isEnded || this.#isCancelled;
   }
 
   /** Like etcd's gateway, exposes only the `Authorization`, `User-Agent` and `Grpc-Metadata-*` headers as metadata. */
@@ -106,7 +106,7 @@ export class HttpCallContext implements CallContext {
     else this.#onCancel = listener;
     // Mark the reservation as long-lived: a fully received call with a cancel listener, such as Lock, may wait indefinitely.
     if (this.#incoming.readableEnded) this.claim?.enter('standing');
-    if (this.#isHalfClosed) this.#halfClosed(this.#incoming.socket);
+    if (this.#isHalfClosed) this.#onHalfClose(this.#incoming.socket);
   }
 
   /**
@@ -115,7 +115,7 @@ export class HttpCallContext implements CallContext {
    *
    * Calls that can block indefinitely are cancelled. They are recognized by their handler, which has registered an onCancel() listener.
    */
-  #halfClosed(socket: Socket): void {
+  #onHalfClose(socket: Socket): void {
     this.#isHalfClosed = true;
     if (this.#onCancel === undefined || this.isDone) return;
     this.cancel();
@@ -131,9 +131,9 @@ export class HttpCallContext implements CallContext {
   }
 
   /** Marks the call as finished. Closes the connection if the request has not fully arrived. */
-  over(): void {
+  finish(): void {
     clearTimeout(this.#timer);
-    this.#isOver = true;
+    this.#isEnded = true;
     if (!this.#incoming.complete) hangUp(this.#incoming, this.#outgoing);
   }
 }
@@ -193,15 +193,15 @@ export function streamErrorLine(failure: RpcFailure): string {
   return `${JSON.stringify({ error })}\n`;
 }
 
-export function answerFailure(outgoing: ServerResponse, failure: RpcFailure, isLast: boolean): void {
+export function sendFailure(outgoing: ServerResponse, failure: RpcFailure, isLast: boolean): void {
   for (const field of trailersOf(failure)) outgoing.setHeader(...field);
   outgoing.setHeader('access-control-expose-headers', REFUSAL_TRAILER);
-  answer(outgoing, statusOfFailure(failure), errorBody(failure), isLast);
+  sendResponse(outgoing, statusOfFailure(failure), errorBody(failure), isLast);
 }
 
-export function answer(outgoing: ServerResponse, status: number, body: Uint8Array, isLast: boolean): void {
+export function sendResponse(outgoing: ServerResponse, status: number, body: Uint8Array, isLast: boolean): void {
   writeHead(outgoing, status, body.length, isLast);
-  endCharged(outgoing, body);
+  endAndChargeUnread(outgoing, body);
 }
 
 /** Writes the response headers. `bodyBytes` is undefined if the body length is not known yet. */

@@ -25,7 +25,7 @@ import { encodingFailed } from '../common/errors.js';
 import type { Duplex, RpcFailure, SliceSender } from '../common/service.js';
 import { type CallCount, CLIENT_VERSION_HEADER } from './call-counts.js';
 import { HttpCallContext, statusOfFailure, streamErrorLine, writeHead } from './gateway-http.js';
-import { type CutResult, JsonObjects } from './json-objects.js';
+import { JsonObjectSplitter, type SplitResult } from './json-objects.js';
 import { JsonSender } from './json-sender.js';
 import { convertNextSlice, joinSlices } from './json-slices.js';
 import { PLAIN_LIMITS } from './request-parts.js';
@@ -48,8 +48,8 @@ export class GatewayStream implements Duplex<unknown, unknown> {
   readonly #outgoing: ServerResponse;
   readonly #options: GatewayStreamOptions;
   readonly #sender: JsonSender;
-  readonly #objects: JsonObjects;
-  readonly #begunMs: number;
+  readonly #objects: JsonObjectSplitter;
+  readonly #startedMs: number;
   readonly #isDuplex: boolean;
   readonly #unpin: (() => void) | undefined;
   /** Received messages, buffered while the stream is paused. */
@@ -61,7 +61,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
   #hasBodyEnded = false;
   #isHalfClosed = false;
   #isPaused = false;
-  #awaitsTurn = false;
+  #isThrottled = false;
   /** Whether requests wait until the client has read the responses to earlier ones. */
   #awaitsDrain = false;
   #isEnded = false;
@@ -69,8 +69,8 @@ export class GatewayStream implements Duplex<unknown, unknown> {
   /** False for a client of HTTP/1.0, which has no chunks. */
   #isChunked = false;
   #receive: (request: unknown) => void = () => {};
-  #halfClosed: () => void = () => {};
-  #drained: () => void = () => {};
+  #onHalfClose: () => void = () => {};
+  #onDrain: () => void = () => {};
 
   constructor(
     method: Method<unknown, unknown>,
@@ -84,17 +84,17 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     this.#incoming = incoming;
     this.#outgoing = outgoing;
     this.#options = options;
-    this.#objects = new JsonObjects(options.messageBytesMax, (text) => {
+    this.#objects = new JsonObjectSplitter(options.messageBytesMax, (text) => {
       this.#inbox.push(text);
       this.#inboxChars += text.length;
     });
     this.call = new HttpCallContext(incoming, outgoing, (failure) => this.#finish(failure));
     this.#unpin = this.call.claim?.pin();
-    const begunMs = performance.now();
+    const startedMs = performance.now();
     options.count.begin(this.call.metadata(CLIENT_VERSION_HEADER));
-    this.#begunMs = begunMs;
+    this.#startedMs = startedMs;
     outgoing.once('close', () => {
-      if (!this.#isEnded) options.count.end(GRPC_CODES.CANCELED, begunMs);
+      if (!this.#isEnded) options.count.end(GRPC_CODES.CANCELED, startedMs);
     });
     // Do not drop slow readers of duplex streams, such as watches. A stalled watch costs little memory, because the server keeps only the
     // watch's position in the history.
@@ -105,7 +105,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
         this.#awaitsDrain = false;
         this.#run(() => this.#proceed());
       }
-      this.#run(this.#drained);
+      this.#run(this.#onDrain);
     });
   }
 
@@ -114,16 +114,16 @@ export class GatewayStream implements Duplex<unknown, unknown> {
   }
 
   onHalfClose(listener: () => void): void {
-    this.#halfClosed = listener;
+    this.#onHalfClose = listener;
   }
 
   onDrain(listener: () => void): void {
-    this.#drained = listener;
+    this.#onDrain = listener;
   }
 
   /** Starts reading messages from the request body of a bidirectional stream. */
   listen(): void {
-    this.#charge(true);
+    this.#reserveInputMemory(true);
     this.#incoming.on('data', (chunk: Buffer) => this.#read(chunk));
     this.#incoming.once('end', () => {
       if (!this.#objects.isEmpty) {
@@ -141,11 +141,11 @@ export class GatewayStream implements Duplex<unknown, unknown> {
 
   /** Passes the single request of a server-streaming call to the handler. */
   deliver(message: unknown): void {
-    this.#options.count.traffic?.streamed(this.call, 1, this.call.requestBytes);
+    this.#options.count.traffic?.recordStreamMessage(this.call, 1, this.call.requestBytes);
     this.#hasReceived = true;
     this.call.claim?.enter('standing');
     this.#run(() => this.#receive(message));
-    this.#run(this.#halfClosed);
+    this.#run(this.#onHalfClose);
   }
 
   send(message: unknown): boolean {
@@ -168,9 +168,9 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     }
     const { count } = this.#options;
     count.streamedOut += 1;
-    if (count.traffic?.isMeasured === true) count.traffic.streamed(this.call, 0, lengthOf(result));
+    if (count.traffic?.isMeasured === true) count.traffic.recordStreamMessage(this.call, 0, lengthOf(result));
     this.#writeHead(200);
-    this.#sendLine([BEFORE, ...result, AFTER]);
+    this.#sendLine([RESULT_PREFIX, ...result, RESULT_SUFFIX]);
     return !this.#sender.isFull;
   }
 
@@ -186,7 +186,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
   pause(): void {
     this.#isPaused = true;
     this.#incoming.pause();
-    this.#charge(true);
+    this.#reserveInputMemory(true);
   }
 
   resume(): void {
@@ -203,7 +203,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
   #finish(failure: RpcFailure | undefined): void {
     if (this.#isDone) return;
     this.#isEnded = true;
-    this.#options.count.end(failure?.code ?? GRPC_CODES.OK, this.#begunMs);
+    this.#options.count.end(failure?.code ?? GRPC_CODES.OK, this.#startedMs);
     this.#clearInbox();
     this.#objects.clear();
     if (failure === undefined) this.#writeHead(200);
@@ -213,7 +213,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     }
     if (this.#isChunked) this.#sender.send([LAST_CHUNK]);
     this.#sender.end();
-    this.call.over();
+    this.call.finish();
   }
 
   /** Cancels the handler and sends the failure to the client. */
@@ -228,7 +228,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
   }
 
   get #isReceiving(): boolean {
-    return !this.#isPaused && !this.#awaitsTurn && !this.#awaitsDrain && !this.#isDone;
+    return !this.#isPaused && !this.#isThrottled && !this.#awaitsDrain && !this.#isDone;
   }
 
   #read(chunk: Buffer): void {
@@ -239,23 +239,23 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     const isNew = wasBetween || this.#inbox.length > 0;
     this.#deliverInbox();
     if (result !== 'ok') this.#refuseBody(result);
-    this.#charge(isNew);
+    this.#reserveInputMemory(isNew);
   }
 
   /** Reserves memory for a duplex stream's buffered input. With `isNew`, restarts the deadline for a partly received message. */
-  #charge(isNew: boolean): void {
-    const { claim } = this.call;
-    if (claim === undefined || !this.#isDuplex || this.#isDone) return;
+  #reserveInputMemory(isNew: boolean): void {
+    const { claim: reservation } = this.call;
+    if (reservation === undefined || !this.#isDuplex || this.#isDone) return;
     const { heldBytes } = this.#objects;
-    if (isNew) claim.enter(heldBytes > 0 && !this.#isPaused && !this.#awaitsDrain ? 'waiting' : 'standing');
-    claim.keep(heldBytes + TEXT_BYTES * this.#inbox.length + 2 * this.#inboxChars);
+    if (isNew) reservation.enter(heldBytes > 0 && !this.#isPaused && !this.#awaitsDrain ? 'waiting' : 'standing');
+    reservation.keep(heldBytes + MESSAGE_OVERHEAD_BYTES * this.#inbox.length + 2 * this.#inboxChars);
   }
 
   /**
    * Handles an invalid message in the request body. As in etcd's gateway, an invalid first message is an error, but any later invalid
    * message is treated as the end of the body.
    */
-  #refuseBody(result: CutResult): void {
+  #refuseBody(result: SplitResult): void {
     const message = result === 'too-large' ? 'a message is too large' : 'a message is not a JSON object';
     this.#refuse({ code: GRPC_CODES.INVALID_ARGUMENT, refusal: 'Invalid', message });
   }
@@ -266,7 +266,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     this.#incoming.resume();
     this.#clearInbox();
     this.#objects.clear();
-    this.#charge(true);
+    this.#reserveInputMemory(true);
     if (!this.#hasReceived) {
       this.stop(failure);
       return;
@@ -279,16 +279,16 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     while (this.#isReceiving) {
       const text = this.#inbox[this.#delivered];
       if (text === undefined) break;
-      if (this.#sender.isWaiting) this.#awaitDrain();
+      if (this.#sender.hasQueuedParts) this.#awaitDrain();
       else if (text.length < COSTLY_BYTES) this.#deliverText(text);
-      else if (turns.isSpent) this.#awaitTurn();
+      else if (turns.isSpent) this.#throttle();
       else turns.run(() => this.#deliverText(text));
     }
     if (this.#delivered < this.#inbox.length) return;
     this.#clearInbox();
     if (!this.#hasBodyEnded || this.#isHalfClosed || this.#isDone) return;
     this.#isHalfClosed = true;
-    this.#run(this.#halfClosed);
+    this.#run(this.#onHalfClose);
   }
 
   #deliverText(text: string): void {
@@ -305,7 +305,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     }
     this.#hasReceived = true;
     this.#options.count.streamedIn += 1;
-    this.#options.count.traffic?.streamed(this.call, 1, text.length);
+    this.#options.count.traffic?.recordStreamMessage(this.call, 1, text.length);
     this.#run(() => this.#receive(message));
   }
 
@@ -314,18 +314,18 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     this.#incoming.pause();
   }
 
-  #awaitTurn(): void {
-    this.#awaitsTurn = true;
+  #throttle(): void {
+    this.#isThrottled = true;
     this.#incoming.pause();
     turns.wait(() => {
-      this.#awaitsTurn = false;
+      this.#isThrottled = false;
       this.#run(() => this.#proceed());
     });
   }
 
   #proceed(): void {
     this.#deliverInbox();
-    this.#charge(true);
+    this.#reserveInputMemory(true);
     if (this.#isReceiving) this.#incoming.resume();
   }
 
@@ -363,10 +363,10 @@ export class GatewayStream implements Duplex<unknown, unknown> {
 }
 
 /** Overhead of a buffered message, in bytes. Each character takes up to two more. */
-const TEXT_BYTES = 40;
+const MESSAGE_OVERHEAD_BYTES = 40;
 
-const BEFORE = text('{"result":');
-const AFTER = text('}\n');
+const RESULT_PREFIX = text('{"result":');
+const RESULT_SUFFIX = text('}\n');
 const CHUNK_END = text('\r\n');
 const LAST_CHUNK = text('0\r\n\r\n');
 /** Number of parts in the line of a message without large values: RESULT_PREFIX, the message and RESULT_SUFFIX. */

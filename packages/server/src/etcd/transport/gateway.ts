@@ -23,20 +23,20 @@ import {
 } from '@quorate/proto';
 import { refusalOfInvalid } from '@quorate/proto/refusal-texts';
 import { slicedWork } from '@quorate/replica/serving';
-import { FEW_STEPS, nextSlice, SLICE_STEPS } from '@quorate/store';
-import { claimOf } from '../../listen/claims.js';
+import { CHEAP_READ_STEPS_MAX, nextSlice, SLICE_STEPS } from '@quorate/store';
+import { reservationOf } from '../../listen/claims.js';
 import { readBody } from '../../listen/request-body.js';
 import { encodingFailed, STARTING } from '../common/errors.js';
-import type { List, Reply, RpcFailure, Served } from '../common/service.js';
+import type { ListResponse, Reply, RpcFailure, ServedMethod } from '../common/service.js';
 import { keyValueMessage } from '../common/translate.js';
 import { type CallCount, type CallCounts, CLIENT_VERSION_HEADER } from './call-counts.js';
-import type { TrafficFacts } from './call-traffic.js';
-import { answer, answerFailure, evicted, HttpCallContext, timeoutOf, writeHead } from './gateway-http.js';
+import type { RequestDetails } from './call-traffic.js';
+import { evictionFailure, HttpCallContext, sendFailure, sendResponse, timeoutOf, writeHead } from './gateway-http.js';
 import { GatewayStream } from './gateway-stream.js';
 import { sendJsonList } from './json-list.js';
-import { JsonObjects } from './json-objects.js';
+import { JsonObjectSplitter } from './json-objects.js';
 import { JsonSender } from './json-sender.js';
-import { RequestParts } from './request-parts.js';
+import { RequestDecodeLimits } from './request-parts.js';
 
 export interface GatewayOptions {
   /** Maximum size of a request encoded as protobuf, in bytes (gRPC's limit). */
@@ -80,7 +80,7 @@ const STOPPED: RpcFailure = { code: GRPC_CODES.UNAVAILABLE, refusal: 'Stopped', 
 
 export class Gateway {
   readonly #options: GatewayOptions;
-  readonly #served = new Map<string, Served>();
+  readonly #methods = new Map<string, ServedMethod>();
   readonly #streams = new Set<GatewayStream>();
   readonly #unreadMs: number;
   #isStopping = false;
@@ -95,8 +95,8 @@ export class Gateway {
   }
 
   /** Registers the methods to serve. Requests that arrive before this call fail with UNAVAILABLE. */
-  serve(served: readonly Served[]): void {
-    for (const one of served) this.#served.set(one.method.path, one);
+  serve(served: readonly ServedMethod[]): void {
+    for (const one of served) this.#methods.set(one.method.path, one);
   }
 
   /** Ends streams. Unary calls in flight may finish. */
@@ -111,7 +111,7 @@ export class Gateway {
     if (path === undefined) return false;
     this.#observe(incoming, outgoing, path);
     const method = METHODS_BY_HTTP_PATH.get(path);
-    const served = method && this.#served.get(method.path);
+    const served = method && this.#methods.get(method.path);
     const timeout = timeoutOf(incoming);
     if (method === undefined) this.#refuse(incoming, outgoing, NOT_FOUND);
     else if (incoming.method !== 'POST') this.#refuse(incoming, outgoing, NOT_POST);
@@ -129,31 +129,31 @@ export class Gateway {
 
   #refuse(incoming: IncomingMessage, outgoing: ServerResponse, failure: RpcFailure): void {
     const call = new HttpCallContext(incoming, outgoing, () => {
-      answerFailure(outgoing, failure, true);
-      call.over();
+      sendFailure(outgoing, failure, true);
+      call.finish();
     });
     if (incoming.headers.expect !== undefined) {
       // There is no body to drain, because the client is still waiting for `100 Continue`.
-      answerFailure(outgoing, failure, true);
-      call.over();
+      sendFailure(outgoing, failure, true);
+      call.finish();
       return;
     }
     const limits = { bytesMax: REFUSED_BODY_BYTES_MAX, timeoutMs: this.#options.receiveTimeoutMs };
     readBody(incoming, outgoing, limits, (body) => {
       call.claim?.enter('working');
       if (call.isDone) return;
-      answerFailure(outgoing, failure, this.#isStopping || typeof body === 'string');
-      call.over();
+      sendFailure(outgoing, failure, this.#isStopping || typeof body === 'string');
+      call.finish();
     });
   }
 
-  #unary(served: Served & { kind: 'unary' }, incoming: IncomingMessage, outgoing: ServerResponse): void {
-    const refusal = claimOf(incoming)?.count();
+  #unary(served: ServedMethod & { kind: 'unary' }, incoming: IncomingMessage, outgoing: ServerResponse): void {
+    const refusal = reservationOf(incoming)?.takeRequestSlot();
     if (refusal !== undefined) {
-      this.#refuse(incoming, outgoing, evicted(refusal));
+      this.#refuse(incoming, outgoing, evictionFailure(refusal));
       return;
     }
-    const call = new HttpCallContext(incoming, outgoing, (failure) => reply.cutShort(failure));
+    const call = new HttpCallContext(incoming, outgoing, (failure) => reply.abort(failure));
     const { response } = served.method;
     const count = this.#options.counts.of(served.method);
     const reply = new HttpReply(call, outgoing, {
@@ -163,13 +163,13 @@ export class Gateway {
       unreadMs: this.#unreadMs,
     });
     this.#receive(served.method.request, outgoing, call, reply, (message) => {
-      count.traffic?.received(reply, message);
+      count.traffic?.recordRequest(reply, message);
       call.isServed = true;
       reply.run(() => served.handler(message, call, reply));
     });
   }
 
-  #stream(served: Served & { kind: 'stream' }, incoming: IncomingMessage, outgoing: ServerResponse): void {
+  #stream(served: ServedMethod & { kind: 'stream' }, incoming: IncomingMessage, outgoing: ServerResponse): void {
     const stream = new GatewayStream(served.method, incoming, outgoing, {
       messageBytesMax: this.bodyBytesMax,
       isLast: () => this.#isStopping,
@@ -218,7 +218,7 @@ export class Gateway {
       const unpin = call.claim?.pin();
       const serve = (): void => {
         try {
-          const message = call.isDone ? undefined : this.#admitted(codec, body, call, reply);
+          const message = call.isDone ? undefined : this.#decodeWithinLimits(codec, body, call, reply);
           if (message !== undefined) then(message);
         } catch (error) {
           this.#fault(error, reply);
@@ -231,16 +231,23 @@ export class Gateway {
   }
 
   /** Decodes a request within its limits. Returns undefined if the call has failed instead. */
-  #admitted(codec: Codec<unknown>, body: Buffer, call: HttpCallContext, reply: Pick<Reply<never>, 'fail'>): unknown {
+  #decodeWithinLimits(
+    codec: Codec<unknown>,
+    body: Buffer,
+    call: HttpCallContext,
+    reply: Pick<Reply<never>, 'fail'>,
+  ): unknown {
     const { messageBytesMax, requestBytesMax, txnOperationsMax } = this.#options;
-    const parts = new RequestParts(codec, txnOperationsMax);
-    const message = decoded(codec, parts, body, reply);
+    const parts = new RequestDecodeLimits(codec, txnOperationsMax);
+    const message = decodeOrFail(codec, parts, body, reply);
     if (message === undefined) return undefined;
     // The size limits apply to the request's protobuf encoding. That encoding is never longer than the JSON, so encode and measure the
     // request only if the JSON exceeds the limit.
     call.requestBytes = body.length > requestBytesMax ? codec.encode(message).length : body.length;
     const weight =
-      call.requestBytes > messageBytesMax ? tooLarge(call.requestBytes, messageBytesMax) : parts.weigh(message);
+      call.requestBytes > messageBytesMax
+        ? tooLarge(call.requestBytes, messageBytesMax)
+        : parts.estimateHeapBytes(message);
     if (typeof weight !== 'number') {
       reply.fail(weight);
       return undefined;
@@ -267,8 +274,8 @@ export class Gateway {
 /** Returns the path under `/v3/` without its query, or undefined if the path does not belong to the gateway. */
 function gatewayPath(target: string): string | undefined {
   if (!target.startsWith('/v3')) return undefined;
-  const mark = target.indexOf('?');
-  const path = mark === -1 ? target : target.slice(0, mark);
+  const queryStart = target.indexOf('?');
+  const path = queryStart === -1 ? target : target.slice(0, queryStart);
   if (path.startsWith(PREFIX)) return path;
   return path.startsWith(OLDER_PREFIX) ? PREFIX + path.slice(OLDER_PREFIX.length) : undefined;
 }
@@ -280,7 +287,12 @@ function tooLarge(bytes: number, bytesMax: number): RpcFailure {
 }
 
 /** Decodes the body's first JSON value and ignores the rest, like etcd's gateway. On error, fails the call and returns undefined. */
-function decoded(codec: Codec<unknown>, parts: RequestParts, body: Buffer, reply: Pick<Reply<never>, 'fail'>): unknown {
+function decodeOrFail(
+  codec: Codec<unknown>,
+  parts: RequestDecodeLimits,
+  body: Buffer,
+  reply: Pick<Reply<never>, 'fail'>,
+): unknown {
   try {
     return codec.fromJson(firstValue(body.toString('utf8'), body, parts.limits));
   } catch (error) {
@@ -302,7 +314,7 @@ function firstValue(text: string, body: Buffer, limits: DecodeLimits): unknown {
   } catch (error) {
     if (error instanceof TooManyPartsError) throw error;
     let first: string | undefined;
-    const objects = new JsonObjects(body.length, (object) => {
+    const objects = new JsonObjectSplitter(body.length, (object) => {
       first ??= object;
     });
     objects.push(body);
@@ -319,25 +331,25 @@ interface HttpReplyOptions<Response> {
   readonly unreadMs: number;
 }
 
-class HttpReply<Response> implements Reply<Response>, TrafficFacts {
-  subject: TrafficFacts['subject'] = undefined;
+class HttpReply<Response> implements Reply<Response>, RequestDetails {
+  subject: RequestDetails['subject'] = undefined;
   isReadOnly = false;
-  phases: TrafficFacts['phases'] = undefined;
+  phases: RequestDetails['phases'] = undefined;
   readonly #call: HttpCallContext;
   readonly #outgoing: ServerResponse;
   readonly #options: HttpReplyOptions<Response>;
-  readonly #begunMs: number;
-  #isAnswered = false;
+  readonly #startedMs: number;
+  #hasResponded = false;
   #unpin: (() => void) | undefined;
 
   constructor(call: HttpCallContext, outgoing: ServerResponse, options: HttpReplyOptions<Response>) {
     this.#call = call;
     this.#outgoing = outgoing;
     this.#options = options;
-    this.#begunMs = performance.now();
+    this.#startedMs = performance.now();
     options.count.begin(call.metadata(CLIENT_VERSION_HEADER));
     outgoing.once('close', () => {
-      if (!this.#isAnswered) this.#count(GRPC_CODES.CANCELED, 0);
+      if (!this.#hasResponded) this.#count(GRPC_CODES.CANCELED, 0);
     });
   }
 
@@ -358,7 +370,7 @@ class HttpReply<Response> implements Reply<Response>, TrafficFacts {
 
   ok(message: Response): void {
     this.#unpin?.();
-    if (this.#isOver) return;
+    if (this.#isEnded) return;
     const { codec, unreadMs, isLast } = this.#options;
     let parts: readonly JsonPart[];
     try {
@@ -368,94 +380,94 @@ class HttpReply<Response> implements Reply<Response>, TrafficFacts {
       return;
     }
     const bytes = parts.reduce((sum, part) => sum + jsonPartLength(part), 0);
-    this.#ends(GRPC_CODES.OK, bytes);
+    this.#recordEnd(GRPC_CODES.OK, bytes);
     const [only] = parts;
     if (only !== undefined && parts.length === 1) {
       // A single-part response can be written directly. The socket buffers any data that the client has not read yet.
-      answer(this.#outgoing, 200, only.bytes, isLast());
-      this.#call.over();
+      sendResponse(this.#outgoing, 200, only.bytes, isLast());
+      this.#call.finish();
       return;
     }
     writeHead(this.#outgoing, 200, bytes, isLast());
     const sender = new JsonSender(this.#outgoing, unreadMs);
     sender.send(parts);
     sender.end();
-    this.#call.over();
+    this.#call.finish();
   }
 
-  list(list: List): void {
+  list(list: ListResponse): void {
     const { header, walks, response } = list;
-    if (this.#isOver) {
+    if (this.#isEnded) {
       list.release();
       this.#unpin?.();
       return;
     }
-    this.#options.count.traffic?.listing(this, this.#begunMs);
+    this.#options.count.traffic?.recordListStart(this, this.#startedMs);
     const walk = response.kind === 'range' ? walks.get(response) : undefined;
     let kvs: KeyValue[] = [];
     if (walk !== undefined) {
-      kvs = nextSlice(walk, slicedWork.mayBegin() ? SLICE_STEPS : FEW_STEPS).map(keyValueMessage);
+      kvs = nextSlice(walk, slicedWork.mayBegin() ? SLICE_STEPS : CHEAP_READ_STEPS_MAX).map(keyValueMessage);
       if (walk.isDone) {
         list.release();
         this.ok({ header, kvs, more: walk.more, count: walk.count } as Response);
         return;
       }
     }
-    for (const each of walks.values()) each.keep();
+    for (const each of walks.values()) each.retain();
     writeHead(this.#outgoing, 200, undefined, this.#options.isLast());
     const sender = new JsonSender(this.#outgoing, this.#options.unreadMs);
     const { socket } = this.#outgoing;
     const bytesBefore = socket?.bytesWritten ?? 0;
-    sendJsonList(list, kvs, this.#outgoing, sender, (isWhole) => {
+    sendJsonList(list, kvs, this.#outgoing, sender, (isComplete) => {
       this.#unpin?.();
-      if (!isWhole) return;
-      this.#ends(GRPC_CODES.OK, (socket?.bytesWritten ?? 0) - bytesBefore);
-      this.#call.over();
+      if (!isComplete) return;
+      this.#recordEnd(GRPC_CODES.OK, (socket?.bytesWritten ?? 0) - bytesBefore);
+      this.#call.finish();
     });
   }
 
   fail(failure: RpcFailure): void {
     this.#unpin?.();
-    this.cutShort(failure);
+    this.abort(failure);
   }
 
   /** Sends an error response while the handler may still be running. */
-  cutShort(failure: RpcFailure): void {
-    if (this.#isOver) return;
-    this.#ends(failure.code, 0);
+  abort(failure: RpcFailure): void {
+    if (this.#isEnded) return;
+    this.#recordEnd(failure.code, 0);
     // A streamed response has sent its status already, so only a broken connection can tell the client that the response is incomplete.
     if (this.#outgoing.headersSent) this.#outgoing.destroy();
-    else answerFailure(this.#outgoing, failure, this.#options.isLast());
-    this.#call.over();
+    else sendFailure(this.#outgoing, failure, this.#options.isLast());
+    this.#call.finish();
   }
 
   whenCapacity(then: () => void): void {
-    const { claim } = this.#call;
-    if (!this.#isOver && claim?.hasRoom !== false) return then();
+    const { claim: reservation } = this.#call;
+    if (!this.#isEnded && reservation?.hasRoom !== false) return then();
     // No need to pin the reservation here: the memory budget drops the callback if the call ends during the wait.
     this.#unpin?.();
-    if (!this.#isOver) claim?.whenRoom(() => this.run(() => this.whenCapacity(then)));
+    if (!this.#isEnded) reservation?.whenRoom(() => this.run(() => this.whenCapacity(then)));
   }
 
-  get #isOver(): boolean {
-    return this.#isAnswered || this.#outgoing.destroyed;
+  get #isEnded(): boolean {
+    return this.#hasResponded || this.#outgoing.destroyed;
   }
 
-  #ends(code: number, responseBytes: number): void {
-    this.#isAnswered = true;
+  #recordEnd(code: number, responseBytes: number): void {
+    this.#hasResponded = true;
     this.#count(code, responseBytes);
   }
 
   #count(code: number, responseBytes: number): void {
     const { count } = this.#options;
-    const begunMs = this.#begunMs;
-    const milliseconds = count.end(code, begunMs);
-    if (count.traffic?.wants(milliseconds) !== true) return;
-    count.traffic.ended(this.#call, this, {
+    const startedMs = this.#startedMs;
+    const milliseconds = count.end(code, startedMs);
+    if (count.traffic?.shouldRecord(milliseconds) !== true) return;
+    count.traffic.recordEnd(this.#call, this, {
       protocol: 'gateway',
       code,
-      ownCode: code,
-      begunMs,
+      handlerCode: code,
+      startedMs,
       milliseconds,
       responseBytes,
     });

@@ -1,28 +1,34 @@
 /** Serves the services over gRPC: decodes requests and encodes responses. */
 import { GrpcServer, type GrpcServerOptions, GrpcStatus, type StreamCall, type UnaryCall } from '@quorate/grpc';
 import { type Codec, type MessageInit, ProtoError, TooManyPartsError, Writer } from '@quorate/proto';
-import { readTicket, type SentTicket, TICKET_BYTES, TICKET_ENCODING, TICKET_PATHS } from '@quorate/proto/tickets';
-import { BudgetClaim } from '../../budget/claim.js';
+import {
+  REQUEST_ID_BYTES,
+  REQUEST_ID_ENCODING,
+  REQUEST_ID_PATHS,
+  readRequestId,
+  type WireRequestId,
+} from '@quorate/proto/tickets';
+import { Reservation } from '../../budget/claim.js';
 import { encodingFailed } from '../common/errors.js';
 import {
   authorizationOf,
   type CallContext,
   type DirectCall,
   type Duplex,
-  type List,
+  type ListResponse,
   REFERENCED_BYTES_MIN,
   type Reply,
   type RpcFailure,
-  type Served,
+  type ServedMethod,
   trailersOf,
 } from '../common/service.js';
 import { type CallCount, type CallCounts, CLIENT_VERSION_HEADER } from './call-counts.js';
-import type { TrafficFacts } from './call-traffic.js';
-import { GrpcList } from './grpc-list.js';
-import { RequestParts } from './request-parts.js';
+import type { RequestDetails } from './call-traffic.js';
+import { GrpcListSender } from './grpc-list.js';
+import { RequestDecodeLimits } from './request-parts.js';
 
 export function grpcServer(
-  served: readonly Served[],
+  served: readonly ServedMethod[],
   counts: CallCounts,
   { txnOperationsMax, ...options }: GrpcServerOptions & { readonly txnOperationsMax: number },
 ): GrpcServer {
@@ -30,11 +36,11 @@ export function grpcServer(
   for (const one of served) {
     const { path, kind, request, response } = one.method;
     const count = counts.of(one.method);
-    const parts = new RequestParts(request, txnOperationsMax);
+    const parts = new RequestDecodeLimits(request, txnOperationsMax);
     if (one.kind === 'unary') {
       const serve = unaryOf(one, count, parts);
       server.unary(path, (call, bytes) => serve(call, bytes, undefined));
-      if (TICKET_PATHS.has(path)) server.unaryEncoded(path, TICKET_ENCODING, withTicket(serve));
+      if (REQUEST_ID_PATHS.has(path)) server.unaryEncoded(path, REQUEST_ID_ENCODING, withRequestId(serve));
     } else if (kind === 'server-stream') {
       server.serverStream(path, (call, bytes) => {
         const context = new GrpcContext(call, bytes.length);
@@ -54,25 +60,25 @@ export function grpcServer(
   return server;
 }
 
-type Serve = (call: UnaryCall, bytes: Uint8Array, ticket: SentTicket | undefined) => void;
+type Serve = (call: UnaryCall, bytes: Uint8Array, requestId: WireRequestId | undefined) => void;
 
 function unaryOf(
-  { method, handler, direct }: Served & { kind: 'unary' },
+  { method, handler, direct }: ServedMethod & { kind: 'unary' },
   count: CallCount,
-  parts: RequestParts,
+  parts: RequestDecodeLimits,
 ): Serve {
   const { request, response } = method;
-  return (call, bytes, ticket) => {
-    const reply = new GrpcReply(call, response, count, bytes.length, ticket);
+  return (call, bytes, requestId) => {
+    const reply = new GrpcReply(call, response, count, bytes.length, requestId);
     try {
       if (direct?.(bytes, reply) === true) return;
-      const message = decoded(request, parts, bytes, UNARY_MALFORMED, (failure) => reply.fail(failure));
+      const message = decodeOrFail(request, parts, bytes, UNARY_MALFORMED, (failure) => reply.fail(failure));
       if (message === undefined) return;
-      count.traffic?.received(reply, message);
-      const weight = parts.weigh(message);
+      count.traffic?.recordRequest(reply, message);
+      const weight = parts.estimateHeapBytes(message);
       if (typeof weight !== 'number') reply.fail(weight);
-      else if (weight > 0 && !call.keep(weight)) reply.fail(NO_ROOM);
-      else handler(message, new GrpcContext(call, bytes.length, ticket), reply);
+      else if (weight > 0 && !call.keep(weight)) reply.fail(BUDGET_EXHAUSTED);
+      else handler(message, new GrpcContext(call, bytes.length, requestId), reply);
     } catch (error) {
       reply.unpin?.();
       throw error;
@@ -80,11 +86,11 @@ function unaryOf(
   };
 }
 
-function withTicket(serve: Serve): (call: UnaryCall, bytes: Uint8Array) => void {
+function withRequestId(serve: Serve): (call: UnaryCall, bytes: Uint8Array) => void {
   return (call, bytes) => {
-    const ticket = readTicket(bytes);
-    if (ticket === undefined) call.fail(GrpcStatus.invalidArgument, 'etcdserver: the ticket is malformed');
-    else serve(call, bytes.subarray(TICKET_BYTES), ticket);
+    const requestId = readRequestId(bytes);
+    if (requestId === undefined) call.fail(GrpcStatus.invalidArgument, 'etcdserver: the ticket is malformed');
+    else serve(call, bytes.subarray(REQUEST_ID_BYTES), requestId);
   };
 }
 
@@ -93,12 +99,12 @@ const UNARY_MALFORMED = 'grpc: error unmarshalling request';
 const STREAM_MALFORMED = 'grpc: failed to unmarshal the received message';
 
 /** Only the metrics see this failure, because the memory budget has already failed the call. */
-const NO_ROOM: RpcFailure = { code: GrpcStatus.resourceExhausted, refusal: 'NoRoom', message: 'no room' };
+const BUDGET_EXHAUSTED: RpcFailure = { code: GrpcStatus.resourceExhausted, refusal: 'NoRoom', message: 'no room' };
 
 /** Decodes a message. If it is malformed or has too many parts, calls `refuse` and returns undefined. */
-function decoded<Message>(
+function decodeOrFail<Message>(
   codec: Codec<Message>,
-  parts: RequestParts,
+  parts: RequestDecodeLimits,
   bytes: Uint8Array,
   problem: string,
   refuse: (failure: RpcFailure) => void,
@@ -113,23 +119,23 @@ function decoded<Message>(
   }
 }
 
-function claimOf(call: UnaryCall | StreamCall): BudgetClaim | undefined {
-  const { claim } = call as { readonly claim?: unknown };
-  return claim instanceof BudgetClaim ? claim : undefined;
+function reservationOf(call: UnaryCall | StreamCall): Reservation | undefined {
+  const { reservation } = call as { readonly reservation?: unknown };
+  return reservation instanceof Reservation ? reservation : undefined;
 }
 
 class GrpcContext implements CallContext {
   readonly requestBytes: number;
-  readonly ticket: SentTicket | undefined;
+  readonly ticket: WireRequestId | undefined;
   readonly #call: UnaryCall | StreamCall;
   #onCancel: (() => void) | undefined;
   #onEnd: (() => void) | undefined;
   #isRefused = false;
 
-  constructor(call: UnaryCall | StreamCall, requestBytes: number, ticket?: SentTicket) {
+  constructor(call: UnaryCall | StreamCall, requestBytes: number, requestId?: WireRequestId) {
     this.#call = call;
     this.requestBytes = requestBytes;
-    this.ticket = ticket;
+    this.ticket = requestId;
   }
 
   metadata(name: string): string | undefined {
@@ -148,8 +154,8 @@ class GrpcContext implements CallContext {
     return this.#call.peer;
   }
 
-  get claim(): BudgetClaim | undefined {
-    return claimOf(this.#call);
+  get claim(): Reservation | undefined {
+    return reservationOf(this.#call);
   }
 
   get isCancelled(): boolean {
@@ -188,7 +194,7 @@ class GrpcContext implements CallContext {
 }
 
 /** Status of a call that was cancelled or timed out, otherwise undefined. */
-function endOf({ cancelReason }: UnaryCall | StreamCall): GrpcStatus | undefined {
+function cancelStatusOf({ cancelReason }: UnaryCall | StreamCall): GrpcStatus | undefined {
   if (cancelReason === undefined) return undefined;
   return cancelReason === 'deadline' ? GrpcStatus.deadlineExceeded : GrpcStatus.cancelled;
 }
@@ -201,12 +207,12 @@ const WRITER_BYTES_KEPT = 1024 * 1024;
 const newWriter = (): Writer => new Writer(undefined, REFERENCED_BYTES_MIN);
 let writer = newWriter();
 
-class GrpcReply<Response> implements Reply<Response>, DirectCall, TrafficFacts {
-  subject: TrafficFacts['subject'] = undefined;
+class GrpcReply<Response> implements Reply<Response>, DirectCall, RequestDetails {
+  subject: RequestDetails['subject'] = undefined;
   isReadOnly = false;
   readonly requestBytes: number;
-  readonly ticket: SentTicket | undefined;
-  phases: TrafficFacts['phases'] = undefined;
+  readonly ticket: WireRequestId | undefined;
+  phases: RequestDetails['phases'] = undefined;
   /** Called when the handler finishes. Until then the request's memory stays reserved, even if its client has disconnected. */
   readonly unpin: (() => void) | undefined;
   readonly #call: UnaryCall;
@@ -218,12 +224,12 @@ class GrpcReply<Response> implements Reply<Response>, DirectCall, TrafficFacts {
     codec: Codec<Response>,
     count: CallCount,
     requestBytes: number,
-    ticket: SentTicket | undefined,
+    requestId: WireRequestId | undefined,
   ) {
     this.requestBytes = requestBytes;
-    this.ticket = ticket;
+    this.ticket = requestId;
     this.#call = call;
-    this.unpin = claimOf(call)?.pin();
+    this.unpin = reservationOf(call)?.pin();
     this.#codec = codec;
     this.#count = count;
     count.begin(call.metadata.get(CLIENT_VERSION_HEADER));
@@ -246,19 +252,19 @@ class GrpcReply<Response> implements Reply<Response>, DirectCall, TrafficFacts {
   }
 
   okEncoded(message: Uint8Array): void {
-    this.#ends(GrpcStatus.ok, message.length);
+    this.#recordEnd(GrpcStatus.ok, message.length);
     if (!this.#call.isCancelled) this.#call.reply(message);
   }
 
-  list(list: List): void {
-    this.#count.traffic?.listing(this, this.#call.startedMs);
-    const sender: GrpcList = new GrpcList(this.#call, list, (code) => this.#ends(code, sender.bytes));
+  list(list: ListResponse): void {
+    this.#count.traffic?.recordListStart(this, this.#call.startedMs);
+    const sender: GrpcListSender = new GrpcListSender(this.#call, list, (code) => this.#recordEnd(code, sender.bytes));
     sender.begin();
   }
 
   ok(message: Response): void {
-    if (endOf(this.#call) !== undefined) {
-      this.#ends(GrpcStatus.ok, 0);
+    if (cancelStatusOf(this.#call) !== undefined) {
+      this.#recordEnd(GrpcStatus.ok, 0);
       return;
     }
     writer.clear();
@@ -270,7 +276,7 @@ class GrpcReply<Response> implements Reply<Response>, DirectCall, TrafficFacts {
       return;
     }
     const parts = writer.hasReferences ? writer.takeParts() : undefined;
-    this.#ends(GrpcStatus.ok, parts === undefined ? writer.length : lengthOf(parts));
+    this.#recordEnd(GrpcStatus.ok, parts === undefined ? writer.length : lengthOf(parts));
     if (parts !== undefined) this.#call.replyParts(parts);
     else this.#call.reply(writer.view());
     if (writer.capacity > WRITER_BYTES_KEPT) writer = newWriter();
@@ -278,10 +284,10 @@ class GrpcReply<Response> implements Reply<Response>, DirectCall, TrafficFacts {
 
   whenCapacity(then: () => void): void {
     this.#call.whenRoom(() => {
-      const ended = endOf(this.#call);
+      const ended = cancelStatusOf(this.#call);
       try {
         if (ended === undefined) then();
-        else this.#ends(ended, 0);
+        else this.#recordEnd(ended, 0);
       } catch (error) {
         this.unpin?.();
         throw error;
@@ -290,25 +296,25 @@ class GrpcReply<Response> implements Reply<Response>, DirectCall, TrafficFacts {
   }
 
   fail(failure: RpcFailure): void {
-    this.#ends(failure.code, 0);
+    this.#recordEnd(failure.code, 0);
     if (!this.#call.isCancelled) this.#call.fail(failure.code as GrpcStatus, failure.message, trailersOf(failure));
   }
 
-  /** `ownCode` is the call's status unless the client has stopped waiting. */
-  #ends(ownCode: number, responseBytes: number): void {
+  /** `handlerCode` is the call's status unless the client has stopped waiting. */
+  #recordEnd(handlerCode: number, responseBytes: number): void {
     this.unpin?.();
-    const code = endOf(this.#call) ?? ownCode;
-    const begunMs = this.#call.startedMs;
-    const milliseconds = this.#count.end(code, begunMs);
+    const code = cancelStatusOf(this.#call) ?? handlerCode;
+    const startedMs = this.#call.startedMs;
+    const milliseconds = this.#count.end(code, startedMs);
     const { traffic } = this.#count;
-    if (traffic?.wants(milliseconds) !== true) return;
-    traffic.ended(this, this, { protocol: 'grpc', code, ownCode, begunMs, milliseconds, responseBytes });
+    if (traffic?.shouldRecord(milliseconds) !== true) return;
+    traffic.recordEnd(this, this, { protocol: 'grpc', code, handlerCode, startedMs, milliseconds, responseBytes });
   }
 }
 
 interface DuplexOptions<Request, Response> {
   readonly request: Codec<Request>;
-  readonly parts: RequestParts;
+  readonly parts: RequestDecodeLimits;
   readonly response: Codec<Response>;
   readonly count: CallCount;
 }
@@ -317,12 +323,12 @@ class GrpcDuplex<Request, Response> implements Duplex<Request, Response> {
   readonly #call: StreamCall;
   readonly #context: GrpcContext;
   readonly #request: Codec<Request>;
-  readonly #parts: RequestParts;
+  readonly #parts: RequestDecodeLimits;
   readonly #response: Codec<Response>;
   readonly #count: CallCount;
   readonly #unpin: (() => void) | undefined;
   #receive: (request: Request) => void = () => {};
-  #halfClosed: () => void = () => {};
+  #onHalfClose: () => void = () => {};
   #isEnded = false;
 
   constructor(
@@ -339,7 +345,7 @@ class GrpcDuplex<Request, Response> implements Duplex<Request, Response> {
     this.#count = count;
     count.begin(call.metadata.get(CLIENT_VERSION_HEADER));
     context.onEnd(() => {
-      if (!this.#isEnded) count.end(endOf(call) ?? GrpcStatus.cancelled, this.#call.startedMs);
+      if (!this.#isEnded) count.end(cancelStatusOf(call) ?? GrpcStatus.cancelled, this.#call.startedMs);
     });
   }
 
@@ -348,7 +354,7 @@ class GrpcDuplex<Request, Response> implements Duplex<Request, Response> {
   }
 
   onHalfClose(listener: () => void): void {
-    this.#halfClosed = listener;
+    this.#onHalfClose = listener;
   }
 
   send(message: Response): boolean {
@@ -361,7 +367,7 @@ class GrpcDuplex<Request, Response> implements Duplex<Request, Response> {
       return true;
     }
     this.#count.streamedOut += 1;
-    this.#count.traffic?.streamed(this.#context, 0, encoded.length);
+    this.#count.traffic?.recordStreamMessage(this.#context, 0, encoded.length);
     return this.#call.send(encoded);
   }
 
@@ -369,7 +375,8 @@ class GrpcDuplex<Request, Response> implements Duplex<Request, Response> {
     if (this.#isEnded || this.#call.isCancelled) return true;
     this.#count.streamedOut += 1;
     const { traffic } = this.#count;
-    if (traffic?.isMeasured === true) traffic.streamed(this.#context, 0, lengthOf(parts) + (head?.length ?? 0));
+    if (traffic?.isMeasured === true)
+      traffic.recordStreamMessage(this.#context, 0, lengthOf(parts) + (head?.length ?? 0));
     const [only] = parts;
     return only !== undefined && parts.length === 1 ? this.#call.send(only, head) : this.#call.sendParts(parts, head);
   }
@@ -404,21 +411,25 @@ class GrpcDuplex<Request, Response> implements Duplex<Request, Response> {
 
   /** Passes the single request of a server-streaming call to the handler. */
   deliver(bytes: Uint8Array): void {
-    this.#count.traffic?.streamed(this.#context, 1, bytes.length);
-    const message = decoded(this.#request, this.#parts, bytes, STREAM_MALFORMED, (failure) => this.#refuse(failure));
+    this.#count.traffic?.recordStreamMessage(this.#context, 1, bytes.length);
+    const message = decodeOrFail(this.#request, this.#parts, bytes, STREAM_MALFORMED, (failure) =>
+      this.#refuse(failure),
+    );
     if (message === undefined || this.#isEnded) return;
     this.#receive(message);
-    this.#halfClosed();
+    this.#onHalfClose();
   }
 
   listen(): void {
     this.#call.onMessage((bytes) => {
       this.#count.streamedIn += 1;
-      this.#count.traffic?.streamed(this.#context, 1, bytes.length);
-      const message = decoded(this.#request, this.#parts, bytes, STREAM_MALFORMED, (failure) => this.#refuse(failure));
+      this.#count.traffic?.recordStreamMessage(this.#context, 1, bytes.length);
+      const message = decodeOrFail(this.#request, this.#parts, bytes, STREAM_MALFORMED, (failure) =>
+        this.#refuse(failure),
+      );
       if (message !== undefined && !this.#isEnded) this.#receive(message);
     });
-    this.#call.onHalfClose(() => this.#halfClosed());
+    this.#call.onHalfClose(() => this.#onHalfClose());
   }
 
   #refuse(failure: RpcFailure): void {

@@ -10,8 +10,8 @@ import { GrpcStatus, type UnaryCall } from '@quorate/grpc';
 import { nodePlatform } from '@quorate/io/node';
 import { RangeResponse } from '@quorate/proto';
 import { slicedWork } from '@quorate/replica/serving';
-import { FEW_STEPS, type RangeWalk, SLICE_STEPS } from '@quorate/store';
-import { type List, type RpcFailure, trailersOf } from '../common/service.js';
+import { CHEAP_READ_STEPS_MAX, type RangeWalk, SLICE_STEPS } from '@quorate/store';
+import { type ListResponse, type RpcFailure, trailersOf } from '../common/service.js';
 import { lengthOf, type Piece, piecesOf } from './grpc-pieces.js';
 import { keyValueBytes, keyValueBytesMax, writeKeyValue } from './key-value-writer.js';
 
@@ -26,9 +26,9 @@ const NO_PART = new Uint8Array(0);
 /** Maximum size of a protobuf message. */
 const MESSAGE_BYTES_MAX = 2 ** 31 - 1;
 
-export class GrpcList {
+export class GrpcListSender {
   readonly #call: UnaryCall;
-  readonly #list: List;
+  readonly #list: ListResponse;
   readonly #ended: (code: GrpcStatus) => void;
   /** Encoded size of each range's results, in bytes. The first of the two encoding passes computes these sizes. */
   readonly #resultBytes = new Map<RangeWalk, number>();
@@ -43,7 +43,7 @@ export class GrpcList {
   bytes = 0;
 
   /** Calls `ended` once with the gRPC status, just before the call finishes. */
-  constructor(call: UnaryCall, list: List, ended: (code: GrpcStatus) => void) {
+  constructor(call: UnaryCall, list: ListResponse, ended: (code: GrpcStatus) => void) {
     this.#call = call;
     this.#list = list;
     this.#ended = ended;
@@ -54,7 +54,7 @@ export class GrpcList {
     const { header, walks, response } = this.#list;
     const walk = response.kind === 'range' ? walks.get(response) : undefined;
     if (walk !== undefined && this.#replyAtOnce(RangeResponse.encode({ header }), walk)) return;
-    for (const each of this.#walks) each.keep();
+    for (const each of this.#walks) each.retain();
     slicedWork.add(this.#measure, this.#call.peer);
   }
 
@@ -62,7 +62,7 @@ export class GrpcList {
   #replyAtOnce(head: Uint8Array, walk: RangeWalk): boolean {
     shared.set(head);
     let at = head.length;
-    const stepsMax = slicedWork.mayBegin() ? SLICE_STEPS : FEW_STEPS;
+    const stepsMax = slicedWork.mayBegin() ? SLICE_STEPS : CHEAP_READ_STEPS_MAX;
     for (const end = walk.work + stepsMax; walk.work < end && !walk.isDone; ) {
       if (!walk.step()) continue;
       if (at + keyValueBytesMax(walk) > SHORT_BYTES_MAX) {

@@ -9,8 +9,8 @@ import {
   TxnResponse,
   Writer,
 } from '@quorate/proto';
-import { isUnread, type RangeWalk, type Response } from '@quorate/store';
-import { type List, REFERENCED_BYTES_MIN } from '../common/service.js';
+import { hasPostponedReads, type RangeWalk, type Response } from '@quorate/store';
+import { type ListResponse, REFERENCED_BYTES_MIN } from '../common/service.js';
 import { responseOp } from '../common/translate.js';
 import { KVS, PREV_KVS } from './key-value-writer.js';
 
@@ -26,7 +26,7 @@ type Nested = Extract<Response, { readonly kind: keyof typeof NESTED_TAGS }>;
  * Splits the response into pieces, in sending order. All range iterators must be done, and `resultBytes` must hold the size of their
  * results.
  */
-export function piecesOf(list: List, resultBytes: ReadonlyMap<RangeWalk, number>): Piece[] {
+export function piecesOf(list: ListResponse, resultBytes: ReadonlyMap<RangeWalk, number>): Piece[] {
   const { walks } = list;
   const split = (response: Response, header: MessageInit<ResponseHeader>): Piece[] => {
     if (response.kind === 'txn') {
@@ -41,16 +41,16 @@ export function piecesOf(list: List, resultBytes: ReadonlyMap<RangeWalk, number>
     return [RangeResponse.encode({ header }), { walk, tag: KVS, length }, tail];
   };
   const nested = (response: Response): Piece[] => {
-    if (!isUnread(response, walks)) return encoded(response);
+    if (!hasPostponedReads(response, walks)) return encodeNested(response);
     const { kind, revision } = response as Nested;
     // As in etcd, the headers of a transaction's nested responses contain only the revision [E13].
-    return enclosed(RESPONSES, enclosed(NESTED_TAGS[kind], split(response, { revision })));
+    return withTagAndLength(RESPONSES, withTagAndLength(NESTED_TAGS[kind], split(response, { revision })));
   };
   return split(list.response, list.header);
 }
 
 /** Encodes a complete nested response. Large values are not copied, because a transaction can read one value thousands of times. */
-function encoded(response: Response): Piece[] {
+function encodeNested(response: Response): Piece[] {
   const writer = new Writer(undefined, REFERENCED_BYTES_MIN);
   TxnResponse.encodeInto(writer, { responses: [responseOp(response)] });
   return [...writer.takeParts()];
@@ -61,7 +61,7 @@ export function lengthOf(pieces: readonly Piece[]): number {
 }
 
 /** Puts a tag and a length before the pieces of a nested message. */
-function enclosed(tag: number, pieces: readonly Piece[]): Piece[] {
+function withTagAndLength(tag: number, pieces: readonly Piece[]): Piece[] {
   const length = lengthOf(pieces);
   const head = new Uint8Array(1 + varintBytes(length));
   head[0] = tag;

@@ -15,8 +15,8 @@ import {
   TxnResponse,
 } from '@quorate/proto';
 import { slicedWork } from '@quorate/replica/serving';
-import { isUnread, nextSlice, type RangeWalk, type Response } from '@quorate/store';
-import type { List } from '../common/service.js';
+import { hasPostponedReads, nextSlice, type RangeWalk, type Response } from '@quorate/store';
+import type { ListResponse } from '../common/service.js';
 import { keyValueMessage, responseOp } from '../common/translate.js';
 import type { JsonSender } from './json-sender.js';
 
@@ -38,11 +38,11 @@ type Nested = Extract<Response, { readonly kind: keyof typeof NESTED_FIELDS }>;
  * the client disconnects.
  */
 export function sendJsonList(
-  list: List,
+  list: ListResponse,
   first: KeyValues,
   outgoing: ServerResponse,
   sender: JsonSender,
-  ended: (isWhole: boolean) => void,
+  ended: (isComplete: boolean) => void,
 ): void {
   const pieces = piecesOf(list.response, list.header, list);
   let hasResults = false;
@@ -57,9 +57,9 @@ export function sendJsonList(
     sender.send([text(`${hasResults ? ']' : ''}${last.length > 0 ? ',' : ''}`), ...last]);
     hasResults = false;
   };
-  const end = (isWhole: boolean): false => {
+  const end = (isComplete: boolean): false => {
     list.release();
-    ended(isWhole);
+    ended(isComplete);
     return false;
   };
   const connection = outgoing.socket;
@@ -86,20 +86,20 @@ export function sendJsonList(
     pieces.shift();
     return true;
   };
-  const goOn = (): void => {
+  const resume = (): void => {
     if (!isPaused) return;
     isPaused = false;
     slicedWork.add(next, connection);
   };
-  sender.onDrain(goOn);
-  outgoing.once('close', goOn);
+  sender.onDrain(resume);
+  outgoing.once('close', resume);
   sender.send(pieces.shift() as readonly JsonPart[]);
   sendResults(first, 'kvs');
   slicedWork.add(next, connection);
 }
 
 /** Splits a response that lacks key-values into pieces, in sending order. The first piece is text. */
-function piecesOf(response: Response, header: MessageInit<ResponseHeader>, list: List): Piece[] {
+function piecesOf(response: Response, header: MessageInit<ResponseHeader>, list: ListResponse): Piece[] {
   const walk = list.walks.get(response) as RangeWalk;
   if (response.kind === 'delete') {
     const head = DeleteRangeResponse.toJsonParts({ header, deleted: response.deleted });
@@ -108,7 +108,7 @@ function piecesOf(response: Response, header: MessageInit<ResponseHeader>, list:
   if (response.kind !== 'txn') return [[text('{'), ...fieldsOf({ header })], { walk, field: 'kvs' }, [text('}')]];
   const nested = response.responses.flatMap((one, index): Piece[] => {
     const comma = index > 0 ? ',' : '';
-    if (!isUnread(one, list.walks)) {
+    if (!hasPostponedReads(one, list.walks)) {
       const whole = cut(TxnResponse.toJsonParts({ responses: [responseOp(one)] }), '{"responses":['.length, 2);
       return [index > 0 ? [text(comma), ...whole] : whole];
     }

@@ -11,13 +11,13 @@ const BACKSLASH = 0x5c;
 const OPEN = 0x7b;
 const CLOSE = 0x7d;
 
-export type CutResult = 'ok' | 'not-an-object' | 'too-large';
+export type SplitResult = 'ok' | 'not-an-object' | 'too-large';
 
-export class JsonObjects {
+export class JsonObjectSplitter {
   readonly #bytesMax: number;
   readonly #onObject: (text: string) => void;
   /** Bytes received so far of the current, incomplete JSON object. */
-  readonly #gathered: GatheredBytes = new GatheredBytes();
+  readonly #partialObject: GatheredBytes = new GatheredBytes();
   #depth = 0;
   #isInString = false;
   #isEscaped = false;
@@ -35,16 +35,16 @@ export class JsonObjects {
 
   /** Buffered bytes of the incomplete object. */
   get heldBytes(): number {
-    return this.#gathered.length;
+    return this.#partialObject.length;
   }
 
   /** Discards the incomplete object. */
   clear(): void {
-    this.#gathered.take();
+    this.#partialObject.take();
   }
 
   /** Calls `onObject` for every object that ends in this chunk. Do not call push() again after a result other than 'ok'. */
-  push(chunk: Uint8Array): CutResult {
+  push(chunk: Uint8Array): SplitResult {
     let start = 0;
     for (let at = 0; at < chunk.length; at += 1) {
       const byte = chunk[at] ?? 0;
@@ -59,11 +59,11 @@ export class JsonObjects {
       else if (byte === CLOSE) {
         this.#depth -= 1;
         if (this.#depth > 0) continue;
-        if (!this.#keep(chunk.subarray(start, at + 1))) return 'too-large';
-        this.#onObject(this.#gathered.take().toString('utf8'));
+        if (!this.#append(chunk.subarray(start, at + 1))) return 'too-large';
+        this.#onObject(this.#partialObject.take().toString('utf8'));
       }
     }
-    return this.#depth === 0 || this.#keep(chunk.subarray(start)) ? 'ok' : 'too-large';
+    return this.#depth === 0 || this.#append(chunk.subarray(start)) ? 'ok' : 'too-large';
   }
 
   /**
@@ -85,9 +85,9 @@ export class JsonObjects {
     return Math.min(end, chunk.length - 1);
   }
 
-  #keep(part: Uint8Array): boolean {
-    if (this.#gathered.length + part.length > this.#bytesMax) return false;
-    this.#gathered.push(part);
+  #append(part: Uint8Array): boolean {
+    if (this.#partialObject.length + part.length > this.#bytesMax) return false;
+    this.#partialObject.push(part);
     return true;
   }
 }

@@ -6,17 +6,17 @@
  */
 import type { ServerResponse } from 'node:http';
 import type { JsonPart } from '@quorate/proto';
-import type { BudgetClaim } from '../../budget/claim.js';
-import { chargeUnread, claimOf } from '../../listen/claims.js';
+import type { Reservation } from '../../budget/claim.js';
+import { chargeUnread, reservationOf } from '../../listen/claims.js';
 
 /** Max bytes of a part in one write, so that a slow reader shows progress. Must be a multiple of three, so that the encoded chunks can be concatenated without padding. */
 const SLICE_BYTES = 49_152;
 
 export class JsonSender {
   /** Last time at which the client read data or had nothing left to read. Used to detect stalled clients. */
-  #movedAtMs: number = performance.now();
+  #lastProgressMs: number = performance.now();
   readonly #outgoing: ServerResponse;
-  readonly #claim: BudgetClaim | undefined;
+  readonly #reservation: Reservation | undefined;
   /** Milliseconds after which a response is dropped if the client stops reading. Undefined for watches. */
   readonly #unreadMs: number | undefined;
   /** Bytes of queued text, excluding values referenced in the store. */
@@ -27,37 +27,37 @@ export class JsonSender {
   #offset = 0;
   #isEnding = false;
   #timer: NodeJS.Timeout | undefined;
-  #drained: () => void = () => {};
+  #onDrain: () => void = () => {};
 
   constructor(outgoing: ServerResponse, unreadMs: number | undefined) {
     this.#outgoing = outgoing;
-    this.#claim = claimOf(outgoing.req);
+    this.#reservation = reservationOf(outgoing.req);
     this.#unreadMs = unreadMs;
-    outgoing.on('drain', () => this.#moved());
+    outgoing.on('drain', () => this.#onProgress());
     outgoing.once('close', () => {
       clearTimeout(this.#timer);
       this.#drop();
     });
   }
 
-  get isWaiting(): boolean {
+  get hasQueuedParts(): boolean {
     return this.#at < this.#parts.length;
   }
 
   /** Whether the caller should stop sending until onDrain() fires. */
   get isFull(): boolean {
-    if (this.isWaiting || this.#outgoing.writableNeedDrain) return true;
-    if (this.#claim?.hasRoom !== false) return false;
-    this.#claim.whenRoom(() => this.#moved());
+    if (this.hasQueuedParts || this.#outgoing.writableNeedDrain) return true;
+    if (this.#reservation?.hasRoom !== false) return false;
+    this.#reservation.whenRoom(() => this.#onProgress());
     return true;
   }
 
   onDrain(listener: () => void): void {
-    this.#drained = listener;
+    this.#onDrain = listener;
   }
 
   send(parts: readonly JsonPart[]): void {
-    if (!this.isWaiting) this.#movedAtMs = performance.now();
+    if (!this.hasQueuedParts) this.#lastProgressMs = performance.now();
     for (const part of parts) this.#parts.push(part);
     this.#queuedBytes += textBytes(parts);
     this.#write();
@@ -69,39 +69,39 @@ export class JsonSender {
     this.#write();
   }
 
-  giveUp(): void {
+  abort(): void {
     this.#drop();
     this.#outgoing.destroy();
   }
 
-  #moved(): void {
-    this.#movedAtMs = performance.now();
+  #onProgress(): void {
+    this.#lastProgressMs = performance.now();
     // Report the backlog before writing more: the memory budget counts a backlog that has not grown as progress.
     chargeUnread(this.#outgoing, this.#queuedBytes);
     this.#write();
-    if (!this.#isEnding && !this.isFull) this.#drained();
+    if (!this.#isEnding && !this.isFull) this.#onDrain();
   }
 
   #write(): void {
     const outgoing = this.#outgoing;
-    while (this.isWaiting && !outgoing.writableNeedDrain && !outgoing.destroyed) this.#writeNext();
-    if (!this.isWaiting && this.#isEnding && !outgoing.writableEnded) outgoing.end();
+    while (this.hasQueuedParts && !outgoing.writableNeedDrain && !outgoing.destroyed) this.#writeNext();
+    if (!this.hasQueuedParts && this.#isEnding && !outgoing.writableEnded) outgoing.end();
     chargeUnread(outgoing, this.#queuedBytes);
-    if (this.#unreadMs !== undefined && this.#timer === undefined) this.#lookLater(this.#unreadMs);
+    if (this.#unreadMs !== undefined && this.#timer === undefined) this.#scheduleStallCheck(this.#unreadMs);
   }
 
   /** Whether data is still buffered here or in the socket. */
   get #isUnread(): boolean {
-    return this.isWaiting || (this.#outgoing.socket?.writableLength ?? 0) > 0;
+    return this.hasQueuedParts || (this.#outgoing.socket?.writableLength ?? 0) > 0;
   }
 
-  #lookLater(delayMs: number): void {
+  #scheduleStallCheck(delayMs: number): void {
     this.#timer = undefined;
     if (!this.#isUnread || this.#outgoing.destroyed) return;
     this.#timer = setTimeout(() => {
-      const leftMs = this.#movedAtMs + (this.#unreadMs ?? 0) - performance.now();
-      if (leftMs > 0 || !this.#isUnread) this.#lookLater(leftMs);
-      else this.giveUp();
+      const leftMs = this.#lastProgressMs + (this.#unreadMs ?? 0) - performance.now();
+      if (leftMs > 0 || !this.#isUnread) this.#scheduleStallCheck(leftMs);
+      else this.abort();
     }, delayMs).unref();
   }
 
@@ -116,7 +116,7 @@ export class JsonSender {
     if (end < bytes.length) return;
     this.#offset = 0;
     this.#at += 1;
-    if (!this.isWaiting) {
+    if (!this.hasQueuedParts) {
       this.#parts = [];
       this.#at = 0;
     }

@@ -3,25 +3,25 @@ import type { Codec, JsonPart } from '@quorate/proto';
 import type { EncodedSlice } from '../common/service.js';
 
 /** A slice as JSON, `{"events":[…]}`, cut into the field's opening and the items. */
-interface Converted {
+interface JsonSlice {
   /** The field's name and the bracket after it: `"events":[`. */
   readonly opening: JsonPart;
   readonly items: readonly JsonPart[];
 }
 
 /** Cache of converted slices, because several streams may send the same ones. */
-const CONVERTED = new WeakMap<EncodedSlice, Converted>();
+const JSON_SLICE_CACHE = new WeakMap<EncodedSlice, JsonSlice>();
 const COMMA: JsonPart = { bytes: Buffer.from(','), isBase64: false };
 const CLOSING: JsonPart = { bytes: Buffer.from(']}'), isBase64: false };
 
 /** Implements SliceSender.prepare(). */
 export function convertNextSlice(codec: Codec<unknown>, slices: readonly EncodedSlice[]): boolean {
-  const slice = slices.find((each) => !CONVERTED.has(each));
+  const slice = slices.find((each) => !JSON_SLICE_CACHE.has(each));
   if (slice === undefined) return false;
   const [first, ...rest] = withoutEnd(codec.toJsonParts(codec.decode(Buffer.concat(slice))), CLOSING.bytes.length);
   const { bytes } = first as JsonPart;
   const itemsStart = bytes.indexOf('['.charCodeAt(0)) + 1;
-  CONVERTED.set(slice, {
+  JSON_SLICE_CACHE.set(slice, {
     opening: { bytes: bytes.subarray(1, itemsStart), isBase64: false },
     items: [{ bytes: bytes.subarray(itemsStart), isBase64: false }, ...rest],
   });
@@ -32,7 +32,7 @@ export function convertNextSlice(codec: Codec<unknown>, slices: readonly Encoded
 export function joinSlices(codec: Codec<unknown>, slices: readonly EncodedSlice[], head: Uint8Array): JsonPart[] {
   const parts = withoutEnd(codec.toJsonParts(codec.decode(head)), '}'.length);
   for (const [at, slice] of slices.entries()) {
-    const { opening, items } = CONVERTED.get(slice) as Converted;
+    const { opening, items } = JSON_SLICE_CACHE.get(slice) as JsonSlice;
     parts.push(COMMA, ...(at === 0 ? [opening] : []), ...items);
   }
   parts.push(CLOSING);

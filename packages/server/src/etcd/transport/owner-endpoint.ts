@@ -7,10 +7,10 @@ import { onAbort } from '@quorate/api';
 import { COMMAND_BYTES_MAX } from '@quorate/core';
 import type { GrpcServer } from '@quorate/grpc';
 import type { Member } from '@quorate/replica';
-import { ownerDoor } from '@quorate/replica/serving';
+import { privilegedDoor } from '@quorate/replica/serving';
 import { readDirectly } from '@quorate/transport/tcp';
 import { Headers } from '../common/header.js';
-import type { EtcdOwner } from '../common/owner.js';
+import type { EtcdDependencies } from '../common/owner.js';
 import { ETCD_DEFAULTS, TXN_OPERATIONS_CEILING } from '../common/settings.js';
 import { KvService } from '../kv/kv.js';
 import { LeaseService } from '../lease/lease.js';
@@ -27,23 +27,23 @@ const REQUEST_BYTES_MAX = 2 * COMMAND_BYTES_MAX;
  */
 const PROGRESS_INTERVAL_MS = 1_000;
 
-export interface OwnerEndpointOptions {
+export interface TrustedEndpointOptions {
   readonly electionMs: number;
   readonly onFault: (error: unknown) => void;
 }
 
-export class OwnerEndpoint {
+export class TrustedEndpoint {
   readonly #server: GrpcServer;
   readonly #stopping = new AbortController();
 
   constructor(
     { door: given, cluster }: Pick<Member, 'door' | 'cluster'>,
-    { electionMs, onFault }: OwnerEndpointOptions,
+    { electionMs, onFault }: TrustedEndpointOptions,
   ) {
-    const door = ownerDoor(given);
+    const door = privilegedDoor(given);
     const counts = new CallCounts();
     const limits = { txnOperationsMax: TXN_OPERATIONS_CEILING, requestBytesMax: REQUEST_BYTES_MAX };
-    const owner: EtcdOwner = {
+    const deps: EtcdDependencies = {
       door,
       cluster,
       headers: new Headers(door),
@@ -51,7 +51,7 @@ export class OwnerEndpoint {
       watchTimes: counts.watchTimes,
       onStop: (listener) => onAbort(this.#stopping.signal, listener),
     };
-    const served = [KvService, LeaseService, WatchService].flatMap((Service) => new Service(owner).methods());
+    const served = [KvService, LeaseService, WatchService].flatMap((Service) => new Service(deps).methods());
     this.#server = grpcServer(served, counts, {
       messageBytesMax: REQUEST_BYTES_MAX,
       txnOperationsMax: limits.txnOperationsMax,

@@ -20,7 +20,7 @@ const ITEM_BYTES = 256;
 /** A request with at most this many items is covered by the fixed cost of its call. */
 const FREE_ITEMS = 16;
 
-export class RequestParts {
+export class RequestDecodeLimits {
   readonly limits: DecodeLimits;
   readonly #isTxn: boolean;
   readonly #operationsMax: number;
@@ -44,11 +44,11 @@ export class RequestParts {
   }
 
   /** Returns the bytes that a decoded request takes beyond its encoding, or the error if it has too many operations in all. */
-  weigh(request: unknown): number | RpcFailure {
+  estimateHeapBytes(request: unknown): number | RpcFailure {
     const items = this.#isTxn ? operationsIn(request as TxnRequest) : itemsIn(request as object);
     if (items <= FREE_ITEMS) return 0;
     if (!this.#isTxn || items <= this.#totalMax) return items * ITEM_BYTES;
-    return this.#tooMany(widthOf(request as TxnRequest) > this.#operationsMax);
+    return this.#tooMany(etcdOperationCount(request as TxnRequest) > this.#operationsMax);
   }
 
   /** Clients recognize etcd's error by its exact text, so a request that etcd refuses gets that text. */
@@ -68,10 +68,10 @@ function operationsIn({ compare, success, failure }: TxnRequest): number {
 }
 
 /** The size of a transaction as etcd counts it [E10]. */
-function widthOf({ compare, success, failure }: TxnRequest): number {
+function etcdOperationCount({ compare, success, failure }: TxnRequest): number {
   let nested = 0;
   for (const { requestTxn } of [...success, ...failure]) {
-    if (requestTxn !== undefined) nested = Math.max(nested, widthOf(requestTxn));
+    if (requestTxn !== undefined) nested = Math.max(nested, etcdOperationCount(requestTxn));
   }
   return Math.max(compare.length, success.length, failure.length) + nested;
 }

@@ -11,22 +11,22 @@ export interface EncodedEvents {
 }
 
 /** The content of an event: its key without the value, its key and value, or also the previous key and value. */
-export type Detail = 'keys' | 'plain' | 'previous';
+export type EventDetail = 'keys' | 'plain' | 'previous';
 
 /** Caches the encoding of each array of events. The watch hub passes the same array to many watchers, so they share one encoding. */
-const ENCODED = new WeakMap<readonly WatchEvent[], Partial<Record<Detail, EncodedEvents>>>();
+const ENCODED = new WeakMap<readonly WatchEvent[], Partial<Record<EventDetail, EncodedEvents>>>();
 
-export function encodedEvents(events: readonly WatchEvent[], detail: Detail): EncodedEvents {
+export function encodedEvents(events: readonly WatchEvent[], detail: EventDetail): EncodedEvents {
   let encoded = ENCODED.get(events);
   if (encoded === undefined) {
     encoded = {};
     ENCODED.set(events, encoded);
   }
-  return (encoded[detail] ??= joined(encode(events, detail)));
+  return (encoded[detail] ??= concatIfSmall(encode(events, detail)));
 }
 
 /** Encodes the events as a list of buffers. Large values reference the store's memory instead of being copied. */
-function encode(events: readonly WatchEvent[], detail: Detail): readonly Uint8Array[] {
+function encode(events: readonly WatchEvent[], detail: EventDetail): readonly Uint8Array[] {
   const message = { events: events.map((event) => eventMessage(event, detail)) };
   const isLarge = events.some(
     ({ keyValue, previous }) =>
@@ -44,15 +44,15 @@ function lengthOf(parts: readonly Uint8Array[]): number {
 }
 
 /** Concatenates the buffers into one if they are small on average. */
-function joined(parts: readonly Uint8Array[]): EncodedEvents {
+function concatIfSmall(parts: readonly Uint8Array[]): EncodedEvents {
   const bytes = lengthOf(parts);
   const areSmall = parts.length > 1 && bytes < parts.length * REFERENCED_BYTES_MIN;
   return { parts: areSmall ? [Buffer.concat(parts)] : parts, bytes };
 }
 
 /** Encodes several batches of events and concatenates the results. */
-export function encodedBatches(batches: readonly (readonly WatchEvent[])[], detail: Detail): EncodedEvents {
-  return joined(batches.flatMap((events) => encodedEvents(events, detail).parts));
+export function encodedBatches(batches: readonly (readonly WatchEvent[])[], detail: EventDetail): EncodedEvents {
+  return concatIfSmall(batches.flatMap((events) => encodedEvents(events, detail).parts));
 }
 
 /** Returns the total size of the events' keys and values, in bytes. */
@@ -65,7 +65,7 @@ export function bytesOf(events: readonly WatchEvent[]): number {
 }
 
 /** Counts the distinct revisions in `events`, which must be sorted by revision. */
-export function revisionsOf(events: readonly WatchEvent[]): number {
+export function countRevisions(events: readonly WatchEvent[]): number {
   let revisions = 0;
   let last = 0;
   for (const { keyValue } of events) {
@@ -75,7 +75,7 @@ export function revisionsOf(events: readonly WatchEvent[]): number {
   return revisions;
 }
 
-function eventMessage(event: WatchEvent, detail: Detail): Event {
+function eventMessage(event: WatchEvent, detail: EventDetail): Event {
   const kv =
     event.type === 'put'
       ? keyValueMessage(detail === 'keys' ? { ...event.keyValue, value: NO_BYTES } : event.keyValue)
@@ -116,13 +116,13 @@ export class SlicedEncoding {
   /** The messages so far. Every message but the last is a fragment. */
   readonly messages: EncodedSlice[][] = [[]];
   readonly #events: readonly WatchEvent[];
-  readonly #detail: Detail;
+  readonly #detail: EventDetail;
   readonly #bytesMax: number;
   #encoded = 0;
   /** Size of the last message. */
   #bytes = 0;
 
-  constructor(events: readonly WatchEvent[], detail: Detail, bytesMax: number) {
+  constructor(events: readonly WatchEvent[], detail: EventDetail, bytesMax: number) {
     this.#events = events;
     this.#detail = detail;
     this.#bytesMax = bytesMax;
@@ -159,7 +159,7 @@ export class SlicedEncoding {
 
   #add(parts: readonly Uint8Array[]): void {
     if (parts.length === 0) return;
-    const slice = joined(parts);
+    const slice = concatIfSmall(parts);
     this.messages.at(-1)?.push(slice.parts);
     this.#bytes += slice.bytes;
   }
@@ -169,7 +169,7 @@ export class SlicedEncoding {
 const SLICED = new WeakMap<readonly WatchEvent[], Map<string, SlicedEncoding>>();
 
 /** Returns the shared encoding of a large batch. The encoding may be unfinished. */
-export function slicedEncoding(events: readonly WatchEvent[], detail: Detail, bytesMax: number): SlicedEncoding {
+export function slicedEncoding(events: readonly WatchEvent[], detail: EventDetail, bytesMax: number): SlicedEncoding {
   const encodings = SLICED.get(events) ?? new Map<string, SlicedEncoding>();
   const settings = `${detail} ${bytesMax}`;
   const encoding = encodings.get(settings) ?? new SlicedEncoding(events, detail, bytesMax);

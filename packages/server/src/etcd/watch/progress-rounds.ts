@@ -8,7 +8,7 @@
 import { setImmediate } from 'node:timers/promises';
 import type { StoreReader } from '@quorate/replica';
 
-const ROUND_MS = 1_000;
+const PROGRESS_CHECK_MS = 1_000;
 /** Number of streams that are notified per event loop iteration. */
 const SLICE_STREAMS = 500;
 /** Fraction of the retained history by which a client's resume revision may lag. The rest gives it time to detect a hung member. */
@@ -22,26 +22,26 @@ export function oldestSafeRevision({ revision, compactRevision }: StoreReader): 
   return Math.max(compactRevision, revision - lagMax);
 }
 
-interface Participant {
+interface ResumableStream {
   keepResumable(): void;
 }
 
-const streams = new Set<Participant>();
+const streams = new Set<ResumableStream>();
 let timer: NodeJS.Timeout | undefined;
 
-export function joinRounds(stream: Participant): void {
+export function startProgressChecks(stream: ResumableStream): void {
   streams.add(stream);
-  timer ??= setInterval(() => void round(), ROUND_MS).unref();
+  timer ??= setInterval(() => void checkAllStreams(), PROGRESS_CHECK_MS).unref();
 }
 
-export function leaveRounds(stream: Participant): void {
+export function stopProgressChecks(stream: ResumableStream): void {
   streams.delete(stream);
   if (streams.size > 0) return;
   clearInterval(timer);
   timer = undefined;
 }
 
-async function round(): Promise<void> {
+async function checkAllStreams(): Promise<void> {
   let count = 0;
   for (const stream of streams) {
     stream.keepResumable();

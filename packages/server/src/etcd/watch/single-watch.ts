@@ -10,40 +10,40 @@ import { type WatchRequest, WatchResponse, Writer } from '@quorate/proto';
 import type { WatchEvent, Watcher, WatchOptions, WatchSink } from '@quorate/replica';
 import type { AuthState, KeyRange } from '@quorate/store';
 import { encodingFailed } from '../common/errors.js';
-import type { EtcdOwner } from '../common/owner.js';
+import type { EtcdDependencies } from '../common/owner.js';
 import type { Duplex, RpcFailure } from '../common/service.js';
 import {
   bytesOf,
-  type Detail,
+  countRevisions,
   type EncodedEvents,
+  type EventDetail,
   encodedBatches,
   encodedEvents,
   isSliced,
-  revisionsOf,
   SlicedEncoding,
   slicedEncoding,
 } from './events.js';
 
 /** Maximum number of revisions per response while a watch is catching up. */
-const GATHERED_REVISIONS_MAX = 1000;
+const BUFFERED_REVISIONS_MAX = 1000;
 /**
  * Maximum bytes of keys and values in one catch-up response. A single revision may exceed this limit. etcd has no limit here, but many
  * gRPC clients refuse messages above 4 MiB by default.
  */
-const GATHERED_BYTES_MAX = 3.5 * 1024 * 1024;
+const BUFFERED_BYTES_MAX = 3.5 * 1024 * 1024;
 /**
  * Maximum number of events that all watches of the process may buffer, since the memory budget does not count them. Further events are sent
  * at once.
  */
-const GATHERED_EVENTS_MAX = 20_000;
-let gatheredEvents = 0;
+const BUFFERED_EVENTS_MAX = 20_000;
+let bufferedEventCount = 0;
 
 /** Shared writer that #head() uses to encode the leading fields of each response. */
 const writer = new Writer();
 
 /** A watch's view of the stream that carries it. Several watches share one stream. */
-export interface WatchOwner {
-  readonly etcd: EtcdOwner;
+export interface WatchDependencies {
+  readonly etcd: EtcdDependencies;
   readonly stream: Duplex<WatchRequest, WatchResponse>;
   readonly client?: WatchSink['client'];
   /** Ends the stream. */
@@ -61,7 +61,7 @@ export interface WatchOwner {
 }
 
 /** Unsent events, buffered while the watch catches up. */
-interface Gathered {
+interface BufferedEvents {
   readonly batches: (readonly WatchEvent[])[];
   events: number;
   revisions: number;
@@ -71,23 +71,23 @@ interface Gathered {
 }
 
 /** How a watch's events are sent. */
-interface Delivery {
+interface DeliveryOptions {
   readonly mayFragment: boolean;
   readonly wantsProgress: boolean;
   readonly keysOnly: boolean;
 }
 
-const IDENTITIES = new WeakMap<AuthState, symbol>();
+const AUTH_STATE_IDS = new WeakMap<AuthState, symbol>();
 
 /**
  * Returns a symbol that identifies this auth state, so that an idle watch need not retain an old copy of all users and roles. The auth
  * revision cannot serve, because enabling authentication does not change it.
  */
-function identityOf(auth: AuthState): symbol {
-  const known = IDENTITIES.get(auth);
+function authStateIdOf(auth: AuthState): symbol {
+  const known = AUTH_STATE_IDS.get(auth);
   if (known !== undefined) return known;
   const identity = Symbol('users and roles');
-  IDENTITIES.set(auth, identity);
+  AUTH_STATE_IDS.set(auth, identity);
   return identity;
 }
 
@@ -99,48 +99,48 @@ export class SingleWatch implements WatchSink {
   isActive = false;
   /** The revision after which the client would resume this watch. */
   sentRevision: number;
-  #gathered: Gathered | undefined;
+  #buffered: BufferedEvents | undefined;
   readonly #stream: Duplex<WatchRequest, WatchResponse>;
-  readonly #etcd: EtcdOwner;
-  readonly #owner: WatchOwner;
-  readonly #detail: Detail;
+  readonly #etcd: EtcdDependencies;
+  readonly #deps: WatchDependencies;
+  readonly #detail: EventDetail;
   readonly #mayFragment: boolean;
   readonly #range: KeyRange;
   /** Identifies the auth state at this watch's last permission check. */
-  #judgedBy: symbol;
+  #checkedAuthStateId: symbol;
 
   constructor(
-    owner: WatchOwner,
+    deps: WatchDependencies,
     id: number,
     options: WatchOptions,
-    { mayFragment, wantsProgress, keysOnly }: Delivery,
+    { mayFragment, wantsProgress, keysOnly }: DeliveryOptions,
   ) {
     this.id = id;
     this.wantsProgress = wantsProgress;
-    this.#stream = owner.stream;
-    this.#etcd = owner.etcd;
-    this.#owner = owner;
+    this.#stream = deps.stream;
+    this.#etcd = deps.etcd;
+    this.#deps = deps;
     this.#detail = keysOnly ? 'keys' : options.previous ? 'previous' : 'plain';
     this.#mayFragment = mayFragment;
     this.#range = { key: options.key, rangeEnd: options.rangeEnd };
-    this.#judgedBy = identityOf(owner.etcd.door.rights().auth);
-    this.watcher = owner.etcd.door.watch(options, this);
+    this.#checkedAuthStateId = authStateIdOf(deps.etcd.door.rights().auth);
+    this.watcher = deps.etcd.door.watch(options, this);
     this.sentRevision = this.watcher.revision;
   }
 
   get client(): WatchSink['client'] {
-    return this.#owner.client;
+    return this.#deps.client;
   }
 
   /** Whether the watch has caught up and has no unsent events. */
-  get hasSeenAll(): boolean {
-    return this.watcher.isSynced && this.#gathered === undefined;
+  get isCaughtUp(): boolean {
+    return this.watcher.isSynced && this.#buffered === undefined;
   }
 
   /** Called when the stream's send buffer has room again. */
   resume(): void {
-    if (!this.judge()) return;
-    if (!this.watcher.isBehind) this.#sendGathered();
+    if (!this.reauthorize()) return;
+    if (!this.watcher.isBehind) this.#sendBuffered();
     this.watcher.resume();
   }
 
@@ -149,7 +149,7 @@ export class SingleWatch implements WatchSink {
       const encoding = this.#slicedEncoding(events);
       return encoding.step() || this.#stream.slices?.prepare(encoding.messages.flat()) === true;
     } catch (error) {
-      encodingFailed(error, this.#owner);
+      encodingFailed(error, this.#deps);
       return false;
     }
   }
@@ -160,16 +160,16 @@ export class SingleWatch implements WatchSink {
   }
 
   events(events: readonly WatchEvent[], revision: number): boolean {
-    if (!this.judge()) return true;
-    if (this.#gathered !== undefined || this.watcher.isBehind) {
+    if (!this.reauthorize()) return true;
+    if (this.#buffered !== undefined || this.watcher.isBehind) {
       if (isSliced(events)) this.#sendPrepared(events, revision);
-      else this.#gather(events, revision);
+      else this.#buffer(events, revision);
       return true;
     }
     try {
       this.#send(events, encodedEvents(events, this.#detail), revision);
     } catch (error) {
-      encodingFailed(error, this.#owner);
+      encodingFailed(error, this.#deps);
     }
     return true;
   }
@@ -179,36 +179,36 @@ export class SingleWatch implements WatchSink {
    * watch to be resumed later.
    */
   isFull(isRetry = false): boolean {
-    if (!this.watcher.isBehind && this.#gathered === undefined) this.#owner.markLive();
-    if (!this.#stream.isFull || (isRetry && this.#owner.mayOverfill())) return false;
-    this.#owner.awaitDrain(this);
+    if (!this.watcher.isBehind && this.#buffered === undefined) this.#deps.markLive();
+    if (!this.#stream.isFull || (isRetry && this.#deps.mayOverfill())) return false;
+    this.#deps.awaitDrain(this);
     return true;
   }
 
   caughtUp(): void {
-    if (this.#gathered !== undefined && this.judge() && !this.isFull()) this.#sendGathered();
+    if (this.#buffered !== undefined && this.reauthorize() && !this.isFull()) this.#sendBuffered();
   }
 
   compacted(compactRevision: number): void {
-    if (!this.judge()) return;
-    this.#sendGathered();
-    this.#owner.compacted(this.id, compactRevision);
+    if (!this.reauthorize()) return;
+    this.#sendBuffered();
+    this.#deps.compacted(this.id, compactRevision);
   }
 
   /**
    * Returns whether the watch still has its permission, and ends the watch otherwise. Call it before each message. The permission is
    * checked only after users or roles have changed.
    */
-  judge(): boolean {
-    const auth = identityOf(this.#etcd.door.rights().auth);
-    if (auth === this.#judgedBy) return true;
-    const loss = this.#etcd.lossOf?.({ kind: 'watch', ...this.#range });
-    if (loss === undefined) {
-      this.#judgedBy = auth;
+  reauthorize(): boolean {
+    const auth = authStateIdOf(this.#etcd.door.rights().auth);
+    if (auth === this.#checkedAuthStateId) return true;
+    const denial = this.#etcd.recheckPermission?.({ kind: 'watch', ...this.#range });
+    if (denial === undefined) {
+      this.#checkedAuthStateId = auth;
       return true;
     }
     this.close();
-    this.#owner.denied(this.id, loss);
+    this.#deps.denied(this.id, denial);
     return false;
   }
 
@@ -217,43 +217,44 @@ export class SingleWatch implements WatchSink {
    * permission is left until that message, because it may be granted again.
    */
   endIfOutdated(): void {
-    if (identityOf(this.#etcd.door.rights().auth) === this.#judgedBy) return;
-    if (this.#etcd.lossOf?.({ kind: 'watch', ...this.#range })?.refusal !== 'PermissionDenied') this.judge();
+    if (authStateIdOf(this.#etcd.door.rights().auth) === this.#checkedAuthStateId) return;
+    if (this.#etcd.recheckPermission?.({ kind: 'watch', ...this.#range })?.refusal !== 'PermissionDenied')
+      this.reauthorize();
   }
 
   close(): void {
-    this.#takeGathered();
+    this.#takeBuffered();
     this.watcher.close();
   }
 
-  #gather(events: readonly WatchEvent[], revision: number): void {
+  #buffer(events: readonly WatchEvent[], revision: number): void {
     const bytes = bytesOf(events);
-    const revisions = revisionsOf(events);
-    const before = this.#gathered;
+    const revisions = countRevisions(events);
+    const before = this.#buffered;
     if (
       before !== undefined &&
-      (before.bytes + bytes > GATHERED_BYTES_MAX || before.revisions + revisions > GATHERED_REVISIONS_MAX)
+      (before.bytes + bytes > BUFFERED_BYTES_MAX || before.revisions + revisions > BUFFERED_REVISIONS_MAX)
     ) {
       // Give the response header the revision of the batch's last event. etcd uses the store's current revision instead, which can make a
       // client miss events if it resumes from that revision.
-      this.#sendGathered(before.through);
+      this.#sendBuffered(before.through);
     }
-    this.#gathered ??= { batches: [], events: 0, revisions: 0, bytes: 0, through: 0 };
-    const gathered = this.#gathered;
-    gathered.batches.push(events);
-    gathered.events += events.length;
-    gatheredEvents += events.length;
-    gathered.revisions += revisions;
-    gathered.bytes += bytes;
-    gathered.through = revision;
-    if (!this.watcher.isBehind || gatheredEvents > GATHERED_EVENTS_MAX) this.#sendGathered(revision);
+    this.#buffered ??= { batches: [], events: 0, revisions: 0, bytes: 0, through: 0 };
+    const buffered = this.#buffered;
+    buffered.batches.push(events);
+    buffered.events += events.length;
+    bufferedEventCount += events.length;
+    buffered.revisions += revisions;
+    buffered.bytes += bytes;
+    buffered.through = revision;
+    if (!this.watcher.isBehind || bufferedEventCount > BUFFERED_EVENTS_MAX) this.#sendBuffered(revision);
   }
 
-  #takeGathered(): Gathered | undefined {
-    const gathered = this.#gathered;
-    this.#gathered = undefined;
-    gatheredEvents -= gathered?.events ?? 0;
-    return gathered;
+  #takeBuffered(): BufferedEvents | undefined {
+    const buffered = this.#buffered;
+    this.#buffered = undefined;
+    bufferedEventCount -= buffered?.events ?? 0;
+    return buffered;
   }
 
   #noteSent(events: readonly WatchEvent[]): void {
@@ -262,7 +263,7 @@ export class SingleWatch implements WatchSink {
   }
 
   #sendPrepared(events: readonly WatchEvent[], revision: number): void {
-    if (this.#gathered !== undefined) this.#sendGathered(this.#gathered.through);
+    if (this.#buffered !== undefined) this.#sendBuffered(this.#buffered.through);
     this.#noteSent(events);
     const { messages } = this.#slicedEncoding(events);
     const stream = this.#stream;
@@ -273,15 +274,15 @@ export class SingleWatch implements WatchSink {
     }
   }
 
-  #sendGathered(revision: number = this.watcher.revision): void {
-    const gathered = this.#takeGathered();
-    if (gathered === undefined) return;
-    const { batches } = gathered;
+  #sendBuffered(revision: number = this.watcher.revision): void {
+    const buffered = this.#takeBuffered();
+    if (buffered === undefined) return;
+    const { batches } = buffered;
     try {
       this.#send(batches.flat(), encodedBatches(batches, this.#detail), revision);
     } catch (error) {
       // The events could not be encoded. End the stream, so that the client does not miss them silently.
-      encodingFailed(error, this.#owner);
+      encodingFailed(error, this.#deps);
     }
   }
 
@@ -308,7 +309,7 @@ export class SingleWatch implements WatchSink {
    */
   #head(revision: number, hasMore: boolean): Uint8Array {
     const { id } = this;
-    const header = this.#etcd.headers.answer(revision);
+    const header = this.#etcd.headers.encodeEmptyResponse(revision);
     if (id === 0 && !hasMore) return header;
     writer.clear();
     writer.raw(header);

@@ -13,12 +13,12 @@
  */
 import { GRPC_CODES, type WatchCreateRequest, type WatchRequest, WatchResponse } from '@quorate/proto';
 import { COSTS } from '../../budget/budget.js';
-import type { BudgetClaim } from '../../budget/claim.js';
-import type { EtcdOwner, WatchTimes } from '../common/owner.js';
+import type { Reservation } from '../../budget/claim.js';
+import type { EtcdDependencies, WatchTimes } from '../common/owner.js';
 import type { CallContext, Duplex, RpcFailure } from '../common/service.js';
 import { keyOf, rangeEndOf, safeInteger } from '../common/translate.js';
-import { joinRounds, leaveRounds, oldestSafeRevision } from './progress-rounds.js';
-import { SingleWatch, type WatchOwner } from './single-watch.js';
+import { oldestSafeRevision, startProgressChecks, stopProgressChecks } from './progress-rounds.js';
+import { SingleWatch, type WatchDependencies } from './single-watch.js';
 
 const EVERY_KEY_FROM = '\0';
 /** Watch id for responses that belong to no watch: rejected create requests and stream-wide progress notifications. */
@@ -31,26 +31,26 @@ const TOO_MANY = 'etcdserver: too many requests';
 /**
  * Maximum number of watch ids that stay reserved after compaction has ended their watches. Beyond this limit, the oldest id is released.
  */
-const ENDED_IDS_MAX = 10_000;
-const ENDED_ID_BYTES = 64;
+const COMPACTED_IDS_MAX = 10_000;
+const COMPACTED_ID_BYTES = 64;
 /**
  * Maximum number of paused watches to resume per event loop iteration. Resuming all of them at once would waste work, because a single
  * watch can fill the send buffer again.
  */
 const RESUMED_MAX = 64;
 
-export class WatchStream implements WatchOwner {
-  readonly etcd: EtcdOwner;
+export class WatchStream implements WatchDependencies {
+  readonly etcd: EtcdDependencies;
   readonly stream: Duplex<WatchRequest, WatchResponse>;
   readonly fail: (failure: RpcFailure) => void;
   readonly #call: CallContext | undefined;
   readonly #watches = new Map<number, SingleWatch>();
   /** The memory reservation of each watch, by watch id. */
-  readonly #claims = new Map<number, BudgetClaim>();
+  readonly #reservations = new Map<number, Reservation>();
   /** Ids of watches that were ended by compaction. As in etcd, an id stays reserved until the client cancels that watch. */
-  readonly #ended = new Set<number>();
+  readonly #compactedIds = new Set<number>();
   /** The memory reservation for `#compactedIds`. If the budget is exhausted, all those ids are released. */
-  #endedClaim: BudgetClaim | undefined;
+  #compactedIdsReservation: Reservation | undefined;
   #nextId = 0;
   /** Watches that are waiting for space in the stream's send buffer, in the order in which they will resume. */
   readonly #waiting = new Set<SingleWatch>();
@@ -61,7 +61,7 @@ export class WatchStream implements WatchOwner {
 
   /** `fail` closes the watches and ends the stream with an error. Each new watch needs the credentials of `call` to be valid still. */
   constructor(
-    etcd: EtcdOwner,
+    etcd: EtcdDependencies,
     watches: Duplex<WatchRequest, WatchResponse>,
     fail: (failure: RpcFailure) => void,
     call?: CallContext,
@@ -77,19 +77,19 @@ export class WatchStream implements WatchOwner {
     });
   }
 
-  get client(): WatchOwner['client'] {
+  get client(): WatchDependencies['client'] {
     return { address: this.#call?.address, user: this.etcd.door.user };
   }
 
   close(): void {
     this.#isClosed = true;
     clearTimeout(this.#progressTimer);
-    leaveRounds(this);
+    stopProgressChecks(this);
     clearImmediate(this.#resuming);
     for (const watch of this.#watches.values()) watch.close();
-    for (const claim of this.#claims.values()) claim.release();
-    this.#claims.clear();
-    this.#releaseEnded();
+    for (const reservation of this.#reservations.values()) reservation.release();
+    this.#reservations.clear();
+    this.#releaseCompactedIds();
     this.#watches.clear();
     this.#waiting.clear();
   }
@@ -98,7 +98,7 @@ export class WatchStream implements WatchOwner {
     if (this.#isClosed) return;
     if (request.createRequest !== undefined) this.#create(request.createRequest);
     else if (request.cancelRequest !== undefined) this.#cancel(request.cancelRequest.watchId);
-    else if (request.progressRequest !== undefined) this.#tellStreamProgress();
+    else if (request.progressRequest !== undefined) this.#sendStreamProgress();
   }
 
   #create(request: WatchCreateRequest): void {
@@ -106,13 +106,13 @@ export class WatchStream implements WatchOwner {
     const rangeEnd = rangeEndOf(request.rangeEnd);
     const { watchId } = request;
     const startRevision = safeInteger(request.startRevision);
-    const denial = this.etcd.refusalOf?.({ kind: 'watch', key, rangeEnd }, this.#call);
+    const denial = this.etcd.checkPermission?.({ kind: 'watch', key, rangeEnd }, this.#call);
     const refusal = denial ? reasonOf(denial) : this.#refusal(key, rangeEnd, startRevision, watchId);
     // Count the keys twice: watches of one range share a group, which retains the first watch's strings even after that watch ends.
-    const id = refusal ?? this.#admit(watchId, 2 * (key.length + (rangeEnd?.length ?? 0)));
+    const id = refusal ?? this.#reserveWatch(watchId, 2 * (key.length + (rangeEnd?.length ?? 0)));
     if (typeof id === 'string') {
       const response = { watchId: NO_WATCH, created: true, canceled: true, cancelReason: id };
-      if (refusal === undefined) this.#reportNoRoom(id, response);
+      if (refusal === undefined) this.#reportBudgetExhausted(id, response);
       else this.#send(response);
       return;
     }
@@ -121,7 +121,7 @@ export class WatchStream implements WatchOwner {
     // Confirm the new watch before sending any of its events, even if the stream is full.
     this.#send({ watchId: id, created: true, instances: (request.instances && this.etcd.door.instances?.()) || [] });
     if (this.#isClosed) {
-      this.#forget(id);
+      this.#removeWatch(id);
       return;
     }
     const options = {
@@ -141,7 +141,7 @@ export class WatchStream implements WatchOwner {
     this.#watches.set(id, watch);
     if (!progressNotify) return;
     this.#scheduleProgress();
-    joinRounds(this);
+    startProgressChecks(this);
   }
 
   /** Returns the reason to reject a new watch, if any. Runs the checks in the same order as etcd [E18]. */
@@ -153,51 +153,53 @@ export class WatchStream implements WatchOwner {
   }
 
   /** Reserves memory for a new watch. Returns the watch's id, or the reason for the refusal. */
-  #admit(wantedId: number, keyBytes: number): number | string {
+  #reserveWatch(wantedId: number, keyBytes: number): number | string {
     let id = wantedId;
-    const claim = this.#call?.claim?.part(COSTS.watch + keyBytes, { evict: (reason) => this.#evict(id, reason) });
-    if (typeof claim === 'string') return claim;
-    if (id === 0) id = this.#freeId();
-    if (claim !== undefined) this.#claims.set(id, claim);
+    const reservation = this.#call?.claim?.reserveChild(COSTS.watch + keyBytes, {
+      evict: (reason) => this.#evict(id, reason),
+    });
+    if (typeof reservation === 'string') return reservation;
+    if (id === 0) id = this.#nextFreeId();
+    if (reservation !== undefined) this.#reservations.set(id, reservation);
     return id;
   }
 
-  #forget(id: number): void {
+  #removeWatch(id: number): void {
     const watch = this.#watches.get(id);
     if (watch !== undefined) this.#waiting.delete(watch);
     this.#watches.delete(id);
-    this.#claims.get(id)?.release();
-    this.#claims.delete(id);
+    this.#reservations.get(id)?.release();
+    this.#reservations.delete(id);
   }
 
-  #freeId(): number {
+  #nextFreeId(): number {
     while (this.#isTaken(this.#nextId)) this.#nextId += 1;
     return this.#nextId++;
   }
 
   #isTaken(id: number): boolean {
-    return this.#watches.has(id) || this.#ended.has(id);
+    return this.#watches.has(id) || this.#compactedIds.has(id);
   }
 
   #evict(id: number, reason: string): void {
     this.#watches.get(id)?.close();
-    this.#forget(id);
-    this.#reportNoRoom(reason, { watchId: id });
+    this.#removeWatch(id);
+    this.#reportBudgetExhausted(reason, { watchId: id });
   }
 
   /** Most clients abandon a cancelled watch, but reopen a stream after UNAVAILABLE. So the stream ends, unless it has other watches. */
-  #reportNoRoom(message: string, response: Partial<WatchResponse>): void {
+  #reportBudgetExhausted(message: string, response: Partial<WatchResponse>): void {
     const refusal = 'NoRoom';
-    if (this.#claims.size === 0) this.fail({ code: GRPC_CODES.UNAVAILABLE, refusal, message });
+    if (this.#reservations.size === 0) this.fail({ code: GRPC_CODES.UNAVAILABLE, refusal, message });
     else this.#send({ ...response, canceled: true, cancelReason: message, refusal });
   }
 
   #cancel(id: number): void {
     const watch = this.#watches.get(id);
-    if (watch === undefined && !this.#ended.delete(id)) return;
-    if (watch === undefined) this.#chargeEnded();
+    if (watch === undefined && !this.#compactedIds.delete(id)) return;
+    if (watch === undefined) this.#reserveForCompactedIds();
     watch?.close();
-    this.#forget(id);
+    this.#removeWatch(id);
     this.#send({ watchId: id, canceled: true });
   }
 
@@ -206,39 +208,40 @@ export class WatchStream implements WatchOwner {
    * revision 0 in its header.
    */
   compacted(id: number, compactRevision: number): void {
-    this.#forget(id);
-    this.#ended.add(id);
-    if (this.#ended.size > ENDED_IDS_MAX) {
-      const [oldest = id] = this.#ended;
-      this.#ended.delete(oldest);
+    this.#removeWatch(id);
+    this.#compactedIds.add(id);
+    if (this.#compactedIds.size > COMPACTED_IDS_MAX) {
+      const [oldest = id] = this.#compactedIds;
+      this.#compactedIds.delete(oldest);
     }
-    this.#chargeEnded();
+    this.#reserveForCompactedIds();
     const header = this.etcd.headers.now(0);
-    this.stream.send({ ...BLANK, header, watchId: id, canceled: true, compactRevision });
+    this.stream.send({ ...EMPTY_RESPONSE, header, watchId: id, canceled: true, compactRevision });
   }
 
-  #chargeEnded(): void {
-    if (this.#ended.size === 0 || this.#isClosed) return this.#releaseEnded();
-    const claim = this.#endedClaim ?? this.#call?.claim?.part(0, { evict: () => this.#releaseEnded() });
-    if (typeof claim === 'string') return this.#releaseEnded();
-    this.#endedClaim = claim;
-    claim?.keep(this.#ended.size * ENDED_ID_BYTES);
+  #reserveForCompactedIds(): void {
+    if (this.#compactedIds.size === 0 || this.#isClosed) return this.#releaseCompactedIds();
+    const reservation =
+      this.#compactedIdsReservation ?? this.#call?.claim?.reserveChild(0, { evict: () => this.#releaseCompactedIds() });
+    if (typeof reservation === 'string') return this.#releaseCompactedIds();
+    this.#compactedIdsReservation = reservation;
+    reservation?.keep(this.#compactedIds.size * COMPACTED_ID_BYTES);
   }
 
-  #releaseEnded(): void {
-    this.#ended.clear();
-    this.#endedClaim?.release();
-    this.#endedClaim = undefined;
+  #releaseCompactedIds(): void {
+    this.#compactedIds.clear();
+    this.#compactedIdsReservation?.release();
+    this.#compactedIdsReservation = undefined;
   }
 
   denied(id: number, failure: RpcFailure): void {
-    this.#forget(id);
+    this.#removeWatch(id);
     this.#send({ watchId: id, canceled: true, cancelReason: reasonOf(failure) });
   }
 
   markLive(): void {
-    const claim = this.#call?.claim;
-    if (claim !== undefined) claim.isLive = true;
+    const reservation = this.#call?.claim;
+    if (reservation !== undefined) reservation.isLive = true;
   }
 
   mayOverfill(): boolean {
@@ -270,9 +273,9 @@ export class WatchStream implements WatchOwner {
   }
 
   /** Responds to a progress request, but only if every watch on the stream has started and caught up [E23]. */
-  #tellStreamProgress(): void {
-    const watches = [...this.#watches.values()].filter((watch) => watch.judge());
-    if (watches.length === 0 || !watches.every(({ hasSeenAll }) => hasSeenAll)) return;
+  #sendStreamProgress(): void {
+    const watches = [...this.#watches.values()].filter((watch) => watch.reauthorize());
+    if (watches.length === 0 || !watches.every(({ isCaughtUp: hasSeenAll }) => hasSeenAll)) return;
     const revision = watches.reduce(
       (least, { watcher }) => Math.min(least, watcher.revision),
       Number.POSITIVE_INFINITY,
@@ -287,17 +290,17 @@ export class WatchStream implements WatchOwner {
     const delayMs = progressIntervalMs * (1 + Math.random() / 10);
     this.#progressTimer = setTimeout(() => {
       this.#progressTimer = undefined;
-      this.#tellProgress();
+      this.#sendPeriodicProgress();
     }, delayMs);
     this.#progressTimer.unref();
   }
 
-  #tellProgress(): void {
+  #sendPeriodicProgress(): void {
     let isWanted = false;
     for (const watch of this.#watches.values()) {
-      if (!watch.wantsProgress || !watch.judge()) continue;
+      if (!watch.wantsProgress || !watch.reauthorize()) continue;
       isWanted = true;
-      if (!watch.isActive && watch.hasSeenAll) this.#sendProgress(watch);
+      if (!watch.isActive && watch.isCaughtUp) this.#sendProgress(watch);
       watch.isActive = false;
     }
     if (isWanted) this.#scheduleProgress();
@@ -306,9 +309,9 @@ export class WatchStream implements WatchOwner {
   /** Sends a progress notification to each watch that asked for it, and whose client would resume from below `revision`. */
   keepResumable(revision: number = oldestSafeRevision(this.etcd.door.store())): void {
     for (const watch of this.#watches.values()) {
-      const isDue = watch.wantsProgress && watch.sentRevision < revision && watch.hasSeenAll;
+      const isDue = watch.wantsProgress && watch.sentRevision < revision && watch.isCaughtUp;
       if (!isDue) watch.endIfOutdated();
-      else if (!this.stream.isFull && watch.judge()) this.#sendProgress(watch);
+      else if (!this.stream.isFull && watch.reauthorize()) this.#sendProgress(watch);
     }
   }
 
@@ -318,9 +321,9 @@ export class WatchStream implements WatchOwner {
   }
 
   #send(message: Partial<WatchResponse>, kind: keyof WatchTimes = 'control'): void {
-    const begunMs = performance.now();
-    this.stream.send({ ...BLANK, header: this.etcd.headers.now(), ...message });
-    this.etcd.watchTimes[kind].observe((performance.now() - begunMs) / 1000);
+    const startedMs = performance.now();
+    this.stream.send({ ...EMPTY_RESPONSE, header: this.etcd.headers.now(), ...message });
+    this.etcd.watchTimes[kind].observe((performance.now() - startedMs) / 1000);
   }
 }
 
@@ -337,4 +340,4 @@ const CODE_NAMES: ReadonlyMap<number, string> = new Map([
   [GRPC_CODES.UNAUTHENTICATED, 'Unauthenticated'],
 ]);
 
-const BLANK: WatchResponse = WatchResponse.create();
+const EMPTY_RESPONSE: WatchResponse = WatchResponse.create();

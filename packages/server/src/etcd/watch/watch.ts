@@ -2,41 +2,41 @@
 import { SERVICES, type WatchRequest, type WatchResponse } from '@quorate/proto';
 import { etcdFailure } from '../common/errors.js';
 import { whenLeaderless } from '../common/leaderless.js';
-import type { EtcdOwner } from '../common/owner.js';
-import { type CallContext, type Duplex, type RpcFailure, type Served, stream } from '../common/service.js';
+import type { EtcdDependencies } from '../common/owner.js';
+import { type CallContext, type Duplex, type RpcFailure, type ServedMethod, stream } from '../common/service.js';
 import { WatchStream } from './watch-stream.js';
 
 export class WatchService {
-  readonly #owner: EtcdOwner;
+  readonly #deps: EtcdDependencies;
 
-  constructor(owner: EtcdOwner) {
-    this.#owner = owner;
+  constructor(deps: EtcdDependencies) {
+    this.#deps = deps;
   }
 
-  methods(): readonly Served[] {
+  methods(): readonly ServedMethod[] {
     return [stream(SERVICES['etcdserverpb.Watch'].Watch, (watches, call) => this.#watch(watches, call))];
   }
 
   #watch(watches: Duplex<WatchRequest, WatchResponse>, call: CallContext): void {
-    const { door } = this.#owner;
+    const { door } = this.#deps;
     const needsLeader = call.metadata('hasleader') === 'true';
     if (needsLeader && !door.hasLeader()) {
       watches.end(etcdFailure('NoLeader'));
       return;
     }
-    const ends: (() => void)[] = [];
+    const cleanUps: (() => void)[] = [];
     const end = (failure?: RpcFailure): void => {
       watchStream.close();
-      for (const forget of ends.splice(0)) forget();
+      for (const forget of cleanUps.splice(0)) forget();
       watches.end(failure);
     };
-    const watchStream = new WatchStream(this.#owner, watches, end, call);
+    const watchStream = new WatchStream(this.#deps, watches, end, call);
     call.onCancel(() => end());
-    const sendAway = (reason: 'Stopped' | 'NoLeader'): void => {
+    const endWithProgress = (reason: 'Stopped' | 'NoLeader'): void => {
       watchStream.keepResumable(door.header.revision);
       end(etcdFailure(reason));
     };
-    ends.push(this.#owner.onStop(() => sendAway('Stopped')));
-    if (needsLeader) ends.push(whenLeaderless(this.#owner, () => sendAway('NoLeader')));
+    cleanUps.push(this.#deps.onStop(() => endWithProgress('Stopped')));
+    if (needsLeader) cleanUps.push(whenLeaderless(this.#deps, () => endWithProgress('NoLeader')));
   }
 }

@@ -1,6 +1,6 @@
 /** Builds and connects the parts of a server that serve clients: HTTP API, etcd's services, web page, budget and metrics. */
 import type { Member } from '@quorate/replica';
-import { provenUsers } from '../../auth/budget-users.js';
+import { budgetUserLookup } from '../../auth/budget-users.js';
 import { Budget } from '../../budget/budget.js';
 import { VERSION_BODY } from '../../common/version.js';
 import { type Config, runsAlone } from '../../config/settings.js';
@@ -8,7 +8,7 @@ import { ETCD_DEFAULTS, type EtcdSettings } from '../../etcd/common/settings.js'
 import { EtcdEndpoint } from '../../etcd/transport/endpoint.js';
 import { Admission } from '../../http-api/admission.js';
 import { HttpApi, type HttpApiOptions } from '../../http-api/api.js';
-import { auditedForeign } from '../../http-api/audited.js';
+import { auditForbiddenOrigins } from '../../http-api/audited.js';
 import { httpTraffic } from '../../http-api/http-traffic.js';
 import { HttpServer, type HttpServerOptions } from '../../listen/server.js';
 import { limitsOf, ServerSettings } from '../../live/server-settings.js';
@@ -20,22 +20,22 @@ import type { EtcdOptions } from '../etcd-options.js';
 import type { PortSecurity } from '../open-tls.js';
 import { openAudit, type ServerUsers } from '../open-users.js';
 import type { ServerModules } from './open-member.js';
-import type { Interfaces } from './running-server.js';
+import type { ServerServices } from './running-server.js';
 
 /** Holds the member once it is open. Components that are created before the member use this object to reach it later. */
-export interface Opened {
+export interface MemberRef {
   member?: Member;
 }
 
-export interface Prepared {
+export interface ServerPrerequisites {
   readonly tls: PortSecurity;
   readonly users: ServerUsers;
-  readonly opened: Opened;
+  readonly memberRef: MemberRef;
 }
 
-interface Assembled extends Pick<Interfaces, 'api' | 'http' | 'etcd' | 'page'> {
+interface AssembledServer extends Pick<ServerServices, 'api' | 'http' | 'etcd' | 'page'> {
   readonly metrics: Metrics;
-  readonly changing: ServerSettings;
+  readonly reloadable: ServerSettings;
   /** The listen addresses for clients. */
   readonly addresses: readonly string[];
   readonly onFault: (error: unknown) => void;
@@ -43,14 +43,14 @@ interface Assembled extends Pick<Interfaces, 'api' | 'http' | 'etcd' | 'page'> {
 
 /** Builds the parts that serve clients, which exist before the member. */
 export function assemble(
-  { tls, users, opened }: Prepared,
+  { tls, users, memberRef }: ServerPrerequisites,
   config: Config,
   { log, offersSample, live }: ServerModules,
   etcdOptions: EtcdOptions | undefined,
-): Assembled {
-  const metrics = new Metrics(() => opened.member);
+): AssembledServer {
+  const metrics = new Metrics(() => memberRef.member);
   const onFault = (error: unknown): void => log.error({ err: error }, 'internal error while answering a request');
-  metrics.addQueues(new QueueSampler(() => opened.member?.door, onFault));
+  metrics.addQueues(new QueueSampler(() => memberRef.member?.door, onFault));
   metrics.addCertificates(tls);
   const admission = new Admission({
     token: config.joinToken,
@@ -59,7 +59,15 @@ export function assemble(
   metrics.addUsers(users);
   const traffic = new Traffic(users.callers, log, config);
   const limits = limitsOf(config);
-  const api = new HttpApi(undefined, { ...factsOf(config), limits, metrics, admission, ...users, traffic, onFault });
+  const api = new HttpApi(undefined, {
+    ...serverInfoOf(config),
+    limits,
+    metrics,
+    admission,
+    ...users,
+    traffic,
+    onFault,
+  });
   metrics.addDiagnosis({ slow: traffic.slow, diskHang: () => api.health.diskHang(), settings: live });
   metrics.addHealth(api.health);
   users.callers.isYielding = () => api.health.misplaced !== undefined;
@@ -82,7 +90,7 @@ export function assemble(
   const page = new PageRoute({
     config,
     users,
-    member: () => opened.member,
+    member: () => memberRef.member,
     addresses,
     api,
     offersSample,
@@ -99,12 +107,12 @@ export function assemble(
     page: (incoming, outgoing) => page.take(incoming, outgoing),
     observe,
     onExchange: httpTraffic(traffic),
-    onForeign: auditedForeign(users.audit),
+    onForeign: auditForbiddenOrigins(users.audit),
     onFault,
   });
   const parts = { log, users, traffic, http, limits, quotaBytes: etcdOptions?.member.quotaBytes };
-  const changing = new ServerSettings(config, { ...parts, openAudit: (changed) => openAudit(changed, log) });
-  return { api, http, etcd, page, metrics, changing, addresses, onFault };
+  const reloadable = new ServerSettings(config, { ...parts, openAudit: (changed) => openAudit(changed, log) });
+  return { api, http, etcd, page, metrics, reloadable, addresses, onFault };
 }
 
 function budgetOf(
@@ -118,7 +126,7 @@ function budgetOf(
     requestsMax,
     connectionsMax,
     receiveTimeoutMs: requestTimeoutMs,
-    userOf: provenUsers(callers),
+    userOf: budgetUserLookup(callers),
     onFull,
   });
 }
@@ -128,7 +136,7 @@ function httpSettings(config: Config): HttpServerOptions {
   return { bodyBytesMax, requestTimeoutMs, writeTimeoutMs: raftTimeoutMs, requestsMax, connectionsMax, origins, hosts };
 }
 
-function factsOf(config: Config): Pick<HttpApiOptions, 'version' | 'runsAlone'> {
+function serverInfoOf(config: Config): Pick<HttpApiOptions, 'version' | 'runsAlone'> {
   return { version: VERSION_BODY, runsAlone: runsAlone(config) };
 }
 

@@ -1,6 +1,6 @@
 /** Opens a server's member: turns the settings into the member's options, and says how it joins a cluster. */
 
-import type { Cofounder } from '@quorate/core';
+import type { BootstrapPeer } from '@quorate/core';
 import type { JoinRequest, JoinResult, Member, NewCluster, OpenOptions, PeerOptions } from '@quorate/replica';
 import { backupReader } from '@quorate/replica/starting';
 import { type Address, formatAddress } from '../../config/address.js';
@@ -66,7 +66,7 @@ export interface ServerModules {
   readonly live?: LiveSettings;
 }
 
-const RESCUED =
+const RESCUED_BACKUP_WARNING =
   'a rescued backup lies beside the data directory: if this member joins a cluster that has the data, delete that backup';
 
 export function mayBootstrapAlone(config: Config): boolean {
@@ -76,7 +76,7 @@ export function mayBootstrapAlone(config: Config): boolean {
 export async function openMember(
   config: Config,
   modules: ServerModules & Required<Pick<OpenMemberOptions, 'onFault' | 'trace'>>,
-  taken: Address,
+  boundAddress: Address,
   api: HttpApi,
   etcdOptions: EtcdOptions | undefined,
   tls: PortSecurity,
@@ -84,7 +84,7 @@ export async function openMember(
   const { log, onFault } = modules;
   const signal = modules.signal ?? new AbortController().signal;
   signal.throwIfAborted();
-  const clientAddress = config.advertiseAddress === '' ? formatAddress(taken) : config.advertiseAddress;
+  const clientAddress = config.advertiseAddress === '' ? formatAddress(boundAddress) : config.advertiseAddress;
   if (config.debug) {
     log.warn('SERVICE_DEBUG: running without Raft; all data is lost when this process ends');
     return modules.openStandalone({ name: config.raftNodeId ?? 'debug', clientAddress, onFault });
@@ -96,7 +96,7 @@ export async function openMember(
   const { expect, raftTimeoutMs: timeoutMs, joinToken: token } = config;
   const { calls: security } = tls;
   const found = mayBootstrapAlone(config);
-  const onBootstrap = (members: readonly Cofounder[]): void => writeBootstrapList(raftStoreDir, members);
+  const onBootstrap = (members: readonly BootstrapPeer[]): void => writeBootstrapList(raftStoreDir, members);
   const join = async (request: JoinRequest): Promise<JoinResult | NewCluster> => {
     const advice = config.restore === 'never' ? await rescueAdvice(config) : undefined;
     // A former member does not report itself as empty, or the others would count it towards a new cluster.
@@ -104,7 +104,7 @@ export async function openMember(
       if (request.formerId === undefined && advice === undefined) api.enterNoCluster({ ...request, isCandidate });
     };
     announce(found);
-    if (advice !== undefined) log.warn({ advice }, RESCUED);
+    if (advice !== undefined) log.warn({ advice }, RESCUED_BACKUP_WARNING);
     const readBackup = backupReader({ ...memberOptions(config), signal, trace: modules.trace }, modules.trace);
     const plan = { found, expect, onBootstrap, readBackup, advice, onWithdrawal: () => announce(false) };
     return await joinCluster(request, { ...plan, addresses, timeoutMs, log, signal, security, token });

@@ -4,7 +4,7 @@
  * Shutdown takes at most SERVER_SHUTDOWN_TIMEOUT. First the server fails `/readyz` and stops accepting connections. Requests in flight then
  * get up to half of the timeout to finish. Finally the member transfers leadership and stops, responding to any remaining requests.
  */
-import { within } from '@quorate/io/node';
+import { waitAtMost } from '@quorate/io/node';
 import type { Member } from '@quorate/replica';
 import { errorFields } from '../../common/error-fields.js';
 import type { Config } from '../../config/settings.js';
@@ -14,7 +14,7 @@ import type { HttpServer } from '../../listen/server.js';
 import type { PageRoute } from '../../ui/server-route.js';
 import type { Log } from '../log.js';
 import type { ServerUsers } from '../open-users.js';
-import type { SecondClusterWatch } from '../second-cluster-watch.js';
+import type { SplitBrainDetector } from '../second-cluster-watch.js';
 
 export interface RunningServer {
   /** The host:port that the HTTP server is actually bound to. */
@@ -31,12 +31,12 @@ export interface RunningServer {
 /** Grace period at shutdown, during which responses carry `connection: close`. Idle connections are closed afterwards. */
 const LINGER_MS = 100;
 
-export interface Interfaces {
+export interface ServerServices {
   readonly api: HttpApi;
   readonly http: HttpServer;
   readonly etcd: EtcdEndpoint;
   readonly page: PageRoute;
-  readonly second: SecondClusterWatch;
+  readonly splitBrainDetector: SplitBrainDetector;
   readonly users: ServerUsers;
 }
 
@@ -46,13 +46,13 @@ export class Server implements RunningServer {
   readonly stopped: Promise<Error | undefined>;
   readonly #config: Config;
   readonly #log: Log;
-  readonly #interfaces: Interfaces;
+  readonly #services: ServerServices;
   #closing: Promise<void> | undefined;
 
-  constructor(config: Config, log: Log, interfaces: Interfaces, member: Member, address: string) {
+  constructor(config: Config, log: Log, services: ServerServices, member: Member, address: string) {
     this.#config = config;
     this.#log = log;
-    this.#interfaces = interfaces;
+    this.#services = services;
     this.member = member;
     this.address = address;
     this.stopped = this.#finish();
@@ -75,16 +75,16 @@ export class Server implements RunningServer {
     const startedAtMs = performance.now();
     const timeoutMs = this.#config.shutdownTimeoutMs;
     const leftMs = (): number => Math.max(0, timeoutMs - (performance.now() - startedAtMs));
-    const { api, http, etcd, page, second, users } = this.#interfaces;
-    second.close();
+    const { api, http, etcd, page, splitBrainDetector, users } = this.#services;
+    splitBrainDetector.close();
     page.close();
     api.beginStop();
     // Close gRPC first: its connections share the HTTP listeners, which cannot finish closing while connections are open.
     const etcdClosed = etcd.close(timeoutMs / 2);
     const drained = Promise.all([http.drain(Math.min(LINGER_MS, timeoutMs / 4)), etcdClosed]);
-    await within(timeoutMs / 2, drained);
+    await waitAtMost(timeoutMs / 2, drained);
     await this.member.close({ timeoutMs: leftMs() });
-    const clean = await within(leftMs(), drained);
+    const clean = await waitAtMost(leftMs(), drained);
     if (!clean) {
       this.#log.warn({ timeoutMs }, 'SERVER_SHUTDOWN_TIMEOUT is over: closing the remaining connections');
       http.destroyConnections();
@@ -97,7 +97,7 @@ export class Server implements RunningServer {
 
 export async function closeHttp(http: HttpServer, graceMs: number): Promise<void> {
   const drained = http.drain();
-  if (await within(graceMs, drained)) return;
+  if (await waitAtMost(graceMs, drained)) return;
   http.destroyConnections();
   await drained;
 }

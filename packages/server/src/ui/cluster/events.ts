@@ -1,12 +1,16 @@
 /** Formats the members' events as messages for the web page. */
-import type { Kept } from '@quorate/replica/serving';
+import type { JournalEventData } from '@quorate/replica/serving';
 import type { ClusterEvent } from '@quorate/ui/protocol/cluster';
-import type { MemberEvent, Round } from './rounds.js';
+import type { MemberEvent, PollRound } from './rounds.js';
 
-type Words = readonly [level: ClusterEvent['level'], text: string];
+type EventDescription = readonly [level: ClusterEvent['level'], text: string];
 
 /** Returns undefined for an event of a later release. */
-function wordsOf(event: Kept, self: string, nameOf: (id: number) => string): Words | undefined {
+function describeEvent(
+  event: JournalEventData,
+  self: string,
+  nameOf: (id: number) => string,
+): EventDescription | undefined {
   switch (event.name) {
     case 'recovered':
       return ['info', `${self} started`];
@@ -50,12 +54,19 @@ function wordsOf(event: Kept, self: string, nameOf: (id: number) => string): Wor
 }
 
 /** Returns the round's events after `position`, the oldest first. */
-export function eventsAfter(position: number, round: Round, nameOf: (id: number) => string): readonly ClusterEvent[] {
+export function eventsAfter(
+  position: number,
+  round: PollRound,
+  nameOf: (id: number) => string,
+): readonly ClusterEvent[] {
   return round.events.flatMap((event: MemberEvent) => {
     const { memberId, run, number, atMs } = event;
-    const words = event.position > position ? wordsOf(event as unknown as Kept, nameOf(memberId), nameOf) : undefined;
-    if (words === undefined) return [];
-    const [level, text] = words;
+    const description =
+      event.position > position
+        ? describeEvent(event as unknown as JournalEventData, nameOf(memberId), nameOf)
+        : undefined;
+    if (description === undefined) return [];
+    const [level, text] = description;
     return { key: `${memberId} ${run} ${number}`, agoMs: Math.round(round.nowMs - atMs), level, text };
   });
 }

@@ -4,15 +4,15 @@ import { memberIdText } from '../../common/member-id.js';
 import {
   alarmProblems,
   bestSurvivor,
-  givingWayProblems,
   LOST_MAJORITY_REMEDY,
   NO_LEADER,
   QUOTA_REMEDY,
   quorumOf,
-  survivorRemark,
+  splitBrainProblems,
+  survivorAdvice,
 } from '../../common/problems.js';
 import { advisories, dataProblems } from './operations.js';
-import type { Round } from './rounds.js';
+import type { PollRound } from './rounds.js';
 
 /** A member that lags by at least this many log entries causes a warning. */
 const LAG_WARNING = 10_000;
@@ -20,15 +20,15 @@ const LAG_WARNING = 10_000;
 const QUOTA_WARNING = 0.8;
 /** Milliseconds without a leader after which the cluster is reported as unhealthy. */
 const LEADERLESS_WARNING_MS = 10_000;
-const LIST = new Intl.ListFormat('en-GB');
+const LIST_FORMAT = new Intl.ListFormat('en-GB');
 
 export interface HealthVerdict {
   readonly health: Health;
   readonly problems: readonly Problem[];
 }
 
-export function judge(
-  round: Round,
+export function assessHealth(
+  round: PollRound,
   { members, leaderships }: Pick<Overview, 'members' | 'leaderships'>,
   nameOf: (id: number) => string,
 ): HealthVerdict {
@@ -45,7 +45,7 @@ export function judge(
   const views = round.members.flatMap(({ report }) =>
     report ? { ...report.status, givesWay: report.server?.givesWay } : [],
   );
-  const refusals = [...givingWayProblems(views), ...alarmProblems(views, nameOf)].map((one) => ({
+  const refusals = [...splitBrainProblems(views), ...alarmProblems(views, nameOf)].map((one) => ({
     ...one,
     level: 'bad' as const,
   }));
@@ -75,13 +75,13 @@ function isReachable({ contact }: MemberView): boolean {
   return contact !== 'unreachable' && contact !== 'silent';
 }
 
-function lostQuorum({ members }: Round): Problem {
+function lostQuorum({ members }: PollRound): Problem {
   const running = members.find(({ contact }) => contact !== 'answering' && contact !== 'unreachable');
   const best = bestSurvivor(members.flatMap(({ report }) => report?.status ?? []));
   return {
     level: 'bad',
     title: 'writes and linearizable reads fail until a majority is back',
-    remedy: `${LOST_MAJORITY_REMEDY}\n${survivorRemark(best, running?.info.name)}`,
+    remedy: `${LOST_MAJORITY_REMEDY}\n${survivorAdvice(best, running?.info.name)}`,
   };
 }
 
@@ -90,16 +90,16 @@ function warning(title: string, remedy: string): Problem {
 }
 
 function unreachableProblems(members: readonly MemberView[], self: string): readonly Problem[] {
-  const away = members.filter(({ contact }) => contact === 'unreachable');
-  if (away.length === 0) return [];
+  const unreachable = members.filter(({ contact }) => contact === 'unreachable');
+  if (unreachable.length === 0) return [];
   const [names, addresses] = [
-    LIST.format(away.map(({ name }) => name)),
-    LIST.format(away.map((one) => one.peerAddress)),
+    LIST_FORMAT.format(unreachable.map(({ name }) => name)),
+    LIST_FORMAT.format(unreachable.map((one) => one.peerAddress)),
   ];
   return [
     warning(
       `${names} cannot be reached from ${self}`,
-      `check that ${away.length === 1 ? 'it runs' : 'they run'}, and the network to ${addresses}. Replace a member whose machine is lost for good (docs/operating/membership.md)`,
+      `check that ${unreachable.length === 1 ? 'it runs' : 'they run'}, and the network to ${addresses}. Replace a member whose machine is lost for good (docs/operating/membership.md)`,
     ),
   ];
 }
@@ -120,7 +120,7 @@ function memberProblem({ name, contact, lag = 0, figures }: MemberView): Problem
   );
 }
 
-function quotaProblems({ status: { storeBytes, historyBytes, quotaBytes, alarms } }: Round): readonly Problem[] {
+function quotaProblems({ status: { storeBytes, historyBytes, quotaBytes, alarms } }: PollRound): readonly Problem[] {
   const share = (storeBytes - historyBytes) / quotaBytes;
   if (quotaBytes <= 0 || share < QUOTA_WARNING || alarms.length > 0) return [];
   const title = `keys and values take ${Math.floor(100 * share)} % of the quota`;

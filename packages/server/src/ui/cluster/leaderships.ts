@@ -1,13 +1,13 @@
 /** Works out who leads and who has led from the reports of several members, which may disagree. */
 import type { Leadership } from '@quorate/ui/protocol/cluster';
 import { memberIdText } from '../../common/member-id.js';
-import type { Round } from './rounds.js';
+import type { PollRound } from './rounds.js';
 
 /**
  * Returns the leader of the highest term that any member knows. A follower's report counts, because the leader may be of an older release,
  * or only out of this member's reach. A learner's does not: it never starts an election, so it goes on naming a dead leader.
  */
-export function leaderOf({ members }: Round): number | undefined {
+export function leaderOf({ members }: PollRound): number | undefined {
   const views = members.flatMap(({ report }) => report?.status ?? []);
   const term = Math.max(...views.map((view) => view.term));
   const isCredible = ({ id, role, leaderId }: (typeof views)[number]): boolean => {
@@ -20,7 +20,7 @@ export function leaderOf({ members }: Round): number | undefined {
 }
 
 /** A leadership begins when the first member learned of it, and ends when the last one gave it up, or when the next one begins. */
-export function leadershipsOf({ members }: Round, leaderId: number | undefined): readonly Leadership[] {
+export function leadershipsOf({ members }: PollRound, leaderId: number | undefined): readonly Leadership[] {
   const byTerm = new Map<number, { leaderId: number; fromAgoMs: number; toAgoMs: number }>();
   for (const { report, reportAgoMs = 0 } of members) {
     for (const { term, fromAgoMs, toAgoMs, ...known } of report?.leaderships ?? []) {

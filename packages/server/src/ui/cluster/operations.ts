@@ -7,7 +7,7 @@ import { backupProblems } from '../../common/backup-problems.js';
 import { checkProblems } from '../../common/check-problems.js';
 import { memberIdText } from '../../common/member-id.js';
 import { fileProblems, MEMBER_DIFFERS_PAGE } from '../../common/problems.js';
-import type { Round } from './rounds.js';
+import type { PollRound } from './rounds.js';
 
 const SLOW_REQUESTS_MAX = 100;
 /** The overview warns at this many slow requests within SLOW_PERIOD_MS. */
@@ -54,7 +54,7 @@ export function checkViewOf({ result, revision, dateMs, equalDateMs, members }: 
 }
 
 /** The latest slow requests of all members, the newest first. */
-export function slowRequestsOf({ members }: Round): readonly SlowRequestView[] {
+export function slowRequestsOf({ members }: PollRound): readonly SlowRequestView[] {
   // Add a counter to make the ids unique: requests of one connection can end together with the same duration.
   const counts = new Map<string, number>();
   const numbered = (view: SlowRequestView): SlowRequestView => {
@@ -98,7 +98,7 @@ function longestPhaseOf(requests: readonly SlowRequest[]): Phase {
 }
 
 /** The problems that put data at risk now. */
-export function dataProblems({ status, members }: Round): readonly Problem[] {
+export function dataProblems({ status, members }: PollRound): readonly Problem[] {
   const reports = members.flatMap(({ report }) => report ?? []);
   const backups = backupProblems(reports.map((report) => report.status));
   const differences = status.check === undefined ? [] : checkProblems(status.check);
@@ -121,7 +121,7 @@ export function dataProblems({ status, members }: Round): readonly Problem[] {
 }
 
 /** Returns warnings about past events, which do not affect the cluster's current health. */
-export function advisories({ status, members }: Round, dateMs: number = Date.now()): readonly Problem[] {
+export function advisories({ status, members }: PollRound, dateMs: number = Date.now()): readonly Problem[] {
   const problems: Problem[] = [];
   if (status.check?.result === 'not-checked' && status.members.length > 1) {
     problems.push(...checkProblems(status.check).map((one): Problem => ({ ...one, level: 'warn', page: 'checks' })));

@@ -1,19 +1,19 @@
 /** Turns one round of reports into the overview that every user may see. It shows no more than `/cluster/status` and `/metrics` do. */
 import type { MemberReport } from '@quorate/replica/serving';
-import type { MemberFigures, MemberView, Overview } from '@quorate/ui/protocol/cluster';
+import type { MemberStats, MemberView, Overview } from '@quorate/ui/protocol/cluster';
 import { memberIdText } from '../../common/member-id.js';
 import { lagOf } from '../../common/problems.js';
-import { judge } from './health.js';
+import { assessHealth } from './health.js';
 import { leaderOf, leadershipsOf } from './leaderships.js';
 import { backupViewOf, checkViewOf } from './operations.js';
-import type { Asked, Round } from './rounds.js';
+import type { PolledMember, PollRound } from './rounds.js';
 
 /** Returns a function that names a member. A member that has yet to start, or was removed, goes by its id. */
-export function namesIn({ status }: Round): (id: number) => string {
+export function memberNameLookup({ status }: PollRound): (id: number) => string {
   return (id) => status.members.find((member) => member.id === id)?.name || memberIdText(id);
 }
 
-export function overviewOf(round: Round): Overview {
+export function overviewOf(round: PollRound): Overview {
   const { status } = round;
   const leaderId = leaderOf(round);
   const members = round.members
@@ -28,7 +28,7 @@ export function overviewOf(round: Round): Overview {
     clusterVersion: status.clusterVersion,
     keys: undefined,
     leases: status.leases,
-    ...judge(round, { members, leaderships }, namesIn(round)),
+    ...assessHealth(round, { members, leaderships }, memberNameLookup(round)),
     leaderId: leaderId === undefined ? undefined : memberIdText(leaderId),
     members,
     leaderships,
@@ -36,11 +36,11 @@ export function overviewOf(round: Round): Overview {
   };
 }
 
-function viewOf(member: Asked, round: Round, leaderId: number | undefined): MemberView {
+function viewOf(member: PolledMember, round: PollRound, leaderId: number | undefined): MemberView {
   const { info, contact, version, report } = member;
   return {
     id: memberIdText(info.id),
-    name: namesIn(round)(info.id),
+    name: memberNameLookup(round)(info.id),
     peerAddress: info.peerAddress,
     clientAddress: info.clientAddress,
     isVoter: info.voter,
@@ -50,16 +50,19 @@ function viewOf(member: Asked, round: Round, leaderId: number | undefined): Memb
     lastSeenAgoMs: contact === 'silent' || contact === 'unreachable' ? lastSeenAgoMs(member, round) : undefined,
     protocolVersion: version,
     lag: memberLag(member, round, leaderId),
-    figures: report && figuresOf(report),
+    figures: report && statsOf(report),
   };
 }
 
-function roleOf({ info, report }: Asked): MemberView['role'] {
+function roleOf({ info, report }: PolledMember): MemberView['role'] {
   if (!info.voter) return 'learner';
   return report?.status.role.endsWith('candidate') === true ? 'candidate' : 'follower';
 }
 
-function lastSeenAgoMs({ info, contact, reportAgoMs }: Asked, { events, status, nowMs }: Round): number | undefined {
+function lastSeenAgoMs(
+  { info, contact, reportAgoMs }: PolledMember,
+  { events, status, nowMs }: PollRound,
+): number | undefined {
   const loss = events.findLast(
     ({ memberId, name, data }) => memberId === status.id && name === 'network.disconnected' && data['peer'] === info.id,
   );
@@ -69,8 +72,8 @@ function lastSeenAgoMs({ info, contact, reportAgoMs }: Asked, { events, status, 
 
 /** Returns a member's lag in log entries. A stale report would count newer writes as lag, so the leader's match index is used instead. */
 function memberLag(
-  { info, report, isCurrent }: Asked,
-  { members }: Round,
+  { info, report, isCurrent }: PolledMember,
+  { members }: PollRound,
   leaderId: number | undefined,
 ): number | undefined {
   if (report !== undefined && isCurrent) {
@@ -85,7 +88,7 @@ function memberLag(
   return leader === undefined || !stored ? undefined : lagOf(stored, [leader]);
 }
 
-function figuresOf(report: MemberReport): MemberFigures {
+function statsOf(report: MemberReport): MemberStats {
   const { status } = report;
   return {
     run: report.run,

@@ -7,7 +7,7 @@
 import type { MemberInfo, MemberStatus } from '@quorate/replica';
 import type { JournalEvent, MemberReport, ReportRequest, Reports } from '@quorate/replica/serving';
 import { SINCE } from '@quorate/store/model/features';
-import type { Contact } from '@quorate/ui/protocol/cluster';
+import type { ContactState } from '@quorate/ui/protocol/cluster';
 
 export const ROUND_MS = 1000;
 const WAIT_MS = 200;
@@ -20,9 +20,9 @@ export const SILENT_ROUNDS = 3;
 const REPEAT_ROUNDS = 2;
 const EVENTS_MAX = 200;
 
-export interface Asked {
+export interface PolledMember {
   readonly info: MemberInfo;
-  readonly contact: Contact;
+  readonly contact: ContactState;
   readonly version: number | undefined;
   /** The latest report. Undefined unless the member is responding. */
   readonly report: MemberReport | undefined;
@@ -40,17 +40,17 @@ export interface MemberEvent extends Omit<JournalEvent, 'agoMs'> {
   readonly atMs: number;
 }
 
-export interface Round {
+export interface PollRound {
   readonly nowMs: number;
   /** This member's status. */
   readonly status: MemberStatus;
-  readonly members: readonly Asked[];
+  readonly members: readonly PolledMember[];
   readonly events: readonly MemberEvent[];
 }
 
 export interface RoundListener {
   readonly wantsWatchers: boolean;
-  round(round: Round): void;
+  round(round: PollRound): void;
 }
 
 export type ReportSource = Pick<Reports, 'status' | 'own' | 'ask' | 'onReport' | 'versionWith'>;
@@ -65,19 +65,19 @@ interface PeerReports {
   unanswered: number;
 }
 
-const ALL_ROUNDS = new WeakMap<ReportSource, Rounds>();
+const POLLERS = new WeakMap<ReportSource, ReportPoller>();
 
-export class Rounds {
+export class ReportPoller {
   readonly #reports: ReportSource;
   readonly #listeners = new Set<RoundListener>();
   readonly #peers = new Map<number, PeerReports>();
   /** The members for which the current round waits. */
-  readonly #awaited = new Set<number>();
+  readonly #awaitedMembers = new Set<number>();
   #events: readonly MemberEvent[] = [];
   #eventCount = 0;
-  #latest: Round | undefined;
-  #begunMs = Number.NEGATIVE_INFINITY;
-  #next: NodeJS.Timeout | undefined;
+  #latest: PollRound | undefined;
+  #startedMs = Number.NEGATIVE_INFINITY;
+  #nextRoundTimer: NodeJS.Timeout | undefined;
   #deadline: NodeJS.Timeout | undefined;
   #stopReports: (() => void) | undefined;
 
@@ -86,22 +86,22 @@ export class Rounds {
   }
 
   /** Returns the member's single poller, which all handlers and users share. */
-  static of(reports: ReportSource): Rounds {
-    const rounds = ALL_ROUNDS.get(reports) ?? new Rounds(reports);
-    ALL_ROUNDS.set(reports, rounds);
+  static of(reports: ReportSource): ReportPoller {
+    const rounds = POLLERS.get(reports) ?? new ReportPoller(reports);
+    POLLERS.set(reports, rounds);
     return rounds;
   }
 
   /** Gives the listener a recent round at once if there is one, and then every round. Returns a function that removes the listener. */
   listen(listener: RoundListener): () => void {
     const isFirst = this.#listeners.size === 0;
-    const sinceMs = performance.now() - this.#begunMs;
+    const sinceMs = performance.now() - this.#startedMs;
     this.#listeners.add(listener);
     if (isFirst) {
       if (sinceMs > 2 * ROUND_MS) this.#forgetReports();
-      this.#stopReports = this.#reports.onReport((from, report) => this.#received(from, report));
+      this.#stopReports = this.#reports.onReport((from, report) => this.#onReport(from, report));
       // Keep the polling interval, so that a page that keeps reconnecting causes no extra rounds.
-      this.#next = setTimeout(() => this.#begin(), Math.max(0, ROUND_MS - sinceMs));
+      this.#nextRoundTimer = setTimeout(() => this.#begin(), Math.max(0, ROUND_MS - sinceMs));
     }
     if (this.#latest !== undefined) listener.round(this.#latest);
     return () => this.#remove(listener);
@@ -109,9 +109,9 @@ export class Rounds {
 
   #remove(listener: RoundListener): void {
     if (!this.#listeners.delete(listener) || this.#listeners.size > 0) return;
-    clearTimeout(this.#next);
+    clearTimeout(this.#nextRoundTimer);
     clearTimeout(this.#deadline);
-    this.#awaited.clear();
+    this.#awaitedMembers.clear();
     this.#stopReports?.();
   }
 
@@ -121,8 +121,8 @@ export class Rounds {
   }
 
   #begin(): void {
-    this.#begunMs = performance.now();
-    this.#next = setTimeout(() => this.#begin(), ROUND_MS);
+    this.#startedMs = performance.now();
+    this.#nextRoundTimer = setTimeout(() => this.#begin(), ROUND_MS);
     const withWatchers = [...this.#listeners].some(({ wantsWatchers }) => wantsWatchers);
     const { id: self, members } = this.#reports.status();
     for (const id of this.#peers.keys())
@@ -134,21 +134,21 @@ export class Rounds {
       withWatchers,
       withSlowRequests: true,
     });
-    for (const { id } of members) if (id !== self) this.#ask(id, requestTo(this.#peer(id)));
-    this.#take(self, this.#reports.own(requestTo(this.#peer(self))));
+    for (const { id } of members) if (id !== self) this.#requestReport(id, requestTo(this.#peer(id)));
+    this.#storeReport(self, this.#reports.own(requestTo(this.#peer(self))));
     clearTimeout(this.#deadline);
-    if (this.#awaited.size === 0) this.#end();
+    if (this.#awaitedMembers.size === 0) this.#end();
     else this.#deadline = setTimeout(() => this.#end(), WAIT_MS);
   }
 
-  #ask(id: number, request: ReportRequest): void {
+  #requestReport(id: number, request: ReportRequest): void {
     const peer = this.#peer(id);
     if ((this.#reports.versionWith(id) ?? 0) < SINCE.reports) {
       Object.assign(peer, { report: undefined, unanswered: 0 });
       return;
     }
     if (peer.unanswered % REPEAT_ROUNDS === 0) this.#reports.ask(id, request);
-    if (peer.unanswered === 0) this.#awaited.add(id);
+    if (peer.unanswered === 0) this.#awaitedMembers.add(id);
     peer.unanswered += 1;
   }
 
@@ -164,13 +164,13 @@ export class Rounds {
     return peer;
   }
 
-  #received(from: number, report: MemberReport): void {
+  #onReport(from: number, report: MemberReport): void {
     if (!this.#peers.has(from)) return;
-    this.#take(from, report);
-    if (this.#awaited.delete(from) && this.#awaited.size === 0) this.#end();
+    this.#storeReport(from, report);
+    if (this.#awaitedMembers.delete(from) && this.#awaitedMembers.size === 0) this.#end();
   }
 
-  #take(memberId: number, report: MemberReport): void {
+  #storeReport(memberId: number, report: MemberReport): void {
     const peer = this.#peer(memberId);
     const nowMs = performance.now();
     const { run } = report;
@@ -186,16 +186,16 @@ export class Rounds {
 
   #end(): void {
     clearTimeout(this.#deadline);
-    this.#awaited.clear();
+    this.#awaitedMembers.clear();
     const nowMs = performance.now();
     const status = this.#reports.status();
-    const members = status.members.map((info) => this.#asked(info, info.id === status.id, nowMs));
+    const members = status.members.map((info) => this.#polledMemberOf(info, info.id === status.id, nowMs));
     const round = { nowMs, status, members, events: this.#events };
     this.#latest = round;
     for (const listener of this.#listeners) listener.round(round);
   }
 
-  #asked(info: MemberInfo, isSelf: boolean, nowMs: number): Asked {
+  #polledMemberOf(info: MemberInfo, isSelf: boolean, nowMs: number): PolledMember {
     const peer = this.#peer(info.id);
     const version = this.#reports.versionWith(info.id);
     const contact = isSelf ? 'answering' : contactOf(peer, version);
@@ -210,7 +210,7 @@ export class Rounds {
   }
 }
 
-function contactOf({ report, unanswered }: PeerReports, version: number | undefined): Contact {
+function contactOf({ report, unanswered }: PeerReports, version: number | undefined): ContactState {
   if (version === undefined) return 'unreachable';
   if (version < SINCE.reports) return 'older';
   if (unanswered > SILENT_ROUNDS) return 'silent';

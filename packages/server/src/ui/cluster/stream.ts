@@ -1,31 +1,31 @@
 /** The page's one stream: an overview each second, new events, and the watchers or slow requests for a page that shows them. */
-import { type Demand, EVERY_KEY_FROM } from '@quorate/store';
+import { type AccessRequest, EVERY_KEY_FROM } from '@quorate/store';
 import type { ClusterCalls, Overview, StreamMessage } from '@quorate/ui/protocol/cluster';
 import type { PageCallContext, SendMessage } from '../common/call.js';
 import { CallError } from '../common/errors.js';
 import { eventsAfter } from './events.js';
 import { slowRequestsOf } from './operations.js';
-import { namesIn, overviewOf } from './overview.js';
-import { type Round, Rounds } from './rounds.js';
+import { memberNameLookup, overviewOf } from './overview.js';
+import { type PollRound, ReportPoller } from './rounds.js';
 import { watchersOf } from './watchers.js';
 
-const MONITOR: Demand = { kind: 'monitor' };
-const EVERY_KEY: Demand = { kind: 'watch', key: '\0', rangeEnd: EVERY_KEY_FROM };
+const MONITOR: AccessRequest = { kind: 'monitor' };
+const EVERY_KEY: AccessRequest = { kind: 'watch', key: '\0', rangeEnd: EVERY_KEY_FROM };
 
 /** The overview of each round, which all streams share. */
-const overviews = new WeakMap<Round, Overview>();
+const overviews = new WeakMap<PollRound, Overview>();
 
 /** Sends rounds until the call ends. A page that reads slowly misses rounds, but no events, and nothing is queued for it. */
-export async function follow(
+export async function streamOverview(
   { watchers = false, slowRequests = false }: ClusterCalls['stream']['request'],
   { door, signal }: Pick<PageCallContext, 'door' | 'signal'>,
   send: SendMessage<StreamMessage>,
 ): Promise<void> {
   const { reports } = door;
   if (reports === undefined) throw new CallError(501, 'unsupported', 'this member gives no reports');
-  let unsent: Round | undefined;
+  let unsent: PollRound | undefined;
   let wake: (() => void) | undefined;
-  const stop = Rounds.of(reports).listen({
+  const stop = ReportPoller.of(reports).listen({
     get wantsWatchers(): boolean {
       return watchers && door.stillMay(MONITOR);
     },
@@ -49,7 +49,7 @@ export async function follow(
       }
       const overview = overviews.get(round) ?? overviewOf(round);
       overviews.set(round, overview);
-      const events = eventsAfter(position, round, namesIn(round));
+      const events = eventsAfter(position, round, memberNameLookup(round));
       position = Math.max(position, ...round.events.map((event) => event.position));
       await send({
         overview:

@@ -4,10 +4,10 @@ import { EVERY_KEY_FROM } from '@quorate/store';
 import type { WatcherView } from '@quorate/ui/protocol/cluster';
 import { memberIdText } from '../../common/member-id.js';
 import { jsonKey } from '../common/bytes.js';
-import type { Round } from './rounds.js';
+import type { PollRound } from './rounds.js';
 
 /** Returns undefined if the round did not ask for watchers. */
-export function watchersOf({ members }: Round): readonly WatcherView[] | undefined {
+export function watchersOf({ members }: PollRound): readonly WatcherView[] | undefined {
   if (members.every(({ report }) => report?.worstWatchers === undefined)) return undefined;
   return members
     .flatMap(({ info, report }) => report?.worstWatchers?.map((watcher) => viewOf(info.id, watcher)) ?? [])

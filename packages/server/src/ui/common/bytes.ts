@@ -4,18 +4,18 @@ import type { Key } from '@quorate/store';
 import type { JsonBytes } from '@quorate/ui/protocol/common';
 
 /** Longer byte strings are converted lazily during encoding, so that the response size limit applies before they fill the heap. */
-const AT_ONCE_BYTES_MAX = 1024;
+const EAGER_BYTES_MAX = 1024;
 
 export function jsonBytes(given: Uint8Array): JsonBytes {
-  return given.length > AT_ONCE_BYTES_MAX ? new LongBytes(Buffer.from(given)) : converted(given);
+  return given.length > EAGER_BYTES_MAX ? new LazyJsonBytes(Buffer.from(given)) : toJsonBytes(given);
 }
 
 /** Like jsonBytes(), for a key as the store keeps it: one character per byte. */
 export function jsonKey(key: Key): JsonBytes {
-  return key.length > AT_ONCE_BYTES_MAX ? new LongBytes(key) : converted(key);
+  return key.length > EAGER_BYTES_MAX ? new LazyJsonBytes(key) : toJsonBytes(key);
 }
 
-function converted(given: Uint8Array | Key): JsonBytes {
+function toJsonBytes(given: Uint8Array | Key): JsonBytes {
   const bytes =
     typeof given === 'string'
       ? Buffer.from(given, 'latin1')
@@ -24,7 +24,7 @@ function converted(given: Uint8Array | Key): JsonBytes {
   return isUtf8(bytes) ? { base64, text: bytes.toString() } : { base64 };
 }
 
-class LongBytes implements JsonBytes {
+class LazyJsonBytes implements JsonBytes {
   readonly #bytes: Uint8Array | Key;
 
   constructor(bytes: Uint8Array | Key) {
@@ -36,6 +36,6 @@ class LongBytes implements JsonBytes {
   }
 
   toJSON(): JsonBytes {
-    return converted(this.#bytes);
+    return toJsonBytes(this.#bytes);
   }
 }

@@ -5,17 +5,17 @@
  * anything, and each such change gets a line in the audit log.
  */
 import type { Store } from '@quorate/api';
-import type { Shape } from '@quorate/api/arguments';
+import type { FieldChecks } from '@quorate/api/arguments';
 import type { Cluster, UserDoor } from '@quorate/replica';
-import type { Demand } from '@quorate/store';
+import type { AccessRequest } from '@quorate/store';
 import { checks } from './arguments.js';
 
-export interface BareContext {
+export interface BaseCallContext {
   /** Aborted when the call completes, is abandoned by the caller, times out or loses its permission. */
   readonly signal: AbortSignal;
 }
 
-export interface PageCallContext extends BareContext {
+export interface PageCallContext extends BaseCallContext {
   /**
    * The member's API with the caller's permissions. Unlike a plain UserDoor, it also authorizes watches and leases. Call store() again
    * after each `await`, because permissions may change. rights() has all users and their password hashes, so call requirePermission()
@@ -30,7 +30,7 @@ export interface PageCallContext extends BareContext {
   /** Whether the page refuses this caller's writes. */
   readonly isReadOnly: boolean;
   /** Throws unless the caller has the permission. */
-  readonly demand: (demand: Demand) => void;
+  readonly requirePermission: (access: AccessRequest) => void;
   /** Hashes a new password. Rejects if the password is too short. */
   readonly hashPassword: (password: string) => Promise<string>;
 }
@@ -61,7 +61,7 @@ export interface PageCall<Response = unknown, Message = unknown, Context = PageC
   readonly run: (body: unknown, context: Context, send: SendMessage<Message>) => Promise<Response>;
 }
 
-export type AnyTable<Context = PageCallContext> = Readonly<Record<string, PageCall<unknown, unknown, Context>>>;
+export type AnyCallTable<Context = PageCallContext> = Readonly<Record<string, PageCall<unknown, unknown, Context>>>;
 
 /** The implementation of an area's calls, as its file in the page's `protocol/` declares them. */
 export type PageCallTable<Calls, Context = PageCallContext> = {
@@ -70,11 +70,11 @@ export type PageCallTable<Calls, Context = PageCallContext> = {
     : PageCall<Calls[Name] extends { response: infer Response } ? Response : never, never, Context>;
 };
 
-type Run<Arguments, Context, Response> = (given: Arguments, context: Context) => Response | Promise<Response>;
+type CallHandler<Arguments, Context, Response> = (given: Arguments, context: Context) => Response | Promise<Response>;
 
 export function read<Arguments extends object, Response, Context = PageCallContext>(
-  shape: Shape<Arguments>,
-  run: Run<Arguments, Context, Response>,
+  shape: FieldChecks<Arguments>,
+  run: CallHandler<Arguments, Context, Response>,
   settings: CallSettings = {},
 ): PageCall<Response, never, Context> {
   const check = checks.record(shape);
@@ -83,8 +83,8 @@ export function read<Arguments extends object, Response, Context = PageCallConte
 
 /** A call that may change something. A read-only page refuses it. */
 export function write<Arguments extends object, Response, Context = PageCallContext>(
-  shape: Shape<Arguments>,
-  run: Run<Arguments, Context, Response>,
+  shape: FieldChecks<Arguments>,
+  run: CallHandler<Arguments, Context, Response>,
   settings: CallSettings = {},
 ): PageCall<Response, never, Context> {
   return { ...read(shape, run, settings), kind: 'write' };
@@ -92,7 +92,7 @@ export function write<Arguments extends object, Response, Context = PageCallCont
 
 /** A call that sends server-sent events until `run` settles. It has no timeout, so `run` must end when the signal is aborted. */
 export function stream<Arguments extends object, Message, Context = PageCallContext>(
-  shape: Shape<Arguments>,
+  shape: FieldChecks<Arguments>,
   run: (given: Arguments, context: Context, send: SendMessage<Message>) => Promise<void>,
   settings: CallSettings = {},
 ): PageCall<void, Message, Context> {

@@ -1,12 +1,12 @@
 /** Builds the context through which one call of the web page accesses the member. */
 import { onAbort, Store, systemClock } from '@quorate/api';
 import type { Cluster, ServedDoor } from '@quorate/replica';
-import { clusterThrough, MemberBackend } from '@quorate/replica/serving';
+import { clusterForCaller, MemberBackend } from '@quorate/replica/serving';
 import type { Callers } from '../../auth/callers.js';
 import { CLUSTER_CHANGES, intercepted } from '../../http-api/audited.js';
 import type { PageCallContext } from '../common/call.js';
 import { invalid } from '../common/errors.js';
-import { type DoorRules, NO_WRITES, type PageDoor } from './page-door.js';
+import { type AccessRules, type PageDoor, READ_ONLY_ERROR } from './page-door.js';
 
 /** A Store on top of a member's callback API. It closes when the signal is aborted. */
 export class DoorStore extends Store {
@@ -26,7 +26,7 @@ export class DoorStore extends Store {
 
 export interface ContextParts extends Pick<PageCallContext, 'signal' | 'user' | 'isReadOnly'> {
   readonly door: PageDoor;
-  readonly rules: DoorRules;
+  readonly rules: AccessRules;
   /** The member's cluster API, without permission checks. */
   readonly cluster: Cluster;
   readonly isOwner: boolean;
@@ -42,8 +42,8 @@ export function contextOf({ rules, cluster, isOwner, callers, ...plain }: Contex
       store ??= new DoorStore(door, user === undefined ? 'web page' : `web page/${user}`, signal);
       return store;
     },
-    cluster: guarded(isOwner ? cluster : clusterThrough(cluster, door), rules),
-    demand: (demand) => door.demand(demand),
+    cluster: withWriteGuard(isOwner ? cluster : clusterForCaller(cluster, door), rules),
+    requirePermission: (access) => door.requirePermission(access),
     hashPassword: async (password) => {
       const result = await callers.hashOf(password);
       if ('refusal' in result) throw invalid(result.refusal);
@@ -53,9 +53,9 @@ export function contextOf({ rules, cluster, isOwner, callers, ...plain }: Contex
 }
 
 /** Wraps the cluster API: membership changes are refused for read-only calls, and otherwise written to the audit log. */
-function guarded(cluster: Cluster, { mayWrite, trail }: DoorRules): Cluster {
+function withWriteGuard(cluster: Cluster, { mayWrite, auditor }: AccessRules): Cluster {
   return intercepted(cluster, CLUSTER_CHANGES, async (change, make) => {
-    if (!mayWrite) throw NO_WRITES;
-    return await (trail?.around(change, make()) ?? make());
+    if (!mayWrite) throw READ_ONLY_ERROR;
+    return await (auditor?.recordMembershipChange(change, make()) ?? make());
   });
 }

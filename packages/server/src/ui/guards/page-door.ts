@@ -6,34 +6,34 @@
 import { failure, type LongListener } from '@quorate/core';
 import { type Caller, type Result, type ServedDoor, UserDoor } from '@quorate/replica';
 import { type ServedStore, storeError } from '@quorate/replica/serving';
-import type { Command, Demand, Response, SYSTEM, Watcher, WatchOptions, WatchSink } from '@quorate/store';
+import type { AccessRequest, Command, Response, SYSTEM, Watcher, WatchOptions, WatchSink } from '@quorate/store';
 import type { Release } from '../../auth/audit.js';
 import { CallError } from '../common/errors.js';
-import type { Trail } from './trail.js';
+import type { CallAuditor } from './trail.js';
 
-export interface DoorRules {
+export interface AccessRules {
   readonly mayWrite: boolean;
   /** Whether the member serves keys to clients. */
   isOpen(): boolean;
-  readonly trail: Trail | undefined;
+  readonly auditor: CallAuditor | undefined;
   /** Ends the call, because a watch has lost its permission. */
   fail(error: Error): void;
 }
 
-export const NO_WRITES: CallError = new CallError(403, 'read-only', 'this call may not change anything');
+export const READ_ONLY_ERROR: CallError = new CallError(403, 'read-only', 'this call may not change anything');
 const AUDIT_FULL = failure('busy', 'rejected', 'the audit log has no space for this change');
 
 export class PageDoor extends UserDoor {
-  readonly #rules: DoorRules;
+  readonly #rules: AccessRules;
 
-  constructor(door: ServedDoor, caller: Caller | typeof SYSTEM | undefined, rules: DoorRules) {
+  constructor(door: ServedDoor, caller: Caller | typeof SYSTEM | undefined, rules: AccessRules) {
     super(door, caller);
     this.#rules = rules;
   }
 
   /** Throws unless the caller has the permission. */
-  demand(demand: Demand): void {
-    const code = this.refusalOf(demand);
+  requirePermission(access: AccessRequest): void {
+    const code = this.refusalOf(access);
     if (code !== undefined) throw storeError({ kind: 'error', code });
   }
 
@@ -41,43 +41,43 @@ export class PageDoor extends UserDoor {
    * Denies `monitor` while the member serves no clients, because its users and roles may be stale. That permission reveals keys and user
    * names from other members' watchers and slow requests.
    */
-  override stillMay(demand: Demand): boolean {
-    return (demand.kind !== 'monitor' || this.#rules.isOpen()) && super.stillMay(demand);
+  override stillMay(access: AccessRequest): boolean {
+    return (access.kind !== 'monitor' || this.#rules.isOpen()) && super.stillMay(access);
   }
 
   override execute(command: Command, done: (result: Result<Response>) => void, long?: LongListener): void {
-    const { mayWrite, trail } = this.#rules;
-    if (!mayWrite) throw NO_WRITES;
-    this.#checkGate();
-    if (trail === undefined) {
+    const { mayWrite, auditor } = this.#rules;
+    if (!mayWrite) throw READ_ONLY_ERROR;
+    this.#requireServing();
+    if (auditor === undefined) {
       super.execute(command, done, long);
       return;
     }
     const run = (release: Release | undefined): void => {
       const finish = (result: Result<Response>): void => {
         release?.();
-        if (result.ok) trail.executed(command, result.value);
-        else trail.failed(command, result.message, result.outcome === 'unknown');
+        if (result.ok) auditor.recordResult(command, result.value);
+        else auditor.recordFailure(command, result.message, result.outcome === 'unknown');
       };
-      const whole = (result: Result<Response>): void => {
+      const onResult = (result: Result<Response>): void => {
         finish(result);
         done(result);
       };
-      const sliced: LongListener = (answer, resultsMax) => {
-        finish({ ok: true, value: answer.response });
-        long?.(answer, resultsMax);
+      const onLongResponse: LongListener = (response, resultsMax) => {
+        finish({ ok: true, value: response.response });
+        long?.(response, resultsMax);
       };
       try {
-        if (release === undefined) whole(AUDIT_FULL);
-        else super.execute(command, whole, long && sliced);
+        if (release === undefined) onResult(AUDIT_FULL);
+        else super.execute(command, onResult, long && onLongResponse);
       } catch (error) {
         release?.();
         throw error;
       }
     };
-    const room = trail.reserve(command);
-    if (room instanceof Promise) room.then(run).catch((error: Error) => this.#rules.fail(error));
-    else run(room);
+    const reservation = auditor.reserve(command);
+    if (reservation instanceof Promise) reservation.then(run).catch((error: Error) => this.#rules.fail(error));
+    else run(reservation);
   }
 
   override put(): never {
@@ -89,13 +89,13 @@ export class PageDoor extends UserDoor {
   }
 
   override store(): ServedStore {
-    this.#checkGate();
+    this.#requireServing();
     const store = super.store();
     if (!this.rights().auth.isEnabled) return store;
     const leases: Pick<ServedStore, 'leases' | 'leaseKeys'> = {
       leases: () => store.leases().filter(({ lease }) => this.refusalOf({ kind: 'lease-keys', lease }) === undefined),
       leaseKeys: (lease) => {
-        this.demand({ kind: 'lease-keys', lease });
+        this.requirePermission({ kind: 'lease-keys', lease });
         return store.leaseKeys(lease);
       },
     };
@@ -103,12 +103,12 @@ export class PageDoor extends UserDoor {
   }
 
   override watch(options: WatchOptions, sink: WatchSink): Watcher {
-    const demand = { kind: 'watch', key: options.key, rangeEnd: options.rangeEnd } as const;
-    this.#checkGate();
-    this.demand(demand);
+    const access = { kind: 'watch', key: options.key, rangeEnd: options.rangeEnd } as const;
+    this.#requireServing();
+    this.requirePermission(access);
     return super.watch(options, {
       events: (events, revision) => {
-        if (this.stillMay(demand)) return sink.events(events, revision);
+        if (this.stillMay(access)) return sink.events(events, revision);
         this.#rules.fail(storeError({ kind: 'error', code: 'permission-denied' }));
         return false;
       },
@@ -119,7 +119,7 @@ export class PageDoor extends UserDoor {
     });
   }
 
-  #checkGate(): void {
+  #requireServing(): void {
     if (!this.#rules.isOpen())
       throw new CallError(503, 'no-leader', 'this member serves no keys yet: /readyz says why');
   }

@@ -4,23 +4,23 @@ import { onAbort } from '@quorate/api';
 import { CallError } from '../common/errors.js';
 
 /** Refuses a call beyond the limit. One caller gets only a share, so that others can still use the page. */
-export class Slots {
-  readonly #what: string;
+export class ConcurrencyLimiter {
+  readonly #label: string;
   readonly #perCaller: number;
   readonly #total: number;
-  readonly #taken = new Map<string, number>();
+  readonly #runningByCaller = new Map<string, number>();
   #count = 0;
 
   constructor(what: string, perCaller: number, total: number) {
-    this.#what = what;
+    this.#label = what;
     this.#perCaller = perCaller;
     this.#total = total;
   }
 
-  async during(caller: string, work: () => Promise<void>): Promise<void> {
-    const isOverShare = (this.#taken.get(caller) ?? 0) >= this.#perCaller;
+  async run(caller: string, work: () => Promise<void>): Promise<void> {
+    const isOverShare = (this.#runningByCaller.get(caller) ?? 0) >= this.#perCaller;
     if (isOverShare || this.#count >= this.#total) {
-      const limit = isOverShare ? `${this.#perCaller} ${this.#what} of one visitor` : `${this.#total} ${this.#what}`;
+      const limit = isOverShare ? `${this.#perCaller} ${this.#label} of one visitor` : `${this.#total} ${this.#label}`;
       throw new CallError(429, 'too-many-requests', `a member serves at most ${limit} at once`, { retryAfterMs: 1000 });
     }
     this.#add(caller, 1);
@@ -28,49 +28,49 @@ export class Slots {
   }
 
   #add(caller: string, change: number): void {
-    const taken = (this.#taken.get(caller) ?? 0) + change;
+    const taken = (this.#runningByCaller.get(caller) ?? 0) + change;
     this.#count += change;
-    if (taken === 0) this.#taken.delete(caller);
-    else this.#taken.set(caller, taken);
+    if (taken === 0) this.#runningByCaller.delete(caller);
+    else this.#runningByCaller.set(caller, taken);
   }
 }
 
 /** Runs calls one at a time, round-robin by caller, so a caller waits for at most one call of each other caller. */
 export class FairQueue {
   /** Each caller's waiting calls, in the order in which the callers will be served. */
-  readonly #lines = new Map<string, Set<() => Promise<void>>>();
+  readonly #queuesByCaller = new Map<string, Set<() => Promise<void>>>();
   #isRunning = false;
 
   /** Rejects as soon as the signal is aborted, unless the work has begun. */
-  during(caller: string, signal: AbortSignal, work: () => Promise<void>): Promise<void> {
+  run(caller: string, signal: AbortSignal, work: () => Promise<void>): Promise<void> {
     return new Promise((resolve, reject) => {
-      const line = this.#lines.get(caller) ?? new Set();
+      const queue = this.#queuesByCaller.get(caller) ?? new Set();
       const begin = (): Promise<void> => {
         stop();
         return work().then(resolve, reject);
       };
-      this.#lines.set(caller, line.add(begin));
+      this.#queuesByCaller.set(caller, queue.add(begin));
       const stop = onAbort(signal, () => {
-        line.delete(begin);
+        queue.delete(begin);
         reject(signal.reason);
       });
-      if (!this.#isRunning) void this.#run();
+      if (!this.#isRunning) void this.#drain();
     });
   }
 
-  async #run(): Promise<void> {
+  async #drain(): Promise<void> {
     this.#isRunning = true;
     // The loop also visits the callers that are added, or put back at the end, while it runs.
-    for (const [caller, line] of this.#lines) {
-      const [begin] = line;
+    for (const [caller, queue] of this.#queuesByCaller) {
+      const [begin] = queue;
       if (begin !== undefined) {
-        line.delete(begin);
+        queue.delete(begin);
         await begin();
         // Yield to the event loop between calls.
         await nextTurn();
       }
-      this.#lines.delete(caller);
-      if (line.size > 0) this.#lines.set(caller, line);
+      this.#queuesByCaller.delete(caller);
+      if (queue.size > 0) this.#queuesByCaller.set(caller, queue);
     }
     this.#isRunning = false;
   }

@@ -2,27 +2,27 @@
 import { StoreError } from '@quorate/api';
 import type { Command, Operation, Response, TxnOperation } from '@quorate/store';
 import type { Release } from '../../auth/audit.js';
-import { aboutOf, brieflyAbout, fieldsOf } from '../../auth/audit-about.js';
+import { describeBriefly, describeInFull, fieldsOf } from '../../auth/audit-about.js';
 import type { AuditTrail, LineDetails } from '../../auth/audit-trail.js';
-import { textOf } from '../../auth/callers.js';
+import { fromStoredName } from '../../auth/callers.js';
 
-export class Trail {
+export class CallAuditor {
   /** Whether a change of this call has been refused and recorded. */
   hasRefusal = false;
-  readonly #lines: AuditTrail;
+  readonly #auditTrail: AuditTrail;
 
   constructor(lines: AuditTrail) {
-    this.#lines = lines;
+    this.#auditTrail = lines;
   }
 
   record(outcome: string, change?: object, isRefusal = false, result?: LineDetails): void {
-    const about = (isRefusal ? brieflyAbout : aboutOf)(fieldsOf(change));
+    const about = (isRefusal ? describeBriefly : describeInFull)(fieldsOf(change));
     this.hasRefusal ||= isRefusal;
-    this.#lines.record(outcome, { about, ...result }, isRefusal);
+    this.#auditTrail.record(outcome, { about, ...result }, isRefusal);
   }
 
   /** Records a change of the membership. */
-  async around<Value>(change: object, work: Promise<Value>): Promise<Value> {
+  async recordMembershipChange<Value>(change: object, work: Promise<Value>): Promise<Value> {
     try {
       const value = await work;
       this.record('ok', change);
@@ -35,32 +35,32 @@ export class Trail {
 
   /** Reserves audit log capacity for a command. Undefined means that the command must not run. */
   reserve({ operation }: Command): Release | Promise<Release | undefined> | undefined {
-    return this.#lines.reserve(fieldsOf(described(operation)), 0);
+    return this.#auditTrail.reserve(fieldsOf(describeOperation(operation)), 0);
   }
 
-  executed({ operation }: Command, response: Response): void {
+  recordResult({ operation }: Command, response: Response): void {
     const result = {
       ...('revision' in response && { revision: response.revision }),
       ...(response.kind === 'txn' && { succeeded: response.succeeded }),
     };
-    if (response.kind === 'error') this.record(response.code, described(operation), true);
-    else this.record('ok', described(operation, response), false, result);
+    if (response.kind === 'error') this.record(response.code, describeOperation(operation), true);
+    else this.record('ok', describeOperation(operation, response), false, result);
   }
 
-  failed({ operation }: Command, message: string, mayHaveRun: boolean): void {
-    this.record(message, described(operation), !mayHaveRun);
+  recordFailure({ operation }: Command, message: string, mayHaveRun: boolean): void {
+    this.record(message, describeOperation(operation), !mayHaveRun);
   }
 }
 
 const bytesOf = (key: string | undefined): Buffer => Buffer.from(key ?? '', 'latin1');
 
 /** Gives an operation the field names of etcd's requests, so that one search of the log finds the changes of every client. */
-function described(operation: Command['operation'], response?: Response): object {
+function describeOperation(operation: Command['operation'], response?: Response): object {
   if (operation.kind === 'txn') return branchesOf(operation, response);
   const { key, rangeEnd, user, role, type, update, ...rest } = operation as Partial<
     Record<'key' | 'rangeEnd' | 'user' | 'role' | 'type', string> & { update: object }
   >;
-  const names = { user: textOf(user ?? ''), role: textOf(role ?? '') };
+  const names = { user: fromStoredName(user ?? ''), role: fromStoredName(role ?? '') };
   return { ...rest, ...update, ...names, key: bytesOf(key), rangeEnd: bytesOf(rangeEnd), permType: type };
 }
 
@@ -70,7 +70,7 @@ function branchesOf({ success, failure }: TxnOperation, response: Response | und
   const step = (operation: Operation, index: number): object => {
     if (operation.kind === 'range') return {};
     const field = { put: 'requestPut', delete: 'requestDeleteRange', txn: 'requestTxn' }[operation.kind];
-    return { [field]: described(operation, ran?.responses[index]) };
+    return { [field]: describeOperation(operation, ran?.responses[index]) };
   };
   return {
     success: ran?.succeeded === false ? [] : success.map(step),

@@ -7,17 +7,17 @@
 import type { IncomingMessage } from 'node:http';
 import { type Caller, type ServedDoor, UserDoor } from '@quorate/replica';
 import { SYSTEM } from '@quorate/store';
-import { type Callers, type Requester, textOf } from '../../auth/callers.js';
+import { type Callers, fromStoredName, type Requester } from '../../auth/callers.js';
 import { Peer } from '../../listen/peer.js';
 import { CallError } from '../common/errors.js';
 
 const USER = { kind: 'user' } as const;
 
 const LOGIN_NEEDED = new CallError(401, 'login-needed', 'log in first');
-const LOGIN_OVER = new CallError(401, 'login-needed', 'the login has ended: log in again');
+const LOGIN_EXPIRED = new CallError(401, 'login-needed', 'the login has ended: log in again');
 const AUTH_DISABLED = new CallError(503, 'unavailable', 'authentication has just been disabled: try again');
 
-export class Visitor implements Requester {
+export class PageCaller implements Requester {
   /** The client's host:port. */
   readonly address: string;
   readonly authorization: string | undefined;
@@ -36,7 +36,7 @@ export class Visitor implements Requester {
     this.certificateName = certificateName;
     this.isOwner = isOwner;
     this.#callers = callers;
-    this.#wasAuthEnabled = callers.isNeeded;
+    this.#wasAuthEnabled = callers.isAuthEnabled;
   }
 
   get caller(): Caller | typeof SYSTEM | undefined {
@@ -44,31 +44,31 @@ export class Visitor implements Requester {
   }
 
   get user(): string | undefined {
-    return typeof this.#caller === 'object' ? textOf(this.#caller.user) : undefined;
+    return typeof this.#caller === 'object' ? fromStoredName(this.#caller.user) : undefined;
   }
 
   /** Stores the identity that admit() has found, and returns the member's API with this caller's permissions. */
-  become(caller: Caller | undefined, door: ServedDoor): UserDoor {
+  setIdentity(caller: Caller | undefined, door: ServedDoor): UserDoor {
     this.#caller = this.isOwner ? SYSTEM : caller;
     this.#door = new UserDoor(door, this.#caller);
     return this.#door;
   }
 
   /** The error for a caller without a valid login. */
-  get refusal(): CallError {
-    return this.authorization === undefined ? LOGIN_NEEDED : LOGIN_OVER;
+  get loginError(): CallError {
+    return this.authorization === undefined ? LOGIN_NEEDED : LOGIN_EXPIRED;
   }
 
   /**
    * Returns an error if the login has ended since setIdentity(). The check does not extend a token's life, so an open tab cannot keep it
    * for ever.
    */
-  loss(): CallError | undefined {
-    const { isNeeded } = this.#callers;
+  recheckLogin(): CallError | undefined {
+    const { isAuthEnabled: isNeeded } = this.#callers;
     // The hosting server allowed this request while authentication was enabled, and might refuse it now.
     if (this.#wasAuthEnabled && !isNeeded) return AUTH_DISABLED;
     const token = typeof this.#caller === 'object' && isNeeded ? this.authorization : undefined;
-    const isValid = this.#door?.stillMay(USER) === true && (token === undefined || this.#callers.isLive(token));
-    return isValid ? undefined : this.refusal;
+    const isValid = this.#door?.stillMay(USER) === true && (token === undefined || this.#callers.isTokenValid(token));
+    return isValid ? undefined : this.loginError;
   }
 }

@@ -2,7 +2,7 @@
 
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http';
 import { onAbort } from '@quorate/api';
-import { chargeUnread, claimOf, endCharged, onEviction } from '../../listen/claims.js';
+import { chargeUnread, endAndChargeUnread, onEviction, reservationOf } from '../../listen/claims.js';
 import { onInputEnd } from '../../listen/input-end.js';
 import { readBody } from '../../listen/request-body.js';
 import { CallError, callErrorOf } from '../common/errors.js';
@@ -35,7 +35,7 @@ const STREAM_HEADERS = {
 } as const;
 
 export const STOPPING: CallError = new CallError(503, 'stopped', 'this server is stopping');
-const OVER = new CallError(503, 'cancelled', 'the call is over');
+const CALL_ENDED = new CallError(503, 'cancelled', 'the call is over');
 const INTERNAL = new CallError(500, 'internal', "internal error: the server's log has the cause");
 
 /** Parses a request's body as JSON. Until then, the body stays off the heap. */
@@ -51,7 +51,7 @@ export class PageExchange {
   isWriting = false;
   readonly #outgoing: ServerResponse;
   readonly #onFault: (error: unknown) => void;
-  readonly #over = new AbortController();
+  readonly #abortController = new AbortController();
   #deadline: NodeJS.Timeout;
   #drained: Promise<void> | undefined;
 
@@ -64,8 +64,8 @@ export class PageExchange {
     this.incoming = incoming;
     this.#outgoing = outgoing;
     this.#onFault = onFault;
-    const late = (): void => this.interrupt(504, 'timeout', `the call took longer than ${timeoutMs} ms`);
-    this.#deadline = setTimeout(late, timeoutMs).unref();
+    const onTimeout = (): void => this.interrupt(504, 'timeout', `the call took longer than ${timeoutMs} ms`);
+    this.#deadline = setTimeout(onTimeout, timeoutMs).unref();
     onEviction(incoming, (reason) => {
       this.fail(new CallError(429, 'too-many-requests', reason, { retryAfterMs: 1000 }));
     });
@@ -77,7 +77,7 @@ export class PageExchange {
         stopListening();
         socket.off('close', close);
         clearTimeout(this.#deadline);
-        this.#over.abort(OVER);
+        this.#abortController.abort(CALL_ENDED);
         resolve();
       };
       // A response that waits behind another on its connection gets no event when that connection closes.
@@ -88,7 +88,7 @@ export class PageExchange {
 
   /** Aborted when nothing more can be sent. */
   get signal(): AbortSignal {
-    return this.#over.signal;
+    return this.#abortController.signal;
   }
 
   async body(bytesMax: number): Promise<BodyParser> {
@@ -107,12 +107,12 @@ export class PageExchange {
           reject(new CallError(413, 'request-too-large', `the request is longer than ${bytesMax} bytes`));
           return;
         }
-        claimOf(incoming)?.enter('working');
+        reservationOf(incoming)?.enter('working');
         resolve(body);
       });
       onAbort(this.signal, () => {
         stopReading();
-        reject(OVER);
+        reject(CALL_ENDED);
       });
     });
   }
@@ -139,9 +139,9 @@ export class PageExchange {
   }
 
   /** Sends the response as server-sent events. `reauthorize` throws if the caller may receive no more. */
-  async stream(run: (send: (text: string) => Promise<void>) => Promise<void>, judge?: () => void): Promise<void> {
+  async stream(run: (send: (text: string) => Promise<void>) => Promise<void>, reauthorize?: () => void): Promise<void> {
     clearTimeout(this.#deadline);
-    claimOf(this.incoming)?.enter('standing');
+    reservationOf(this.incoming)?.enter('standing');
     // Poll whether the application's server is closing: server.close() waits for every response, and emits no event when it is called.
     const { server } = this.incoming.socket as { readonly server?: { readonly listening: boolean } };
     const isListening = (): boolean => server?.listening === true;
@@ -149,7 +149,7 @@ export class PageExchange {
     const send = (text: string): Promise<void> => {
       try {
         if (wasListening && !isListening()) throw STOPPING;
-        if (!this.signal.aborted) judge?.();
+        if (!this.signal.aborted) reauthorize?.();
       } catch (error) {
         this.fail(error);
       }
@@ -199,7 +199,9 @@ export class PageExchange {
     clearTimeout(this.#deadline);
     this.#deadline = setTimeout(() => this.#outgoing.destroy(), STALLED_MS).unref();
     // Convert to a Buffer, because a string would stay on the heap until the caller has read it.
-    endCharged(this.#outgoing, typeof body === 'string' ? Buffer.from(body) : body, () => this.#deadline?.refresh());
-    this.#over.abort(this.error ?? OVER);
+    endAndChargeUnread(this.#outgoing, typeof body === 'string' ? Buffer.from(body) : body, () =>
+      this.#deadline?.refresh(),
+    );
+    this.#abortController.abort(this.error ?? CALL_ENDED);
   }
 }

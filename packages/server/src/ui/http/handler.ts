@@ -3,17 +3,17 @@
  * the playground all use this handler. They differ in the Responder that executes the calls.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { claimOf } from '../../listen/claims.js';
+import { reservationOf } from '../../listen/claims.js';
 import type { ForeignListener } from '../../listen/early-responses.js';
 import { OwnHosts } from '../../listen/own-hosts.js';
 import { limitUnreadBody } from '../../listen/request-body.js';
-import type { AnyTable, BareContext, PageCall } from '../common/call.js';
+import type { AnyCallTable, BaseCallContext, PageCall } from '../common/call.js';
 import { CallError } from '../common/errors.js';
 import { PageExchange, STALLED_MS, STOPPING } from './exchange.js';
 import { sendFile, sendText } from './files.js';
-import { foreignReason, mayBeRebound } from './origin.js';
+import { crossOriginReason, mayBeDnsRebinding } from './origin.js';
 
-const CALLS = '/api/1/';
+const API_PREFIX = '/api/1/';
 const TIMEOUT_MS = 30_000;
 const KIBIBYTE = 1024;
 
@@ -60,7 +60,7 @@ export class PageHandler {
     if (path === '') {
       // Redirect to a relative URL, like all of the page's URLs, because a proxy may have stripped a path prefix.
       sendText(outgoing, 302, 'Found', { location: `./${base.slice(base.lastIndexOf('/') + 1)}/` });
-    } else if (path.startsWith(CALLS)) void this.#call(path.slice(CALLS.length), incoming, outgoing);
+    } else if (path.startsWith(API_PREFIX)) void this.#call(path.slice(API_PREFIX.length), incoming, outgoing);
     else {
       sendFile(incoming, outgoing, path.slice(1) || 'index.html', frameAncestors).catch((error: unknown) => {
         onFault(error);
@@ -80,16 +80,16 @@ export class PageHandler {
     const exchange = new PageExchange(incoming, outgoing, timeoutMs, onFault);
     this.#exchanges.add(exchange);
     void exchange.closed.then(() => this.#exchanges.delete(exchange));
-    const unpin = claimOf(incoming)?.pin();
+    const unpin = reservationOf(incoming)?.pin();
     try {
-      if (mayBeRebound(incoming, this.#hosts)) {
+      if (mayBeDnsRebinding(incoming, this.#hosts)) {
         const { host = '' } = incoming.headers;
         onForeign?.(incoming, 'Host', host);
         const advice = hostsSetting === undefined ? '' : `: ${hostsSetting} does not list it`;
         const shown = JSON.stringify(host.slice(0, 253));
         throw new CallError(421, 'foreign-host', `this server is not known as ${shown}${advice}`);
       }
-      const reason = foreignReason(incoming.headers);
+      const reason = crossOriginReason(incoming.headers);
       if (reason !== undefined) {
         onForeign?.(incoming, 'Origin', incoming.headers.origin ?? '');
         throw new CallError(403, 'foreign-origin', reason);
@@ -117,24 +117,24 @@ export async function execute<Context>(
   body: unknown,
   context: Context,
   exchange: PageExchange,
-  judge: () => void = () => {},
+  reauthorize: () => void = () => {},
 ): Promise<void> {
   exchange.signal.throwIfAborted();
   exchange.isWriting = call.kind === 'write';
   if (call.kind === 'stream') {
     await exchange.stream(async (send) => {
       await call.run(body, context, (message) => send(`data: ${JSON.stringify(message)}\n\n`));
-    }, judge);
+    }, reauthorize);
     return;
   }
   const response = await call.run(body, context, async () => {});
   // A write is not authorized again, because it may have ended its own caller's login.
-  if (call.kind === 'read') judge();
+  if (call.kind === 'read') reauthorize();
   exchange.respond(response);
 }
 
 /** Adds calls that need no member, such as the playground's. Everybody who reaches the handler may call them. */
-export function withOwnCalls(table: AnyTable<BareContext>, others: Responder): Responder {
+export function withLocalCalls(table: AnyCallTable<BaseCallContext>, others: Responder): Responder {
   return async (name, exchange) => {
     const call = Object.hasOwn(table, name) ? table[name] : undefined;
     if (call === undefined) await others(name, exchange);

@@ -13,14 +13,14 @@ import { isBrowser, type OwnHosts } from '../../listen/own-hosts.js';
  * DNS rebinding makes another site's page same-origin, and shows only in the Host header. A page that was loaded over HTTPS cannot do
  * that, because this server, or the proxy in front of it, lacks a certificate for the other site.
  */
-export function mayBeRebound({ socket, headers }: IncomingMessage, hosts: OwnHosts): boolean {
+export function mayBeDnsRebinding({ socket, headers }: IncomingMessage, hosts: OwnHosts): boolean {
   const { origin, host = '' } = headers;
   if ('encrypted' in socket || origin?.startsWith('https://') === true) return false;
   return !hosts.isServed(host, () => origin !== undefined || isBrowser(headers));
 }
 
 /** Returns the reason why the request does not count as the page's own, or undefined. */
-export function foreignReason(headers: IncomingHttpHeaders): string | undefined {
+export function crossOriginReason(headers: IncomingHttpHeaders): string | undefined {
   const { origin, host = '', 'sec-fetch-site': site } = headers;
   // Sec-Fetch-Site stays right behind a proxy that changes the Host header. Browsers send it only over HTTPS and to loopback.
   const isOwn = site === undefined ? origin === undefined || isOriginOf(host, origin) : site === 'same-origin';

@@ -1,5 +1,5 @@
 /** Checks for the arguments of the pages Keys and History. They return keys as the store keeps them: one character per byte. */
-import type { Check, Shape } from '@quorate/api/arguments';
+import type { Check, FieldChecks } from '@quorate/api/arguments';
 import type { Key } from '@quorate/store';
 import { type Interval, keyInterval, prefixInterval } from '@quorate/store/keyspace/key-ranges';
 import { bytesArgument, checks, keyArgument } from '../common/arguments.js';
@@ -19,7 +19,7 @@ export const limit: Check<number> = (name, value) =>
 /** Lets the compiler derive the type of the arguments from their checks. */
 export function shape<Given extends Record<string, Check<unknown>>>(
   given: Given,
-): Shape<{ [Name in keyof Given]: ReturnType<Given[Name]> }> {
+): FieldChecks<{ [Name in keyof Given]: ReturnType<Given[Name]> }> {
   return given as never;
 }
 
@@ -38,7 +38,10 @@ export interface Scope {
   readonly keys?: readonly Key[] | undefined;
 }
 
-export const SCOPE: Shape<Scope> = { prefix: checks.optional(prefix), keys: checks.optional(listOf(key, 1, KEYS_MAX)) };
+export const SCOPE: FieldChecks<Scope> = {
+  prefix: checks.optional(prefix),
+  keys: checks.optional(listOf(key, 1, KEYS_MAX)),
+};
 
 export function intervalsOf(scope: Scope): readonly Interval[] {
   if (scope.keys === undefined && scope.prefix !== undefined) return [prefixInterval(scope.prefix)];

@@ -1,7 +1,7 @@
 /** Runs the store's browsing functions (packages/store/src/browse) so that other requests come first. */
 import { setTimeout as rest } from 'node:timers/promises';
 import { slicedWork } from '@quorate/replica/serving';
-import type { BrowseView, Sliced } from '@quorate/store/browse/view';
+import type { BrowseView, IncrementalTask } from '@quorate/store/browse/view';
 import type { ReadableRevisions } from '@quorate/ui/protocol/keys';
 import type { PageCallContext } from '../common/call.js';
 import { CallError } from '../common/errors.js';
@@ -10,17 +10,17 @@ import { CallError } from '../common/errors.js';
 export const WORK_MAX = 100_000;
 /** Milliseconds after a write during which browsing pauses for PAUSE_MS after each slice, and so leaves most of the thread to writes. */
 const BUSY_MS = 100;
-const REST_MS = 1;
+const PAUSE_MS = 1;
 /**
  * On a busy member, a call returns a cursor early once it has exceeded both this time and this number of slices, well before its timeout.
  */
-const LATE_MS = 1000;
-const LATE_SLICES = 20;
+const SOFT_DEADLINE_MS = 1000;
+const SLICES_MIN = 20;
 
 /** Runs `work` on a view with the caller's permissions. The work ends with the call. */
 export async function browse<Response extends object>(
   { door, signal }: PageCallContext,
-  work: (view: BrowseView) => Sliced<Response>,
+  work: (view: BrowseView) => IncrementalTask<Response>,
 ): Promise<Response & ReadableRevisions> {
   const view = door.store().browse();
   try {
@@ -29,33 +29,33 @@ export async function browse<Response extends object>(
     let { revision } = view;
     let busyUntilMs = 0;
     let count = 0;
-    const lateMs = performance.now() + LATE_MS;
+    const deadlineMs = performance.now() + SOFT_DEADLINE_MS;
     const advance = (): boolean => {
       signal.throwIfAborted();
       if (view.isAborted) throw new CallError(503, 'busy', 'the member ended this read to free memory; try again');
-      view.isLate = ++count > LATE_SLICES && performance.now() > lateMs;
+      view.isPastDeadline = ++count > SLICES_MIN && performance.now() > deadlineMs;
       step = slices.next();
       if (door.header.revision !== revision) busyUntilMs = performance.now() + BUSY_MS;
       revision = door.header.revision;
       return step.done !== true && performance.now() >= busyUntilMs;
     };
     while (step.done !== true) {
-      if (busyUntilMs > 0) await rest(REST_MS);
+      if (busyUntilMs > 0) await rest(PAUSE_MS);
       await slicedWork.run(advance, browse);
     }
-    return { ...step.value, ...spanOf(view) };
+    return { ...step.value, ...readableRevisionsOf(view) };
   } finally {
     view.release();
   }
 }
 
-function spanOf(view: BrowseView): ReadableRevisions {
+function readableRevisionsOf(view: BrowseView): ReadableRevisions {
   return { oldest: Math.max(1, view.compactRevision), latest: view.revision };
 }
 
 /** Returns the revision, by default the latest. Throws unless the view can read it. */
-export function readable(view: BrowseView, revision: number = view.revision): number {
-  const details = spanOf(view);
+export function requireReadableRevision(view: BrowseView, revision: number = view.revision): number {
+  const details = readableRevisionsOf(view);
   const { oldest, latest } = details;
   if (revision < oldest) {
     throw new CallError(

@@ -1,9 +1,14 @@
 /** The API calls of the pages Keys and History. */
 import type { KeysCalls } from '@quorate/ui/protocol/keys';
 import type { PageCallTable } from '../common/call.js';
-import { HISTORY } from './history.js';
-import { READS } from './reads.js';
-import { RESTORES } from './restore.js';
-import { WRITES } from './writes.js';
+import { HISTORY_CALLS } from './history.js';
+import { READ_CALLS } from './reads.js';
+import { RESTORE_CALLS } from './restore.js';
+import { WRITE_CALLS } from './writes.js';
 
-export const KEYS_CALLS: PageCallTable<KeysCalls> = { ...READS, ...WRITES, ...HISTORY, ...RESTORES };
+export const KEYS_CALLS: PageCallTable<KeysCalls> = {
+  ...READ_CALLS,
+  ...WRITE_CALLS,
+  ...HISTORY_CALLS,
+  ...RESTORE_CALLS,
+};

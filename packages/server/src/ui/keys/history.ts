@@ -1,14 +1,19 @@
 /** The calls that read the history: who changed what and when, and how two revisions differ. */
 import { rangeOf } from '@quorate/store';
-import { type ChangedRevision, changesBelow, changesOfKey, compareRevisions } from '@quorate/store/browse/changes';
+import {
+  type ChangedRevision,
+  changesOfKey,
+  changesUnderPrefix,
+  compareRevisions,
+} from '@quorate/store/browse/changes';
 import type { Change, KeysCalls } from '@quorate/ui/protocol/keys';
-import { momentAt } from '../../common/moments.js';
+import { revisionAtTime } from '../../common/moments.js';
 import { checks } from '../common/arguments.js';
 import { jsonKey } from '../common/bytes.js';
 import { type PageCallTable, read } from '../common/call.js';
 import { invalid, notFound } from '../common/errors.js';
 import { from, intervalsOf, key, limit, prefix, revision, SCOPE, shape } from './arguments.js';
-import { browse, readable, WORK_MAX } from './browsing.js';
+import { browse, requireReadableRevision, WORK_MAX } from './browsing.js';
 import { differenceRow, optionalKey, rowsOf } from './rows.js';
 
 const optionalRevision = checks.optional(revision);
@@ -21,7 +26,7 @@ function changeRow(_: unknown, change: ChangedRevision): Change {
   };
 }
 
-export const HISTORY: PageCallTable<Pick<KeysCalls, 'keys/changes' | 'keys/moment' | 'keys/compare'>> = {
+export const HISTORY_CALLS: PageCallTable<Pick<KeysCalls, 'keys/changes' | 'keys/moment' | 'keys/compare'>> = {
   'keys/changes': read(
     shape({
       prefix: checks.optional(prefix),
@@ -32,7 +37,7 @@ export const HISTORY: PageCallTable<Pick<KeysCalls, 'keys/changes' | 'keys/momen
     }),
     (given, context) => {
       if ((given.key === undefined) === (given.prefix === undefined)) throw invalid('give either prefix or key');
-      if (given.key !== undefined) context.demand(rangeOf(given.key, undefined));
+      if (given.key !== undefined) context.requirePermission(rangeOf(given.key, undefined));
       return browse(context, function* (view) {
         const query = {
           through: given.through ?? view.revision,
@@ -41,7 +46,7 @@ export const HISTORY: PageCallTable<Pick<KeysCalls, 'keys/changes' | 'keys/momen
           workMax: WORK_MAX,
         };
         const { revisions, next } = yield* given.key === undefined
-          ? changesBelow(view, given.prefix ?? '', query)
+          ? changesUnderPrefix(view, given.prefix ?? '', query)
           : changesOfKey(view, given.key, query);
         return { changes: yield* rowsOf(view, revisions, changeRow), next };
       });
@@ -54,9 +59,9 @@ export const HISTORY: PageCallTable<Pick<KeysCalls, 'keys/changes' | 'keys/momen
       const found =
         given.dateMs === undefined
           ? { revision: given.revision ?? view.revision }
-          : momentAt(view, given.dateMs, context.cluster.status().forces);
+          : revisionAtTime(view, given.dateMs, context.cluster.status().forces);
       if ('error' in found) throw notFound(found.message);
-      return { revision: readable(view, found.revision), dateMs: view.dates.dateOf(found.revision) };
+      return { revision: requireReadableRevision(view, found.revision), dateMs: view.dates.dateOf(found.revision) };
     }),
   ),
 
@@ -64,7 +69,10 @@ export const HISTORY: PageCallTable<Pick<KeysCalls, 'keys/changes' | 'keys/momen
     shape({ ...SCOPE, before: revision, after: revision, from, limit }),
     (given, context) =>
       browse(context, function* (view) {
-        const sides = { left: readable(view, given.before), right: readable(view, given.after) };
+        const sides = {
+          left: requireReadableRevision(view, given.before),
+          right: requireReadableRevision(view, given.after),
+        };
         const { differences, next } = yield* compareRevisions(view, {
           ...given,
           ...sides,

@@ -1,22 +1,22 @@
 /** The calls that read keys: folders, their sizes, search, and one key. */
 import type { Check } from '@quorate/api/arguments';
 import { NO_LEASE, rangeOf } from '@quorate/store';
-import { countBelow, listChildren, measureFolders } from '@quorate/store/browse/folders';
+import { countUnderPrefix, listChildren, measureFolders } from '@quorate/store/browse/folders';
 import { search } from '@quorate/store/browse/search';
 import { keyInterval } from '@quorate/store/keyspace/key-ranges';
 import { NO_VERSION } from '@quorate/store/keyspace/versions';
-import type { Found, KeysCalls } from '@quorate/ui/protocol/keys';
+import type { KeyDetails, KeysCalls } from '@quorate/ui/protocol/keys';
 import { checks } from '../common/arguments.js';
 import { jsonBytes, jsonKey } from '../common/bytes.js';
 import { type PageCallContext, type PageCallTable, read } from '../common/call.js';
 import { invalid } from '../common/errors.js';
 import { from, KEYS_MAX, key, limit, listOf, prefix, revision, shape } from './arguments.js';
-import { browse, readable, WORK_MAX } from './browsing.js';
+import { browse, requireReadableRevision, WORK_MAX } from './browsing.js';
 import { hitRow, keyRow, optionalKey, rowsOf } from './rows.js';
 
 const SEPARATORS_MAX = 8;
 const TEXT_BYTES_MAX = 256;
-const AT = { revision: checks.optional(revision) };
+const REVISION_ARGUMENT = { revision: checks.optional(revision) };
 
 const text: Check<string> = (name, value) => {
   const given = checks.text(name, value);
@@ -33,37 +33,37 @@ const prefixes: Check<readonly string[]> = (name, value) => {
   return list;
 };
 
-function leaseOf({ door }: PageCallContext, lease: bigint): Found['lease'] {
+function leaseOf({ door }: PageCallContext, lease: bigint): KeyDetails['lease'] {
   if (lease === NO_LEASE) return undefined;
   const info = door.store().lease(lease);
   const leftMs = info && Math.max(0, info.deadlineMs - door.timeMs());
   return { id: lease.toString(16), isTtl: info?.ttlMs !== undefined, leftMs };
 }
 
-export const READS: PageCallTable<Pick<KeysCalls, 'keys/children' | 'keys/sizes' | 'keys/search' | 'keys/get'>> = {
+export const READ_CALLS: PageCallTable<Pick<KeysCalls, 'keys/children' | 'keys/sizes' | 'keys/search' | 'keys/get'>> = {
   'keys/children': read(
-    shape({ prefix, separators: listOf(key, 0, SEPARATORS_MAX), from, limit, ...AT }),
+    shape({ prefix, separators: listOf(key, 0, SEPARATORS_MAX), from, limit, ...REVISION_ARGUMENT }),
     (given, context) =>
       browse(context, function* (view) {
-        const at = readable(view, given.revision);
+        const at = requireReadableRevision(view, given.revision);
         const { children, next } = yield* listChildren(view, { ...given, revision: at, workMax: WORK_MAX });
         return {
           children: yield* rowsOf(view, children, (_, child) =>
             'key' in child ? keyRow(view, child) : { ...child, prefix: jsonKey(child.prefix) },
           ),
-          keys: at === view.revision ? yield* countBelow(view, given.prefix) : undefined,
+          keys: at === view.revision ? yield* countUnderPrefix(view, given.prefix) : undefined,
           next: optionalKey(next),
         };
       }),
   ),
 
   'keys/sizes': read(
-    shape({ prefixes, from, ...AT }),
+    shape({ prefixes, from, ...REVISION_ARGUMENT }),
     (given, context) =>
       browse(context, function* (view) {
         const { sizes, next } = yield* measureFolders(view, {
           ...given,
-          revision: readable(view, given.revision),
+          revision: requireReadableRevision(view, given.revision),
           workMax: WORK_MAX,
         });
         return { sizes, next: optionalKey(next) };
@@ -72,10 +72,10 @@ export const READS: PageCallTable<Pick<KeysCalls, 'keys/children' | 'keys/sizes'
   ),
 
   'keys/search': read(
-    shape({ prefix, text, in: checks.oneOf('keys', 'values', 'both'), from, limit, ...AT }),
+    shape({ prefix, text, in: checks.oneOf('keys', 'values', 'both'), from, limit, ...REVISION_ARGUMENT }),
     (given, context) =>
       browse(context, function* (view) {
-        const at = readable(view, given.revision);
+        const at = requireReadableRevision(view, given.revision);
         const query = {
           ...given,
           inKeys: given.in !== 'values',
@@ -84,20 +84,20 @@ export const READS: PageCallTable<Pick<KeysCalls, 'keys/children' | 'keys/sizes'
           workMax: WORK_MAX,
         };
         const { hits, searched, next } = yield* search(view, query);
-        const keys = at === view.revision ? yield* countBelow(view, given.prefix) : undefined;
+        const keys = at === view.revision ? yield* countUnderPrefix(view, given.prefix) : undefined;
         return { hits: yield* rowsOf(view, hits, hitRow), searched, keys, next: optionalKey(next) };
       }),
     { isSlow: true },
   ),
 
-  'keys/get': read(shape({ key, knownRevision: checks.optional(revision), ...AT }), (given, context) => {
-    context.demand(rangeOf(given.key, undefined));
+  'keys/get': read(shape({ key, knownRevision: checks.optional(revision), ...REVISION_ARGUMENT }), (given, context) => {
+    context.requirePermission(rangeOf(given.key, undefined));
     return browse(context, function* (view) {
-      const at = readable(view, given.revision);
-      const version = yield* view.versionAt(view.walk(view.shown([keyInterval(given.key)]), at).head, at);
+      const at = requireReadableRevision(view, given.revision);
+      const version = yield* view.versionAt(view.walk(view.visibleIntervals([keyInterval(given.key)]), at).head, at);
       if (version === NO_VERSION) return {};
       const { value, createRevision, modRevision, version: count, lease } = view.keyValue(version);
-      const found: Found = {
+      const found: KeyDetails = {
         value: modRevision === given.knownRevision ? undefined : jsonBytes(value),
         bytes: value.length,
         createRevision,

@@ -2,32 +2,32 @@
 import { groupPrefixOf, inGroupOrder } from '@quorate/api/internal';
 import type { Key } from '@quorate/store';
 import type { Difference, DifferenceVisitor } from '@quorate/store/browse/changes';
-import type { Sliced } from '@quorate/store/browse/view';
+import type { IncrementalTask } from '@quorate/store/browse/view';
 
 /** Visits differences in key order. Returns the key to resume from if the visitor stopped early. */
-type Walk = (from: Key, visitor: DifferenceVisitor) => Sliced<Key | undefined>;
+type Walk = (from: Key, visitor: DifferenceVisitor) => IncrementalTask<Key | undefined>;
 
 /** Like `walk`, in the order of a restore. A step that begins within a group reads the whole group again. */
-export function* inRestoreOrder(walk: Walk, first: Key, visitor: DifferenceVisitor): Sliced<Key | undefined> {
-  const held: Difference[] = [];
-  let heldGroup: Key | undefined;
+export function* inRestoreOrder(walk: Walk, first: Key, visitor: DifferenceVisitor): IncrementalTask<Key | undefined> {
+  const buffered: Difference[] = [];
+  let bufferedGroup: Key | undefined;
   let refused: Key | undefined;
-  const offerHeld = (): boolean => {
-    const sorted = inGroupOrder(held.splice(0), ({ right }) => right);
+  const flushGroup = (): boolean => {
+    const sorted = inGroupOrder(buffered.splice(0), ({ right }) => right);
     const begin = sorted.findIndex(({ key }) => key === first);
-    refused ??= sorted.find((one, at) => at >= begin && !visitor.takes(one))?.key;
+    refused ??= sorted.find((one, at) => at >= begin && !visitor.visit(one))?.key;
     return refused === undefined;
   };
   const next = yield* walk(groupPrefixOf(first) ?? first, {
-    takes: (one) => {
+    visit: (one) => {
       const group = groupPrefixOf(one.key);
-      if (group !== heldGroup && !offerHeld()) return false;
-      heldGroup = group;
-      if (group === undefined) return visitor.takes(one);
-      held.push(one);
+      if (group !== bufferedGroup && !flushGroup()) return false;
+      bufferedGroup = group;
+      if (group === undefined) return visitor.visit(one);
+      buffered.push(one);
       return true;
     },
-    isOver: () => visitor.isOver(),
+    shouldStop: () => visitor.shouldStop(),
   });
-  return offerHeld() ? next : refused;
+  return flushGroup() ? next : refused;
 }

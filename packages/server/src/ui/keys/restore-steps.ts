@@ -42,9 +42,10 @@ export class RestoreSteps {
   }
 
   /** Throws if the steps before the last could cause the compaction of `revision`. */
-  requireRoom({ door }: PageCallContext, revision: number): void {
-    const room = door.historyRoomOf?.(revision);
-    if (room === undefined || (this.#earlierGrowthBytes <= room.bytes && this.count - 1 <= room.revisions)) return;
+  requireHistoryCapacity({ door }: PageCallContext, revision: number): void {
+    const capacity = door.historyRoomOf?.(revision);
+    if (capacity === undefined || (this.#earlierGrowthBytes <= capacity.bytes && this.count - 1 <= capacity.revisions))
+      return;
     throw new CallError(
       409,
       'history-full',

@@ -9,25 +9,25 @@ import { dueMsOf, ttlMsUntil } from '@quorate/api/internal';
 import { updateOf } from '@quorate/replica/serving';
 import { type Key, NO_LEASE, type Operation, putOf } from '@quorate/store';
 import { type Difference, type DifferenceVisitor, visitDifferences } from '@quorate/store/browse/changes';
-import { type BrowseView, RESULT_KEY_BYTES_MAX, type Sliced } from '@quorate/store/browse/view';
+import { type BrowseView, type IncrementalTask, RESULT_KEY_BYTES_MAX } from '@quorate/store/browse/view';
 import type { KeysCalls } from '@quorate/ui/protocol/keys';
-import { isBelowRecipes, reasonToLeave } from '../../common/put-back.js';
+import { hasRecipePrefix, reasonToSkip } from '../../common/put-back.js';
 import { checks } from '../common/arguments.js';
 import { type PageCallTable, read, write } from '../common/call.js';
 import { from, intervalsOf, LIMIT_DEFAULT, revision, SCOPE, type Scope, shape } from './arguments.js';
-import { browse, readable, WORK_MAX } from './browsing.js';
+import { browse, requireReadableRevision, WORK_MAX } from './browsing.js';
 import { inRestoreOrder } from './restore-order.js';
 import { RestoreSteps } from './restore-steps.js';
 import { differenceRow, optionalKey, rowsOf } from './rows.js';
-import { deletionOf, isAt, transact } from './writes.js';
+import { deletionOf, modRevisionEquals, transact } from './writes.js';
 
 /** Limits on restore steps and on scan work, after which scanChanges() stops counting. */
 const SCAN_STEPS_MAX = 100;
 const SCAN_WORK_MAX = 5 * WORK_MAX;
 
-const RESTORE = { ...SCOPE, revision, dropsLeases: checks.optional(checks.flag) };
+const RESTORE_ARGUMENTS = { ...SCOPE, revision, dropsLeases: checks.optional(checks.flag) };
 
-interface Restore extends Scope {
+interface RestoreRequest extends Scope {
   readonly revision: number;
   readonly seenRevision?: number | undefined;
   readonly dropsLeases?: boolean | undefined;
@@ -45,16 +45,16 @@ function deletedDelayOf({ left, right }: Difference): number | undefined {
  * Whether the restore skips a key. With `dropsLeases`, a key that had a lease is not skipped for that reason, and is restored without the
  * lease.
  */
-function isLeft({ prefix, dropsLeases }: Restore, difference: Difference): boolean {
+function isSkipped({ prefix, dropsLeases }: RestoreRequest, difference: Difference): boolean {
   const { key, left, right } = difference;
   const dueMs = deletedDelayOf(difference);
   // `dropsLeases` does not apply, because a delay without a lease would block its job for ever.
   if (dueMs !== undefined) return dueMs <= Date.now();
   // For a key that the user has named and whose lease is the same, this is an ordinary edit, such as the Undo of a saved value.
   if (prefix === undefined && left !== undefined && left.lease === right?.lease) return false;
-  const reason = reasonToLeave({
+  const reason = reasonToSkip({
     // Without a prefix, the user has named each key.
-    isRecord: isBelowRecipes(key) && !isBelowRecipes(prefix ?? key),
+    isRecord: hasRecipePrefix(key) && !hasRecipePrefix(prefix ?? key),
     hadLease: dropsLeases !== true && (right?.lease ?? NO_LEASE) !== NO_LEASE,
     hasLease: (left?.lease ?? NO_LEASE) !== NO_LEASE,
   });
@@ -62,8 +62,16 @@ function isLeft({ prefix, dropsLeases }: Restore, difference: Difference): boole
 }
 
 /** In each difference, `left` is the state that the user saw, and `right` the state to restore. */
-function visit(view: BrowseView, restore: Restore, first: Key, visitor: DifferenceVisitor): Sliced<Key | undefined> {
-  const sides = { right: readable(view, restore.revision), left: readable(view, restore.seenRevision) };
+function visit(
+  view: BrowseView,
+  restore: RestoreRequest,
+  first: Key,
+  visitor: DifferenceVisitor,
+): IncrementalTask<Key | undefined> {
+  const sides = {
+    right: requireReadableRevision(view, restore.revision),
+    left: requireReadableRevision(view, restore.seenRevision),
+  };
   const query = { ...sides, intervals: intervalsOf(restore) };
   return inRestoreOrder((key, inner) => visitDifferences(view, { ...query, from: key }, inner), first, visitor);
 }
@@ -71,20 +79,21 @@ function visit(view: BrowseView, restore: Restore, first: Key, visitor: Differen
 /** Counts the steps from the key `first` on, with bounded work. Returns whether keys remain. A preview passes `onDifference`. */
 function* scanChanges(
   view: BrowseView,
-  restore: Restore,
+  restore: RestoreRequest,
   first: Key,
   steps: RestoreSteps,
-  seen?: (one: Difference) => void,
-): Sliced<boolean> {
+  onDifference?: (one: Difference) => void,
+): IncrementalTask<boolean> {
   const workMax = view.work + SCAN_WORK_MAX;
   const next = yield* visit(view, restore, first, {
-    takes: (one) => {
-      if (!isLeft(restore, one)) steps.add(one);
-      seen?.(one);
+    visit: (one) => {
+      if (!isSkipped(restore, one)) steps.add(one);
+      onDifference?.(one);
       return true;
     },
     // Other slow calls wait for a preview, so it also ends when its time is up.
-    isOver: () => steps.count > SCAN_STEPS_MAX || view.work >= workMax || (seen !== undefined && view.isLate),
+    shouldStop: () =>
+      steps.count > SCAN_STEPS_MAX || view.work >= workMax || (onDifference !== undefined && view.isPastDeadline),
   });
   return next !== undefined;
 }
@@ -97,9 +106,9 @@ function operationOf(difference: Difference): Operation {
   return putOf(key, right.value, lifetime);
 }
 
-export const RESTORES: PageCallTable<Pick<KeysCalls, 'keys/restore-preview' | 'keys/restore'>> = {
+export const RESTORE_CALLS: PageCallTable<Pick<KeysCalls, 'keys/restore-preview' | 'keys/restore'>> = {
   'keys/restore-preview': read(
-    shape({ ...RESTORE, seenRevision: checks.optional(revision) }),
+    shape({ ...RESTORE_ARGUMENTS, seenRevision: checks.optional(revision) }),
     (given, context) =>
       browse(context, function* (view) {
         const counts = { created: 0, changed: 0, deleted: 0 };
@@ -109,51 +118,51 @@ export const RESTORES: PageCallTable<Pick<KeysCalls, 'keys/restore-preview' | 'k
         const steps = new RestoreSteps();
         let [leaseGone, leftAlone, keyBytes] = [0, 0, 0];
         const isMore = yield* scanChanges(view, given, '', steps, (one) => {
-          if (isLeft(withChoice, one)) {
+          if (isSkipped(withChoice, one)) {
             leftAlone++;
             return;
           }
           const { key, left, right } = one;
-          if (!isLeft(given, one))
+          if (!isSkipped(given, one))
             counts[left === undefined ? 'created' : right === undefined ? 'deleted' : 'changed']++;
-          if (isLeft(withoutChoice, one)) leaseGone++;
+          if (isSkipped(withoutChoice, one)) leaseGone++;
           if (shown.length < LIMIT_DEFAULT && keyBytes < RESULT_KEY_BYTES_MAX) shown.push(one);
           keyBytes += key.length;
         });
-        steps.requireRoom(context, given.revision);
+        steps.requireHistoryCapacity(context, given.revision);
         const differences = yield* rowsOf(view, shown, differenceRow);
         return { differences, counts, leaseGone, leftAlone, steps: steps.count, isMore };
       }),
     { isSlow: true },
   ),
 
-  'keys/restore': write(shape({ ...RESTORE, seenRevision: revision, from }), async (given, context) => {
+  'keys/restore': write(shape({ ...RESTORE_ARGUMENTS, seenRevision: revision, from }), async (given, context) => {
     const { changes, skipped, next, operations, latest } = await browse(context, function* (view) {
       const steps = new RestoreSteps();
       const step = { changes: [] as Difference[], skipped: 0 };
       // The walk ends at the first change of the next step, so `next` is set only if there is such a step.
       const following = yield* visit(view, given, given.from, {
-        takes: (one) => {
-          if (isLeft(given, one)) step.skipped++;
+        visit: (one) => {
+          if (isSkipped(given, one)) step.skipped++;
           else {
             steps.add(one);
             if (steps.count === 1) step.changes.push(one);
           }
           return steps.count <= 1;
         },
-        isOver: () => false,
+        shouldStop: () => false,
       });
       // The first step checks the history's capacity for all steps, so that a refusal comes before any write. Each later step checks only
       // its own write.
       if (given.from === '' && following !== undefined) {
         const all = new RestoreSteps();
         yield* scanChanges(view, given, '', all);
-        all.requireRoom(context, given.revision);
+        all.requireHistoryCapacity(context, given.revision);
       }
-      steps.requireRoom(context, given.revision);
+      steps.requireHistoryCapacity(context, given.revision);
       return { ...step, next: following, operations: step.changes.map(operationOf) };
     });
-    const compares = changes.map(({ key, left }) => isAt(key, left?.modRevision ?? 0));
+    const compares = changes.map(({ key, left }) => modRevisionEquals(key, left?.modRevision ?? 0));
     const otherwise = 'a key has changed since, and that change would be lost';
     const done = changes.length === 0 ? latest : (await transact(context, compares, operations, otherwise)).revision;
     return {

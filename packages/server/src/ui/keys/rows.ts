@@ -2,14 +2,14 @@
 import { type Key, type KeyValue, NO_LEASE } from '@quorate/store';
 import type { Difference as StoreDifference } from '@quorate/store/browse/changes';
 import type { Hit as StoreHit } from '@quorate/store/browse/search';
-import type { BrowseView, Sliced } from '@quorate/store/browse/view';
+import type { BrowseView, IncrementalTask } from '@quorate/store/browse/view';
 import type { JsonBytes } from '@quorate/ui/protocol/common';
-import type { Difference, Hit, KeyRow, ValueSummary } from '@quorate/ui/protocol/keys';
+import type { Difference, KeyRow, SearchHit, ValueSummary } from '@quorate/ui/protocol/keys';
 import { jsonBytes, jsonKey } from '../common/bytes.js';
 
 const PREVIEW_BYTES = 120;
 /** Bytes of context shown before a search match. */
-const LEAD_BYTES = 24;
+const MATCH_CONTEXT_BYTES = 24;
 /** Work of making one row, in the units of BrowseView. */
 const ROW_WORK = 16;
 
@@ -21,7 +21,7 @@ export function* rowsOf<Item, Row>(
   view: BrowseView,
   items: readonly Item[],
   rowOf: (view: BrowseView, item: Item) => Row,
-): Sliced<Row[]> {
+): IncrementalTask<Row[]> {
   const rows: Row[] = [];
   for (const item of items) {
     if (view.spend(ROW_WORK)) yield;
@@ -31,14 +31,14 @@ export function* rowsOf<Item, Row>(
 }
 
 /** Moves an offset back to the start of a UTF-8 character, so that a part of a text is still text. */
-function boundary(value: Uint8Array, offset: number): number {
+function utf8Boundary(value: Uint8Array, offset: number): number {
   let at = Math.max(0, offset);
   while (at > Math.max(0, offset - 3) && ((value[at] ?? 0) & 0xc0) === 0x80) at--;
   return at;
 }
 
 function summaryOf(view: BrowseView, { value, modRevision, lease }: KeyValue): ValueSummary {
-  const preview = jsonBytes(value.subarray(0, boundary(value, PREVIEW_BYTES)));
+  const preview = jsonBytes(value.subarray(0, utf8Boundary(value, PREVIEW_BYTES)));
   const summary = { bytes: value.length, modRevision, preview };
   return lease === NO_LEASE ? summary : { ...summary, lease: view.keyspace.leases.has(lease) ? 'alive' : 'gone' };
 }
@@ -47,7 +47,7 @@ export function keyRow(view: BrowseView, keyValue: KeyValue): KeyRow {
   return { key: jsonKey(keyValue.key), ...summaryOf(view, keyValue), dateMs: view.dates.dateOf(keyValue.modRevision) };
 }
 
-export function hitRow(view: BrowseView, { keyValue, inKey, inValue }: StoreHit): Hit {
+export function hitRow(view: BrowseView, { keyValue, inKey, inValue }: StoreHit): SearchHit {
   const row = { ...keyRow(view, keyValue), inKey };
   if (inValue === undefined) return row;
   const { value } = keyValue;
@@ -56,9 +56,9 @@ export function hitRow(view: BrowseView, { keyValue, inKey, inValue }: StoreHit)
   return {
     ...row,
     inValue: [
-      part(boundary(value, start - LEAD_BYTES), start),
+      part(utf8Boundary(value, start - MATCH_CONTEXT_BYTES), start),
       part(start, end),
-      part(end, boundary(value, end + PREVIEW_BYTES)),
+      part(end, utf8Boundary(value, end + PREVIEW_BYTES)),
     ],
   };
 }

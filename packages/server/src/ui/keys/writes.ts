@@ -11,7 +11,7 @@ import { conflict } from '../common/errors.js';
 import { KEYS_MAX, key, listOf, revision, shape } from './arguments.js';
 
 /** Condition that the key was last modified at `modRevision`. 0 means that the key does not exist. */
-export function isAt(name: Key, modRevision: number): Compare {
+export function modRevisionEquals(name: Key, modRevision: number): Compare {
   return { key: name, rangeEnd: undefined, target: 'mod', result: 'equal', operand: modRevision };
 }
 
@@ -42,18 +42,20 @@ function deletedBy(response: TxnResponse): { readonly revision: number; readonly
   return { revision: response.revision, deleted };
 }
 
-export const WRITES: PageCallTable<Pick<KeysCalls, 'keys/put' | 'keys/delete' | 'keys/delete-prefix'>> = {
+export const WRITE_CALLS: PageCallTable<Pick<KeysCalls, 'keys/put' | 'keys/delete' | 'keys/delete-prefix'>> = {
   'keys/put': write(shape({ key, value: bytesArgument, ifRevision: checks.count }), async (given, context) => {
     const exists = given.ifRevision > 0;
     const put = putOf(given.key, given.value, { ignoreLease: exists });
     const otherwise = exists ? 'the key has changed since it was read' : 'this key exists already';
-    return { revision: (await transact(context, [isAt(given.key, given.ifRevision)], [put], otherwise)).revision };
+    return {
+      revision: (await transact(context, [modRevisionEquals(given.key, given.ifRevision)], [put], otherwise)).revision,
+    };
   }),
 
   'keys/delete': write(
     shape({ keys: listOf(checks.record(shape({ key, ifRevision: revision })), 1, KEYS_MAX) }),
     async ({ keys }, context) => {
-      const compares = keys.map((one) => isAt(one.key, one.ifRevision));
+      const compares = keys.map((one) => modRevisionEquals(one.key, one.ifRevision));
       const deletions = keys.map((one) => deletionOf(one.key));
       return deletedBy(
         await transact(context, compares, deletions, 'a key has changed since it was read, so nothing was deleted'),
@@ -66,12 +68,12 @@ export const WRITES: PageCallTable<Pick<KeysCalls, 'keys/put' | 'keys/delete' | 
     async ({ prefix, seenRevision }, context) => {
       const range = keyRangeOf(prefixInterval(prefix));
       const operand = Math.min(seenRevision + 1, Number.MAX_SAFE_INTEGER);
-      const isSeen: Compare = { ...range, target: 'mod', result: 'less', operand };
+      const isUnchanged: Compare = { ...range, target: 'mod', result: 'less', operand };
       const deletion = { kind: 'delete', ...range, returnPrevious: false } as const;
       return deletedBy(
         await transact(
           context,
-          [isSeen],
+          [isUnchanged],
           [deletion],
           'a key in this folder was written meanwhile, so nothing was deleted',
         ),

@@ -8,9 +8,9 @@ import { jsonKey } from '../common/bytes.js';
 import { type PageCallContext, type PageCallTable, read } from '../common/call.js';
 import { invalid, notFound } from '../common/errors.js';
 import { isRoot } from '../work/leases.js';
-import { keyOf, NAMES, pageOf, rowsOf } from '../work/pages.js';
-import { effective, granted } from './permissions.js';
-import { demandOf, verdictOf } from './verdict.js';
+import { keyOf, NAME_LIST_ARGUMENTS, pageOf, rowsOf } from '../work/pages.js';
+import { effectivePermissions, grantedPermissions } from './permissions.js';
+import { accessRequestOf, verdictOf } from './verdict.js';
 
 /** Number of permissions that are shown of one user or role. A row of a list has only the first. */
 const PERMISSIONS_MAX = 500;
@@ -24,7 +24,7 @@ function userOf({ roles }: AuthState, account: Account, shownMax: number): User 
     name: jsonKey(account.name),
     roles: account.roles.map(jsonKey),
     isRoot: account.roles.includes(ROOT),
-    permissions: effective(permissions, shownMax),
+    permissions: effectivePermissions(permissions, shownMax),
   };
 }
 
@@ -32,12 +32,12 @@ function roleOf({ roles }: AuthState, role: string, shownMax: number): Role {
   return {
     name: jsonKey(role),
     isRoot: role === ROOT,
-    permissions: granted(roles.get(role)?.permissions ?? [], shownMax),
+    permissions: grantedPermissions(roles.get(role)?.permissions ?? [], shownMax),
   };
 }
 
-function accountOf(user: string, { door, demand }: PageCallContext): Account {
-  demand({ kind: 'show-user', user });
+function accountOf(user: string, { door, requirePermission }: PageCallContext): Account {
+  requirePermission({ kind: 'show-user', user });
   const account = door.rights().auth.users.get(user);
   if (account === undefined) throw notFound('there is no user of this name');
   return account;
@@ -53,7 +53,7 @@ async function listOf<Row>(
 }
 
 export const USERS_CALLS: PageCallTable<UsersCalls> = {
-  users: read(NAMES, async (request, context) => {
+  users: read(NAME_LIST_ARGUMENTS, async (request, context) => {
     const { auth } = context.door.rights();
     const seesAll = isRoot(context);
     const names = seesAll ? auth.users.keys() : [accountOf(keyOf(context.user ?? ''), context).name];
@@ -63,13 +63,13 @@ export const USERS_CALLS: PageCallTable<UsersCalls> = {
   user: read({ name }, (given, context) =>
     userOf(context.door.rights().auth, accountOf(given.name, context), PERMISSIONS_MAX),
   ),
-  roles: read(NAMES, (request, context) => {
+  roles: read(NAME_LIST_ARGUMENTS, (request, context) => {
     const { auth } = context.door.rights();
     const names = isRoot(context) ? auth.roles.keys() : accountOf(keyOf(context.user ?? ''), context).roles;
     return listOf(names, request, (role) => roleOf(auth, role, 1));
   }),
-  role: read({ name }, ({ name: role }, { door, demand }) => {
-    demand({ kind: 'show-role', role });
+  role: read({ name }, ({ name: role }, { door, requirePermission }) => {
+    requirePermission({ kind: 'show-role', role });
     const { auth } = door.rights();
     // The root role can be granted without having been added.
     if (role !== ROOT && !auth.roles.has(role)) throw notFound('there is no role of this name');
@@ -81,7 +81,7 @@ export const USERS_CALLS: PageCallTable<UsersCalls> = {
       if (key === '' && !isPrefix && action !== 'administer') throw invalid('key is empty; allowed: at least one byte');
       // Read the cluster version from the member's store, which rights() returns, because the status of a member without Raft has none.
       const { auth, clusterVersion } = context.door.rights() as Store;
-      return verdictOf(auth, clusterVersion, accountOf(user, context), demandOf(action, key, isPrefix));
+      return verdictOf(auth, clusterVersion, accountOf(user, context), accessRequestOf(action, key, isPrefix));
     },
   ),
 };

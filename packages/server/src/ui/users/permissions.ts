@@ -6,7 +6,7 @@ import { type Interval, KeyRanges, keyInterval, keyRangeOf, prefixInterval } fro
 import type { Permission, Permissions } from '@quorate/ui/protocol/users';
 import { jsonKey } from '../common/bytes.js';
 
-const EVERYTHING = prefixInterval('');
+const ALL_KEYS = prefixInterval('');
 
 interface Access extends Interval {
   readonly type: PermissionType;
@@ -15,14 +15,14 @@ interface Access extends Interval {
 function permissionOf({ type, from, end }: Access): Permission {
   const key = jsonKey(from);
   // No key is empty, so the zero byte is the first key.
-  if (end === EVERYTHING.end) return { type, key, shape: from <= '\0' ? 'all' : 'range' };
+  if (end === ALL_KEYS.end) return { type, key, shape: from <= '\0' ? 'all' : 'range' };
   if (end === keyInterval(from).end) return { type, key, shape: 'key' };
   return end === prefixInterval(from).end
     ? { type, key, shape: 'prefix' }
     : { type, key, shape: 'range', end: jsonKey(end) };
 }
 
-function isOfKeys(permission: Granted): boolean {
+function isKeyPermission(permission: Granted): boolean {
   return clusterPermissionOf(permission) === undefined;
 }
 
@@ -45,11 +45,11 @@ function byStart(one: Access, other: Access): number {
 }
 
 /** Returns the permissions as they were granted. */
-export function granted(permissions: readonly Granted[], shownMax: number): Permissions {
+export function grantedPermissions(permissions: readonly Granted[], shownMax: number): Permissions {
   const first = permissions
-    .filter(isOfKeys)
+    .filter(isKeyPermission)
     .slice(0, shownMax)
-    .flatMap((one) => new KeyRanges([one]).within(EVERYTHING).map((keys) => ({ ...keys, type: one.type })));
+    .flatMap((one) => new KeyRanges([one]).within(ALL_KEYS).map((keys) => ({ ...keys, type: one.type })));
   return { ...listOf(permissions, first, shownMax), count: permissions.length };
 }
 
@@ -57,16 +57,16 @@ export function granted(permissions: readonly Granted[], shownMax: number): Perm
  * Returns the merged ranges in key order. A range that may be written and lies within a larger one that may be read is listed after that
  * one, as `readwrite`: people read "all keys, and write jobs/" more easily than three ranges that do not overlap.
  */
-export function effective(permissions: readonly Granted[], shownMax: number): Permissions {
-  const ofKeys = permissions.filter(isOfKeys);
+export function effectivePermissions(permissions: readonly Granted[], shownMax: number): Permissions {
+  const ofKeys = permissions.filter(isKeyPermission);
   const read = new KeyRanges(ofKeys.filter(({ type }) => type !== 'write'));
   const write = new KeyRanges(ofKeys.filter(({ type }) => type !== 'read'));
   const reads = read
-    .within(EVERYTHING)
+    .within(ALL_KEYS)
     .map((keys): Access => ({ ...keys, type: write.covers(keyRangeOf(keys)) ? 'readwrite' : 'read' }));
   const both = new KeyRanges(reads.filter(({ type }) => type === 'readwrite').map(keyRangeOf));
   const writes = write
-    .within(EVERYTHING)
+    .within(ALL_KEYS)
     .filter((keys) => !both.covers(keyRangeOf(keys)))
     .map((keys): Access => ({ ...keys, type: read.covers(keyRangeOf(keys)) ? 'readwrite' : 'write' }));
   return listOf(permissions, [...reads, ...writes].toSorted(byStart), shownMax);

@@ -17,16 +17,16 @@ export function boundedStore({ door, signal }: PageCallContext, bytesMax: number
 }
 
 /** Returns the result of a read. If the records are too large to show, returns `fallback` of the error message. */
-export async function unlessBad<Row>(read: Promise<Row>, bad: (problem: string) => Row): Promise<Row> {
+export async function readOrFallback<Row>(read: Promise<Row>, fallback: (problem: string) => Row): Promise<Row> {
   try {
     return await read;
   } catch (error) {
-    return bad(problemOf(error));
+    return fallback(tooLargeMessageOf(error));
   }
 }
 
 /** Returns the message of a "response too large" error, and rethrows any other error. */
-export function problemOf(error: unknown): string {
+export function tooLargeMessageOf(error: unknown): string {
   if (error instanceof StoreError && error.code === 'answer-too-large') return error.message;
   throw error;
 }

@@ -2,7 +2,7 @@
 import type { Check } from '@quorate/api/arguments';
 import { GROUP_LENGTH_MAX, isGroup, JOB_STATES } from '@quorate/api/internal';
 import type { LeaseId } from '@quorate/store';
-import type { Nothing } from '@quorate/ui/protocol/common';
+import type { EmptyObject } from '@quorate/ui/protocol/common';
 import type { WorkCalls } from '@quorate/ui/protocol/work';
 import { bytesArgument, checks } from '../common/arguments.js';
 import { type PageCallTable, read, write } from '../common/call.js';
@@ -11,7 +11,7 @@ import { largestGroups } from './groups.js';
 import { listLeases, revokeLease, showLease } from './leases.js';
 import { listLocks, showLock } from './locks.js';
 import { changeFailed, removeGroup } from './many-jobs.js';
-import { NAMES } from './pages.js';
+import { NAME_LIST_ARGUMENTS } from './pages.js';
 import { findProblems } from './problems.js';
 import { addJob, changeJob, listJobs, listQueues, showJob, showQueue } from './queues.js';
 import { changeSchedule, listSchedules, showSchedule } from './schedules.js';
@@ -24,7 +24,7 @@ const seenRevision = checks.integer(1);
 
 const leaseId: Check<LeaseId> = (field, value) => {
   const [, sign, digits] = /^(-?)([0-9a-f]{1,16})$/i.exec(checks.text(field, value)) ?? [];
-  if (digits === undefined) throw checks.wrong(field, value, 'up to 16 hexadecimal digits');
+  if (digits === undefined) throw checks.invalidValue(field, value, 'up to 16 hexadecimal digits');
   return BigInt.asIntN(64, BigInt(`0x${digits}`) * (sign === '' ? 1n : -1n));
 };
 
@@ -34,7 +34,7 @@ const JOB_PARTS_MAX = 100_000;
 const json: Check<unknown> = (field, value) =>
   parsedJson(field, checks.text(field, value), JOB_PARTS_MAX, '; write a text in double quotes, such as "hello"');
 
-async function done(change: Promise<void>): Promise<Nothing> {
+async function emptyResponseAfter(change: Promise<void>): Promise<EmptyObject> {
   await change;
   return {};
 }
@@ -42,11 +42,11 @@ async function done(change: Promise<void>): Promise<Nothing> {
 export const WORK_CALLS: PageCallTable<WorkCalls> = {
   'work/problems': read({}, (_, context) => findProblems(context), { isSlow: true }),
 
-  queues: read(NAMES, listQueues, { isSlow: true }),
+  queues: read(NAME_LIST_ARGUMENTS, listQueues, { isSlow: true }),
   queue: read({ name }, showQueue),
   'queue/groups': read({ name }, largestGroups, { isSlow: true }),
   'queue/change': write({ name, change: checks.oneOf('pause', 'resume') }, (given, { store, signal }) =>
-    done(store.queue(given.name)[given.change]({ signal })),
+    emptyResponseAfter(store.queue(given.name)[given.change]({ signal })),
   ),
   jobs: read({ queue: name, state, group: checks.optional(group), after }, listJobs, { isSlow: true }),
   'jobs/change-failed': write(
@@ -56,7 +56,7 @@ export const WORK_CALLS: PageCallTable<WorkCalls> = {
   'jobs/remove-group': write({ queue: name, state, group, seenRevision, after }, removeGroup),
   job: read({ queue: name, id: name }, showJob),
   'job/change': write({ queue: name, id: name, change: checks.oneOf('retry', 'promote', 'remove') }, (given, context) =>
-    done(changeJob(given, context)),
+    emptyResponseAfter(changeJob(given, context)),
   ),
   'job/add': write(
     {
@@ -64,28 +64,28 @@ export const WORK_CALLS: PageCallTable<WorkCalls> = {
       json,
       id: checks.optional(name),
       group: checks.optional(checks.text),
-      delayMs: checks.optional(checks.storedTime(0)),
+      delayMs: checks.optional(checks.ttlMs(0)),
       priority: checks.optional(checks.integer(-1_000_000, 1_000_000)),
     },
     addJob,
   ),
 
-  schedules: read(NAMES, listSchedules, { isSlow: true }),
+  schedules: read(NAME_LIST_ARGUMENTS, listSchedules, { isSlow: true }),
   schedule: read({ name }, async (given, context) => ({
     schedule: await showSchedule(given.name, context),
   })),
   'schedule/change': write({ name, change: checks.oneOf('trigger', 'pause', 'resume') }, (given, context) =>
-    done(changeSchedule(given, context)),
+    emptyResponseAfter(changeSchedule(given, context)),
   ),
 
-  locks: read(NAMES, listLocks, { isSlow: true }),
+  locks: read(NAME_LIST_ARGUMENTS, listLocks, { isSlow: true }),
   lock: read({ name: bytesArgument }, async (given, context) => ({
     lock: await showLock(given.name.toString('latin1'), context),
   })),
 
-  leases: read(NAMES, listLeases, { isSlow: true }),
+  leases: read(NAME_LIST_ARGUMENTS, listLeases, { isSlow: true }),
   lease: read({ id: leaseId }, ({ id }, context) => ({ lease: showLease(id, context) })),
   'lease/revoke': write({ id: leaseId, keyCount: checks.count }, ({ id, keyCount }, context) =>
-    done(revokeLease(id, keyCount, context)),
+    emptyResponseAfter(revokeLease(id, keyCount, context)),
   ),
 };

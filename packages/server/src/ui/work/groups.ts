@@ -1,13 +1,13 @@
 /** Finds a queue's largest groups. A group costs a few lookups, however many jobs it has. */
 import type { Store } from '@quorate/api';
-import { idsInLine, isGroup, QueueKeys } from '@quorate/api/internal';
+import { isGroup, QueueKeys, queuedIdsOfGroup } from '@quorate/api/internal';
 import { BYTES_PER_WORK, SEEK_WORK } from '@quorate/store/browse/view';
 import { prefixInterval } from '@quorate/store/keyspace/key-ranges';
 import type { JobGroup, LargestGroups } from '@quorate/ui/protocol/work';
 import type { PageCallContext } from '../common/call.js';
-import { boundedStore, unlessBad } from './bounded-store.js';
+import { boundedStore, readOrFallback } from './bounded-store.js';
 import { keyOf, rowsOf } from './pages.js';
-import { countBelow } from './problems.js';
+import { countUnderPrefix } from './problems.js';
 import { jobOf, READ_BYTES_MAX, SORTED_MAX } from './queues.js';
 import { inSlices } from './slices.js';
 
@@ -27,7 +27,7 @@ export async function largestGroups(
   const found = await rank(keys, context);
   const withFirst = async (group: JobGroup): Promise<JobGroup> => ({
     ...group,
-    first: await unlessBad(firstOf(store, keys, group, signal), () => undefined),
+    first: await readOrFallback(firstJobOf(store, keys, group, signal), () => undefined),
   });
   return { ...found, rows: await rowsOf(found.rows, withFirst, 1) };
 }
@@ -38,7 +38,7 @@ function rank(keys: QueueKeys, context: PageCallContext): Promise<LargestGroups>
   return inSlices(context, function* (view) {
     const rows: JobGroup[] = [];
     let total = 0;
-    const walk = view.walk(view.shown([prefixInterval(prefix)]), view.revision);
+    const walk = view.walk(view.visibleIntervals([prefixInterval(prefix)]), view.revision);
     for (let left = COMPARED_MAX, key = walk.key; key !== undefined && left > 0; left--, key = walk.key) {
       if (view.spend(2 * SEEK_WORK + key.length / BYTES_PER_WORK)) yield;
       const slash = key.indexOf('/', prefix.length);
@@ -49,7 +49,7 @@ function rank(keys: QueueKeys, context: PageCallContext): Promise<LargestGroups>
       walk.seek(prefixInterval(key.slice(0, slash + 1)).end);
       const escaped = Buffer.from(key.slice(prefix.length, slash), 'latin1').toString();
       const name = escaped.replaceAll(/%25|%2F/g, decodeURIComponent);
-      const jobs = isGroup(name) ? countBelow(context, keys.line(name)) : 0;
+      const jobs = isGroup(name) ? countUnderPrefix(context, keys.groupPrefix(name)) : 0;
       if (jobs === 0) continue;
       total += 1;
       rows.splice(rows.findLastIndex((other) => other.jobs >= jobs) + 1, 0, { name, jobs });
@@ -59,16 +59,16 @@ function rank(keys: QueueKeys, context: PageCallContext): Promise<LargestGroups>
   });
 }
 
-async function firstOf(
+async function firstJobOf(
   store: Store,
   keys: QueueKeys,
   group: JobGroup,
   signal: AbortSignal,
 ): Promise<JobGroup['first']> {
-  const line = keys.line(group.name);
-  let id = (await store.kv.get(line, { signal }))?.value.toString();
+  const groupPrefix = keys.groupPrefix(group.name);
+  let id = (await store.kv.get(groupPrefix, { signal }))?.value.toString();
   // The key that names the group's current job does not exist until a worker runs.
-  if (id === undefined && group.jobs <= SORTED_MAX) [id] = await idsInLine(store, line, { signal });
+  if (id === undefined && group.jobs <= SORTED_MAX) [id] = await queuedIdsOfGroup(store, groupPrefix, { signal });
   const job = id === undefined ? undefined : await jobOf(store, keys, id, signal);
   return job && { id: job.id, state: job.state, error: job.error, dueAt: job.dueAt };
 }

@@ -3,7 +3,12 @@
  * the user who created it.
  */
 import type { Key, LeaseId } from '@quorate/store';
-import { type BrowseView, BYTES_PER_WORK, RESULT_KEY_BYTES_MAX, type Sliced } from '@quorate/store/browse/view';
+import {
+  type BrowseView,
+  BYTES_PER_WORK,
+  type IncrementalTask,
+  RESULT_KEY_BYTES_MAX,
+} from '@quorate/store/browse/view';
 import type { Lease, LeaseTimes, NamesRequest, Paged } from '@quorate/ui/protocol/work';
 import { jsonKey } from '../common/bytes.js';
 import type { PageCallContext } from '../common/call.js';
@@ -21,7 +26,7 @@ export function isRoot({ door }: PageCallContext): boolean {
 }
 
 /** Returns a lease's TTL and remaining time, which any user may see, or undefined if the lease has ended. */
-export function timesOf(id: LeaseId, context: PageCallContext): LeaseTimes | undefined {
+export function leaseTimesOf(id: LeaseId, context: PageCallContext): LeaseTimes | undefined {
   const info = context.door.store().lease(id);
   if (info === undefined) return undefined;
   const ttlMs = info.ttlMs ?? 1000 * info.ttlSeconds;
@@ -30,7 +35,7 @@ export function timesOf(id: LeaseId, context: PageCallContext): LeaseTimes | und
   return { id: id.toString(16), ttlMs, leftMs, user: user === context.user || isRoot(context) ? user : undefined };
 }
 
-function isShown(id: LeaseId, view: BrowseView, context: PageCallContext): boolean {
+function isVisible(id: LeaseId, view: BrowseView, context: PageCallContext): boolean {
   const { leases } = view.keyspace;
   const info = leases.get(id);
   if (info === undefined || context.door.refusalOf({ kind: 'lease-keys', lease: id }) !== undefined) return false;
@@ -50,11 +55,11 @@ function leaseOf(id: LeaseId, keysMax: number, view: BrowseView, context: PageCa
     if (keys.push(key) >= keysMax || bytes >= KEY_BYTES_MAX) break;
   }
   const isOfKey = leases.get(id)?.ttlMs !== undefined;
-  return { ...(timesOf(id, context) as LeaseTimes), isOfKey, keyCount: attached.size, keys: keys.map(jsonKey) };
+  return { ...(leaseTimesOf(id, context) as LeaseTimes), isOfKey, keyCount: attached.size, keys: keys.map(jsonKey) };
 }
 
-function* hasKey(id: LeaseId, matches: (key: Key) => boolean, view: BrowseView): Sliced<boolean> {
-  for (const key of view.keyspace.leases.keysNow(id)) {
+function* hasKey(id: LeaseId, matches: (key: Key) => boolean, view: BrowseView): IncrementalTask<boolean> {
+  for (const key of view.keyspace.leases.attachedKeys(id)) {
     if (matches(key)) return true;
     if (view.spend(1 + key.length / BYTES_PER_WORK)) yield;
   }
@@ -73,7 +78,7 @@ export function listLeases({ filter = '', after }: NamesRequest, context: PageCa
     for (const { lease: id } of all) {
       if (view.spend(seesAll ? 1 : 2)) yield;
       if (filter !== '' && !matches(id.toString(16)) && !(yield* hasKey(id, matches, view))) continue;
-      if (!isShown(id, view, context)) continue;
+      if (!isVisible(id, view, context)) continue;
       count += 1;
       if (count <= from) continue;
       if (rows.length === PAGE_ROWS || bytes >= RESULT_KEY_BYTES_MAX) {
@@ -91,7 +96,7 @@ export function listLeases({ filter = '', after }: NamesRequest, context: PageCa
 export function showLease(id: LeaseId, context: PageCallContext): Lease | undefined {
   const view = context.door.store().browse();
   try {
-    return isShown(id, view, context) ? leaseOf(id, KEYS_MAX, view, context) : undefined;
+    return isVisible(id, view, context) ? leaseOf(id, KEYS_MAX, view, context) : undefined;
   } finally {
     view.release();
   }

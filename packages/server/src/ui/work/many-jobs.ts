@@ -17,21 +17,21 @@ import { READ_BYTES_MAX } from './queues.js';
 
 type Call = WorkCalls['jobs/change-failed'];
 type Request = Call['request'] & { readonly state: JobState };
-type Found = JobWindow['jobs'][number];
+type JobRef = JobWindow['jobs'][number];
 
 /** Number of jobs that are changed at a time. */
-const CHANGED_TOGETHER = 16;
+const BATCH_SIZE = 16;
 /** Number of jobs, and milliseconds of changes, after which a call returns a cursor. */
-const CHANGED_MAX = 512;
-const CHANGING_MS = 1_000;
+const JOBS_PER_CALL_MAX = 512;
+const CALL_MS_MAX = 1_000;
 /** Fraction of the failed jobs that one call may retry if that is more than JOBS_PER_CALL_MAX, because each call reads all their keys. */
 const RETRIED_SHARE = 1 / 32;
 
-function byAge(one: Found, other: Found): number {
+function byAge(one: JobRef, other: JobRef): number {
   return one.revision - other.revision || Number(one.id > other.id) - Number(one.id < other.id);
 }
 
-function cursorOf({ change }: Request, { id, revision }: Found): string {
+function cursorOf({ change }: Request, { id, revision }: JobRef): string {
   return change === 'retry' ? `${revision} ${id}` : id;
 }
 
@@ -41,11 +41,11 @@ async function oldestOf(request: Request, reader: Store, signal: AbortSignal): P
   const [, revision = 0, id = ''] = /^(\d+) (.*)$/s.exec(request.after ?? '') ?? [];
   const cursor = { id, revision: Number(revision) };
   const { failed } = await reader.queue(queue).counts({ signal });
-  const most = Math.max(CHANGED_MAX, Math.floor(failed * RETRIED_SHARE));
-  let jobs: Found[] = [];
+  const most = Math.max(JOBS_PER_CALL_MAX, Math.floor(failed * RETRIED_SHARE));
+  let jobs: JobRef[] = [];
   let after: string | undefined;
   do {
-    const window = await windowOf(reader, new QueueKeys(queue), { state, after, keysMax: CHANGED_MAX, signal });
+    const window = await windowOf(reader, new QueueKeys(queue), { state, after, keysMax: JOBS_PER_CALL_MAX, signal });
     jobs.push(...window.jobs.filter((job) => job.revision <= seenRevision && byAge(job, cursor) > 0));
     after = window.next;
     if (after === undefined || jobs.length > 2 * most) jobs = jobs.toSorted(byAge).slice(0, most);
@@ -71,29 +71,29 @@ async function changeJobs(request: Request, context: PageCallContext): Promise<C
   const { state, group, change, seenRevision, after } = request;
   const reader = boundedStore(context, READ_BYTES_MAX);
   const [queue, keys] = [store.queue(request.queue), new QueueKeys(request.queue)];
-  const withGroup = async (found: Found): Promise<Found & { readonly group?: string | undefined }> => {
+  const withGroup = async (found: JobRef): Promise<JobRef & { readonly group?: string | undefined }> => {
     if (change === 'remove' && group === undefined) return found;
     const job = await jobOf(store, keys, found.id, { signal }, unparsedJobIn);
     return job?.state === state ? { ...found, group: job.group } : found;
   };
-  const retry = ({ id }: Found): Promise<boolean> => queue.retry(id, { signal });
-  const remove = async ({ id, revision }: Found): Promise<boolean> => {
+  const retry = ({ id }: JobRef): Promise<boolean> => queue.retry(id, { signal });
+  const remove = async ({ id, revision }: JobRef): Promise<boolean> => {
     if (state !== 'failed') return await queue.remove(id, { signal });
     // Queue.remove() would also delete a job that somebody has retried meanwhile.
     const key = keys.of('failed', id);
-    const isSeen = [when.createRevision(key, '=', revision), when.modRevision(key, '<', seenRevision + 1)];
-    const deletions = [key, keys.mark('alone', id), keys.mark('shared', id)].map((one) => op.delete(one));
-    const txn = store.txn().when(...isSeen);
+    const isUnchanged = [when.createRevision(key, '=', revision), when.modRevision(key, '<', seenRevision + 1)];
+    const deletions = [key, keys.marker('alone', id), keys.marker('shared', id)].map((one) => op.delete(one));
+    const txn = store.txn().when(...isUnchanged);
     return (await txn.do(...deletions).commit({ signal })).succeeded;
   };
   const { jobs, next } = await (change === 'retry'
     ? oldestOf(request, reader, signal)
-    : windowOf(reader, keys, { state, after, keysMax: CHANGED_MAX, signal }));
-  const endMs = store.clock.nowMs() + CHANGING_MS;
+    : windowOf(reader, keys, { state, after, keysMax: JOBS_PER_CALL_MAX, signal }));
+  const endMs = store.clock.nowMs() + CALL_MS_MAX;
   let changed = 0;
-  for (let from = 0; from < jobs.length; from += CHANGED_TOGETHER) {
-    if (from > 0 && store.clock.nowMs() >= endMs) return { changed, next: cursorOf(request, jobs[from - 1] as Found) };
-    const seen = jobs.slice(from, from + CHANGED_TOGETHER).filter(({ revision }) => revision <= seenRevision);
+  for (let from = 0; from < jobs.length; from += BATCH_SIZE) {
+    if (from > 0 && store.clock.nowMs() >= endMs) return { changed, next: cursorOf(request, jobs[from - 1] as JobRef) };
+    const seen = jobs.slice(from, from + BATCH_SIZE).filter(({ revision }) => revision <= seenRevision);
     const chosen = (await Promise.all(seen.map(withGroup))).filter((job) => group === undefined || job.group === group);
     const results = await (change === 'retry' ? changeInOrder(chosen, retry) : Promise.all(chosen.map(remove)));
     changed += results.filter(Boolean).length;

@@ -1,6 +1,6 @@
 /** Cuts lists of names into pages, and finds the names of the queues and schedules that the caller may read. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { Shape } from '@quorate/api/arguments';
+import type { FieldChecks } from '@quorate/api/arguments';
 import type { Key } from '@quorate/store';
 import { BYTES_PER_WORK } from '@quorate/store/browse/view';
 import { type Interval, keyRangeOf, prefixInterval } from '@quorate/store/keyspace/key-ranges';
@@ -8,14 +8,17 @@ import { NO_VERSION } from '@quorate/store/keyspace/versions';
 import type { NamesRequest, Paged } from '@quorate/ui/protocol/work';
 import { checks } from '../common/arguments.js';
 import type { PageCallContext } from '../common/call.js';
-import { unlessBad } from './bounded-store.js';
+import { readOrFallback } from './bounded-store.js';
 import { inSlices } from './slices.js';
 
 export const PAGE_ROWS = 50;
 /** Length to which a longer name is cut. A list keeps a page of names in memory, and a key can have a megabyte. */
 export const NAME_CHARS_MAX = 4_096;
 
-export const NAMES: Shape<NamesRequest> = { filter: checks.optional(checks.text), after: checks.optional(checks.text) };
+export const NAME_LIST_ARGUMENTS: FieldChecks<NamesRequest> = {
+  filter: checks.optional(checks.text),
+  after: checks.optional(checks.text),
+};
 
 /** Returns text as the store keeps it: one character per byte. */
 export function keyOf(text: string): Key {
@@ -39,11 +42,11 @@ export function pageOf(names: Iterable<string>, { filter, after }: NamesRequest)
 export async function rowsOf<Name, Row>(
   names: readonly Name[],
   read: (name: Name) => Promise<Row>,
-  together: number = 5,
+  batchSize: number = 5,
 ): Promise<Row[]> {
   const rows: Row[] = [];
-  for (let from = 0; from < names.length; from += together) {
-    rows.push(...(await Promise.all(names.slice(from, from + together).map(read))));
+  for (let from = 0; from < names.length; from += batchSize) {
+    rows.push(...(await Promise.all(names.slice(from, from + batchSize).map(read))));
     await nextTurn();
   }
   return rows;
@@ -59,12 +62,12 @@ export interface Registry<Row> {
   /** Returns the name in a key. Exactly one key must give each name. */
   readonly nameIn: (key: Buffer) => string | undefined;
   /** The prefix of the keys that a caller must be able to read in order to see a name. */
-  readonly homeOf: (name: string) => string;
+  readonly dataPrefixOf: (name: string) => string;
   /** Number of rows that are read at a time. */
-  readonly together: number;
+  readonly batchSize: number;
   /** Returns undefined if the name has gone meanwhile. */
   readonly rowOf: (name: string) => Promise<Row | undefined>;
-  readonly badRowOf: (name: string, problem: string) => Row;
+  readonly errorRowOf: (name: string, problem: string) => Row;
 }
 
 /** Returns a page of the rows that the caller may read. A row whose records are too large says so, and the others are served. */
@@ -77,11 +80,11 @@ export async function listRows<Row>(
   await context.store.txn().commit({ signal: context.signal });
   const page = await namesOf(request, context, registry);
   const read = async (name: string): Promise<Row | undefined> => {
-    const bad = (problem: string): Row => registry.badRowOf(name, problem);
+    const bad = (problem: string): Row => registry.errorRowOf(name, problem);
     if (name.length > NAME_CHARS_MAX) return bad(`the name is too long to show; allowed: ${NAME_CHARS_MAX} characters`);
-    return await unlessBad(registry.rowOf(name), bad);
+    return await readOrFallback(registry.rowOf(name), bad);
   };
-  const rows = await rowsOf(page.rows, read, registry.together);
+  const rows = await rowsOf(page.rows, read, registry.batchSize);
   return { ...page, rows: rows.filter((row) => row !== undefined) };
 }
 
@@ -89,19 +92,20 @@ export async function listRows<Row>(
 function namesOf(
   { filter, after }: NamesRequest,
   context: PageCallContext,
-  { prefix, nameIn, homeOf }: Pick<Registry<unknown>, 'prefix' | 'nameIn' | 'homeOf'>,
+  { prefix, nameIn, dataPrefixOf }: Pick<Registry<unknown>, 'prefix' | 'nameIn' | 'dataPrefixOf'>,
 ): Promise<Paged<string>> {
   const matches = matcherOf(filter);
   return inSlices(context, function* (view) {
     /** The smallest names so far, in order: those of the page, and one more. */
     const names: string[] = [];
     let total = 0;
-    const keys = view.walk(view.shown([prefixInterval(prefix)]), view.revision);
+    const keys = view.walk(view.visibleIntervals([prefixInterval(prefix)]), view.revision);
     for (let key = keys.key; key !== undefined; keys.next(), key = keys.key) {
       if (view.spend(4 + key.length / BYTES_PER_WORK)) yield;
       if ((yield* view.versionAt(keys.head, view.revision)) === NO_VERSION) continue;
       const whole = nameIn(Buffer.from(key, 'latin1'));
-      if (whole === undefined || !matches(whole) || !mayRead(context, prefixInterval(keyOf(homeOf(whole))))) continue;
+      if (whole === undefined || !matches(whole) || !mayRead(context, prefixInterval(keyOf(dataPrefixOf(whole)))))
+        continue;
       const name = whole.length > NAME_CHARS_MAX ? `${Buffer.from(whole.slice(0, NAME_CHARS_MAX)).toString()}…` : whole;
       total += 1;
       if ((after !== undefined && name <= after) || name > (names[PAGE_ROWS] ?? name) || names.includes(name)) continue;

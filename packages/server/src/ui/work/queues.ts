@@ -1,13 +1,13 @@
 /** Reads queues and their jobs. No read costs more in a long queue than in one of SORTED_MAX jobs. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Store } from '@quorate/api';
-import { clipped } from '@quorate/api/common';
+import { truncateText } from '@quorate/api/common';
 import {
-  idsInLine,
   idsOf,
   isAgeSampled,
   QUEUES_PREFIX,
   QueueKeys,
+  queuedIdsOfGroup,
   queueIn,
   type StoredJob,
   stateCountsOf,
@@ -19,8 +19,8 @@ import {
 import type { Job, JobText, NamesRequest, Paged, QueueRow, WorkCalls, Worker } from '@quorate/ui/protocol/work';
 import type { PageCallContext } from '../common/call.js';
 import { conflict, notFound } from '../common/errors.js';
-import { boundedStore, problemOf, unlessBad } from './bounded-store.js';
-import { timesOf } from './leases.js';
+import { boundedStore, readOrFallback, tooLargeMessageOf } from './bounded-store.js';
+import { leaseTimesOf } from './leases.js';
 import { listRows, PAGE_ROWS } from './pages.js';
 
 type RequestOf<Name extends keyof WorkCalls> = WorkCalls[Name]['request'];
@@ -39,10 +39,10 @@ const WORKERS_MAX = 100;
 export const READ_BYTES_MAX: number = 4 * 1024 * 1024;
 /** Max bytes of the records of a queue's workers, which are all parsed. */
 const WORKERS_BYTES_MAX = 512 * 1024;
-const NO_JOB = 'this record is not a job, so no worker runs it';
+const NOT_A_JOB_MESSAGE = 'this record is not a job, so no worker runs it';
 
 /** Prefix of a sorted list's cursor, which is an offset. The cursor of any other list is `>` and the last id. */
-const POSITION = '#';
+const OFFSET_CURSOR_PREFIX = '#';
 
 async function rowOf(name: string, store: Store, signal: AbortSignal): Promise<QueueRow> {
   try {
@@ -50,12 +50,12 @@ async function rowOf(name: string, store: Store, signal: AbortSignal): Promise<Q
     const isExact = !isAgeSampled(counts);
     return { name, ...counts, oldest: waitedMs === undefined ? undefined : { waitedMs, isExact } };
   } catch (error) {
-    const problem = problemOf(error);
+    const problem = tooLargeMessageOf(error);
     return { name, ...(await stateCountsOf(store, new QueueKeys(name), { signal })), ready: 0, problem };
   }
 }
 
-function badRowOf(name: string, problem: string): QueueRow {
+function errorRowOf(name: string, problem: string): QueueRow {
   return { name, running: 0, waiting: 0, delayed: 0, failed: 0, workers: 0, paused: false, ready: 0, problem };
 }
 
@@ -64,10 +64,10 @@ export function listQueues(request: NamesRequest, context: PageCallContext): Pro
   return listRows(request, context, {
     prefix: QUEUES_PREFIX,
     nameIn: queueIn,
-    homeOf: (name) => new QueueKeys(name).prefix,
-    together: 5,
+    dataPrefixOf: (name) => new QueueKeys(name).prefix,
+    batchSize: 5,
     rowOf: (name) => rowOf(name, store, context.signal),
-    badRowOf,
+    errorRowOf,
   });
 }
 
@@ -76,13 +76,13 @@ export async function showQueue({ name }: RequestOf<'queue'>, context: PageCallC
   const { revision } = context.door.header;
   const queue = await rowOf(name, boundedStore(context, READ_BYTES_MAX), signal);
   const read = workerRecordsOf(boundedStore(context, WORKERS_BYTES_MAX), new QueueKeys(name), { signal });
-  const records = await unlessBad(read, () => [undefined]);
+  const records = await readOrFallback(read, () => [undefined]);
   const workers = records.filter((worker) => worker !== undefined).slice(0, WORKERS_MAX);
   const problem = `a value below ${name}/.queue/workers/ is too large or is not the record of a worker`;
   return {
     queue: records.includes(undefined) ? { problem, ...queue } : queue,
     revision,
-    usedUp: await usedUpLimitOf(name, workers, context),
+    usedUp: await exhaustedRateLimitOf(name, workers, context),
     workers: workers.map(({ process, startedAt, parallel, attempts, rateLimit, keepDoneMs }) => ({
       process,
       startedAt,
@@ -95,7 +95,7 @@ export async function showQueue({ name }: RequestOf<'queue'>, context: PageCallC
 }
 
 /** Returns the first worker's rate limit if that of every worker is used up. */
-async function usedUpLimitOf(
+async function exhaustedRateLimitOf(
   name: string,
   workers: readonly Pick<Worker, 'rateLimit'>[],
   { store, signal }: PageCallContext,
@@ -110,24 +110,24 @@ async function usedUpLimitOf(
 }
 
 /** Presents a malformed record as a job with an error, so that the user can see and remove it. */
-function shownJobIn(bytes: Uint8Array): StoredJob {
+function parseJobForDisplay(bytes: Uint8Array): StoredJob {
   const start = (): string => Buffer.from(bytes.subarray(0, PREVIEW_CHARS)).toString();
-  return unparsedJobIn(bytes) ?? { value: JSON.stringify(start()), failures: 0, error: NO_JOB };
+  return unparsedJobIn(bytes) ?? { value: JSON.stringify(start()), failures: 0, error: NOT_A_JOB_MESSAGE };
 }
 
 export async function jobOf(store: Store, keys: QueueKeys, id: string, signal: AbortSignal): Promise<Job | undefined> {
-  const found = await storedJobOf<string>(store, keys, id, { signal }, shownJobIn);
+  const found = await storedJobOf<string>(store, keys, id, { signal }, parseJobForDisplay);
   if (found === undefined) return undefined;
   const { value, result, ...job } = found;
-  return { ...job, ...measured(value), result: typeof result === 'string' ? measured(result) : undefined };
+  return { ...job, ...withByteLength(value), result: typeof result === 'string' ? withByteLength(result) : undefined };
 }
 
-function measured(json: string): JobText {
+function withByteLength(json: string): JobText {
   return { json, bytes: Buffer.byteLength(json) };
 }
 
 function previewOf({ json, bytes }: JobText): JobText {
-  return { json: clipped(json, PREVIEW_CHARS), bytes };
+  return { json: truncateText(json, PREVIEW_CHARS), bytes };
 }
 
 interface Candidates {
@@ -145,8 +145,8 @@ async function sortedIdsOf(
 ): Promise<readonly string[] | undefined> {
   const keys = new QueueKeys(queue);
   if (group !== undefined && state === 'waiting') {
-    const { count } = await store.kv.range({ prefix: keys.line(group), countOnly: true, signal });
-    return count <= SORTED_MAX ? await idsInLine(store, keys.line(group), { signal }) : undefined;
+    const { count } = await store.kv.range({ prefix: keys.groupPrefix(group), countOnly: true, signal });
+    return count <= SORTED_MAX ? await queuedIdsOfGroup(store, keys.groupPrefix(group), { signal }) : undefined;
   }
   const counts = await stateCountsOf(store, keys, { signal });
   const keyCount = state === 'waiting' ? counts.waiting + counts.running + counts.delayed : (counts[state] ?? 0);
@@ -164,9 +164,13 @@ async function candidatesOf(request: RequestOf<'jobs'>, store: Store, signal: Ab
   let last = after.startsWith('>') ? after.slice(1) : undefined;
   const sorted = last === undefined ? await sortedIdsOf(request, store, signal) : undefined;
   if (sorted !== undefined) {
-    const from = Math.max(0, Math.trunc(Number(after.slice(POSITION.length))) || 0);
+    const from = Math.max(0, Math.trunc(Number(after.slice(OFFSET_CURSOR_PREFIX.length))) || 0);
     const ids = sorted.slice(from);
-    return { order: 'turn', ids, after: (count) => (count < ids.length ? POSITION + (from + count) : undefined) };
+    return {
+      order: 'turn',
+      ids,
+      after: (count) => (count < ids.length ? OFFSET_CURSOR_PREFIX + (from + count) : undefined),
+    };
   }
   const ids: string[] = [];
   for (let windows = 0; windows < WINDOWS_MAX; windows += 1) {
@@ -185,7 +189,7 @@ export async function listJobs(request: RequestOf<'jobs'>, context: PageCallCont
   const [store, keys] = [boundedStore(context, READ_BYTES_MAX), new QueueKeys(request.queue)];
   const { order, ids, after } = await candidatesOf(request, store, signal);
   const jobOrBad = (id: string): Promise<Job | undefined> =>
-    unlessBad(jobOf(store, keys, id, signal), (error) => ({
+    readOrFallback(jobOf(store, keys, id, signal), (error) => ({
       id,
       state: request.state,
       json: 'null',
@@ -199,8 +203,8 @@ export async function listJobs(request: RequestOf<'jobs'>, context: PageCallCont
   const readMax = Math.min(ids.length, readMaxOf(request));
   while (read < readMax && rows.length < PAGE_ROWS && bytes < PAGE_BYTES) {
     // Read small jobs in batches, and large ones one per event loop iteration.
-    const together = read === 0 || bytes > 16_384 * read ? 1 : 7;
-    const some = ids.slice(read, Math.min(read + together, read + PAGE_ROWS - rows.length, readMax));
+    const batchSize = read === 0 || bytes > 16_384 * read ? 1 : 7;
+    const some = ids.slice(read, Math.min(read + batchSize, read + PAGE_ROWS - rows.length, readMax));
     for (const job of await Promise.all(some.map(jobOrBad))) {
       if (job === undefined) continue;
       bytes += job.bytes + (job.result?.bytes ?? 0);
@@ -218,7 +222,7 @@ export async function showJob({ queue, id }: RequestOf<'job'>, context: PageCall
   const job = await jobOf(store, new QueueKeys(queue), id, signal);
   if (job?.state !== 'running') return { job };
   const claim = await store.kv.get(new QueueKeys(queue).of('claims', id), { signal });
-  return { job, lease: claim && timesOf(claim.lease, context) };
+  return { job, lease: claim && leaseTimesOf(claim.lease, context) };
 }
 
 /** `json` is the parsed value. */

@@ -2,7 +2,7 @@
  * Sample data: a small shop below `shop/`, with something to see on every page. The shop's processes are real workers, schedulers and
  * holders of locks, so retrying a job or triggering a schedule works too.
  */
-import { linked, onAbort, op, type Store, StoreError, when } from '@quorate/api';
+import { linkSignals, onAbort, op, type Store, StoreError, when } from '@quorate/api';
 import { pause } from '@quorate/api/common';
 import { CHANGES, FIRST_VALUES } from './sample-keys.js';
 
@@ -12,7 +12,7 @@ const HOUR_MS = 3_600_000;
 const ttlMs = 60_000;
 const POLL_MS = 10;
 /** Longest time in milliseconds that writing the sample may take. */
-const WRITING_MS = 60_000;
+const SETUP_TIMEOUT_MS = 60_000;
 
 interface Shop {
   readonly webs: readonly [Store, Store, Store];
@@ -35,8 +35,8 @@ export async function startSample(
   const webs = await Promise.all([storeOf('web-1/4120'), storeOf('web-2/3877'), storeOf('web-3/5209')]);
   const workers = await Promise.all([storeOf('worker-1/812'), storeOf('worker-2/790')]);
   const { clock } = webs[0];
-  const running = linked(signal);
-  const endMs = clock.nowMs() + WRITING_MS;
+  const running = linkSignals(signal);
+  const endMs = clock.nowMs() + SETUP_TIMEOUT_MS;
   const shop: Shop = {
     webs,
     workers,
@@ -61,7 +61,7 @@ export async function startSample(
   }
 }
 
-function ended(signal: AbortSignal): Promise<void> {
+function untilAborted(signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => void onAbort(signal, resolve));
 }
 
@@ -118,7 +118,7 @@ async function startQueues({ webs: [web], workers, signal, run, until }: Shop): 
     const value = { source: `uploads/autumn-${photo}.jpg`, widths: [320, 640, 1280] };
     await images.add(value, { id: `autumn-${photo}`, priority: photo === 9 ? 10 : 0 });
   }
-  run(workers[1].queue(`${ROOT}thumbnails`).work((_, job) => ended(job.signal), { parallel: 2, ttlMs, signal }));
+  run(workers[1].queue(`${ROOT}thumbnails`).work((_, job) => untilAborted(job.signal), { parallel: 2, ttlMs, signal }));
 
   for (const month of ['07', '08', '09'])
     await web.queue(`${ROOT}exports`).add({ report: 'vat', month }, { id: `vat-${month}` });
@@ -179,22 +179,26 @@ async function startSchedules({ workers, signal, run, until }: Shop): Promise<vo
 async function startLocks({ webs, workers, signal, run, until }: Shop): Promise<void> {
   const options = { ttlMs, signal };
   const hold = async (held: { readonly signal: AbortSignal }): Promise<void> => {
-    const either = linked(signal, held.signal);
-    await ended(either.signal);
+    const either = linkSignals(signal, held.signal);
+    await untilAborted(either.signal);
     either.end();
   };
-  const line = async (name: string, stores: readonly Store[], join: (store: Store, name: string) => Promise<void>) => {
+  const queueUp = async (
+    name: string,
+    stores: readonly Store[],
+    join: (store: Store, name: string) => Promise<void>,
+  ) => {
     for (const [ahead, store] of stores.entries()) {
       run(join(store, ROOT + name));
       await until(async () => (await store.kv.range({ prefix: `${ROOT}${name}/`, countOnly: true })).count > ahead);
     }
   };
   await Promise.all([
-    line('locks/migration', webs, (store, name) => store.lock(name, options, hold)),
-    line('locks/payment-api', [...workers, ...webs], (store, name) =>
+    queueUp('locks/migration', webs, (store, name) => store.lock(name, options, hold)),
+    queueUp('locks/payment-api', [...workers, ...webs], (store, name) =>
       store.semaphore(name, { count: 3, ...options }, hold),
     ),
-    line('leader', workers, (store, name) => store.lead(name, hold, options)),
+    queueUp('leader', workers, (store, name) => store.lead(name, hold, options)),
   ]);
 }
 

@@ -1,9 +1,9 @@
 /** Reads and changes schedules. */
-import { keysOf, nameIn, SCHEDULES_PREFIX } from '@quorate/api/internal';
+import { keysOf, SCHEDULES_PREFIX, scheduleNameOf } from '@quorate/api/internal';
 import type { NamesRequest, Paged, Schedule, WorkCalls } from '@quorate/ui/protocol/work';
 import type { PageCallContext } from '../common/call.js';
 import { notFound } from '../common/errors.js';
-import { boundedStore, unlessBad } from './bounded-store.js';
+import { boundedStore, readOrFallback } from './bounded-store.js';
 import { keyOf, listRows, mayRead } from './pages.js';
 
 /** Maximum bytes read for one schedule: three times what the records of 1,000 processes take. */
@@ -11,7 +11,7 @@ const SCHEDULE_BYTES_MAX = 512 * 1024;
 /** Number of processes in a row of the list, which only shows whether there are any. */
 const LISTED_PROCESSES_MAX = 20;
 
-function badRowOf(name: string, problem: string): Schedule {
+function errorRowOf(name: string, problem: string): Schedule {
   return { name, paused: false, runs: [], processes: [], problem };
 }
 
@@ -21,7 +21,7 @@ export function listSchedules(request: NamesRequest, context: PageCallContext): 
   return listRows<Schedule>(request, context, {
     prefix: SCHEDULES_PREFIX,
     nameIn: (key) => {
-      const name = nameIn(key);
+      const name = scheduleNameOf(key);
       if (name === undefined || !key.toString('latin1').endsWith('/last')) return name;
       // Skip the `last` key if the schedule also has a settings key, so that the schedule is listed once.
       const settings = keyOf(keysOf(name).settings);
@@ -29,19 +29,19 @@ export function listSchedules(request: NamesRequest, context: PageCallContext): 
         mayRead(context, { from: settings, end: `${settings}\0` }) && door.store().get(settings) !== undefined;
       return isDouble ? undefined : name;
     },
-    homeOf: (name) => keysOf(name).prefix,
-    together: 2,
+    dataPrefixOf: (name) => keysOf(name).prefix,
+    batchSize: 2,
     rowOf: async (name) => {
       const status = await store.scheduled(name).status({ signal });
       return status && { ...status, processes: status.processes.slice(-LISTED_PROCESSES_MAX) };
     },
-    badRowOf,
+    errorRowOf,
   });
 }
 
 export function showSchedule(name: string, context: PageCallContext): Promise<Schedule | undefined> {
   const status = boundedStore(context, SCHEDULE_BYTES_MAX).scheduled(name).status({ signal: context.signal });
-  return unlessBad<Schedule | undefined>(status, (problem) => badRowOf(name, problem));
+  return readOrFallback<Schedule | undefined>(status, (problem) => errorRowOf(name, problem));
 }
 
 export async function changeSchedule(

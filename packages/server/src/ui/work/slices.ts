@@ -1,13 +1,13 @@
 /** Runs a walk over leases or keys in slices, so that other requests run in between. */
 import { slicedWork } from '@quorate/replica/serving';
-import type { BrowseView, Sliced } from '@quorate/store/browse/view';
+import type { BrowseView, IncrementalTask } from '@quorate/store/browse/view';
 import type { PageCallContext } from '../common/call.js';
 import { CallError } from '../common/errors.js';
 
 /** Runs `walk` until it returns. The view gives every lease and key, so `walk` must authorize each one that it reveals. */
 export async function inSlices<Result>(
   context: PageCallContext,
-  walk: (view: BrowseView) => Sliced<Result>,
+  walk: (view: BrowseView) => IncrementalTask<Result>,
 ): Promise<Result> {
   const view = context.door.store().browse();
   try {

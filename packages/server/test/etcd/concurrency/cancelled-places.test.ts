@@ -7,7 +7,16 @@ import { test } from 'node:test';
 import type { ClientUnaryCall } from '@grpc/grpc-js';
 import { type MessageInit, type Method, SERVICES } from '@quorate/proto';
 import type { MemberDoor } from '@quorate/replica';
-import { bytes, call, doorWith, type RunningEtcd, runEtcd, text, turns, until } from '@quorate/testkit/servers/server';
+import {
+  bytes,
+  call,
+  doorWith,
+  type RunningEtcd,
+  runEtcd,
+  text,
+  until,
+  yieldEventLoop,
+} from '@quorate/testkit/servers/server';
 
 const { Lock, Unlock } = SERVICES['v3lockpb.Lock'];
 const { Campaign, Resign } = SERVICES['v3electionpb.Election'];
@@ -178,5 +187,5 @@ test('a place in the queue that cannot be given up without a leader is given up 
   await until(() => ended(server, 'Lock', CANCELLED) === 1);
   assert.deepEqual(await keys(server), ['name/1', 'name/2']);
   isLeaderless = false;
-  while ((await keys(server)).length > 1) await turns();
+  while ((await keys(server)).length > 1) await yieldEventLoop();
 });

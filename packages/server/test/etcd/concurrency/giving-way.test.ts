@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { SERVICES } from '@quorate/proto';
-import { bytes, call, type RunningEtcd, refuses, runEtcd, until } from '@quorate/testkit/servers/server';
+import { assertEtcdError, bytes, call, type RunningEtcd, runEtcd, until } from '@quorate/testkit/servers/server';
 
 const name = bytes('name');
 const ENTRIES: Readonly<Record<string, (server: RunningEtcd, lease: bigint) => Promise<unknown>>> = {
@@ -17,7 +17,7 @@ for (const [method, enter] of Object.entries(ENTRIES)) {
     const keys = (): number => server.member.cluster.status().keys;
     for (const ID of [1n, 2n]) await call(server, SERVICES['etcdserverpb.Lease'].LeaseGrant, { ID, TTL: 60 });
     await enter(server, 1n);
-    const refused = refuses(enter(server, 2n), 'NoLeader');
+    const refused = assertEtcdError(enter(server, 2n), 'NoLeader');
     await until(() => keys() === 2, 'the second call waits');
     isYielding = true;
     await server.member.kv.delete('name/1');

@@ -3,15 +3,15 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type LeaderResponse, type MessageInit, SERVICES } from '@quorate/proto';
 import {
+  assertEtcdError,
   bytes,
   call,
   metadataOf,
   type RunningEtcd,
-  refuses,
   runEtcd,
   text,
-  turns,
   until,
+  yieldEventLoop,
 } from '@quorate/testkit/servers/server';
 
 const { Lock, Unlock } = SERVICES['v3lockpb.Lock'];
@@ -65,7 +65,7 @@ test('a candidate in the middle that gives up does not change the order of the o
   const server = await runEtcd(t);
   for (const id of [1n, 2n, 3n]) await lease(server, id);
   const first = await call(server, Lock, { name: NAME, lease: 1n });
-  const second = refuses(call(server, Lock, { name: NAME, lease: 2n }), 'SessionExpired');
+  const second = assertEtcdError(call(server, Lock, { name: NAME, lease: 2n }), 'SessionExpired');
   await until(() => watchers(server) === 1);
   let isThirdThere = false;
   const third = call(server, Lock, { name: NAME, lease: 3n }).then(() => {
@@ -73,7 +73,7 @@ test('a candidate in the middle that gives up does not change the order of the o
   });
   await until(() => watchers(server) === 2);
   await call(server, DeleteRange, { key: bytes('name/2') });
-  await turns();
+  await yieldEventLoop();
   assert.equal(isThirdThere, false, 'it waits for the first now');
   assert.equal(watchers(server), 2);
   await call(server, Unlock, { key: first.key });
@@ -110,14 +110,14 @@ test('a client that disconnects while it waits loses its place in the queue', as
 
 test('the errors of etcd come with code Unknown, as through its own client', async (t) => {
   const server = await runEtcd(t);
-  await refuses(call(server, Lock, { name: NAME, lease: 5n }), 'LeaseNotFound', UNKNOWN);
-  await refuses(call(server, Unlock, {}), 'EmptyKey', UNKNOWN);
-  await refuses(call(server, Campaign, { name: NAME, lease: 5n }), 'LeaseNotFound', UNKNOWN);
-  await refuses(call(server, Proclaim, { leader: { name: NAME } }), 'EmptyKey', UNKNOWN);
-  await refuses(call(server, Resign, { leader: { name: NAME } }), 'EmptyKey', UNKNOWN);
-  await refuses(call(server, Proclaim, {}), 'MissingElectionLeader');
-  await refuses(call(server, Resign, {}), 'MissingElectionLeader');
-  await refuses(call(server, Leader, { name: NAME }), 'ElectionNoLeader');
+  await assertEtcdError(call(server, Lock, { name: NAME, lease: 5n }), 'LeaseNotFound', UNKNOWN);
+  await assertEtcdError(call(server, Unlock, {}), 'EmptyKey', UNKNOWN);
+  await assertEtcdError(call(server, Campaign, { name: NAME, lease: 5n }), 'LeaseNotFound', UNKNOWN);
+  await assertEtcdError(call(server, Proclaim, { leader: { name: NAME } }), 'EmptyKey', UNKNOWN);
+  await assertEtcdError(call(server, Resign, { leader: { name: NAME } }), 'EmptyKey', UNKNOWN);
+  await assertEtcdError(call(server, Proclaim, {}), 'MissingElectionLeader');
+  await assertEtcdError(call(server, Resign, {}), 'MissingElectionLeader');
+  await assertEtcdError(call(server, Leader, { name: NAME }), 'ElectionNoLeader');
 });
 
 test('an election: campaign, proclaim, resign, and the next one leads', async (t) => {
@@ -134,7 +134,7 @@ test('an election: campaign, proclaim, resign, and the next one leads', async (t
   assert.equal(text((await call(server, Leader, { name: NAME })).kv?.value), 'more');
   await call(server, Resign, { leader });
   assert.equal(text((await next).leader?.key), 'name/2');
-  await refuses(call(server, Proclaim, { leader, value: bytes('late') }), 'ElectionNotLeader');
+  await assertEtcdError(call(server, Proclaim, { leader, value: bytes('late') }), 'ElectionNotLeader');
   await call(server, Resign, { leader });
   assert.equal(text((await call(server, Leader, { name: NAME })).kv?.value), 'two');
 });
@@ -152,7 +152,7 @@ test('a candidate whose lease ends while it waits is not elected', async (t) => 
   const server = await runEtcd(t);
   for (const id of [1n, 2n]) await lease(server, id);
   const { leader } = await call(server, Campaign, { name: NAME, lease: 1n });
-  const second = refuses(call(server, Campaign, { name: NAME, lease: 2n }), 'ElectionNotLeader');
+  const second = assertEtcdError(call(server, Campaign, { name: NAME, lease: 2n }), 'ElectionNotLeader');
   await until(() => watchers(server) === 1);
   await call(server, LeaseRevoke, { ID: 2n });
   await call(server, Resign, { leader });
@@ -198,7 +198,7 @@ test('when the server stops, waiting calls end with an error', async (t) => {
   const server = await runEtcd(t);
   for (const id of [1n, 2n]) await lease(server, id);
   await call(server, Lock, { name: NAME, lease: 1n });
-  const waiting = refuses(call(server, Lock, { name: NAME, lease: 2n }), 'Stopped');
+  const waiting = assertEtcdError(call(server, Lock, { name: NAME, lease: 2n }), 'Stopped');
   await until(() => watchers(server) === 1);
   server.etcd.beginStop();
   await waiting;

@@ -3,18 +3,18 @@ import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import { SERVICES } from '@quorate/proto';
 import type { StateSnapshot } from '@quorate/replica';
-import { guard, PASSWORD, type TokensByCaller } from '@quorate/testkit/servers/guarded-server';
+import { PASSWORD, setUpAuth, type TokensByCaller } from '@quorate/testkit/servers/guarded-server';
 import { LEASE, LOCK_LEASE } from '@quorate/testkit/servers/permission-table';
 import {
   bytes,
-  Conversation,
   call,
+  DuplexCall,
   doorWith,
   JsonStream,
   type RunningEtcd,
   runEtcd,
   type TestEtcdOptions,
-  Watching,
+  WatchCall,
 } from '@quorate/testkit/servers/server';
 
 const AUTH = SERVICES['etcdserverpb.Auth'];
@@ -25,7 +25,7 @@ const TOKEN_TTL_MS = 60 * 60_000;
 
 async function start(t: TestContext, options?: TestEtcdOptions): Promise<readonly [RunningEtcd, TokensByCaller]> {
   const server = await runEtcd(t, options);
-  return [server, await guard(server)];
+  return [server, await setUpAuth(server)];
 }
 
 /** Deletes a user before the function returns, which a member without Raft can do. */
@@ -70,7 +70,7 @@ describe('a stream', () => {
 
   it('of renewals ends with a new password', async (t) => {
     const [server, { root, writer }] = await start(t);
-    const renewals = new Conversation(server, KEEP_ALIVE, { token: writer });
+    const renewals = new DuplexCall(server, KEEP_ALIVE, { token: writer });
     renewals.send({ ID: LEASE });
     await renewals.next();
     await call(server, AUTH.UserChangePassword, { name: 'writer', password: `new ${PASSWORD}` }, { token: root });
@@ -82,7 +82,7 @@ describe('a stream', () => {
   it('of watches creates no watch with an expired token, and keeps those that it has', async (t) => {
     t.mock.timers.enable({ apis: ['Date'], now: Date.now() });
     const [server, { reader }] = await start(t);
-    const watching = new Watching(server, { token: reader });
+    const watching = new WatchCall(server, { token: reader });
     watching.create({ key: bytes('mine') });
     await watching.next();
     t.mock.timers.tick(TOKEN_TTL_MS + 1);
@@ -96,7 +96,7 @@ describe('a stream', () => {
 
   it('of watches reports no progress to a deleted user', async (t) => {
     const [server, { reader }] = await start(t);
-    const watching = new Watching(server, { token: reader });
+    const watching = new WatchCall(server, { token: reader });
     watching.create({ key: bytes('mine') });
     await watching.next();
     deleteAtOnce(server, 'reader');
@@ -108,17 +108,17 @@ describe('a stream', () => {
 
   it('of watches asks for a login once users are turned on, without waiting for an event', async (t) => {
     const server = await runEtcd(t);
-    const watching = new Watching(server);
+    const watching = new WatchCall(server);
     watching.create({ key: bytes('shared'), progressNotify: true });
     await watching.next();
-    await guard(server);
+    await setUpAuth(server);
     assert.match((await watching.next()).cancelReason, /invalid auth token$/u);
     watching.stream.cancel();
   });
 
   it('waits for the check of a password, and loses no request meanwhile', async (t) => {
     const [server] = await start(t);
-    const renewals = new Conversation(server, KEEP_ALIVE, { authorization: `Basic ${btoa(`writer:${PASSWORD}`)}` });
+    const renewals = new DuplexCall(server, KEEP_ALIVE, { authorization: `Basic ${btoa(`writer:${PASSWORD}`)}` });
     for (const ID of [LEASE, LOCK_LEASE]) renewals.send({ ID });
     renewals.stream.end();
     await renewals.ended();

@@ -10,13 +10,13 @@ import { Client } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
 import { directDoor, type Member, type OpenOptions, open, restore } from '@quorate/replica';
 import { freePorts, waitUntil } from '@quorate/testkit';
-import { Doors } from '@quorate/testkit/servers/entrances';
+import { ProtocolClients } from '@quorate/testkit/servers/entrances';
 import {
   CHEAP_HASH,
-  doorsOf,
-  guard,
+  clientsOf,
   logIn,
   PASSWORD,
+  setUpAuth,
   type TokensByCaller,
 } from '@quorate/testkit/servers/guarded-server';
 import { PageClient } from '@quorate/testkit/servers/page-calls';
@@ -158,7 +158,7 @@ describe('the permission table', () => {
     callers: Parameters<typeof admittedInError>[0],
   ): Promise<{ readonly admitted: readonly string[]; readonly hadLeader: boolean }> {
     const admitted = admittedInError(callers);
-    const probe = new Doors(t, { address: third.address });
+    const probe = new ProtocolClients(t, { address: third.address });
     // Each round trip of the probe lets the calls, which were sent earlier, advance by a step.
     for (let step = 0; step < 10; step += 1) await probe.keyApi(['GET', '/version']);
     const hadLeader = third.member.door.hasLeader();
@@ -172,7 +172,7 @@ describe('the permission table', () => {
     await first.member.ready();
     second = await serve('second', { peer, join });
     await waitUntil(() => isVoter(second), 'the second member votes');
-    tokens = await guard({ address: first.address, member: { door: directDoor(first.member.door) } });
+    tokens = await setUpAuth({ address: first.address, member: { door: directDoor(first.member.door) } });
     const [port = 0] = await freePorts(1);
     valve = new Valve(port);
     thirdPeer = { listen: `127.0.0.1:${port}`, advertise: await valve.listen() };
@@ -188,7 +188,7 @@ describe('the permission table', () => {
     third = await serve('third', { peer: thirdPeer, join });
     assert.equal(third.member.door.rights().auth.isEnabled, false);
     const byPage = admittedByPage(third, '', true);
-    const { admitted } = await admittedWhileShut(t, doorsOf(t, third.address, tokens));
+    const { admitted } = await admittedWhileShut(t, clientsOf(t, third.address, tokens));
     assert.deepEqual([...admitted, ...(await byPage)], []);
     await waitUntil(() => isVoter(third), 'the third member votes');
   });
@@ -203,7 +203,7 @@ describe('the permission table', () => {
     const { token } = await clientOf(t, third).call(AUTH.Authenticate, { name: 'former', password: PASSWORD });
     valve.isShut = true;
     await auth.deleteUser('former');
-    const former = new Doors(t, { address: third.address, token });
+    const former = new ProtocolClients(t, { address: third.address, token });
     const byPage = admittedByPage(third, token, false);
     const { admitted, hadLeader } = await admittedWhileShut(t, new Map([['former', former]]));
     assert.deepEqual(await byPage, []);
@@ -222,7 +222,7 @@ describe('the permission table', () => {
     await restore({ source, dir: path.join(folder, 'restored'), name: 'restored' });
     const restored = await serve('restored', {});
     const own = await logIn(clientOf(t, restored), tokens.root);
-    assert.deepEqual(await wrongAnswers(doorsOf(t, restored.address, own)), []);
+    assert.deepEqual(await wrongAnswers(clientsOf(t, restored.address, own)), []);
   });
 
   it('holds at a removed member that restarts and finds nobody to tell it so', async (t) => {
@@ -232,6 +232,6 @@ describe('the permission table', () => {
     await Promise.all([first.close(), second.close()]);
     const removed = await serve('third', { peer: thirdPeer, electionMs: 200, heartbeatMs: 20 });
     const byPage = admittedByPage(removed, tokens.root, false);
-    assert.deepEqual([...(await admittedInError(doorsOf(t, removed.address, tokens))), ...(await byPage)], []);
+    assert.deepEqual([...(await admittedInError(clientsOf(t, removed.address, tokens))), ...(await byPage)], []);
   });
 });

@@ -4,10 +4,10 @@ import { describe, it, test } from 'node:test';
 import { SERVICES } from '@quorate/proto';
 import { directDoor, type ServedDoor, UserDoor } from '@quorate/replica';
 import { QUORATE_ETCD } from '@quorate/testkit';
-import { doorsOf, guard, PASSWORD, startWithCertificates } from '@quorate/testkit/servers/guarded-server';
+import { clientsOf, PASSWORD, setUpAuth, startWithCertificates } from '@quorate/testkit/servers/guarded-server';
 import { LEASE, ROWS, type TokenCaller } from '@quorate/testkit/servers/permission-table';
-import { bytes, Conversation, call, refuses, runEtcd, Watching } from '@quorate/testkit/servers/server';
-import { rightOf } from '../../../src/etcd/guards/permissions.js';
+import { assertEtcdError, bytes, call, DuplexCall, runEtcd, WatchCall } from '@quorate/testkit/servers/server';
+import { methodPolicyOf } from '../../../src/etcd/guards/permissions.js';
 import { wrongAnswers } from './verdicts.js';
 
 const AUTH = SERVICES['etcdserverpb.Auth'];
@@ -15,8 +15,8 @@ const KV = SERVICES['etcdserverpb.KV'];
 
 test('GHSA-q8m4-xhhv-38mg: every method has a row in the permission table, and none starts without one', async (t) => {
   const { etcd } = await runEtcd(t);
-  for (const { method } of etcd.services) assert.ok(rightOf(method.path));
-  assert.throws(() => rightOf('/etcdserverpb.KV/Steal'), /no row in the permission table/u);
+  for (const { method } of etcd.services) assert.ok(methodPolicyOf(method.path));
+  assert.throws(() => methodPolicyOf('/etcdserverpb.KV/Steal'), /no row in the permission table/u);
   const tested = new Set(ROWS.map(({ method }) => method.path));
   const untested = etcd.services.filter(({ method }) => !tested.has(method.path));
   // Logging in requires no permission. The table also runs against etcd, which lacks Dispatch: api's fleet.stores.slow.test.ts has its callers.
@@ -29,7 +29,7 @@ test('GHSA-q8m4-xhhv-38mg: every method has a row in the permission table, and n
 describe('every call through every door', () => {
   it('by callers with a token, a wrong one or none', async (t) => {
     const server = await runEtcd(t);
-    assert.deepEqual(await wrongAnswers(doorsOf(t, server.address, await guard(server))), []);
+    assert.deepEqual(await wrongAnswers(clientsOf(t, server.address, await setUpAuth(server))), []);
   });
 
   it('by callers with a JWT or a certificate, never as the server itself (GHSA-h6xx-pmxh-3wgp)', async (t) => {
@@ -41,7 +41,7 @@ describe('every call through every door', () => {
 describe('streams', () => {
   it('watches are refused in a response, as etcd does', async (t) => {
     const server = await runEtcd(t);
-    const tokens = await guard(server);
+    const tokens = await setUpAuth(server);
     const expectations: readonly (readonly [TokenCaller, string])[] = [
       ['reader', ''],
       ['root', ''],
@@ -51,7 +51,7 @@ describe('streams', () => {
     ];
     for (const [caller, reason] of expectations) {
       const token = tokens[caller];
-      const watching = new Watching(server, token === '' ? {} : { token });
+      const watching = new WatchCall(server, token === '' ? {} : { token });
       watching.create({ key: bytes('mine') });
       const { created, canceled, cancelReason, watchId } = await watching.next();
       assert.deepEqual(
@@ -64,8 +64,8 @@ describe('streams', () => {
 
   it('watches end when their right has gone', async (t) => {
     const server = await runEtcd(t);
-    const tokens = await guard(server);
-    const watching = new Watching(server, { token: tokens.reader });
+    const tokens = await setUpAuth(server);
+    const watching = new WatchCall(server, { token: tokens.reader });
     watching.create({ key: bytes('mine') });
     await watching.next();
     const put = (): Promise<unknown> => call(server, KV.Put, { key: bytes('mine') }, { token: tokens.writer });
@@ -82,12 +82,12 @@ describe('streams', () => {
 
   it('renewals need the right to write the keys of the lease', async (t) => {
     const server = await runEtcd(t);
-    const tokens = await guard(server);
-    const renewals = new Conversation(server, SERVICES['etcdserverpb.Lease'].LeaseKeepAlive, { token: tokens.writer });
+    const tokens = await setUpAuth(server);
+    const renewals = new DuplexCall(server, SERVICES['etcdserverpb.Lease'].LeaseKeepAlive, { token: tokens.writer });
     renewals.send({ ID: LEASE });
     assert.equal((await renewals.next()).TTL, 1000);
     renewals.stream.cancel();
-    const refused = new Conversation(server, SERVICES['etcdserverpb.Lease'].LeaseKeepAlive, { token: tokens.reader });
+    const refused = new DuplexCall(server, SERVICES['etcdserverpb.Lease'].LeaseKeepAlive, { token: tokens.reader });
     refused.send({ ID: LEASE });
     await refused.ended();
     assert.equal(refused.error?.details, 'etcdserver: permission denied');
@@ -97,27 +97,30 @@ describe('streams', () => {
 describe('a token', () => {
   it('ends with the password that it was issued for, and when authentication is disabled', async (t) => {
     const server = await runEtcd(t);
-    const { root, writer } = await guard(server);
+    const { root, writer } = await setUpAuth(server);
     const put = { key: bytes('mine'), value: bytes('1') };
     await call(server, KV.Put, put, { token: writer });
     await call(server, KV.Put, put, { authorization: `Bearer ${writer}` });
     await call(server, AUTH.UserChangePassword, { name: 'writer', password: 'another password' }, { token: root });
-    await refuses(call(server, KV.Put, put, { token: writer }), 'InvalidAuthToken');
-    await refuses(call(server, AUTH.Authenticate, { name: 'writer', password: PASSWORD }), 'AuthFailed');
-    await refuses(call(server, AUTH.Authenticate, { name: 'unknown', password: PASSWORD }), 'AuthFailed');
+    await assertEtcdError(call(server, KV.Put, put, { token: writer }), 'InvalidAuthToken');
+    await assertEtcdError(call(server, AUTH.Authenticate, { name: 'writer', password: PASSWORD }), 'AuthFailed');
+    await assertEtcdError(call(server, AUTH.Authenticate, { name: 'unknown', password: PASSWORD }), 'AuthFailed');
     await call(server, AUTH.AuthDisable, {}, { token: root });
     await call(server, KV.Put, put);
     await call(server, AUTH.AuthEnable, {});
-    await refuses(call(server, KV.Put, put, { token: root }), 'InvalidAuthToken');
+    await assertEtcdError(call(server, KV.Put, put, { token: root }), 'InvalidAuthToken');
   });
 
   it('lets nobody guess passwords quickly', async (t) => {
     // Freeze the clock, so that the login lockout cannot expire on a slow machine.
     t.mock.timers.enable({ apis: ['Date'], now: Date.now() });
     const server = await runEtcd(t);
-    await guard(server);
+    await setUpAuth(server);
     for (let attempt = 0; attempt < 5; attempt += 1) {
-      await refuses(call(server, AUTH.Authenticate, { name: 'root', password: `guess ${attempt}` }), 'AuthFailed');
+      await assertEtcdError(
+        call(server, AUTH.Authenticate, { name: 'root', password: `guess ${attempt}` }),
+        'AuthFailed',
+      );
     }
     await assert.rejects(call(server, AUTH.Authenticate, { name: 'root', password: PASSWORD }), {
       details: 'etcdserver: too many failed logins, try again in 1 s',
@@ -127,7 +130,7 @@ describe('a token', () => {
 
 test("a new password ends the administrator's JSON Web Tokens", async (t) => {
   const server = await runEtcd(t);
-  const tokens = await guard(server);
+  const tokens = await setUpAuth(server);
   const door = directDoor(server.member.door) as ServedDoor;
   const withNewToken = (): UserDoor => new UserDoor(door, { user: 'root', revision: door.rights().auth.revision });
   const stolen = withNewToken();

@@ -1,6 +1,6 @@
 /** Compares a server's responses with servers/permission-table.ts. */
 import { ETCD_ERRORS, GRPC_CODES } from '@quorate/proto';
-import type { DoorsByCaller } from '@quorate/testkit/servers/guarded-server';
+import type { ClientsByCaller } from '@quorate/testkit/servers/guarded-server';
 import { ROWS, refusalOf } from '@quorate/testkit/servers/permission-table';
 
 const REFUSAL = /etcdserver: (user name is empty|permission denied|invalid auth token|revision of auth store is old)$/u;
@@ -22,10 +22,10 @@ const httpVerdictOf = (status: number): string | number =>
   [200, 201, 400, 404, 405, 409].includes(status) ? 'may' : status;
 
 /** Sends every request as every caller, and lists the responses that differ from what servers/permission-table.ts expects. */
-export async function wrongAnswers(callers: DoorsByCaller): Promise<readonly string[]> {
+export async function wrongAnswers(callers: ClientsByCaller): Promise<readonly string[]> {
   const wrong: string[] = [];
   for (const row of ROWS) {
-    const { method, may, http = [], name = method.name } = row;
+    const { method, allowedCallers: may, http = [], name = method.name } = row;
     for (const [caller, doors] of callers) {
       const [text, status] = may.includes(caller) ? ['may', 'may'] : refusalOf(caller);
       const check = (door: string, found: string | number, expected: string | number): void => {
@@ -58,7 +58,7 @@ const DENIED = /user name not found$|^40[13]$/u;
  * Sends every request that the table denies, all at once, which is possible because none of them may change anything. Returns the names of
  * those that were admitted. Throws at a response that shows neither an admission nor a refusal, such as a missed deadline.
  */
-export async function admittedInError(callers: DoorsByCaller): Promise<readonly string[]> {
+export async function admittedInError(callers: ClientsByCaller): Promise<readonly string[]> {
   const admitted = new Set<string>();
   const check = async (name: string, asked: Promise<string | number>): Promise<void> => {
     const response = await asked;
@@ -69,7 +69,7 @@ export async function admittedInError(callers: DoorsByCaller): Promise<readonly 
     else if (!isUnavailable(text)) throw new Error(`${name} was neither admitted nor refused: ${text}`);
   };
   const checks = [...callers].flatMap(([caller, doors]) =>
-    ROWS.filter(({ may }) => !may.includes(caller)).flatMap((row) => {
+    ROWS.filter(({ allowedCallers: may }) => !may.includes(caller)).flatMap((row) => {
       const { method, http = [], name = method.name } = row;
       return [
         check(name, doors.grpc(row)),

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { type MessageInit, RangeRequest, RangeResponse, SERVICES, TxnRequest, TxnResponse } from '@quorate/proto';
 import { directDoor } from '@quorate/replica';
 import type { Store } from '@quorate/store';
-import { base64, bytes, call, postJson, refuses, runEtcd, text } from '@quorate/testkit/servers/server';
+import { assertEtcdError, base64, bytes, call, postJson, runEtcd, text } from '@quorate/testkit/servers/server';
 
 const KV = SERVICES['etcdserverpb.KV'];
 const LEASE = SERVICES['etcdserverpb.Lease'];
@@ -75,7 +75,7 @@ test('a range of many keys is whole, over gRPC and as JSON, and others are answe
   ended.push('single');
   assert.deepEqual(ended, ['single']);
   await Promise.all(lists);
-  await refuses(call(server, KV.Range, { ...request, revision: 1e6 }), 'FutureRevision');
+  await assertEtcdError(call(server, KV.Range, { ...request, revision: 1e6 }), 'FutureRevision');
   const txn = {
     success: [{ requestRange: { ...request, keysOnly: true } }, { requestRange: { key: bytes('none') } }],
     failure: [{ requestRange: { ...request, limit: 2_000, revision } }],
@@ -91,7 +91,10 @@ test('a range of many keys is whole, over gRPC and as JSON, and others are answe
     const asJson = await postJson(server, '/v3/kv/txn', TxnRequest.toJson({ ...txn, compare }));
     assert.deepEqual(TxnResponse.fromJson(asJson.body), answer);
   }
-  await refuses(call(server, KV.Txn, { success: [{ requestRange: { ...request, revision: 1e6 } }] }), 'FutureRevision');
+  await assertEtcdError(
+    call(server, KV.Txn, { success: [{ requestRange: { ...request, revision: 1e6 } }] }),
+    'FutureRevision',
+  );
   const nothing = { key: base64('k'), range_end: base64('l'), min_create_revision: 1e6 };
   const { body } = await postJson(server, '/v3/kv/range', nothing);
   assert.deepEqual([body.kvs, body.count], [undefined, String(KEYS)]);

@@ -17,8 +17,8 @@ import {
   postJson,
   type RunningEtcd,
   runEtcd,
+  UNSLICED_WRITE_RESPONSES,
   until,
-  WRITES_AT_ONCE,
 } from '@quorate/testkit/servers/server';
 import { JsonSender } from '../../../src/etcd/transport/json-sender.js';
 
@@ -65,7 +65,7 @@ async function askWithoutReading({ address }: RunningEtcd, path: string, body: s
 }
 
 test('as JSON, clients that do not read delay nobody, and lose their responses in time', async (t) => {
-  const givenUp = t.mock.method(JsonSender.prototype, 'giveUp').mock;
+  const givenUp = t.mock.method(JsonSender.prototype, 'abort').mock;
   const server = await runEtcd(t, { budget: { unreadBytesMax: 1_000_000 }, unreadMs: 1000 });
   for (let count = 0; count < 20; count += 1) await server.member.kv.put(`all/${count}`, Buffer.alloc(1_000_000));
   const all = JSON.stringify({ key: base64('all/'), range_end: base64('all0') });
@@ -116,7 +116,7 @@ test('as JSON, a stream whose client has read everything has no time limit', asy
 });
 
 test('as JSON, where too much text waits, others wait until the client has lost its response that does not read', async (t) => {
-  const server = await runEtcd(t, { ...WRITES_AT_ONCE, budget: { unreadBytesMax: 1_000_000 } });
+  const server = await runEtcd(t, { ...UNSLICED_WRITE_RESPONSES, budget: { unreadBytesMax: 1_000_000 } });
   const value = Buffer.alloc(2000);
   for (let count = 0; count < 8000; count += 1) await server.member.kv.put(`all/${count}`, value);
   const range = { key: base64('all/'), range_end: base64('all0') };

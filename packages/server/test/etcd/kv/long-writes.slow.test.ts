@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { DeleteRangeRequest, GRPC_CODES, type MessageInit, SERVICES, TxnRequest } from '@quorate/proto';
-import { type RangeWalk, rangeOf, type Store, unreadRange } from '@quorate/store';
+import { postponedRangeResponse, type RangeWalk, rangeOf, type Store } from '@quorate/store';
 import {
   bytes,
   call,
@@ -10,10 +10,10 @@ import {
   type RunningEtcd,
   runEtcd,
   type TestEtcdOptions,
-  WRITES_AT_ONCE,
+  UNSLICED_WRITE_RESPONSES,
 } from '@quorate/testkit/servers/server';
-import { SortedLists } from '../../../src/etcd/common/sorted-lists.js';
-import { OpenList } from '../../../src/etcd/kv/list.js';
+import { SortMemoryLimiter } from '../../../src/etcd/common/sorted-lists.js';
+import { PendingListResponse } from '../../../src/etcd/kv/list.js';
 import { piecesOf } from '../../../src/etcd/transport/grpc-pieces.js';
 
 const KV = SERVICES['etcdserverpb.KV'];
@@ -71,7 +71,7 @@ for (const [name, send] of Object.entries(CALLS)) {
   test(`${name} gives the same response and audit entry in slices as at once`, async (t) => {
     const [server, reference] = [
       await filled(t, { isAudited: true }),
-      await filled(t, { ...WRITES_AT_ONCE, isAudited: true }),
+      await filled(t, { ...UNSLICED_WRITE_RESPONSES, isAudited: true }),
     ];
     const store = server.member.door.store() as Store;
     const freeze = t.mock.method(store.readers, 'open');
@@ -84,14 +84,14 @@ for (const [name, send] of Object.entries(CALLS)) {
 }
 
 test('a response that cannot be completed says whether a write was applied', () => {
-  const response = unreadRange(1);
+  const response = postponedRangeResponse(1);
   const header = { clusterId: 0n, memberId: 0n, raftTerm: 0, revision: 1 };
   const failureOf = (walk: Partial<RangeWalk>, isWrite: boolean): unknown[] => {
     const walks = new Map([[response, walk as RangeWalk]]);
-    const failure = new OpenList(
+    const failure = new PendingListResponse(
       header,
       { response, walks },
-      new SortedLists(64 * 20_000).reserve(0),
+      new SortMemoryLimiter(64 * 20_000).reserve(0),
       isWrite,
     ).failure();
     return [failure?.code, failure?.message.startsWith('etcdserver: applied, but its answer has ')];
@@ -99,8 +99,8 @@ test('a response that cannot be completed says whether a write was applied', () 
   assert.deepEqual(failureOf({ sortedKeys: 20_000 }, true), [undefined, undefined]);
   assert.deepEqual(failureOf({ sortedKeys: 20_001 }, true), [GRPC_CODES.RESOURCE_EXHAUSTED, true]);
   assert.deepEqual(failureOf({ sortedKeys: 20_001 }, false), [GRPC_CODES.RESOURCE_EXHAUSTED, false]);
-  assert.deepEqual(failureOf({ isGivenUp: true }, true), [GRPC_CODES.RESOURCE_EXHAUSTED, true]);
-  assert.deepEqual(failureOf({ isGivenUp: true }, false), [GRPC_CODES.UNAVAILABLE, false]);
+  assert.deepEqual(failureOf({ isAborted: true }, true), [GRPC_CODES.RESOURCE_EXHAUSTED, true]);
+  assert.deepEqual(failureOf({ isAborted: true }, false), [GRPC_CODES.UNAVAILABLE, false]);
 });
 
 test('large values beside a long range are sent from the store’s memory', async (t) => {
@@ -114,7 +114,7 @@ test('large values beside a long range are sent from the store’s memory', asyn
   });
   assert.ok('walks' in answer);
   const header = { clusterId: 0n, memberId: 0n, raftTerm: 0, revision: 1 };
-  const pieces = piecesOf(new OpenList(header, answer, new SortedLists().reserve(0)), new Map());
+  const pieces = piecesOf(new PendingListResponse(header, answer, new SortMemoryLimiter().reserve(0)), new Map());
   const large = pieces.find(({ length }) => length >= 100_000);
   assert.equal((large as Uint8Array).buffer, store.get('large')?.value.buffer);
 });

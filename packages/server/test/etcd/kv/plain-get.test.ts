@@ -6,11 +6,11 @@ import type { MemberDoor } from '@quorate/replica';
 import * as fc from 'fast-check';
 import { Headers } from '../../../src/etcd/common/header.js';
 import { rangeMessage, rangeOperation } from '../../../src/etcd/common/translate.js';
-import { answerPlainGet, plainGet } from '../../../src/etcd/kv/plain-get.js';
+import { parsePlainGet, respondToPlainGet } from '../../../src/etcd/kv/plain-get.js';
 
 /** Returns whether the request takes the fast path. If it does, also asserts that the fast and ordinary paths parse it identically. */
 function isPlain(bytes: Uint8Array): boolean {
-  const get = plainGet(bytes);
+  const get = parsePlainGet(bytes);
   if (get === undefined) return false;
   const request = RangeRequest.decode(bytes);
   assert.deepEqual(get, { operation: rangeOperation(request), isSerializable: request.serializable });
@@ -56,7 +56,7 @@ test("the bytes of a read's response are those of the message", () => {
       const headers = new Headers({ header } as unknown as MemberDoor);
       const response = { kind: 'range', revision, keyValues, more: false, count: keyValues.length } as const;
       const sent: Buffer[] = [];
-      answerPlainGet(response, headers, {
+      respondToPlainGet(response, headers, {
         ok: (message) => sent.push(Buffer.from(RangeResponse.encode(message as RangeResponse))),
         okEncoded: (bytes) => sent.push(Buffer.from(bytes)),
       });

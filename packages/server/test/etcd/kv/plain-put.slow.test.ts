@@ -6,11 +6,11 @@ import { nodePlatform } from '@quorate/io/node';
 import { type MessageInit, ProtoError, PutRequest, PutResponse, SERVICES } from '@quorate/proto';
 import type { MemberDoor } from '@quorate/replica';
 import { encodeCommand, type Response } from '@quorate/store';
-import { call, doorWith, refuses, runEtcd } from '@quorate/testkit/servers/server';
+import { assertEtcdError, call, doorWith, runEtcd } from '@quorate/testkit/servers/server';
 import * as fc from 'fast-check';
 import { Headers } from '../../../src/etcd/common/header.js';
-import { putOperation, Refused } from '../../../src/etcd/common/translate.js';
-import { omittingPut, plainPutCommand } from '../../../src/etcd/kv/plain-put.js';
+import { InvalidRequestError, putOperation } from '../../../src/etcd/common/translate.js';
+import { parseOmitPrevPut, plainPutCommand } from '../../../src/etcd/kv/plain-put.js';
 
 const { Put, Range } = SERVICES['etcdserverpb.KV'];
 const RUNS = 3_000;
@@ -22,7 +22,7 @@ function ordinaryCommand(request: Uint8Array): Uint8Array | undefined {
   try {
     return encodeCommand(nodePlatform, { operation: putOperation(PutRequest.decode(request)), limits: undefined });
   } catch (error) {
-    if (error instanceof ProtoError || error instanceof Refused) return undefined;
+    if (error instanceof ProtoError || error instanceof InvalidRequestError) return undefined;
     throw error;
   }
 }
@@ -30,7 +30,7 @@ function ordinaryCommand(request: Uint8Array): Uint8Array | undefined {
 /** Returns whether the request takes the fast path. If it does, also asserts that the fast and ordinary paths build the same command. */
 function check(request: Uint8Array): boolean {
   const command = plainPutCommand(request);
-  if (command === undefined) return omittingPut(request) !== undefined;
+  if (command === undefined) return parseOmitPrevPut(request) !== undefined;
   assert.deepEqual(Buffer.from(command), Buffer.from(ordinaryCommand(request) ?? []));
   return true;
 }
@@ -129,7 +129,7 @@ test('the bytes of a response are those of the message', () => {
       for (const [revision, raftTerm] of answers) {
         state.raftTerm = raftTerm;
         const message = PutResponse.encode({ header: headers.now(revision), prevKv: undefined });
-        assert.deepEqual(Buffer.from(headers.answer(revision)), Buffer.from(message));
+        assert.deepEqual(Buffer.from(headers.encodeEmptyResponse(revision)), Buffer.from(message));
       }
     }),
   );
@@ -169,11 +169,11 @@ test('a plain put gets the same response on both paths, however the member ends 
 test('a plain put is refused before the member is asked', async (t) => {
   const request = { key: Buffer.from('a'), value: Buffer.alloc(100) };
   const small = await runEtcd(t, { requestBytesMax: 50 });
-  await refuses(call(small, Put, request), 'RequestTooLarge');
+  await assertEtcdError(call(small, Put, request), 'RequestTooLarge');
   const learner = await runEtcd(t, { door: (door) => doorWith(door, { isLearner: () => true }) });
-  await refuses(call(learner, Put, request), 'NotSupportedForLearner');
+  await assertEtcdError(call(learner, Put, request), 'NotSupportedForLearner');
   const alone = await runEtcd(t, { door: (door) => doorWith(door, { hasLeader: () => false }) });
-  await refuses(call(alone, Put, request, { hasleader: 'true' }), 'NoLeader');
+  await assertEtcdError(call(alone, Put, request, { hasleader: 'true' }), 'NoLeader');
   assert.equal((await call(alone, Put, request)).header?.revision, 2);
   assert.equal((await call(alone, Range, { key: request.key })).kvs[0]?.value.length, 100);
 });

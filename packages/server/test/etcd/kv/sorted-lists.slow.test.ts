@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { slicedWork } from '@quorate/replica/internal';
 import { rangeOf, type Store } from '@quorate/store';
-import { SortedLists } from '../../../src/etcd/common/sorted-lists.js';
+import { SortMemoryLimiter } from '../../../src/etcd/common/sorted-lists.js';
 
 const MILLION = 1_000_000;
 
@@ -16,7 +16,7 @@ async function slicesDone(): Promise<void> {
 }
 
 test('long sorted lists wait for memory in their order, and others do not wait', async () => {
-  const lists = new SortedLists(2 ** 32);
+  const lists = new SortMemoryLimiter(2 ** 32);
   const begun: string[] = [];
   const ends: (() => void)[] = [];
   const list = (name: string, keys: number, options: Parameters<typeof rangeOf>[2] = { sortTarget: 'mod' }): void => {
@@ -45,7 +45,7 @@ test('long sorted lists wait for memory in their order, and others do not wait',
 });
 
 test('a transaction whose sorted ranges would not fit into the heap is refused', () => {
-  const lists = new SortedLists(64 * MILLION);
+  const lists = new SortMemoryLimiter(64 * MILLION);
   let begun = 0;
   const isAccepted = (ranges: number, limit: number): boolean => {
     const operations = Array.from({ length: ranges }, () => rangeOf('a', 'b', { sortTarget: 'mod', limit }));
@@ -56,10 +56,10 @@ test('a transaction whose sorted ranges would not fit into the heap is refused',
 });
 
 test('a list may sort more than it has reserved, as far as the memory goes', async () => {
-  const lists = new SortedLists(64 * MILLION);
+  const lists = new SortMemoryLimiter(64 * MILLION);
   const [first, second] = [lists.reserve(MILLION), lists.reserve(0)];
-  assert.deepEqual([first.holds(MILLION), first.holds(MILLION + 1)], [true, false]);
-  assert.deepEqual([second.holds(MILLION / 2), second.holds(MILLION / 2 + 1)], [true, false]);
+  assert.deepEqual([first.tryGrow(MILLION), first.tryGrow(MILLION + 1)], [true, false]);
+  assert.deepEqual([second.tryGrow(MILLION / 2), second.tryGrow(MILLION / 2 + 1)], [true, false]);
   let begun = 0;
   lists.whenCapacity(storeWith(MILLION), [rangeOf('a', 'b', { sortTarget: 'mod' })], () => void begun++);
   first.release();

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import type { Result } from '@quorate/core';
 import { type Command, type LeaseId, type Response, renewalSlackMs } from '@quorate/store';
 import type { ClockReadings } from '../../../src/etcd/common/logged-renewals.js';
-import type { EtcdOwner } from '../../../src/etcd/common/owner.js';
+import type { EtcdDependencies } from '../../../src/etcd/common/owner.js';
 import { Renewals } from '../../../src/etcd/lease/renewals.js';
 
 const LEASE: LeaseId = 7n;
@@ -47,7 +47,10 @@ class Member {
     };
     const refusalOf = (): object | undefined => (this.mayRenew ? undefined : {});
     const cluster = { status: () => ({ clusterVersion: this.clusterVersion }) };
-    this.#renewals = new Renewals({ door, cluster, refusalOf } as unknown as EtcdOwner, () => this.moment);
+    this.#renewals = new Renewals(
+      { door, cluster, checkPermission: refusalOf } as unknown as EtcdDependencies,
+      () => this.moment,
+    );
   }
 
   grant(ttlSeconds: number, slackMs = 0): void {

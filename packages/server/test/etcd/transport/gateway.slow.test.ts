@@ -3,7 +3,15 @@ import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
 import { test } from 'node:test';
 import { METHODS_BY_HTTP_PATH, METHODS_BY_PATH } from '@quorate/proto';
-import { base64, doorWith, JsonStream, postJson, runEtcd, turns, until } from '@quorate/testkit/servers/server';
+import {
+  base64,
+  doorWith,
+  JsonStream,
+  postJson,
+  runEtcd,
+  until,
+  yieldEventLoop,
+} from '@quorate/testkit/servers/server';
 import { RawConnection } from '@quorate/testkit/servers/sockets';
 import { CallCounts } from '../../../src/etcd/transport/call-counts.js';
 import { Gateway } from '../../../src/etcd/transport/gateway.js';
@@ -211,7 +219,7 @@ test('too many calls at a time are refused', async (t) => {
   assert.equal((await postJson(server, '/v3/kv/range', { key: FOO })).status, 503);
   waiting.request.destroy();
   await until(() => server.member.metrics().watchers === 0);
-  await turns();
+  await yieldEventLoop();
   assert.equal((await postJson(server, '/v3/kv/range', { key: FOO })).status, 200);
 });
 
@@ -353,7 +361,7 @@ test('a client that does not read has a bounded queue, and gets everything when 
   const writes = 100;
   for (let count = 0; count < writes; count += 1) {
     await server.member.kv.put('foo', Buffer.alloc(200_000));
-    await turns(1);
+    await yieldEventLoop(1);
   }
   assert.equal(server.member.metrics().slowWatchers, 1, 'the watcher is held back');
   watch.response?.resume();

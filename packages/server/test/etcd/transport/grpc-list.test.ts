@@ -4,10 +4,10 @@ import { test } from 'node:test';
 import type { UnaryCall } from '@quorate/grpc';
 import { RangeResponse } from '@quorate/proto';
 import { directDoor } from '@quorate/replica';
-import { rangeOf, type Store, unreadRange } from '@quorate/store';
+import { postponedRangeResponse, rangeOf, type Store } from '@quorate/store';
 import { runEtcd, text } from '@quorate/testkit/servers/server';
-import { OpenList } from '../../../src/etcd/kv/list.js';
-import { GrpcList } from '../../../src/etcd/transport/grpc-list.js';
+import { PendingListResponse } from '../../../src/etcd/kv/list.js';
+import { GrpcListSender } from '../../../src/etcd/transport/grpc-list.js';
 
 test('a list that begins because another one ends does not overwrite that one’s response', async (t) => {
   const { member } = await runEtcd(t);
@@ -22,10 +22,14 @@ test('a list that begins because another one ends does not overwrite that one’
     const reply = (message: Uint8Array): void => {
       answers[key] = RangeResponse.decode(message).kvs.map(({ value }) => text(value));
     };
-    const response = unreadRange(store.revision);
-    new GrpcList(
+    const response = postponedRangeResponse(store.revision);
+    new GrpcListSender(
       { reply } as UnaryCall,
-      new OpenList(header, { response, walks: new Map([[response, walk]]) }, { holds: () => true, release: ended }),
+      new PendingListResponse(
+        header,
+        { response, walks: new Map([[response, walk]]) },
+        { tryGrow: () => true, release: ended },
+      ),
       () => {},
     ).begin();
   };

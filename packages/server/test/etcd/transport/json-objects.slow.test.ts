@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
-import { JsonObjects } from '../../../src/etcd/transport/json-objects.js';
+import { JsonObjectSplitter } from '../../../src/etcd/transport/json-objects.js';
 
 const cut = (chunks: readonly Uint8Array[], bytesMax = 1e6): { objects: unknown[]; results: string[] } => {
   const objects: unknown[] = [];
-  const cutter = new JsonObjects(bytesMax, (text) => objects.push(JSON.parse(text)));
+  const cutter = new JsonObjectSplitter(bytesMax, (text) => objects.push(JSON.parse(text)));
   const results: string[] = [];
   for (const chunk of chunks) {
     const result = cutter.push(chunk);

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { ServiceError } from '@grpc/grpc-js';
 import { METHODS_BY_HTTP_PATH, type MessageInit, type RequestOp, SERVICES, type TxnRequest } from '@quorate/proto';
-import { bytes, call, postJson, type RunningEtcd, refuses, runEtcd } from '@quorate/testkit/servers/server';
+import { assertEtcdError, bytes, call, postJson, type RunningEtcd, runEtcd } from '@quorate/testkit/servers/server';
 import type { CallContext, Reply } from '../../../src/etcd/common/service.js';
-import { decodeStringFields, excessIn } from '../../../src/http-api/json-body.js';
+import { bodyLimitMessage, decodeStringFields } from '../../../src/http-api/json-body.js';
 
 const KV = SERVICES['etcdserverpb.KV'];
 const ETCD_TEXT = 'etcdserver: too many operations in txn request';
@@ -44,7 +44,7 @@ test('every method refuses a request with too many parts, even unknown ones', as
     assert.deepEqual([response.status, (await response.text()).includes(PARTS_TEXT)], [400, true], path);
   }
   assert.deepEqual(
-    [decodeStringFields(Buffer.from(body), ['key']), excessIn(Buffer.from(body))],
+    [decodeStringFields(Buffer.from(body), ['key']), bodyLimitMessage(Buffer.from(body))],
     [undefined, PARTS_TEXT],
   );
   const { Watch } = SERVICES['etcdserverpb.Watch'];
@@ -79,7 +79,7 @@ test('three full lists pass with the highest --max-txn-ops', async (t) => {
   };
   assert.equal((await call(server, KV.Txn, full)).responses.length, 16_384);
   assert.equal((await postJson(server, '/v3/kv/txn', KV.Txn.request.toJson(full))).status, 200);
-  await refuses(call(server, KV.Txn, nested(16_385)), 'TooManyOps');
+  await assertEtcdError(call(server, KV.Txn, nested(16_385)), 'TooManyOps');
 });
 
 test('the budget is charged for decoded operations', async (t) => {

@@ -11,9 +11,9 @@ import {
   type RunningEtcd,
   runEtcd,
   text,
-  turns,
   until,
-  Watching,
+  WatchCall,
+  yieldEventLoop,
 } from '@quorate/testkit/servers/server';
 import { Headers } from '../../../src/etcd/common/header.js';
 import type { Duplex } from '../../../src/etcd/common/service.js';
@@ -78,7 +78,7 @@ class FullQueue implements Duplex<WatchRequest, WatchResponse> {
 
 test('each watch is confirmed first, with ids that begin at 0, or are chosen', async (t) => {
   const server = await runEtcd(t);
-  const watching = new Watching(server);
+  const watching = new WatchCall(server);
   watching.create({ key: bytes('a') });
   watching.create({ key: bytes('a'), watchId: 1 });
   watching.create({ key: bytes('a') });
@@ -95,7 +95,7 @@ test('each watch is confirmed first, with ids that begin at 0, or are chosen', a
 
 test("creations that cannot be are created and cancelled in one, with etcd's reasons", async (t) => {
   const server = await runEtcd(t);
-  const watching = new Watching(server);
+  const watching = new WatchCall(server);
   watching.create({ key: bytes('a'), watchId: 7 });
   await watching.next();
   watching.create({ key: bytes('a'), watchId: 7 });
@@ -115,7 +115,7 @@ test("creations that cannot be are created and cancelled in one, with etcd's rea
 
 test('with no room for more watchers a creation is refused', async (t) => {
   const server = await runEtcd(t, { door: (door) => doorWith(door, { canWatch: false }) });
-  const watching = new Watching(server);
+  const watching = new WatchCall(server);
   watching.create({ key: bytes('a') });
   const { created, canceled, cancelReason } = await watching.next();
   assert.deepEqual([created, canceled, cancelReason], [true, true, 'etcdserver: too many requests']);
@@ -126,7 +126,7 @@ test('the id of a watch that compaction has ended stays reserved until the clien
   const server = await runEtcd(t);
   for (const value of ['1', '2', '3']) await put(server, 'a', value);
   await call(server, Compact, { revision: 3 });
-  const watching = new Watching(server);
+  const watching = new WatchCall(server);
   watching.create({ key: bytes('a'), startRevision: 1, watchId: 5 });
   assert.equal((await watching.next()).created, true);
   assert.deepEqual([(await watching.next()).compactRevision, server.member.metrics().watchers], [3, 0]);
@@ -143,7 +143,7 @@ test('the id of a watch that compaction has ended stays reserved until the clien
 
 test('an empty key is the first key, and an end of one zero byte has no end', async (t) => {
   const server = await runEtcd(t);
-  const watching = new Watching(server);
+  const watching = new WatchCall(server);
   watching.create({ rangeEnd: bytes('\0') });
   watching.create({ key: bytes('m'), rangeEnd: bytes('\0') });
   await watching.next();
@@ -160,7 +160,7 @@ test('history is replayed from the start asked for, in order, and nothing twice'
   const server = await runEtcd(t);
   for (const key of ['a', 'b', 'a', 'a']) await put(server, key);
   await call(server, DeleteRange, { key: bytes('a'), rangeEnd: bytes('\0') });
-  const watching = new Watching(server);
+  const watching = new WatchCall(server);
   watching.create({ key: bytes('a'), rangeEnd: bytes('\0'), startRevision: 3 });
   const responses = (await watching.untilProgress()).slice(1, -1);
   assert.deepEqual(responses.flatMap(shown), ['+b@3', '+a@4', '+a@5', '-a@6', '-b@6']);
@@ -172,7 +172,7 @@ test('history is replayed from the start asked for, in order, and nothing twice'
 
 test('all that happens in a revision comes in one response', async (t) => {
   const server = await runEtcd(t);
-  const watching = new Watching(server);
+  const watching = new WatchCall(server);
   watching.create({ key: bytes('a'), rangeEnd: bytes('z') });
   await watching.next();
   const success = ['a', 'b', 'zz', 'c'].map((key) => ({ requestPut: { key: bytes(key) } }));
@@ -185,7 +185,7 @@ test('a start that is compacted is confirmed, then cancelled with the revision a
   const server = await runEtcd(t);
   for (const key of ['a', 'a', 'a']) await put(server, key);
   await call(server, Compact, { revision: 3 });
-  const watching = new Watching(server);
+  const watching = new WatchCall(server);
   watching.create({ key: bytes('a'), startRevision: 2 });
   assert.equal((await watching.next()).created, true);
   const { watchId, canceled, compactRevision, cancelReason, header, events } = await watching.next();
@@ -199,7 +199,7 @@ test('a start that is compacted is confirmed, then cancelled with the revision a
 
 test('a watch that starts in the future reports nothing before that, not even progress', async (t) => {
   const server = await runEtcd(t);
-  const watching = new Watching(server);
+  const watching = new WatchCall(server);
   watching.create({ key: bytes('a'), startRevision: 4 });
   assert.equal((await watching.next()).header?.revision, 1);
   for (const key of ['a', 'a']) await put(server, key);
@@ -212,7 +212,7 @@ test('a watch that starts in the future reports nothing before that, not even pr
 
 test('filters leave events out, and responses that are left empty', async (t) => {
   const server = await runEtcd(t);
-  const watching = new Watching(server);
+  const watching = new WatchCall(server);
   watching.create({ key: bytes('a'), filters: ['NOPUT'] });
   watching.create({ key: bytes('a'), filters: ['NODELETE'] });
   watching.create({ key: bytes('a'), filters: ['NOPUT', 'NODELETE'] });
@@ -229,7 +229,7 @@ test('filters leave events out, and responses that are left empty', async (t) =>
 
 test('a deletion has only key and revision, and the previous pair if it was asked for and existed', async (t) => {
   const server = await runEtcd(t);
-  const watching = new Watching(server);
+  const watching = new WatchCall(server);
   watching.create({ key: bytes('a'), prevKv: true });
   await watching.next();
   await put(server, 'a', 'one');
@@ -249,7 +249,7 @@ test('a deletion has only key and revision, and the previous pair if it was aske
 
 test('a watch with keys_only gets no values, beside a watch that gets them', async (t) => {
   const server = await runEtcd(t);
-  const [bare, full] = [new Watching(server), new Watching(server)];
+  const [bare, full] = [new WatchCall(server), new WatchCall(server)];
   bare.create({ key: bytes('a'), prevKv: true, keysOnly: true });
   full.create({ key: bytes('a') });
   await Promise.all([bare.next(), full.next()]);
@@ -265,13 +265,13 @@ test('a watch with keys_only gets no values, beside a watch that gets them', asy
 test('large responses come in fragments to those who can put them together', async (t) => {
   const server = await runEtcd(t, { requestBytesMax: 20_000 });
   const value = 'x'.repeat(9_000);
-  const watching = new Watching(server);
+  const watching = new WatchCall(server);
   watching.create({ key: bytes('a'), rangeEnd: bytes('z'), fragment: true });
   watching.create({ key: bytes('a'), rangeEnd: bytes('z') });
   await watching.next();
   await watching.next();
   for (const key of ['a', 'b', 'c', 'd', 'e']) await server.member.kv.put(key, value);
-  const replayed = new Watching(server);
+  const replayed = new WatchCall(server);
   replayed.create({ key: bytes('a'), rangeEnd: bytes('z'), startRevision: 1, fragment: true });
   const parts = (await replayed.untilProgress()).slice(1, -1);
   assert.deepEqual(
@@ -294,7 +294,7 @@ test('a revision of thousands of events arrives whole and in order: by gRPC, in 
   const values = keys.map((key, at) => (at % 400 === 399 ? key.repeat(2_000) : key));
   await Promise.all(keys.map((key, at) => server.member.kv.put(key, values[at] as string)));
   const range = { key: bytes('k'), rangeEnd: bytes('l'), prevKv: true };
-  const [whole, fragmented] = [new Watching(server), new Watching(server)];
+  const [whole, fragmented] = [new WatchCall(server), new WatchCall(server)];
   // The first watch fills the stream, so the second one reads the revision again.
   whole.create(range);
   whole.create(range);
@@ -350,7 +350,7 @@ test('a stream that is full again after each reading takes one large revision ea
 
 test('progress is reported on request, once for the stream, after all events up to that revision', async (t) => {
   const server = await runEtcd(t);
-  const watching = new Watching(server);
+  const watching = new WatchCall(server);
   watching.send({ progressRequest: {} });
   for (const key of ['a', 'b', 'a']) await put(server, key);
   watching.create({ key: bytes('a'), startRevision: 1 });
@@ -365,7 +365,7 @@ test('progress is reported on request, once for the stream, after all events up 
 
 test('progress is reported regularly to watches that asked for it and had no events since', async (t) => {
   const server = await runEtcd(t, { progressIntervalMs: 10 });
-  const watching = new Watching(server);
+  const watching = new WatchCall(server);
   watching.create({ key: bytes('a') });
   await watching.next();
   t.mock.timers.enable({ apis: ['setTimeout'] });
@@ -382,7 +382,7 @@ test('progress is reported regularly to watches that asked for it and had no eve
 
 test('a quiet watch that asked for progress stays ahead of compaction, and learns the last revision at a stop', async (t) => {
   const server = await runEtcd(t);
-  const watching = new Watching(server);
+  const watching = new WatchCall(server);
   for (const progressNotify of [false, true]) {
     watching.create({ key: bytes('quiet'), progressNotify });
     await watching.next();
@@ -403,7 +403,7 @@ test('a quiet watch that asked for progress stays ahead of compaction, and learn
 
 test('cancelling ends a watch for good; unknown ids are not answered', async (t) => {
   const server = await runEtcd(t);
-  const watching = new Watching(server);
+  const watching = new WatchCall(server);
   watching.create({ key: bytes('a') });
   watching.create({ key: bytes('a') });
   watching.send({ cancelRequest: { watchId: 9 } });
@@ -421,11 +421,11 @@ test('cancelling ends a watch for good; unknown ids are not answered', async (t)
 
 test("the end of the client's side ends nothing", async (t) => {
   const server = await runEtcd(t);
-  const watching = new Watching(server);
+  const watching = new WatchCall(server);
   watching.create({ key: bytes('a') });
   watching.stream.end();
   await watching.next();
-  await turns();
+  await yieldEventLoop();
   await put(server, 'a');
   assert.deepEqual(shown(await watching.next()), ['+a@2']);
   assert.equal(watching.isEnded, false);
@@ -449,12 +449,12 @@ test('a stream that needs a leader is refused without one, and ends when there i
         },
       }),
   });
-  const refused = new Watching(server, { hasleader: 'true' });
+  const refused = new WatchCall(server, { hasleader: 'true' });
   await refused.ended();
   assert.deepEqual([refused.error?.code, refused.error?.details], [14, 'etcdserver: no leader']);
-  const without = new Watching(server);
+  const without = new WatchCall(server);
   hasLeader = true;
-  const watching = new Watching(server, { hasleader: 'true' });
+  const watching = new WatchCall(server, { hasleader: 'true' });
   for (const one of [without, watching]) {
     one.create({ key: bytes('a') });
     await one.next();
@@ -478,8 +478,8 @@ test('a stream that needs a leader is refused without one, and ends when there i
 
 test('a slow reader is behind, alone, and misses nothing', async (t) => {
   const server = await runEtcd(t);
-  const slow = new Watching(server);
-  const fast = new Watching(server);
+  const slow = new WatchCall(server);
+  const fast = new WatchCall(server);
   for (const one of [slow, fast]) {
     one.create({ key: bytes('a') });
     await one.next();
@@ -515,7 +515,7 @@ test('a session sends no events to a full queue, however many watches it has, an
   queue.isFull = true;
   for (let count = 0; count < 50; count += 1) {
     await member.kv.put('a', Buffer.alloc(1000));
-    await turns(1);
+    await yieldEventLoop(1);
   }
   assert.deepEqual([queue.sent, member.metrics().slowWatchers], [10, 10]);
   queue.isFull = false;
@@ -547,7 +547,7 @@ test('a watch that catches up gets up to 1,000 revisions at once, with the prese
   for (let count = 0; count < 8; count += 1) await server.member.kv.put('large', Buffer.alloc(1_400_000));
   // Only every 1,000th revision changes the key `sparse`, so its events are far apart in the history.
   for (let count = 0; count < 3000; count += 1) await server.member.kv.put(count % 1000 === 0 ? 'sparse' : 'other', '');
-  const watching = new Watching(server);
+  const watching = new WatchCall(server);
   for (const [key, events, answersMax] of [
     ['large', 8, 4],
     ['sparse', 3, 1],
@@ -569,7 +569,7 @@ test('watches that catch up gather a bounded number of events, and a cancelled o
   const server = await runEtcd(t);
   const success = Array.from({ length: 100 }, (_, at) => ({ requestPut: { key: bytes(`a${at}`) } }));
   await Promise.all(Array.from({ length: 250 }, () => call(server, SERVICES['etcdserverpb.KV'].Txn, { success })));
-  const watching = new Watching(server);
+  const watching = new WatchCall(server);
   const all = { key: bytes('a'), rangeEnd: bytes('b'), startRevision: 1 };
   watching.create({ ...all, watchId: 1 });
   watching.send({ cancelRequest: { watchId: 1 } });
@@ -584,7 +584,7 @@ test('watches that catch up gather a bounded number of events, and a cancelled o
 test('ids of watches are exact, whatever they are', async (t) => {
   const server = await runEtcd(t);
   const ids = [2n ** 53n + 1n, 2n ** 63n - 1n, -5n, 2n ** 53n - 1n];
-  const watching = new Watching(server);
+  const watching = new WatchCall(server);
   for (const id of ids) {
     watching.create({ key: bytes('a'), watchId: id as unknown as number });
     assert.equal(BigInt((await watching.next()).watchId), id);
@@ -621,7 +621,7 @@ test('a message that is none ends the stream and its watches', async (t) => {
 
 test('when the server stops, watches end as unavailable', async (t) => {
   const server = await runEtcd(t);
-  const watching = new Watching(server);
+  const watching = new WatchCall(server);
   watching.create({ key: bytes('a') });
   await watching.next();
   server.etcd.beginStop();

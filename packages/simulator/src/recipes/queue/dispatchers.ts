@@ -4,12 +4,12 @@
  */
 import { Store } from '@quorate/api';
 import { onAbort } from '@quorate/api/common';
-import { type Applicant, dispatchHere } from '@quorate/api/internal';
+import { type DispatchWorker, dispatchLocally } from '@quorate/api/internal';
 import type { TestStore } from '@quorate/replica/test-store';
 import type { ProgramEnvironment } from '../crew.js';
 
 /** Mean milliseconds between two faults of the hosts and streams. */
-const FAULT_MS = 400;
+const FAULT_INTERVAL_MS = 400;
 const RESTART_CHANCE = 0.1;
 const FREEZE_CHANCE = 0.1;
 const FREEZE_MS_MAX = 2_000;
@@ -20,50 +20,51 @@ interface Host {
 }
 
 export class SimulatedDispatchers {
-  readonly #setting: ProgramEnvironment;
+  readonly #env: ProgramEnvironment;
   readonly #hosts: readonly Host[];
   readonly #delayMsMax: number;
   /** Fraction of the workers that have a dispatcher of their own. */
-  readonly #ownChance: number;
+  readonly #localDispatcherChance: number;
 
-  constructor(setting: ProgramEnvironment) {
-    this.#setting = setting;
-    this.#delayMsMax = setting.pick([1, 10, 100]);
+  constructor(env: ProgramEnvironment) {
+    this.#env = env;
+    this.#delayMsMax = env.pick([1, 10, 100]);
     // Many runs have a single dispatcher, because a second one would offer the jobs that the first has overlooked.
-    this.#ownChance = setting.pick([0, 0, 0.15]);
-    this.#hosts = Array.from({ length: setting.pick([1, 1, 2, 3]) }, () => ({
-      store: setting.spawn(),
+    this.#localDispatcherChance = env.pick([0, 0, 0.15]);
+    this.#hosts = Array.from({ length: env.pick([1, 1, 2, 3]) }, () => ({
+      store: env.spawn(),
       streams: new Set(),
     }));
-    this.#disturb(setting.spawn()).catch(setting.fail);
+    this.#injectFaults(env.spawn()).catch(env.fail);
   }
 
   /** Connects a process's workers to the shared dispatchers. Some processes, chosen at random, keep their local dispatcher. */
-  serve(client: Store): void {
-    if (this.#setting.random() < this.#ownChance) return;
-    const dispatch = (worker: Applicant, signal: AbortSignal): Promise<void> => this.#stream(client, worker, signal);
+  attach(client: Store): void {
+    if (this.#env.random() < this.#localDispatcherChance) return;
+    const dispatch = (worker: DispatchWorker, signal: AbortSignal): Promise<void> =>
+      this.#stream(client, worker, signal);
     Object.assign(Store.backendOf(client), { dispatch });
   }
 
   /** The two sides learn of the stream's end at different times, so a worker may reconnect before its host has seen it leave. */
-  #stream(client: Store, worker: Applicant, signal: AbortSignal): Promise<void> {
-    const { store: host, streams } = this.#setting.pick(this.#hosts);
+  #stream(client: Store, worker: DispatchWorker, signal: AbortSignal): Promise<void> {
+    const { store: host, streams } = this.#env.pick(this.#hosts);
     const [stream, served] = [new AbortController(), new AbortController()];
     const [toHost, toClient] = [this.#pipeTo(host, stream.signal), this.#pipeTo(client, stream.signal)];
-    const receive: Applicant['receive'] = (response, ask) =>
+    const receive: DispatchWorker['receive'] = (response, ask) =>
       toClient(() => worker.receive(response, (request) => toHost(() => ask(request))));
     streams.add(stream);
     toHost(
       () =>
-        void dispatchHere(host, { ...worker, receive }, served.signal).then(() => stream.abort(), this.#setting.fail),
+        void dispatchLocally(host, { ...worker, receive }, served.signal).then(() => stream.abort(), this.#env.fail),
     );
     return new Promise((resolve) => {
       const forget = onAbort(signal, () => stream.abort());
       onAbort(stream.signal, () => {
         forget();
         streams.delete(stream);
-        this.#later(host, () => served.abort());
-        this.#later(client, resolve);
+        this.#afterLatency(host, () => served.abort());
+        this.#afterLatency(client, resolve);
       });
     });
   }
@@ -73,33 +74,33 @@ export class SimulatedDispatchers {
     const messages: (() => void)[] = [];
     return (deliver) => {
       messages.push(deliver);
-      this.#later(receiver, () => {
+      this.#afterLatency(receiver, () => {
         if (!broken.aborted) messages.shift()?.();
       });
     };
   }
 
-  #later(store: Store, run: () => void): void {
-    const { sleep, random, fail } = this.#setting;
+  #afterLatency(store: Store, run: () => void): void {
+    const { sleep, random, fail } = this.#env;
     sleep(store, random() * this.#delayMsMax)
       .then(run)
       .catch(fail);
   }
 
-  async #disturb(own: Store): Promise<void> {
-    const setting = this.#setting;
-    while (!setting.isOver) {
-      const host = setting.pick(this.#hosts);
+  async #injectFaults(own: Store): Promise<void> {
+    const env = this.#env;
+    while (!env.isOver) {
+      const host = env.pick(this.#hosts);
       const { store, streams } = host;
-      if (setting.random() < RESTART_CHANCE) {
+      if (env.random() < RESTART_CHANCE) {
         store.crash();
-        host.store = setting.spawn();
+        host.store = env.spawn();
         for (const stream of streams) stream.abort();
-      } else if (setting.random() < FREEZE_CHANCE) {
+      } else if (env.random() < FREEZE_CHANCE) {
         store.pause();
-        own.clock.after(setting.random() * FREEZE_MS_MAX, () => store.resume());
-      } else if (streams.size > 0) setting.pick([...streams]).abort();
-      await setting.sleep(own, setting.random() * 2 * FAULT_MS);
+        own.clock.after(env.random() * FREEZE_MS_MAX, () => store.resume());
+      } else if (streams.size > 0) env.pick([...streams]).abort();
+      await env.sleep(own, env.random() * 2 * FAULT_INTERVAL_MS);
     }
   }
 }

@@ -6,50 +6,51 @@
  */
 import type { KeyValue, StoreEvent } from '@quorate/store';
 import { require } from '../../checks/violation.js';
-import { type Account, KEYS, type Ledger, type LedgerOptions } from './ledger.js';
+import { type JobLedger, type JobRecord, KEYS, type LedgerOptions } from './ledger.js';
 
 /** Number of jobs per worker slot that may overtake a ready job, because they had already been offered to workers. */
 const SLACK_PER_SLOT = 6;
 /** Milliseconds allowed for a job to be selected, offered to a worker and claimed, including a few lost responses. */
-const UNDER_WAY_MS = 1_000;
-const FREE_MS_MAX = 5_000;
+const DISPATCH_ALLOWANCE_MS = 1_000;
+const IDLE_SLOT_MS_MAX = 5_000;
 
-interface Wait {
+interface JobWait {
   readonly revision: number;
   readonly sinceMs: number;
   /** The groups that have started a job during the wait. */
-  readonly served: Set<string>;
+  readonly servedGroups: Set<string>;
   /** The ids of the jobs that have unfairly started before the waiting job. */
   readonly overtakers: string[];
 }
 
-export class Fairness {
+export class FairnessChecker {
   /** Virtual time from which the rules hold. */
-  calmMs: number = Number.POSITIVE_INFINITY;
-  readonly #ledger: Ledger;
+  enforceFromMs: number = Number.POSITIVE_INFINITY;
+  readonly #ledger: JobLedger;
   readonly #options: Pick<LedgerOptions, 'nowMs' | 'rateLimit'>;
   readonly #keys = new Map<string, KeyValue>();
-  #waits = new Map<Account, Wait>();
+  #waits = new Map<JobRecord, JobWait>();
   #freeSinceMs: number | undefined;
 
-  constructor(ledger: Ledger, options: Pick<LedgerOptions, 'nowMs' | 'rateLimit'>) {
+  constructor(ledger: JobLedger, options: Pick<LedgerOptions, 'nowMs' | 'rateLimit'>) {
     this.#ledger = ledger;
     this.#options = options;
   }
 
   /** Call this after JobLedger.observe() has processed the same events. */
-  see(events: readonly StoreEvent[]): void {
+  observe(events: readonly StoreEvent[]): void {
     const claims = KEYS.of('claims', '');
     if (!events.some(({ keyValue }) => keyValue.key.startsWith(KEYS.prefix))) return;
     for (const { type, keyValue } of events) {
       const { key } = keyValue;
       if (type === 'put') this.#keys.set(key, keyValue);
       else this.#keys.delete(key);
-      if (type === 'put' && key.startsWith(claims)) this.#started(this.#ledger.accountOf(key.slice(claims.length)));
+      if (type === 'put' && key.startsWith(claims)) this.#onJobStarted(this.#ledger.recordOf(key.slice(claims.length)));
     }
     const since = { revision: events[0]?.keyValue.modRevision ?? 0, sinceMs: this.#options.nowMs() };
-    const waitOf = (job: Account): Wait => this.#waits.get(job) ?? { ...since, served: new Set(), overtakers: [] };
-    this.#waits = new Map(this.#ready().map((job) => [job, waitOf(job)]));
+    const waitOf = (job: JobRecord): JobWait =>
+      this.#waits.get(job) ?? { ...since, servedGroups: new Set(), overtakers: [] };
+    this.#waits = new Map(this.#readyJobs().map((job) => [job, waitOf(job)]));
     this.checkSlots();
   }
 
@@ -58,25 +59,25 @@ export class Fairness {
     const { rateLimit, nowMs } = this.#options;
     const ready = [...this.#waits.keys()];
     const isWasted =
-      nowMs() >= this.calmMs &&
+      nowMs() >= this.enforceFromMs &&
       ready.length > 0 &&
       // A job that has crashed may have to run alone, and a process then rightly keeps its other slots free.
       !this.#ledger.queued.some((job) => this.#hasCrashed(job)) &&
-      this.#below(KEYS.permits).length < (rateLimit?.count ?? Number.POSITIVE_INFINITY) &&
-      this.#below(KEYS.of('claims', '')).length < this.#slots;
+      this.#withPrefix(KEYS.permits).length < (rateLimit?.count ?? Number.POSITIVE_INFINITY) &&
+      this.#withPrefix(KEYS.of('claims', '')).length < this.#slots;
     this.#freeSinceMs = isWasted ? (this.#freeSinceMs ?? nowMs()) : undefined;
-    require(nowMs() - (this.#freeSinceMs ?? nowMs()) < FREE_MS_MAX, 'free slot', () =>
-      `a slot has been free for ${FREE_MS_MAX} ms, while the jobs [${ready.map(({ id }) => id).join()}] are ready`);
+    require(nowMs() - (this.#freeSinceMs ?? nowMs()) < IDLE_SLOT_MS_MAX, 'free slot', () =>
+      `a slot has been free for ${IDLE_SLOT_MS_MAX} ms, while the jobs [${ready.map(({ id }) => id).join()}] are ready`);
   }
 
-  #started(starter: Account): void {
+  #onJobStarted(starter: JobRecord): void {
     const { id, group, priority } = starter;
     const readyRevision = this.#waits.get(starter)?.revision ?? Number.POSITIVE_INFINITY;
     // Slots are free between two jobs, so a queue that still starts short jobs may never show all of them busy.
     this.#freeSinceMs = undefined;
-    for (const [job, { revision, sinceMs, served, overtakers }] of this.#waits) {
+    for (const [job, { revision, sinceMs, servedGroups: served, overtakers }] of this.#waits) {
       if (job === starter || job.priority !== priority || this.#hasCrashed(job)) continue;
-      if (this.#options.nowMs() < Math.max(sinceMs + UNDER_WAY_MS, this.calmMs)) continue;
+      if (this.#options.nowMs() < Math.max(sinceMs + DISPATCH_ALLOWANCE_MS, this.enforceFromMs)) continue;
       if (group === undefined ? readyRevision > revision : served.has(group)) overtakers.push(id);
       if (group !== undefined) served.add(group);
       require(overtakers.length <= SLACK_PER_SLOT * this.#slots, 'turn', () =>
@@ -84,7 +85,7 @@ export class Fairness {
     }
   }
 
-  #ready(): readonly Account[] {
+  #readyJobs(): readonly JobRecord[] {
     const { queued } = this.#ledger;
     return queued.filter(
       (job) =>
@@ -98,19 +99,21 @@ export class Fairness {
    * Each claim writes one of the job's two attempt markers, and a recorded result deletes both. A surplus of marker writes thus means a
    * crash.
    */
-  #hasCrashed({ id }: Account): boolean {
+  #hasCrashed({ id }: JobRecord): boolean {
     const versionOf = (key: string): number => this.#keys.get(key)?.version ?? 0;
-    return versionOf(KEYS.mark('alone', id)) + versionOf(KEYS.mark('shared', id)) > versionOf(KEYS.of('claims', id));
+    return (
+      versionOf(KEYS.marker('alone', id)) + versionOf(KEYS.marker('shared', id)) > versionOf(KEYS.of('claims', id))
+    );
   }
 
   get #slots(): number {
-    const workers = this.#below(KEYS.workers).map(
+    const workers = this.#withPrefix(KEYS.workers).map(
       ({ value }) => JSON.parse(new TextDecoder().decode(value)) as { parallel: number },
     );
     return workers.reduce((sum, { parallel }) => sum + parallel, 0);
   }
 
-  #below(prefix: string): readonly KeyValue[] {
+  #withPrefix(prefix: string): readonly KeyValue[] {
     return [...this.#keys.values()].filter(({ key }) => key.startsWith(prefix));
   }
 }

@@ -4,15 +4,15 @@
  */
 import { type Job, JobError, type JobHandler, type NewJob, op, type QueueOptions, type Store } from '@quorate/api';
 import { pause } from '@quorate/api/common';
-import { persist } from '@quorate/api/internal';
+import { retryUntilAborted } from '@quorate/api/internal';
 import { require } from '../../checks/violation.js';
-import type { Crew, ProgramEnvironment } from '../crew.js';
-import { Holders } from '../judges.js';
+import type { ProgramEnvironment, RecipeWorkload } from '../crew.js';
+import { HolderLimitChecker } from '../judges.js';
 import { SimulatedDispatchers } from './dispatchers.js';
-import { Fairness } from './fairness.js';
-import { EFFECTS, KEYS, Ledger } from './ledger.js';
-import { CRASHING, NOISY, QUIET, type Task, UNEVEN } from './tenants.js';
-import { Troubles } from './troubles.js';
+import { FairnessChecker } from './fairness.js';
+import { EFFECTS_PREFIX, JobLedger, KEYS } from './ledger.js';
+import { CRASHING_JOBS, NOISY_TENANT_JOBS, QUIET_TENANT_JOBS, type Task, UNEVEN_JOBS } from './tenants.js';
+import { Disruptions } from './troubles.js';
 
 const WORKERS = 16;
 const TENANTS_CHANCE = 0.25;
@@ -21,7 +21,7 @@ const PRODUCERS = 2;
 const JOBS_MAX = 30;
 const TTL_MS = 3_000;
 /** Mean milliseconds between two deploys. */
-const DEPLOY_MS = 700;
+const DEPLOY_INTERVAL_MS = 700;
 /**
  * Once faults have stopped, some job must end within this many milliseconds. The dispatcher's periodic scan of the groups takes longer, so
  * it cannot mask a stuck job.
@@ -30,64 +30,64 @@ const STUCK_MS = 30_000;
 /** Milliseconds after the last fault until paused workers have resumed, and the leases of dead ones have ended. */
 const SETTLING_MS = 8_000;
 
-export function queue(setting: ProgramEnvironment): Crew {
-  return new Fleet(setting);
+export function queue(env: ProgramEnvironment): RecipeWorkload {
+  return new WorkerFleet(env);
 }
 
-class Fleet implements Crew {
+class WorkerFleet implements RecipeWorkload {
   readonly processes: number;
-  readonly judge: Ledger['judge'] = (state) => this.#ledger.judge(state);
-  readonly #setting: ProgramEnvironment;
+  readonly verify: JobLedger['verify'] = (state) => this.#ledger.verify(state);
+  readonly #env: ProgramEnvironment;
   readonly #options: QueueOptions<Task>;
   readonly #groups: readonly (string | undefined)[];
-  readonly #ledger: Ledger;
-  readonly #fairness: Fairness;
+  readonly #ledger: JobLedger;
+  readonly #fairness: FairnessChecker;
   readonly #dispatchers: SimulatedDispatchers;
-  readonly #troubles = new Map<string, Troubles>();
-  readonly #holders = new Map<string, Holders>();
+  readonly #disruptions = new Map<string, Disruptions>();
+  readonly #holders = new Map<string, HolderLimitChecker>();
   /** The functions that stop the running workers, by their processes' names. */
-  readonly #stops = new Map<string, () => void>();
+  readonly #stopFunctions = new Map<string, () => void>();
   #jobs = 0;
   #producers: number;
   /** Whether the tenant workload (tenants.ts) is active. Jobs then keep their duration and misbehaviour after faults stop. */
   #hasTenants: boolean;
   #isDone = false;
 
-  constructor(setting: ProgramEnvironment) {
-    const { pick, nowMs, fail } = setting;
+  constructor(env: ProgramEnvironment) {
+    const { pick, nowMs, fail } = env;
     const limit = pick([{}, {}, { rateLimit: { count: 3, perMs: 200 } }, { rateLimit: { count: 8, perMs: 1_000 } }]);
     const rules = { attempts: pick([2, 3, 5]), ...limit };
     const mayHaveCrashed = (process: string, claimedMs: number): boolean =>
-      !setting.areClocksRight || this.#troubles.get(process)?.hasAnySince(claimedMs - TTL_MS) === true;
-    this.#setting = setting;
+      !env.areClocksAccurate || this.#disruptions.get(process)?.hasAnySince(claimedMs - TTL_MS) === true;
+    this.#env = env;
     this.#options = { ...rules, retryAfterMs: pick([0, 300]), ...pick([{}, { keepDoneMs: 3_600_000 }]) };
     this.#groups = [undefined, undefined, ...pick([[], ['a'], ['a', 'a/b']])];
-    this.#ledger = new Ledger({ ...rules, nowMs, mayHaveCrashed });
-    this.#dispatchers = new SimulatedDispatchers(setting);
-    this.#fairness = new Fairness(this.#ledger, { ...limit, nowMs });
-    setting.follow((events, keyTimeMs) => {
-      this.#ledger.see(events, keyTimeMs);
-      this.#fairness.see(events);
+    this.#ledger = new JobLedger({ ...rules, nowMs, mayHaveCrashed });
+    this.#dispatchers = new SimulatedDispatchers(env);
+    this.#fairness = new FairnessChecker(this.#ledger, { ...limit, nowMs });
+    env.onCommit((events, keyTimeMs) => {
+      this.#ledger.observe(events, keyTimeMs);
+      this.#fairness.observe(events);
     });
-    this.#hasTenants = setting.random() < TENANTS_CHANCE;
+    this.#hasTenants = env.random() < TENANTS_CHANCE;
     this.processes = this.#hasTenants ? TENANTS_WORKERS : WORKERS;
     this.#producers = this.#hasTenants ? 1 : PRODUCERS;
-    if (this.#hasTenants) this.#produceForTenants(setting.spawn()).catch(fail);
-    else for (let i = 0; i < PRODUCERS; i += 1) this.#produce(setting.spawn()).catch(fail);
-    this.#operate(setting.spawn()).catch(fail);
+    if (this.#hasTenants) this.#produceForTenants(env.spawn()).catch(fail);
+    else for (let i = 0; i < PRODUCERS; i += 1) this.#produce(env.spawn()).catch(fail);
+    this.#deployAndDrain(env.spawn()).catch(fail);
   }
 
   onFault({ processName }: Store, forMs: number): void {
-    this.#troubles.get(processName)?.add(forMs);
+    this.#disruptions.get(processName)?.add(forMs);
   }
 
   /** Runs a worker until a deploy stops its process, or all jobs have ended. */
   async program(store: Store): Promise<void> {
     if (this.#isDone) return;
-    const { pick, sleep, fail } = this.#setting;
-    const troubles = new Troubles(this.#setting, store);
-    this.#troubles.set(store.processName, troubles);
-    this.#dispatchers.serve(store);
+    const { pick, sleep, fail } = this.#env;
+    const disruptions = new Disruptions(this.#env, store);
+    this.#disruptions.set(store.processName, disruptions);
+    this.#dispatchers.attach(store);
     const options = {
       parallel: pick([1, 1, 2, this.#hasTenants ? 1 : 4]),
       ttlMs: TTL_MS,
@@ -95,54 +95,54 @@ class Fleet implements Crew {
     };
     const handler: JobHandler<Task> = (job, context) => this.#handle(store, job, context);
     store.queue(KEYS.name, this.#options).work(handler, options).catch(fail);
-    await new Promise<void>((resolve) => void this.#stops.set(store.processName, resolve));
+    await new Promise<void>((resolve) => void this.#stopFunctions.set(store.processName, resolve));
     // A frozen process sees the request to stop only when it wakes up, and a killed one never does.
     await sleep(store, 0);
     await store.close({ timeoutMs: pick([1_000, 3_000]) });
-    troubles.closed();
+    disruptions.onClosed();
   }
 
   /**
    * Restarts workers, as a deploy does, during fault injection. No worker is replaced afterwards, because a new one could free a job that
    * is stuck.
    */
-  async #operate(store: Store): Promise<void> {
-    const [setting, ledger] = [this.#setting, this.#ledger];
-    while (!setting.isOver) {
+  async #deployAndDrain(store: Store): Promise<void> {
+    const [env, ledger] = [this.#env, this.#ledger];
+    while (!env.isOver) {
       const busy = ledger.queued.flatMap(({ claim }) => claim?.process ?? []);
-      if (busy.length > 0) this.#stops.get(setting.pick(busy))?.();
-      await setting.sleep(store, setting.random() * 2 * DEPLOY_MS);
+      if (busy.length > 0) this.#stopFunctions.get(env.pick(busy))?.();
+      await env.sleep(store, env.random() * 2 * DEPLOY_INTERVAL_MS);
     }
-    const calmMs = setting.nowMs();
-    if (!this.#hasTenants) this.#fairness.calmMs = calmMs + SETTLING_MS;
+    const faultsEndedMs = env.nowMs();
+    if (!this.#hasTenants) this.#fairness.enforceFromMs = faultsEndedMs + SETTLING_MS;
     while (this.#producers > 0 || ledger.queued.length > 0) {
-      require(setting.nowMs() - Math.max(calmMs, ledger.progressMs) < STUCK_MS, 'job stuck', () =>
+      require(env.nowMs() - Math.max(faultsEndedMs, ledger.lastProgressMs) < STUCK_MS, 'job stuck', () =>
         `${this.#producers} producers and the jobs [${ledger.queued.map(({ id }) => id).join()}] have waited for ${STUCK_MS} ms`);
       this.#fairness.checkSlots();
-      await setting.sleep(store, 200);
+      await env.sleep(store, 200);
     }
     this.#isDone = true;
-    for (const stop of this.#stops.values()) stop();
+    for (const stop of this.#stopFunctions.values()) stop();
   }
 
   async #produce(store: Store): Promise<void> {
-    const setting = this.#setting;
+    const env = this.#env;
     const work = store.queue(KEYS.name, this.#options);
     const awaitEnd = async (id: string): Promise<void> => {
       const found = await work.finished(id);
-      const { state, claim } = this.#ledger.accountOf(id);
+      const { state, claim } = this.#ledger.recordOf(id);
       const isKept = state !== 'done' || this.#options.keepDoneMs !== undefined;
       const isRight = found?.state === state && found.result === (state === 'done' ? claim?.revision : undefined);
       require(isKept ? isRight : found === undefined, 'one completion', () =>
         `job ${id} is ${state} after the claim of revision ${claim?.revision}, and finished() gives ${JSON.stringify(found)}`);
     };
     let awaited: Promise<void> | undefined;
-    while (!setting.isOver && this.#jobs < JOBS_MAX) {
-      await setting.sleep(store, setting.random() * 1_500);
-      const jobs = Array.from({ length: setting.pick([1, 2, 4, 12]) }, () => this.#drawJob());
-      for (const { id } of (await persist(store, store.closed, () => work.addMany(jobs))) ?? []) {
-        this.#ledger.accountOf(id);
-        awaited ??= awaitEnd(id).catch(setting.fail);
+    while (!env.isOver && this.#jobs < JOBS_MAX) {
+      await env.sleep(store, env.random() * 1_500);
+      const jobs = Array.from({ length: env.pick([1, 2, 4, 12]) }, () => this.#drawJob());
+      for (const { id } of (await retryUntilAborted(store, store.closed, () => work.addMany(jobs))) ?? []) {
+        this.#ledger.recordOf(id);
+        awaited ??= awaitEnd(id).catch(env.fail);
       }
     }
     await awaited;
@@ -150,28 +150,28 @@ class Fleet implements Crew {
   }
 
   async #produceForTenants(store: Store): Promise<void> {
-    const [setting, ledger] = [this.#setting, this.#ledger];
+    const [env, ledger] = [this.#env, this.#ledger];
     const add = (jobs: readonly NewJob<Task>[]): Promise<unknown> =>
-      persist(store, store.closed, () => store.queue(KEYS.name).addMany(jobs));
+      retryUntilAborted(store, store.closed, () => store.queue(KEYS.name).addMany(jobs));
     const ended = async (jobs: readonly NewJob<Task>[]): Promise<void> => {
-      while (!setting.isOver || jobs.some(({ id = '' }) => ledger.accountOf(id).state === 'queued'))
-        await setting.sleep(store, 200);
+      while (!env.isOver || jobs.some(({ id = '' }) => ledger.recordOf(id).state === 'queued'))
+        await env.sleep(store, 200);
     };
-    await add([...CRASHING, ...NOISY]);
-    await ended(CRASHING);
-    this.#fairness.calmMs = setting.nowMs() + SETTLING_MS;
-    await setting.sleep(store, SETTLING_MS);
-    await add(QUIET);
-    await ended(QUIET);
+    await add([...CRASHING_JOBS, ...NOISY_TENANT_JOBS]);
+    await ended(CRASHING_JOBS);
+    this.#fairness.enforceFromMs = env.nowMs() + SETTLING_MS;
+    await env.sleep(store, SETTLING_MS);
+    await add(QUIET_TENANT_JOBS);
+    await ended(QUIET_TENANT_JOBS);
     this.#hasTenants = false;
-    await ended(NOISY);
+    await ended(NOISY_TENANT_JOBS);
     this.#hasTenants = true;
-    await add(UNEVEN);
+    await add(UNEVEN_JOBS);
     this.#producers -= 1;
   }
 
   #drawJob(): NewJob<Task> {
-    const { pick, random } = this.#setting;
+    const { pick, random } = this.#env;
     const group = pick(this.#groups);
     const value: Task = {
       workMs: random() * pick([0, 10, 500, group === undefined ? 6_000 : 1_500]),
@@ -190,28 +190,28 @@ class Fleet implements Crew {
     job: Job<Task>,
     { signal, completion }: Parameters<JobHandler<Task>>[1],
   ): Promise<number> {
-    const setting = this.#setting;
+    const env = this.#env;
     const { id, value: task, revision } = job;
-    const { spent, returned } = this.#ledger.accountOf(id);
-    const holders = this.#holders.get(id) ?? new Holders('one claim', 1);
+    const { failedClaims: spent, returnedClaims: returned } = this.#ledger.recordOf(id);
+    const holders = this.#holders.get(id) ?? new HolderLimitChecker('one claim', 1);
     this.#holders.set(id, holders);
     if (task.vice === 'crashes its worker') {
-      setting.kill(store);
+      env.kill(store);
       return await new Promise(() => {});
     }
-    const workMs = setting.isOver && !this.#hasTenants ? 0 : task.workMs;
+    const workMs = env.isOver && !this.#hasTenants ? 0 : task.workMs;
     const work = (): Promise<void> =>
-      task.onAbort === 'goes on' ? setting.sleep(store, workMs) : pause(store.clock, workMs, signal);
-    await (setting.areClocksRight ? holders.during({ signal }, work).catch(setting.fail) : work());
+      task.onAbort === 'goes on' ? env.sleep(store, workMs) : pause(store.clock, workMs, signal);
+    await (env.areClocksAccurate ? holders.whileHolding({ signal }, work).catch(env.fail) : work());
     if (task.onAbort === 'throws the abort') signal.throwIfAborted();
     if (task.onAbort === 'throws its own error' && signal.aborted) throw new Error('interrupted');
-    if ((task.vice === 'postpones' && this.#hasTenants) || setting.random() < 0.05)
-      throw new JobError('not yet', { postponeMs: setting.pick([0, 300]) });
-    if (setting.random() < task.failureChance) {
+    if ((task.vice === 'postpones' && this.#hasTenants) || env.random() < 0.05)
+      throw new JobError('not yet', { postponeMs: env.pick([0, 300]) });
+    if (env.random() < task.failureChance) {
       spent.add(revision);
       throw new Error('by chance');
     }
-    if (task.hasEffect) completion.do(op.put(EFFECTS + id, String(revision)));
+    if (task.hasEffect) completion.do(op.put(EFFECTS_PREFIX + id, String(revision)));
     returned.set(revision, task.hasEffect);
     return revision;
   }

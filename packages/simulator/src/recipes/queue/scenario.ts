@@ -2,17 +2,17 @@
 import { Backlog } from '@quorate/api/internal';
 import { SeededRandom, type Stream } from '../../world/random.js';
 import type { Scenario } from '../../world/scenario.js';
-import type { FaultPace } from '../crew.js';
+import type { FaultTiming } from '../crew.js';
 
 const MiB = 1024 * 1024;
 
-export const FLEET_PACE: FaultPace = { faultMs: 700, pauseMsMax: 5_000, delaysMs: [0, 5, 40] };
+export const QUEUE_FAULT_TIMING: FaultTiming = { faultIntervalMs: 700, pauseMsMax: 5_000, delaysMs: [0, 5, 40] };
 
 /**
  * Returns a scenario with frequent leader changes on top of the random faults. Its cluster is cheap to simulate, so that the workers get
  * the CPU.
  */
-export function forFleet(random: Stream, drawn: Scenario): Scenario {
+export function queueScenario(random: Stream, drawn: Scenario): Scenario {
   return {
     ...drawn,
     members: 3,
@@ -42,7 +42,7 @@ export function forFleet(random: Stream, drawn: Scenario): Scenario {
 }
 
 /** Shrinks the backlog's page size for half of the seeds, so that a few jobs already span several pages. */
-export async function withPagesOf<Result>(seed: number, run: () => Promise<Result>): Promise<Result> {
+export async function withRandomPageSize<Result>(seed: number, run: () => Promise<Result>): Promise<Result> {
   const { pageJobs } = Backlog;
   Backlog.pageJobs = new SeededRandom(seed).stream('pages').pick([4, 8, pageJobs, pageJobs]);
   try {

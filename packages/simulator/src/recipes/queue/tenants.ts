@@ -11,29 +11,32 @@ export interface Task {
   readonly vice?: 'postpones' | 'crashes its worker';
 }
 
-const PLAIN: Task = { workMs: 600, onAbort: 'throws the abort', failureChance: 0, hasEffect: false };
+const DEFAULT_TASK: Task = { workMs: 600, onAbort: 'throws the abort', failureChance: 0, hasEffect: false };
 
 function jobsOf(tenant: string, length: number, task: Partial<Task>, group?: string): NewJob<Task>[] {
   return Array.from({ length }, (_, at) => ({
     id: `${tenant}-${at}`,
-    value: { ...PLAIN, ...task },
+    value: { ...DEFAULT_TASK, ...task },
     ...(group && { group }),
   }));
 }
 
-export const CRASHING: readonly NewJob<Task>[] = jobsOf('crashes', 1, { vice: 'crashes its worker' }, 'crashes');
+export const CRASHING_JOBS: readonly NewJob<Task>[] = jobsOf('crashes', 1, { vice: 'crashes its worker' }, 'crashes');
 /** The jobs of misbehaving tenants. The self-postponing ones alone could fill every worker slot. */
-export const NOISY: readonly NewJob<Task>[] = [
+export const NOISY_TENANT_JOBS: readonly NewJob<Task>[] = [
   ...jobsOf('postpones', 5, { vice: 'postpones' }),
   ...jobsOf('fails', 3, { failureChance: 1 }, 'fails'),
   ...jobsOf('backlog', 30, {}, 'backlog'),
 ];
-export const QUIET: readonly NewJob<Task>[] = [...jobsOf('quiet', 2, {}, 'quiet'), ...jobsOf('ungrouped', 1, {})];
+export const QUIET_TENANT_JOBS: readonly NewJob<Task>[] = [
+  ...jobsOf('quiet', 2, {}, 'quiet'),
+  ...jobsOf('ungrouped', 1, {}),
+];
 /**
  * One long job and several short ones. The long job's worker is also offered a short one in advance, while the other worker runs out of
  * jobs.
  */
-export const UNEVEN: readonly NewJob<Task>[] = [
+export const UNEVEN_JOBS: readonly NewJob<Task>[] = [
   ...jobsOf('long', 1, { workMs: 8_000 }),
   ...jobsOf('short', 4, { workMs: 300 }),
 ];

@@ -7,26 +7,26 @@ import { onAbort } from '@quorate/api/common';
 import type { ProgramEnvironment } from '../crew.js';
 
 /** A call that takes more milliseconds than this counts as a disruption. */
-const SLOW_MS = 500;
+const SLOW_CALL_MS = 500;
 /** Milliseconds within which a worker retries a call after its first failure. */
-const REPEAT_MS = 100;
+const RETRY_WITHIN_MS = 100;
 
-export class Troubles {
-  readonly #setting: ProgramEnvironment;
+export class Disruptions {
+  readonly #env: ProgramEnvironment;
   readonly #pending = new Set<{ readonly begunMs: number }>();
   /** The times at which calls have failed. */
   readonly #failures: number[] = [];
   /** Time at which the last disruption ends. */
   #untilMs = Number.NEGATIVE_INFINITY;
 
-  constructor(setting: ProgramEnvironment, store: Store) {
-    this.#setting = setting;
+  constructor(env: ProgramEnvironment, store: Store) {
+    this.#env = env;
     const backend = Store.backendOf(store);
     const { leases } = backend;
-    backend.txn = this.#observed(backend.txn.bind(backend));
-    backend.range = this.#observed(backend.range.bind(backend));
+    backend.txn = this.#instrument(backend.txn.bind(backend));
+    backend.range = this.#instrument(backend.range.bind(backend));
     const grant = leases.grant.bind(leases);
-    leases.grant = this.#observed(async (...given: Parameters<typeof grant>) => {
+    leases.grant = this.#instrument(async (...given: Parameters<typeof grant>) => {
       const lease = await grant(...given);
       // Renewals bypass the backend, so their failure shows only as the loss of the lease.
       onAbort(lease.signal, () => {
@@ -38,16 +38,16 @@ export class Troubles {
 
   /** Records a disruption that begins now. */
   add(forMs = 0): void {
-    this.#untilMs = Math.max(this.#untilMs, this.#setting.nowMs() + forMs);
+    this.#untilMs = Math.max(this.#untilMs, this.#env.nowMs() + forMs);
   }
 
   /** Call this when close() has returned. Its timeout may have cut a write short. */
-  closed(): void {
-    if (this.#pending.size > 0 || this.#failuresSince(this.#setting.nowMs() - REPEAT_MS) > 0) this.add();
+  onClosed(): void {
+    if (this.#pending.size > 0 || this.#failuresSince(this.#env.nowMs() - RETRY_WITHIN_MS) > 0) this.add();
   }
 
   hasAnySince(sinceMs: number): boolean {
-    const isWaiting = [...this.#pending].some(({ begunMs }) => this.#setting.nowMs() - begunMs > SLOW_MS);
+    const isWaiting = [...this.#pending].some(({ begunMs }) => this.#env.nowMs() - begunMs > SLOW_CALL_MS);
     return isWaiting || this.#untilMs >= sinceMs || this.#failuresSince(sinceMs) > 1;
   }
 
@@ -55,8 +55,8 @@ export class Troubles {
     return this.#failures.filter((atMs) => atMs >= sinceMs).length;
   }
 
-  #observed<Given extends unknown[], Result>(call: (...given: Given) => Promise<Result>): typeof call {
-    const { nowMs } = this.#setting;
+  #instrument<Given extends unknown[], Result>(call: (...given: Given) => Promise<Result>): typeof call {
+    const { nowMs } = this.#env;
     return async (...given) => {
       const pending = { begunMs: nowMs() };
       this.#pending.add(pending);
@@ -69,7 +69,7 @@ export class Troubles {
         throw error;
       } finally {
         this.#pending.delete(pending);
-        if (nowMs() - pending.begunMs > SLOW_MS) this.add();
+        if (nowMs() - pending.begunMs > SLOW_CALL_MS) this.add();
       }
     };
   }

@@ -12,28 +12,28 @@ import {
   sessionLostMessage,
 } from '@quorate/api/common';
 import {
-  type CallFacts,
-  decide,
-  mayLeave,
-  type NumberedWrite,
-  Numbering,
-  type Setback,
-  setbackOf,
+  type AttemptFailure,
+  classifyFailure,
+  type DeduplicatedWrite,
+  decideRetry,
+  mayAbandonMember,
+  RequestIdIssuer,
+  type RetryContext,
 } from '@quorate/api/internal';
 import type { Failure, Result } from '@quorate/core';
 import { type Command, encodeCommand, type Response, ROOT, type Store } from '@quorate/store';
 import { SINCE } from '@quorate/store/model/features';
 import { comparable } from '@quorate/store/reference/model-format';
-import { type AppliedOnce, withoutFinal } from '../../checks/applied-once.js';
+import { type AppliedOnceChecker, withoutFinalFlag } from '../../checks/applied-once.js';
 import type { Oracle } from '../../checks/oracle.js';
-import type { Question } from '../../checks/questions.js';
-import { START_DATE_MS } from '../../world/devices/wrong-calendar.js';
+import type { RecordedRequest } from '../../checks/questions.js';
+import { WALL_CLOCK_START_MS } from '../../world/devices/wrong-calendar.js';
 import type { SimulatedMember } from '../../world/member.js';
 import type { Stream } from '../../world/random.js';
 import type { World } from '../../world/world.js';
 
 /** Maximum one-way latency between client and member, in milliseconds. */
-const CALL_MS_MAX = 2;
+const CLIENT_LATENCY_MS_MAX = 2;
 /** Probability that a member refuses a retry for an unrelated reason, such as a quota. */
 const REFUSAL_CHANCE = 0.05;
 /** Probability that a request whose connection broke is delayed, rather than delivered now. */
@@ -41,21 +41,25 @@ const DELAY_CHANCE = 0.3;
 const SESSION_ID_BOUND = 2 ** 52;
 const AUTH_REFUSALS: ReadonlySet<string> = new Set(['user-empty', 'auth-old', 'permission-denied']);
 
-const BROKEN: CallFailure = { grpcCode: GRPC_CODES.UNAVAILABLE, message: 'the connection has closed', stage: 'sent' };
+const CONNECTION_CLOSED: CallFailure = {
+  grpcCode: GRPC_CODES.UNAVAILABLE,
+  message: 'the connection has closed',
+  stage: 'sent',
+};
 const UNREACHABLE: CallFailure = { grpcCode: GRPC_CODES.UNAVAILABLE, message: 'no connection', stage: 'unsent' };
-const TOO_EARLY: CallFailure = answered(GRPC_CODES.UNIMPLEMENTED, 'the cluster takes no tickets');
+const REQUEST_IDS_UNSUPPORTED: CallFailure = serverError(GRPC_CODES.UNIMPLEMENTED, 'the cluster takes no tickets');
 const UNKNOWN: Failure = { ok: false, code: 'outcome-unknown', outcome: 'unknown', message: 'may have been applied' };
 const REJECTED: Failure = { ok: false, code: 'busy', outcome: 'rejected', message: 'was not applied' };
 
-const A_WRITE: CallFacts = { isRepeatable: false, isRepeatedByCaller: false, expectsVoter: true };
+const WRITE_CALL_DEFAULTS: RetryContext = { isRepeatable: false, isRepeatedByCaller: false, expectsVoter: true };
 
-type Done = (result: Result<Response>) => void;
+type ResultCallback = (result: Result<Response>) => void;
 
-interface Call extends CallFacts {
-  readonly question: Question;
+interface Call extends RetryContext {
+  readonly request: RecordedRequest;
   readonly command: Command;
-  readonly write: NumberedWrite | undefined;
-  readonly done: Done;
+  readonly write: DeduplicatedWrite | undefined;
+  readonly done: ResultCallback;
   /** Number of the current attempt. Responses to other attempts are ignored. */
   attempt: number;
   isOver: boolean;
@@ -64,70 +68,75 @@ interface Call extends CallFacts {
 export interface RetryingCallerOptions {
   readonly name: string;
   /** False for a client of etcd, which sends each write once. */
-  readonly isNumbered: boolean;
+  readonly usesRequestIds: boolean;
   /** Called for each abandoned attempt that has a request id. Such a command may still arrive at any later time. */
-  readonly strayed: (command: Command) => void;
+  readonly onAbandoned: (command: Command) => void;
 }
 
 export class RetryingCaller {
   readonly #world: World;
   readonly #oracle: Oracle;
-  readonly #once: AppliedOnce;
+  readonly #appliedOnce: AppliedOnceChecker;
   readonly #random: Stream;
-  readonly #strayed: RetryingCallerOptions['strayed'];
-  readonly #numbering: Numbering | undefined;
-  readonly #errorMs: number;
+  readonly #onAbandoned: RetryingCallerOptions['onAbandoned'];
+  readonly #requestIds: RequestIdIssuer | undefined;
+  readonly #clockErrorMs: number;
   /** False until the store has accepted one of this caller's sessions. */
   #hasSucceeded = false;
 
-  constructor(world: World, { name, isNumbered, strayed }: RetryingCallerOptions) {
+  constructor(world: World, { name, usesRequestIds: isNumbered, onAbandoned: strayed }: RetryingCallerOptions) {
     this.#world = world;
     this.#oracle = world.oracle as Oracle;
-    this.#once = this.#oracle.once as AppliedOnce;
-    this.#strayed = strayed;
+    this.#appliedOnce = this.#oracle.appliedOnce as AppliedOnceChecker;
+    this.#onAbandoned = strayed;
     const random = world.random.stream(`caller ${name}`);
     this.#random = random;
-    this.#errorMs = random.pick([-1, 0, 1]) * (world.scenario.clientClockErrorMs ?? 0);
+    this.#clockErrorMs = random.pick([-1, 0, 1]) * (world.scenario.clientClockErrorMs ?? 0);
     // The monotonic clock of a suspended machine misses the time that has passed.
     const isSuspended = random.chance(0.5);
     const clock = {
-      nowMs: () => world.schedule.nowMs + (isSuspended ? 0 : world.jumpedMs),
-      dateMs: () => START_DATE_MS + world.schedule.nowMs + world.jumpedMs + this.#errorMs,
+      nowMs: () => world.schedule.nowMs + (isSuspended ? 0 : world.wallClockJumpMs),
+      dateMs: () => WALL_CLOCK_START_MS + world.schedule.nowMs + world.wallClockJumpMs + this.#clockErrorMs,
     };
-    this.#numbering = isNumbered ? new Numbering(clock, () => random.integer(SESSION_ID_BOUND)) : undefined;
+    this.#requestIds = isNumbered ? new RequestIdIssuer(clock, () => random.integer(SESSION_ID_BOUND)) : undefined;
   }
 
   /** Like send(), for a client that keeps no RecordedRequest of its own. */
-  ask(member: SimulatedMember, client: number, operation: Command['operation'], done: Done): () => void {
+  recordAndSend(
+    member: SimulatedMember,
+    client: number,
+    operation: Command['operation'],
+    done: ResultCallback,
+  ): () => void {
     const { schedule } = this.#world;
-    const question: Question = {
+    const request: RecordedRequest = {
       client,
       via: member.name,
       operation,
       invokedMs: schedule.nowMs,
       endedMs: Number.POSITIVE_INFINITY,
       outcome: 'pending',
-      answer: undefined,
+      response: undefined,
       index: undefined,
       expected: undefined,
-      isCopy: true,
+      isInHistory: true,
     };
-    const abandon = this.send(member, question, this.#oracle.questions.add(question), (result) => {
-      question.outcome = result.ok ? 'ok' : result.outcome === 'unknown' ? 'unknown' : 'rejected';
-      question.endedMs = schedule.nowMs;
-      if (result.ok) question.answer = comparable(result.value);
+    const abandon = this.send(member, request, this.#oracle.requests.add(request), (result) => {
+      request.outcome = result.ok ? 'ok' : result.outcome === 'unknown' ? 'unknown' : 'rejected';
+      request.endedMs = schedule.nowMs;
+      if (result.ok) request.response = comparable(result.value);
       done(result);
     });
     return () => {
       abandon();
-      if (question.outcome === 'pending') question.outcome = 'unknown';
+      if (request.outcome === 'pending') request.outcome = 'unknown';
     };
   }
 
   /** Sends a write, at first to `member`. Returns the function that the client calls at its deadline. */
-  send(member: SimulatedMember, question: Question, command: Command, done: Done): () => void {
-    const write = command.operation.kind === 'lease-renew' ? undefined : this.#numbering?.begin();
-    const call: Call = { ...A_WRITE, question, command, write, done, attempt: 0, isOver: false };
+  send(member: SimulatedMember, request: RecordedRequest, command: Command, done: ResultCallback): () => void {
+    const write = command.operation.kind === 'lease-renew' ? undefined : this.#requestIds?.begin();
+    const call: Call = { ...WRITE_CALL_DEFAULTS, request, command, write, done, attempt: 0, isOver: false };
     this.#attempt(call, member);
     return () => this.#end(call, undefined);
   }
@@ -141,38 +150,38 @@ export class RetryingCaller {
 
   #attempt(call: Call, member: SimulatedMember): void {
     if (call.isOver) return;
-    const { schedule, scenario, isStorm } = this.#world;
+    const { schedule, scenario, isInjectingFaults } = this.#world;
     const { attempt, write } = call;
-    const command = { ...call.command, ticket: write?.ticket };
-    if (command.ticket !== undefined) this.#once.sent(command.ticket, call.question);
+    const command = { ...call.command, ticket: write?.requestId };
+    if (command.ticket !== undefined) this.#appliedOnce.recordAttempt(command.ticket, call.request);
     const isCurrent = (): boolean => !call.isOver && call.attempt === attempt;
     const failed = (failure: CallFailure, result?: Result<Response>): void => {
       if (!isCurrent()) return;
-      if (outcomeOf(failure, false) === 'unknown' && command.ticket !== undefined) this.#strayed(command);
-      this.#failed(call, member, failure, result);
+      if (outcomeOf(failure, false) === 'unknown' && command.ticket !== undefined) this.#onAbandoned(command);
+      this.#onFailure(call, member, failure, result);
     };
-    const { life, replica } = member;
+    const { incarnation, replica } = member;
     if (replica === undefined) return failed(UNREACHABLE);
     const { store } = replica.state;
-    if (command.ticket !== undefined && store.clusterVersion < SINCE.sessions) return failed(TOO_EARLY);
-    if (isStorm && write?.isInDoubt === true && this.#random.chance(REFUSAL_CHANCE))
+    if (command.ticket !== undefined && store.clusterVersion < SINCE.sessions) return failed(REQUEST_IDS_UNSUPPORTED);
+    if (isInjectingFaults && write?.isOutcomeUnknown === true && this.#random.chance(REFUSAL_CHANCE))
       return failed(etcdError('NoSpace'));
-    const isLost = isStorm && this.#random.chance(scenario.lostResponses ?? 0);
+    const isLost = isInjectingFaults && this.#random.chance(scenario.lostResponses ?? 0);
     if (isLost) {
-      this.#once.count('lost responses');
-      schedule.after(this.#random.between(0, this.#electionMs / 2), () => failed(BROKEN));
+      this.#appliedOnce.count('lost responses');
+      schedule.after(this.#random.between(0, this.#electionMs / 2), () => failed(CONNECTION_CLOSED));
       if (command.ticket !== undefined && this.#random.chance(DELAY_CHANCE)) return;
     }
     const watch = (): void => {
       if (!isCurrent()) return;
-      if (member.life !== life || mayLeave('sent', call)) failed(BROKEN);
+      if (member.incarnation !== incarnation || mayAbandonMember('sent', call)) failed(CONNECTION_CLOSED);
       else schedule.after(2 * this.#electionMs, watch);
     };
     schedule.after(this.#random.between(1, 4) * this.#electionMs, watch);
     deliver(this.#world, member, command, (result) => {
       if (isLost || !isCurrent()) return;
       const failure = failureOf(result, member.replica?.state.store ?? store);
-      if (failure === undefined) this.#succeeded(call, member, result);
+      if (failure === undefined) this.#onSuccess(call, member, result);
       else failed(failure, result);
     });
   }
@@ -181,64 +190,66 @@ export class RetryingCaller {
     return this.#world.scenario.electionTicks * this.#world.scenario.tickMs;
   }
 
-  #succeeded(call: Call, { replica }: SimulatedMember, result: Result<Response>): void {
-    const { write, question } = call;
-    if (write?.isInDoubt === true) {
-      if (this.#world.scenario.plan === 'false-signs') this.#once.count('repetitions amid false signs');
+  #onSuccess(call: Call, { replica }: SimulatedMember, result: Result<Response>): void {
+    const { write, request } = call;
+    if (write?.isOutcomeUnknown === true) {
+      if (this.#world.scenario.plan === 'false-signs') this.#appliedOnce.count('repetitions amid false signs');
       const loaded = replica && Math.min(replica.snapshots.index, this.#oracle.firstIndexOf(replica.state.store));
-      if ((loaded ?? 0) >= (question.index ?? Number.POSITIVE_INFINITY)) this.#once.count('results from a snapshot');
+      if ((loaded ?? 0) >= (request.index ?? Number.POSITIVE_INFINITY))
+        this.#appliedOnce.count('results from a snapshot');
     }
-    this.#hasSucceeded ||= write?.ticket !== undefined;
+    this.#hasSucceeded ||= write?.requestId !== undefined;
     write?.succeeded();
     this.#end(call, result);
   }
 
-  #failed(call: Call, member: SimulatedMember, failure: CallFailure, result: Result<Response> | undefined): void {
+  #onFailure(call: Call, member: SimulatedMember, failure: CallFailure, result: Result<Response> | undefined): void {
     const { schedule, members, log } = this.#world;
-    const { write, question } = call;
-    const setback = setbackOf(failure, call);
-    this.#count(setback, write?.isInDoubt === true);
+    const { write, request } = call;
+    const setback = classifyFailure(failure, call);
+    this.#count(setback, write?.isOutcomeUnknown === true);
     call.attempt += 1;
-    const decision = decide(failure, call);
+    const decision = decideRetry(failure, call);
     const isUnknown = outcomeOf(decision.failure, false) === 'unknown';
     // An etcd client never retries a write.
     const verdict = write === undefined ? (isUnknown ? 'unknown' : 'fail') : decision.verdict;
-    log.record('client', `c${question.client}`, verdict.length, () => {
-      return `attempt ${call.attempt} at a ${question.operation.kind} via ${member.name}: ${setback.kind}, ${verdict}`;
+    log.record('client', `c${request.client}`, verdict.length, () => {
+      return `attempt ${call.attempt} at a ${request.operation.kind} via ${member.name}: ${setback.kind}, ${verdict}`;
     });
     if (verdict === 'unknown' || verdict === 'fail') {
       if (setback.kind === 'final' && result?.ok === true)
-        this.#end(call, { ok: true, value: withoutFinal(result.value) });
+        this.#end(call, { ok: true, value: withoutFinalFlag(result.value) });
       else this.#end(call, isUnknown ? UNKNOWN : REJECTED);
     } else {
       const next = verdict === 'resend' ? member : this.#random.pick(members);
       const pauseMs = verdict === 'resend' ? 0 : (Math.min(call.attempt, 8) * this.#electionMs) / 16;
-      schedule.after(this.#random.between(0, pauseMs + CALL_MS_MAX), () => this.#attempt(call, next));
+      schedule.after(this.#random.between(0, pauseMs + CLIENT_LATENCY_MS_MAX), () => this.#attempt(call, next));
     }
   }
 
-  #count(setback: Setback, isInDoubt: boolean): void {
-    const once = this.#once;
-    if (setback.kind === 'unsupported') once.count(isInDoubt ? 'tickets unsupported in doubt' : 'tickets unsupported');
-    else if (setback.kind === 'refused' && !setback.isPassing && isInDoubt) once.count('repetitions refused');
-    else if (setback.kind === 'session-lost' && this.#errorMs !== 0 && !this.#hasSucceeded && !isInDoubt)
+  #count(setback: AttemptFailure, isOutcomeUnknown: boolean): void {
+    const once = this.#appliedOnce;
+    if (setback.kind === 'unsupported')
+      once.count(isOutcomeUnknown ? 'tickets unsupported in doubt' : 'tickets unsupported');
+    else if (setback.kind === 'refused' && !setback.isTransient && isOutcomeUnknown) once.count('repetitions refused');
+    else if (setback.kind === 'session-lost' && this.#clockErrorMs !== 0 && !this.#hasSucceeded && !isOutcomeUnknown)
       once.count('wrong clocks refused');
   }
 }
 
 /** Hands a command to a member. As a server does, the member attaches the user only if it knows that authentication is enabled. */
-export function deliver({ platform }: World, member: SimulatedMember, command: Command, done: Done): void {
+export function deliver({ platform }: World, member: SimulatedMember, command: Command, done: ResultCallback): void {
   const auth = member.replica?.state.store.auth;
   const author = auth?.isEnabled === true ? { user: ROOT, revision: auth.revision } : undefined;
   member.execute(encodeCommand(platform, { ...command, author }), done);
 }
 
-function answered(grpcCode: number, message: string): CallFailure {
+function serverError(grpcCode: number, message: string): CallFailure {
   return { grpcCode, message, stage: 'answered' };
 }
 
 function etcdError(name: EtcdErrorName): CallFailure {
-  return answered(ETCD_ERRORS[name].grpcCode, ETCD_ERRORS[name].text);
+  return serverError(ETCD_ERRORS[name].grpcCode, ETCD_ERRORS[name].text);
 }
 
 /** Returns the gRPC status for a member's result, or undefined if the result is the write's regular response. */
@@ -251,9 +262,9 @@ function failureOf(result: Result<Response>, store: Store): CallFailure | undefi
   const response = result.value;
   if (response.kind !== 'error') return undefined;
   const { code } = response;
-  if (response.isFinal === true) return { ...answered(GRPC_CODES.FAILED_PRECONDITION, code), isFinal: true };
+  if (response.isFinal === true) return { ...serverError(GRPC_CODES.FAILED_PRECONDITION, code), isFinal: true };
   if (code === 'session-lost')
-    return answered(GRPC_CODES.FAILED_PRECONDITION, sessionLostMessage(store.numbered.openingMs(ROOT)));
-  if (code === 'result-not-kept') return answered(GRPC_CODES.RESOURCE_EXHAUSTED, code);
+    return serverError(GRPC_CODES.FAILED_PRECONDITION, sessionLostMessage(store.deduplicator.newSessionStartMs(ROOT)));
+  if (code === 'result-not-kept') return serverError(GRPC_CODES.RESOURCE_EXHAUSTED, code);
   return AUTH_REFUSALS.has(code) ? etcdError('PermissionDenied') : undefined;
 }

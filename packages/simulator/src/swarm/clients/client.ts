@@ -6,23 +6,23 @@ import type { Result } from '@quorate/core';
 import { type Command, encodeCommand, type KeyValue, type Response, rangeOf } from '@quorate/store';
 import { describeOperation, type Operation, type OperationKind } from '../../checks/history.js';
 import type { PastReads } from '../../checks/past.js';
-import type { Values } from '../../checks/values.js';
+import type { ValueGenerator } from '../../checks/values.js';
 import { Violation } from '../../checks/violation.js';
 import type { SimulatedMember } from '../../world/member.js';
 import type { Stream } from '../../world/random.js';
 import type { World } from '../../world/world.js';
 import type { RetryingCaller } from './caller.js';
-import { Looker } from './looker.js';
-import { TimeLimit } from './time-limit.js';
+import { LocalReader } from './looker.js';
+import { RequestTimeout } from './time-limit.js';
 
 /** Maximum one-way latency between client and member, in milliseconds. */
-const CALL_MS_MAX = 2;
-const SWITCH_CHANCE = 0.2;
+const CLIENT_LATENCY_MS_MAX = 2;
+const SWITCH_MEMBER_CHANCE = 0.2;
 /**
  * Number of revisions that a put chooses from when it also reads its key at a random revision. Example: a client that has seen revision 100
  * chooses from the 9 revisions 95 to 103.
  */
-const LOOK_BACK = 9;
+const READ_REVISION_RANGE = 9;
 /** Probability that a client picks a member that considers itself the leader, even if it has been deposed. */
 const LEADER_CHANCE = 0.4;
 /**
@@ -41,11 +41,11 @@ export class SimulatedClient {
   #member: SimulatedMember;
   #sequence = 0;
   #stopped = false;
-  readonly #home: SimulatedMember | undefined;
+  readonly #pinnedMember: SimulatedMember | undefined;
   readonly #isReader: boolean;
-  readonly #past: PastReads;
-  readonly #looker: Looker;
-  readonly #limit: TimeLimit;
+  readonly #pastReads: PastReads;
+  readonly #localReader: LocalReader;
+  readonly #timeout: RequestTimeout;
   /** Undefined in runs without sessions. */
   readonly #caller: RetryingCaller | undefined;
   /** Stops the retries of the current write. */
@@ -53,17 +53,17 @@ export class SimulatedClient {
   /** Highest revision seen in a response. */
   #revision = 0;
   /** If the current put also reads its key, this is the revision at which it reads. 0 for a plain put. */
-  #lookBack = 0;
+  #readRevision = 0;
   /** Last known value of each key. Swaps use it as their expected value, so that they often succeed. */
-  readonly #known = new Map<string, string | null>();
+  readonly #lastKnownValues = new Map<string, string | null>();
 
   /** Callback that ends the current operation with the given outcome. */
   #end: (outcome: Operation['outcome']) => void = () => {};
   /** The member process that received the current request, used to detect restarts. */
-  #life: SimulatedMember['life'];
+  #incarnation: SimulatedMember['incarnation'];
 
   /** Number of successful operations. */
-  served = 0;
+  completedCalls = 0;
   isIdle = true;
 
   /** If given, `pinned` pins the client to one member and sets its request timeout. */
@@ -71,21 +71,21 @@ export class SimulatedClient {
     world: World,
     number: number,
     history: Operation[],
-    past: PastReads,
+    pastReads: PastReads,
     caller: RetryingCaller | undefined,
-    home?: { readonly member: SimulatedMember; readonly timeoutMs: number },
+    pinned?: { readonly member: SimulatedMember; readonly timeoutMs: number },
   ) {
     this.#world = world;
-    this.#past = past;
+    this.#pastReads = pastReads;
     this.#caller = caller;
     this.#number = number;
     this.#history = history;
     this.#random = world.random.stream(`client ${number}`);
-    this.#looker = new Looker(world, past, world.random.stream(`looker ${number}`));
-    this.#limit = new TimeLimit(world.schedule, home?.timeoutMs ?? world.scenario.clientTimeoutMs);
-    this.#home = home?.member;
-    this.#isReader = home === undefined && number > 1 && this.#random.chance(READER_CHANCE);
-    this.#member = this.#choose();
+    this.#localReader = new LocalReader(world, pastReads, world.random.stream(`looker ${number}`));
+    this.#timeout = new RequestTimeout(world.schedule, pinned?.timeoutMs ?? world.scenario.clientTimeoutMs);
+    this.#pinnedMember = pinned?.member;
+    this.#isReader = pinned === undefined && number > 1 && this.#random.chance(READER_CHANCE);
+    this.#member = this.#chooseMember();
   }
 
   start(): void {
@@ -101,12 +101,12 @@ export class SimulatedClient {
    * Fails the pending operation at once if its member has restarted. This mimics a broken connection and avoids waiting for a long
    * timeout.
    */
-  look(): void {
-    if (!this.isIdle && this.#member.life !== this.#life) this.#end('unknown');
+  failIfMemberRestarted(): void {
+    if (!this.isIdle && this.#member.incarnation !== this.#incarnation) this.#end('unknown');
   }
 
-  #choose(): SimulatedMember {
-    if (this.#home !== undefined) return this.#home;
+  #chooseMember(): SimulatedMember {
+    if (this.#pinnedMember !== undefined) return this.#pinnedMember;
     const { members } = this.#world;
     const leaders = members.filter(({ replica }) => replica?.raft.role === 'leader');
     return this.#random.pick(leaders.length > 0 && this.#random.chance(LEADER_CHANCE) ? leaders : members);
@@ -115,30 +115,30 @@ export class SimulatedClient {
   #next(): void {
     if (this.#stopped) return;
     this.isIdle = false;
-    if (this.#random.chance(SWITCH_CHANCE)) this.#member = this.#choose();
-    const operation = this.#draw();
-    this.#looker.act(this.#member, operation.key, this.#revision);
+    if (this.#random.chance(SWITCH_MEMBER_CHANCE)) this.#member = this.#chooseMember();
+    const operation = this.#drawOperation();
+    this.#localReader.maybeReadOrCompact(this.#member, operation.key, this.#revision);
     this.#history.push(operation);
     const { schedule } = this.#world;
     let isOver = false;
     const end = (outcome: Operation['outcome']): void => {
       if (isOver) return;
       isOver = true;
-      this.#limit.over();
+      this.#timeout.cancel();
       this.#abandon?.();
-      this.#ended(operation, outcome);
+      this.#recordOutcome(operation, outcome);
     };
     this.#end = end;
-    this.#life = this.#member.life;
-    this.#limit.begin(() => end('unknown'));
-    schedule.after(this.#random.between(0, CALL_MS_MAX), () => {
-      const answer = (outcome: Operation['outcome']): void =>
-        schedule.after(this.#random.between(0, CALL_MS_MAX), () => end(outcome));
-      if (!this.#ask(operation, () => isOver, answer)) answer('rejected');
+    this.#incarnation = this.#member.incarnation;
+    this.#timeout.begin(() => end('unknown'));
+    schedule.after(this.#random.between(0, CLIENT_LATENCY_MS_MAX), () => {
+      const respond = (outcome: Operation['outcome']): void =>
+        schedule.after(this.#random.between(0, CLIENT_LATENCY_MS_MAX), () => end(outcome));
+      if (!this.#sendRequest(operation, () => isOver, respond)) respond('rejected');
     });
   }
 
-  #ended(operation: Operation, outcome: Operation['outcome']): void {
+  #recordOutcome(operation: Operation, outcome: Operation['outcome']): void {
     const { schedule, scenario, log, tamper } = this.#world;
     operation.outcome = outcome;
     operation.endedMs = schedule.nowMs;
@@ -150,18 +150,19 @@ export class SimulatedClient {
       this.#revision = Math.max(this.#revision, operation.revision);
       const isWritten = operation.kind === 'put' || (operation.kind === 'swap' && operation.swapped);
       const known = isWritten ? operation.value : operation.kind === 'delete' ? null : operation.found;
-      if (known !== undefined) this.#known.set(operation.key, known);
+      if (known !== undefined) this.#lastKnownValues.set(operation.key, known);
     } else {
-      this.#member = this.#choose();
+      this.#member = this.#chooseMember();
     }
     this.isIdle = true;
-    if (outcome === 'ok') this.served += 1;
+    if (outcome === 'ok') this.completedCalls += 1;
     schedule.after(this.#random.between(0, 2 * scenario.thinkMs), () => this.#next());
   }
 
-  #draw(): Operation {
+  #drawOperation(): Operation {
     const { gets, puts, deletes, swaps, keys, valueBytesMax } = this.#world.scenario;
-    const draw = this.#isReader || this.#world.isQuiet ? 0 : this.#random.integer(gets + puts + deletes + swaps);
+    const draw =
+      this.#isReader || this.#world.areWritesSuspended ? 0 : this.#random.integer(gets + puts + deletes + swaps);
     let kind: OperationKind = 'swap';
     if (draw < gets) kind = 'get';
     else if (draw < gets + puts) kind = 'put';
@@ -170,14 +171,14 @@ export class SimulatedClient {
     this.#sequence += 1;
     const length = this.#random.integer(valueBytesMax);
     const looksBack = kind === 'put' && this.#random.chance(this.#world.scenario.lookBacks);
-    this.#lookBack = looksBack ? Math.max(1, this.#revision + 3 - this.#random.integer(LOOK_BACK)) : 0;
+    this.#readRevision = looksBack ? Math.max(1, this.#revision + 3 - this.#random.integer(READ_REVISION_RANGE)) : 0;
     const isWrite = kind === 'put' || kind === 'swap';
     return {
       client: this.#number,
       kind,
       key,
       value: isWrite ? this.#world.values.make(this.#number, this.#sequence, length) : null,
-      expected: kind === 'swap' ? (this.#known.get(key) ?? null) : null,
+      expected: kind === 'swap' ? (this.#lastKnownValues.get(key) ?? null) : null,
       invokedMs: this.#world.schedule.nowMs,
       endedMs: Number.POSITIVE_INFINITY,
       outcome: 'pending',
@@ -189,7 +190,7 @@ export class SimulatedClient {
   }
 
   /** Sends the operation to the member. Returns false if the member is down. */
-  #ask(operation: Operation, isOver: () => boolean, answer: (outcome: Operation['outcome']) => void): boolean {
+  #sendRequest(operation: Operation, isOver: () => boolean, respond: (outcome: Operation['outcome']) => void): boolean {
     const { platform } = this.#world;
     if (operation.kind === 'get') {
       return this.#member.read((result, replica) => {
@@ -199,22 +200,22 @@ export class SimulatedClient {
           operation.found = this.#textOf(store.get(operation.key));
           operation.revision = store.revision;
         }
-        answer(result.ok ? 'ok' : 'rejected');
+        respond(result.ok ? 'ok' : 'rejected');
       });
     }
-    const lookBack = this.#lookBack;
-    const command = commandOf(operation, lookBack, this.#world.values);
+    const readRevision = this.#readRevision;
+    const command = commandOf(operation, readRevision, this.#world.values);
     const done = (result: Result<Response>): void => {
       if (isOver()) return;
-      if (result.ok && lookBack > 0 && !this.#seesPast(operation, lookBack, result.value)) {
-        answer('rejected');
+      if (result.ok && readRevision > 0 && !this.#checkHistoricalRead(operation, readRevision, result.value)) {
+        respond('rejected');
         return;
       }
-      if (result.ok) this.#learn(operation, result.value);
-      answer(result.ok ? 'ok' : result.outcome === 'unknown' ? 'unknown' : 'rejected');
+      if (result.ok) this.#recordResponse(operation, result.value);
+      respond(result.ok ? 'ok' : result.outcome === 'unknown' ? 'unknown' : 'rejected');
     };
     if (this.#caller === undefined) return this.#member.execute(encodeCommand(platform, command), done);
-    if (!isOver()) this.#abandon = this.#caller.ask(this.#member, this.#number, command.operation, done);
+    if (!isOver()) this.#abandon = this.#caller.recordAndSend(this.#member, this.#number, command.operation, done);
     return true;
   }
 
@@ -222,7 +223,7 @@ export class SimulatedClient {
    * Checks a transaction that writes a key and reads it at another revision. Returns false if the transaction failed because that revision
    * was unavailable.
    */
-  #seesPast({ key, via }: Operation, at: number, response: Response): boolean {
+  #checkHistoricalRead({ key, via }: Operation, at: number, response: Response): boolean {
     if (response.kind === 'error' && (response.code === 'compacted' || response.code === 'future-revision'))
       return false;
     const inner = response.kind === 'txn' ? response.responses[1] : undefined;
@@ -235,12 +236,12 @@ export class SimulatedClient {
     // The response reports the revision after the transaction's write. Subtract 1, because the store validated the read against the
     // revision before the write.
     const store = { revision: response.revision - 1, compactRevision: 0 };
-    this.#past.view(`${via}, within a put,`, key, at, store, inner);
+    this.#pastReads.recordHistoricalRead(`${via}, within a put,`, key, at, store, inner);
     return true;
   }
 
   /** Copies the parts of the response that the history needs. */
-  #learn(operation: Operation, response: Response): void {
+  #recordResponse(operation: Operation, response: Response): void {
     if (response.kind === 'error') {
       throw new Violation('answer', `${operation.kind} ${operation.key}: ${response.code}`);
     }
@@ -258,7 +259,7 @@ export class SimulatedClient {
   }
 }
 
-function commandOf({ kind, key, value, expected }: Operation, lookBack: number, values: Values): Command {
+function commandOf({ kind, key, value, expected }: Operation, readRevision: number, values: ValueGenerator): Command {
   const put = {
     kind: 'put',
     key,
@@ -268,8 +269,8 @@ function commandOf({ kind, key, value, expected }: Operation, lookBack: number, 
     ignoreValue: false,
     ignoreLease: false,
   } as const;
-  if (kind === 'put' && lookBack > 0) {
-    const success = [put, rangeOf(key, undefined, { revision: lookBack })];
+  if (kind === 'put' && readRevision > 0) {
+    const success = [put, rangeOf(key, undefined, { revision: readRevision })];
     return { operation: { kind: 'txn', compares: [], success, failure: [] }, limits: undefined };
   }
   if (kind === 'put') return { operation: put, limits: undefined };

@@ -4,16 +4,16 @@
  */
 import type { Store } from '@quorate/store';
 
-export interface Guests {
+export interface AsyncWorkload {
   /** True if a simulated event may have resolved a promise. The simulation must then yield, so that the promise's callbacks can run. */
-  readonly isAwake: boolean;
+  readonly hasPendingMicrotasks: boolean;
   /** Number of calls by outcome. */
   readonly counts: { readonly ok: number; readonly rejected: number; readonly unknown: number };
   begin(): void;
   /** Called after pending promise callbacks have run. Rethrows a program's error, if any. */
-  slept(): void;
+  afterMicrotasks(): void;
   /** Describes the programs that are still running, or returns undefined if all have ended. */
-  complaint(): string | undefined;
+  pendingReason(): string | undefined;
   /** Verifies the programs' observations against the cluster's final state. */
-  judge(store: Store): void;
+  verify(store: Store): void;
 }

@@ -8,15 +8,15 @@
  */
 import { encodeCommand, type LeaseId } from '@quorate/store';
 import type { Oracle } from '../../checks/oracle.js';
-import type { Question } from '../../checks/questions.js';
+import type { RecordedRequest } from '../../checks/questions.js';
 import type { Stream } from '../../world/random.js';
 import type { World } from '../../world/world.js';
 
-const KEPT: LeaseId = 999n;
+const KEPT_ALIVE_LEASE: LeaseId = 999n;
 /** TTL in seconds of the one lease that is kept alive throughout the check. */
-const KEPT_SECONDS = 60;
+const KEPT_ALIVE_TTL_SECONDS = 60;
 /** The client number that the lease expiry check uses for its own requests. */
-const NUMBER = 200;
+const CLIENT_NUMBER = 200;
 const TRANSFERS = 3;
 /**
  * Time allowed for each leader change, in election timeouts. This covers finding the new leader, finishing pending requests, and the grace
@@ -30,7 +30,7 @@ const ELECTIONS_PER_TRANSFER = 4;
 const SLACK_MS = 600;
 const SECOND_MS = 1_000;
 
-export class LeaseFinale {
+export class LeaseExpiryCheck {
   readonly #world: World;
   readonly #oracle: Oracle;
   readonly #random: Stream;
@@ -63,8 +63,8 @@ export class LeaseFinale {
   }
 
   /** Describes the leases that have not expired yet, ignoring the lease that is kept alive. */
-  complaint(): string | undefined {
-    const left = [...this.#oracle.model.leases.keys()].filter((lease) => lease !== KEPT);
+  pendingReason(): string | undefined {
+    const left = [...this.#oracle.model.leases.keys()].filter((lease) => lease !== KEPT_ALIVE_LEASE);
     return left.length === 0
       ? undefined
       : `${left.join()}, which nobody renews since ${this.#beganMs.toFixed(3)}, are there`;
@@ -87,36 +87,36 @@ export class LeaseFinale {
       again();
       return;
     }
-    const question: Question = {
-      client: NUMBER,
+    const request: RecordedRequest = {
+      client: CLIENT_NUMBER,
       via: leader.name,
       operation: this.#isGranted
-        ? { kind: 'lease-renew', lease: KEPT, timeMs: 0 }
-        : { kind: 'lease-grant', lease: KEPT, ttlSeconds: KEPT_SECONDS, timeMs: 0 },
+        ? { kind: 'lease-renew', lease: KEPT_ALIVE_LEASE, timeMs: 0 }
+        : { kind: 'lease-grant', lease: KEPT_ALIVE_LEASE, ttlSeconds: KEPT_ALIVE_TTL_SECONDS, timeMs: 0 },
       invokedMs: schedule.nowMs,
       endedMs: Number.POSITIVE_INFINITY,
       outcome: 'pending',
-      answer: undefined,
+      response: undefined,
       index: undefined,
       expected: undefined,
     };
-    const data = encodeCommand(platform, this.#oracle.questions.add(question));
+    const data = encodeCommand(platform, this.#oracle.requests.add(request));
     const end = (outcome: 'ok' | 'rejected'): void => {
-      question.outcome = outcome;
-      question.endedMs = schedule.nowMs;
+      request.outcome = outcome;
+      request.endedMs = schedule.nowMs;
       if (outcome === 'ok') this.#isGranted = true;
-      else this.#oracle.questions.refused(question);
+      else this.#oracle.requests.recordRefusal(request);
       again();
     };
-    const isThere = leader.execute(data, (result) => {
+    const isReachable = leader.execute(data, (result) => {
       if (result.ok) {
-        question.answer = result.value;
+        request.response = result.value;
         end('ok');
       } else if (result.outcome !== 'unknown') end('rejected');
       // The outcome is unknown, so send no further requests for this lease. checks/questions.ts matches lease requests to log entries by
       // their order, which an unknown outcome makes ambiguous.
-      else question.outcome = 'unknown';
+      else request.outcome = 'unknown';
     });
-    if (!isThere) end('rejected');
+    if (!isReachable) end('rejected');
   }
 }

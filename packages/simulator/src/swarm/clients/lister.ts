@@ -4,7 +4,7 @@
  */
 import { type KeyValue, type RangeOperation, type RangeWalk, rangeOf } from '@quorate/store';
 import { require } from '../../checks/violation.js';
-import type { Life } from '../../world/life.js';
+import type { Incarnation } from '../../world/life.js';
 import type { SimulatedMember } from '../../world/member.js';
 import type { Stream } from '../../world/random.js';
 import type { World } from '../../world/world.js';
@@ -24,39 +24,39 @@ export class Lister {
   }
 
   start(): void {
-    this.#later(() => {
-      if (!this.#world.isStorm) return;
+    this.#afterRandomDelay(() => {
+      if (!this.#world.isInjectingFaults) return;
       const { upMembers } = this.#world;
       if (upMembers.length > 0) this.#begin(this.#random.pick(upMembers));
       this.start();
     });
   }
 
-  #later(run: () => void): void {
+  #afterRandomDelay(run: () => void): void {
     const { schedule, scenario } = this.#world;
     schedule.after(this.#random.between(0, PAUSE_TICKS_MAX * scenario.tickMs), run);
   }
 
   #begin(member: SimulatedMember): void {
-    const { replica, life } = member;
-    if (replica === undefined || life === undefined) return;
+    const { replica, incarnation } = member;
+    if (replica === undefined || incarnation === undefined) return;
     const { store } = replica.state;
-    const operation = this.#draw(Math.max(1, store.compactRevision), store.revision);
+    const operation = this.#drawRange(Math.max(1, store.compactRevision), store.revision);
     const expected = store.range(operation);
     const walk = store.walkRange(operation);
     if (expected.kind === 'error' || 'kind' in walk) return;
     this.lists += 1;
-    walk.keep();
-    this.#goOn(
+    walk.retain();
+    this.#readBatch(
       member,
-      life,
+      incarnation,
       walk,
       expected.keyValues.map((found) => this.#show(found)),
       [],
     );
   }
 
-  #draw(oldest: number, newest: number): RangeOperation {
+  #drawRange(oldest: number, newest: number): RangeOperation {
     return rangeOf('\0', '\0', {
       revision: this.#random.chance(0.5) ? 0 : Math.floor(this.#random.between(oldest, newest + 1)),
       limit: this.#random.chance(0.5) ? 0 : 1 + this.#random.integer(10),
@@ -66,18 +66,24 @@ export class Lister {
   }
 
   /** Reads one batch of keys and schedules the next. Verifies the result after the last batch. */
-  #goOn(member: SimulatedMember, life: Life, walk: RangeWalk, expected: readonly string[], found: string[]): void {
-    if (life.over || member.life !== life || walk.isGivenUp) return;
+  #readBatch(
+    member: SimulatedMember,
+    incarnation: Incarnation,
+    walk: RangeWalk,
+    expected: readonly string[],
+    found: string[],
+  ): void {
+    if (incarnation.hasEnded || member.incarnation !== incarnation || walk.isAborted) return;
     for (let steps = 1 + this.#random.integer(STEPS_MAX); steps > 0 && !walk.isDone; steps -= 1) {
       if (walk.step()) found.push(this.#show(walk.keyValue()));
     }
     if (!walk.isDone) {
-      this.#later(() => this.#goOn(member, life, walk, expected, found));
+      this.#afterRandomDelay(() => this.#readBatch(member, incarnation, walk, expected, found));
       return;
     }
     walk.release();
     // A run that corrupts memory on purpose may flip a bit between two batches.
-    if (this.#world.rules.mayDiffer) return;
+    if (this.#world.rules.statesMayDiffer) return;
     require(found.join('\n') === expected.join('\n'), 'past read', () =>
       `${member.name} listed in slices:\n${found.join('\n')}\nand in one turn:\n${expected.join('\n')}`);
   }

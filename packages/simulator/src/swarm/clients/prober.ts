@@ -8,10 +8,10 @@
 import type { SimulatedMember } from '../../world/member.js';
 import type { World } from '../../world/world.js';
 
-export class Prober {
+export class StaleReadProber {
   readonly #world: World;
   /** Members for which a probe read is scheduled. */
-  readonly #due = new Set<SimulatedMember>();
+  readonly #scheduledMembers = new Set<SimulatedMember>();
   probes = 0;
 
   constructor(world: World) {
@@ -19,25 +19,25 @@ export class Prober {
   }
 
   start(): void {
-    const { claims } = this.#world.rules;
-    claims.onLeader = (id) => this.#ask(this.#world.members.find((member) => member.memberId === id));
-    claims.onCommit = (_leader, term) => this.#askThoseBehind(term);
+    const { memberRules: claims } = this.#world.rules;
+    claims.onLeader = (id) => this.#probe(this.#world.members.find((member) => member.memberId === id));
+    claims.onCommit = (_leader, term) => this.#probeOlderTerms(term);
   }
 
   /** Sends probe reads to members that still follow a leader from an earlier term. */
-  #askThoseBehind(term: number): void {
+  #probeOlderTerms(term: number): void {
     for (const member of this.#world.members) {
       const raft = member.replica?.raft;
-      if (raft !== undefined && raft.term < term && raft.leader !== 0) this.#ask(member);
+      if (raft !== undefined && raft.term < term && raft.leader !== 0) this.#probe(member);
     }
   }
 
   /** Schedules a read from the member. The read cannot start at once, because this method is called while a member's code is executing. */
-  #ask(member: SimulatedMember | undefined): void {
-    if (member === undefined || this.#due.has(member)) return;
-    this.#due.add(member);
+  #probe(member: SimulatedMember | undefined): void {
+    if (member === undefined || this.#scheduledMembers.has(member)) return;
+    this.#scheduledMembers.add(member);
     this.#world.schedule.after(0, () => {
-      this.#due.delete(member);
+      this.#scheduledMembers.delete(member);
       if (!member.isUp) return;
       this.probes += 1;
       member.read(() => {});

@@ -4,7 +4,7 @@
  */
 import { type AuthChange, type Command, encodeCommand, putOf, ROOT, rangeOf, SYSTEM } from '@quorate/store';
 import { SINCE } from '@quorate/store/model/features';
-import type { AppliedOnce } from '../../checks/applied-once.js';
+import type { AppliedOnceChecker } from '../../checks/applied-once.js';
 import type { Stream } from '../../world/random.js';
 import type { World } from '../../world/world.js';
 import { deliver, RetryingCaller } from './caller.js';
@@ -12,7 +12,7 @@ import { deliver, RetryingCaller } from './caller.js';
 /** Sizes of wall-clock jumps in milliseconds. Most exceed a session's lifetime. */
 const JUMPS_MS: readonly number[] = [240_000, 660_000, 660_000, 7_200_000];
 /** Half of the late duplicates are picked from this many most recent abandoned attempts, whose results the store may still have. */
-const RECENT = 4;
+const RECENT_ATTEMPTS = 4;
 /** A burst of short-lived sessions. Each write's result is about 50 KB, and together they exceed the store's capacity for sessions. */
 const FLOOD = { writers: 40, writesEach: 7, valueBytes: 1_000, reads: 50, firstClient: 200 } as const;
 const ROOT_CHANGES: readonly AuthChange[] = [
@@ -20,70 +20,76 @@ const ROOT_CHANGES: readonly AuthChange[] = [
   { change: 'grant-role', user: ROOT, role: ROOT },
 ];
 
-export class SessionWork {
+export class SessionWorkload {
   readonly #world: World;
-  readonly #once: AppliedOnce;
+  readonly #appliedOnce: AppliedOnceChecker;
   readonly #random: Stream;
-  readonly #strays: Command[] = [];
+  readonly #abandonedCommands: Command[] = [];
   /** Several clients share a process, so that a session has several writes in flight. */
   readonly #processes: readonly RetryingCaller[];
   /** The caller shared by the clients that send no request ids. */
-  readonly plain: RetryingCaller;
+  readonly plainCaller: RetryingCaller;
 
-  constructor(world: World, once: AppliedOnce) {
+  constructor(world: World, once: AppliedOnceChecker) {
     this.#world = world;
-    this.#once = once;
+    this.#appliedOnce = once;
     this.#random = world.random.stream('sessions');
-    this.plain = this.#caller('plain', false);
+    this.plainCaller = this.#caller('plain', false);
     this.#processes = Array.from({ length: this.#random.pick([1, 2, 4]) }, (_, i) => this.#caller(`${i}`, true));
   }
 
-  #caller(name: string, isNumbered: boolean): RetryingCaller {
-    return new RetryingCaller(this.#world, { name, isNumbered, strayed: (command) => this.#strays.push(command) });
+  #caller(name: string, usesRequestIds: boolean): RetryingCaller {
+    return new RetryingCaller(this.#world, {
+      name,
+      usesRequestIds,
+      onAbandoned: (command) => this.#abandonedCommands.push(command),
+    });
   }
 
   /** Picks a random RetryingCaller for a new client. */
-  draw(): RetryingCaller {
-    return this.#random.chance(this.#world.scenario.numbering ?? 0) ? this.#random.pick(this.#processes) : this.plain;
+  drawCaller(): RetryingCaller {
+    return this.#random.chance(this.#world.scenario.numbering ?? 0)
+      ? this.#random.pick(this.#processes)
+      : this.plainCaller;
   }
 
   start(): void {
     const { stormMs, thinkMs, dateJumps = 0, authChanges = 0, isFlooded } = this.#world.scenario;
-    this.#every(2 * thinkMs + stormMs / 200, () => this.#duplicate());
-    if (dateJumps > 0) this.#every(stormMs / dateJumps, () => this.#jump());
+    this.#every(2 * thinkMs + stormMs / 200, () => this.#sendLateDuplicate());
+    if (dateJumps > 0) this.#every(stormMs / dateJumps, () => this.#jumpWallClocks());
     if (authChanges > 0) this.#every(stormMs / authChanges, () => this.#changeAuth());
     if (isFlooded === true) for (let i = 0; i < FLOOD.writers; i += 1) this.#flood(FLOOD.firstClient + i, 0);
   }
 
   /** Counts an upgrade to the first version with request ids, if clients used the cluster both before and after it. */
   end(): void {
-    const { counts } = this.#once;
+    const { counts } = this.#appliedOnce;
     const isUpgraded = this.#world.scenario.upgradeFrom === SINCE.sessions - 1;
     if (isUpgraded && counts['tickets unsupported'] && counts['repetitions recognised'])
-      this.#once.count('upgrades to tickets');
+      this.#appliedOnce.count('upgrades to tickets');
   }
 
   /** Repeats `act` during fault injection, `meanMs` apart on average. */
   #every(meanMs: number, act: () => void): void {
     this.#world.schedule.after(this.#random.between(0, 2 * meanMs), () => {
-      if (!this.#world.isStorm) return;
+      if (!this.#world.isInjectingFaults) return;
       act();
       this.#every(meanMs, act);
     });
   }
 
-  #duplicate(): void {
-    const { length } = this.#strays;
+  #sendLateDuplicate(): void {
+    const { length } = this.#abandonedCommands;
     const member = this.#random.pick(this.#world.members);
     if (length === 0 || member.replica === undefined) return;
-    const back = this.#random.integer(this.#random.chance(0.5) ? Math.min(RECENT, length) : length);
-    this.#once.count('late duplicates');
-    deliver(this.#world, member, this.#strays[length - 1 - back] as Command, () => {});
+    const back = this.#random.integer(this.#random.chance(0.5) ? Math.min(RECENT_ATTEMPTS, length) : length);
+    this.#appliedOnce.count('late duplicates');
+    deliver(this.#world, member, this.#abandonedCommands[length - 1 - back] as Command, () => {});
   }
 
-  #jump(): void {
+  #jumpWallClocks(): void {
     const jumpMs = this.#random.pick(JUMPS_MS);
-    this.#world.jumpedMs += jumpMs;
+    this.#world.wallClockJumpMs += jumpMs;
     this.#world.log.note('check', '', `all dates jump by ${jumpMs} ms`);
   }
 
@@ -105,12 +111,12 @@ export class SessionWork {
   #flood(client: number, written: number): void {
     const { schedule, scenario, members } = this.#world;
     schedule.after(this.#random.between(0, scenario.stormMs / FLOOD.writesEach / 2), () => {
-      const { leader, isStorm } = this.#world;
-      if (!isStorm || written === FLOOD.writesEach) return;
+      const { leader, isInjectingFaults } = this.#world;
+      if (!isInjectingFaults || written === FLOOD.writesEach) return;
       const reads = Array.from({ length: FLOOD.reads }, () => rangeOf('flood', undefined));
       const success = [putOf('flood', new Uint8Array(FLOOD.valueBytes).fill(0x78)), ...reads];
       const caller = this.#caller(`${client}.${written}`, true);
-      caller.ask(
+      caller.recordAndSend(
         leader ?? this.#random.pick(members),
         client,
         { kind: 'txn', compares: [], success, failure: [] },

@@ -14,7 +14,7 @@ import {
 import type { Stream } from '../../world/random.js';
 
 /** Key prefix reserved for the clients that exercise the full store API (StoreClient). */
-const KEYS = 'e';
+const KEY_PREFIX = 'e';
 const KEYS_END = 'f';
 /**
  * A read uses a revision near the last known one: at most REVISIONS_BACK revisions earlier, and at most REVISIONS_AHEAD revisions later.
@@ -30,30 +30,30 @@ const TTL_MS_MAX = 3_000;
  * First id of the range from which puts with a TTL take their lease ids. Each such put picks a random id in the range. If a lease with that
  * id already exists, the key is attached to the existing lease.
  */
-const FIRST_OWN_LEASE = 1_000_000_000_000n;
-const OWN_LEASES = 1_000;
+const FIRST_TTL_LEASE = 1_000_000_000_000n;
+const TTL_LEASE_COUNT = 1_000;
 
 const RESULTS = ['equal', 'greater', 'less', 'not-equal'] as const;
 const encoder = new TextEncoder();
 
 /** Client state used to generate plausible requests. */
-export interface ClientKnowledge {
+export interface ClientState {
   readonly keys: number;
   /** Highest revision seen in a response. */
   readonly revision: number;
   /** The lease ids that requests may use. The list deliberately includes leases that no longer exist. */
   readonly leases: readonly LeaseId[];
   /** Returns a value that no client has written. */
-  fresh(): string;
+  uniqueValue(): string;
 }
 
-export class QuestionDrawer {
+export class RequestGenerator {
   readonly #random: Stream;
-  readonly #known: ClientKnowledge;
+  readonly #client: ClientState;
 
-  constructor(random: Stream, known: ClientKnowledge) {
+  constructor(random: Stream, client: ClientState) {
     this.#random = random;
-    this.#known = known;
+    this.#client = client;
   }
 
   /**
@@ -72,7 +72,7 @@ export class QuestionDrawer {
         return { key: key < other ? key : other, rangeEnd: `${key < other ? other : key}\0` };
       }
       case 3:
-        return { key: KEYS, rangeEnd: KEYS_END };
+        return { key: KEY_PREFIX, rangeEnd: KEYS_END };
       default:
         return { key, rangeEnd: '\0' };
     }
@@ -85,7 +85,7 @@ export class QuestionDrawer {
     const lease = this.#lease();
     const returnPrevious = random.chance(0.3);
     if (random.chance(0.1)) return putOf(key, new Uint8Array(0), { ignoreValue: true, lease, returnPrevious });
-    const value = encoder.encode(this.#known.fresh());
+    const value = encoder.encode(this.#client.uniqueValue());
     if (random.chance(0.1)) return putOf(key, value, { ignoreLease: true, returnPrevious });
     return putOf(key, value, { lease, returnPrevious });
   }
@@ -95,14 +95,14 @@ export class QuestionDrawer {
     const random = this.#random;
     const [computation, text] = random.pick([
       ['increment', '3'],
-      ['append', this.#known.fresh()],
+      ['append', this.#client.uniqueValue()],
       ['merge', '{"a":null,"b":{"c":1}}'],
       [undefined, '{"a":1}'],
     ] as const);
     const ttlMs = computation === undefined || random.chance(0.3) ? 1 + random.integer(TTL_MS_MAX) : 0;
-    const lease = ttlMs === 0 ? NO_LEASE : FIRST_OWN_LEASE + BigInt(random.integer(OWN_LEASES));
-    const isBounded = computation === 'increment' && this.#known.revision % 2 === 0;
-    const update = { computation, ttlMs, ...(isBounded && { bounds: { min: 0, max: this.#known.revision % 8 } }) };
+    const lease = ttlMs === 0 ? NO_LEASE : FIRST_TTL_LEASE + BigInt(random.integer(TTL_LEASE_COUNT));
+    const isBounded = computation === 'increment' && this.#client.revision % 2 === 0;
+    const update = { computation, ttlMs, ...(isBounded && { bounds: { min: 0, max: this.#client.revision % 8 } }) };
     return putOf(key, encoder.encode(text), { lease, update });
   }
 
@@ -157,15 +157,15 @@ export class QuestionDrawer {
 
   #revision(): number {
     const back = this.#random.integer(REVISIONS_BACK + REVISIONS_AHEAD) - REVISIONS_AHEAD;
-    return Math.max(0, this.#known.revision - back);
+    return Math.max(0, this.#client.revision - back);
   }
 
   #key(): string {
-    return `${KEYS}${this.#random.integer(this.#known.keys)}`;
+    return `${KEY_PREFIX}${this.#random.integer(this.#client.keys)}`;
   }
 
   #lease(): LeaseId {
-    const { leases } = this.#known;
+    const { leases } = this.#client;
     return leases.length > 0 && this.#random.chance(0.5) ? this.#random.pick(leases) : NO_LEASE;
   }
 }

@@ -2,19 +2,19 @@
 import type { Operation } from '../../checks/history.js';
 import type { Oracle } from '../../checks/oracle.js';
 import type { World } from '../../world/world.js';
-import { LeaseFinale } from './lease-finale.js';
-import type { SessionWork } from './session-work.js';
+import { LeaseExpiryCheck } from './lease-finale.js';
+import type { SessionWorkload } from './session-work.js';
 import { StoreClient } from './store-client.js';
 import { WatchingClient } from './watcher.js';
 
-export class StoreWork {
+export class StoreWorkload {
   readonly #world: World;
   readonly #oracle: Oracle;
-  readonly #callers: SessionWork | undefined;
+  readonly #callers: SessionWorkload | undefined;
   readonly #clients: StoreClient[] = [];
-  readonly #sessions: WatchingClient[] = [];
+  readonly #watchers: WatchingClient[] = [];
 
-  constructor(world: World, oracle: Oracle, callers: SessionWork | undefined) {
+  constructor(world: World, oracle: Oracle, callers: SessionWorkload | undefined) {
     this.#callers = callers;
     this.#world = world;
     this.#oracle = oracle;
@@ -23,10 +23,10 @@ export class StoreWork {
   start(): void {
     const { storeClients, watchers } = this.#world.scenario;
     for (let i = 1; i <= storeClients; i += 1)
-      this.#clients.push(new StoreClient(this.#world, this.#oracle, i, this.#callers?.draw()));
-    for (let i = 1; i <= watchers; i += 1) this.#sessions.push(new WatchingClient(this.#world, this.#oracle, i));
+      this.#clients.push(new StoreClient(this.#world, this.#oracle, i, this.#callers?.drawCaller()));
+    for (let i = 1; i <= watchers; i += 1) this.#watchers.push(new WatchingClient(this.#world, this.#oracle, i));
     for (const client of this.#clients) client.start();
-    for (const session of this.#sessions) session.start();
+    for (const watcher of this.#watchers) watcher.start();
   }
 
   /** Stops the clients. The watchers keep running. */
@@ -35,28 +35,28 @@ export class StoreWork {
   }
 
   /** Describes the first pending request or lagging watcher. Returns undefined if there is none. */
-  complaint(): string | undefined {
+  pendingReason(): string | undefined {
     if (!this.#clients.every((client) => client.isIdle)) return 'requests wait';
-    for (const session of this.#sessions) {
-      const complaint = session.complaint();
-      if (complaint !== undefined) return complaint;
+    for (const watcher of this.#watchers) {
+      const pendingReason = watcher.pendingReason();
+      if (pendingReason !== undefined) return pendingReason;
     }
     return undefined;
   }
 
   /** Starts the lease expiry check after faults stop. Returns undefined if the run has no leases. */
-  endLeases(): LeaseFinale | undefined {
+  startLeaseExpiryCheck(): LeaseExpiryCheck | undefined {
     const { leaseSecondsMax } = this.#world.scenario;
     if (leaseSecondsMax === 0) return undefined;
-    const finale = new LeaseFinale(this.#world, this.#oracle);
-    finale.start();
-    return finale;
+    const check = new LeaseExpiryCheck(this.#world, this.#oracle);
+    check.start();
+    return check;
   }
 
   count(outcome: Operation['outcome']): number {
     let count = 0;
-    for (const question of this.#oracle.questions.all)
-      if (question.outcome === outcome && question.isCopy !== true) count += 1;
+    for (const request of this.#oracle.requests.all)
+      if (request.outcome === outcome && request.isInHistory !== true) count += 1;
     if (outcome !== 'pending') for (const client of this.#clients) count += client.reads[outcome];
     return count;
   }

@@ -4,12 +4,12 @@
  */
 import type { EventQueue } from '../../world/schedule.js';
 
-export class TimeLimit {
+export class RequestTimeout {
   readonly #schedule: EventQueue;
   readonly #limitMs: number;
-  #dueMs = 0;
-  #late: (() => void) | undefined;
-  #isWatched = false;
+  #deadlineMs = 0;
+  #onTimeout: (() => void) | undefined;
+  #isTimerArmed = false;
 
   constructor(schedule: EventQueue, limitMs: number) {
     this.#schedule = schedule;
@@ -17,26 +17,26 @@ export class TimeLimit {
   }
 
   /** Starts the timeout. The callback runs when the timeout expires, unless cancel() cancels it first. */
-  begin(late: () => void): void {
-    this.#late = late;
-    this.#dueMs = this.#schedule.nowMs + this.#limitMs;
-    this.#watch();
+  begin(onTimeout: () => void): void {
+    this.#onTimeout = onTimeout;
+    this.#deadlineMs = this.#schedule.nowMs + this.#limitMs;
+    this.#armTimer();
   }
 
-  over(): void {
-    this.#late = undefined;
+  cancel(): void {
+    this.#onTimeout = undefined;
   }
 
-  #watch(): void {
-    if (this.#isWatched) return;
-    this.#isWatched = true;
-    this.#schedule.at(this.#dueMs, this.#look);
+  #armTimer(): void {
+    if (this.#isTimerArmed) return;
+    this.#isTimerArmed = true;
+    this.#schedule.at(this.#deadlineMs, this.#onTimer);
   }
 
-  readonly #look = (): void => {
-    this.#isWatched = false;
-    if (this.#late === undefined) return;
-    if (this.#dueMs > this.#schedule.nowMs) this.#watch();
-    else this.#late();
+  readonly #onTimer = (): void => {
+    this.#isTimerArmed = false;
+    if (this.#onTimeout === undefined) return;
+    if (this.#deadlineMs > this.#schedule.nowMs) this.#armTimer();
+    else this.#onTimeout();
   };
 }

@@ -8,48 +8,48 @@
  * 4. The plan crashes the member again, to see whether the hard state survived.
  */
 import type { SimulatedMember } from '../../world/member.js';
-import type { FaultPlan, Stage } from './stage.js';
+import type { FaultPlan, PlanContext } from './stage.js';
 
-export function* bareHeader(stage: Stage): FaultPlan {
-  const before = yield* stage.scene(2);
+export function* headerOnlySegment(context: PlanContext): FaultPlan {
+  const before = yield* context.awaitLeader(2);
   if (before === undefined) return;
-  const { world, random } = stage;
+  const { world, random } = context;
   // Force an election, so that the member under test (`victim`) casts a vote. The plan then checks that this vote survives the crashes.
   const [victim, next] = before.others as [SimulatedMember, SimulatedMember];
   before.leader.administer({ kind: 'transfer', target: next.memberId }, () => {});
-  yield* stage.until(() => stage.isSucceeded(before.term), 2);
+  yield* context.until(() => context.hasLeaderAfter(before.term), 2);
   // Keep `victim` from finishing its snapshot before the crash, by stalling the write of the snapshot file. After its restart, `victim`
   // must then take the overdue snapshot (step 3 above).
   let isDue = false;
-  stage.watch(victim, (name, data) => {
+  context.onTrace(victim, (name, data) => {
     if (name !== 'snapshot-begin') return;
     isDue = true;
     victim.stall.begin(`-${Number(data['index']).toString(16).padStart(16, '0')}.snap`);
   });
-  stage.undoLater(() => victim.stall.end());
+  context.undoLater(() => victim.stall.end());
   const known = new Set(victim.disk.list('wal'));
   let begun: string | undefined;
-  stage.crashAt(victim, (operation, path) => {
+  context.crashAt(victim, (operation, path) => {
     if (!path.startsWith('wal/') || known.has(path.slice('wal/'.length))) return false;
     if (operation === 'write') begun = path;
     return operation === 'sync' && path === begun && isDue;
   });
-  if (!(yield* stage.until(() => !victim.isRunning, 10))) return;
+  if (!(yield* context.until(() => !victim.isRunning, 10))) return;
   victim.stall.end();
   victim.delaysAppends = true;
-  stage.undoLater(() => {
+  context.undoLater(() => {
     victim.delaysAppends = false;
     victim.inbox?.release();
   });
   let isTaken = false;
-  stage.watch(victim, (name) => {
+  context.onTrace(victim, (name) => {
     isTaken ||= name === 'snapshot-end';
   });
   victim.start();
-  yield* stage.until(() => isTaken, 2);
-  yield* stage.sleep(random.between(0, 8 * world.scenario.diskLatencyMaxMs + 2));
+  yield* context.until(() => isTaken, 2);
+  yield* context.sleep(random.between(0, 8 * world.scenario.diskLatencyMaxMs + 2));
   victim.crash('power', 'bare header');
   victim.delaysAppends = false;
   victim.start();
-  yield* stage.sleep(stage.electionMs / 2);
+  yield* context.sleep(context.electionMs / 2);
 }

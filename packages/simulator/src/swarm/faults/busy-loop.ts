@@ -5,7 +5,7 @@
  */
 import type { SimulatedMember } from '../../world/member.js';
 import { linksBetween } from './cuts.js';
-import type { FaultPlan, Stage } from './stage.js';
+import type { FaultPlan, PlanContext } from './stage.js';
 
 /**
  * Probability that a random follower is told to start an election, each time the fault plan checks for a new leader. The election can
@@ -13,39 +13,39 @@ import type { FaultPlan, Stage } from './stage.js';
  */
 const CAMPAIGN_CHANCE = 0.5;
 
-export function* busyLoop(stage: Stage): FaultPlan {
-  const scene = yield* stage.scene(2);
-  if (scene === undefined) return;
-  const { leader, others, term } = scene;
-  stage.cut(linksBetween([leader], others));
-  stage.pause(leader);
-  if (stage.random.chance(0.5)) workInPieces(stage, leader, stage.random.between(0.5, 2));
+export function* busyLoop(context: PlanContext): FaultPlan {
+  const roles = yield* context.awaitLeader(2);
+  if (roles === undefined) return;
+  const { leader, others, term } = roles;
+  context.cut(linksBetween([leader], others));
+  context.pause(leader);
+  if (context.random.chance(0.5)) blockRepeatedly(context, leader, context.random.between(0.5, 2));
   const isOver = (): boolean => {
-    const candidate = stage.random.pick(others);
-    if (stage.random.chance(CAMPAIGN_CHANCE)) candidate.campaign();
-    return stage.isSucceeded(term);
+    const candidate = context.random.pick(others);
+    if (context.random.chance(CAMPAIGN_CHANCE)) candidate.campaign();
+    return context.hasLeaderAfter(term);
   };
-  yield* stage.until(isOver, 4);
+  yield* context.until(isOver, 4);
   leader.read(() => {});
   leader.resume();
-  yield* stage.sleep(stage.random.between(0, stage.electionMs));
+  yield* context.sleep(context.random.between(0, context.electionMs));
 }
 
 /** Simulates a busy event loop: for `ticks` ticks, blocks the leader repeatedly with only short breaks. Every tick then fires late. */
-function workInPieces(stage: Stage, leader: SimulatedMember, ticks: number): void {
-  const { schedule, scenario } = stage.world;
-  const { life } = leader;
+function blockRepeatedly(context: PlanContext, leader: SimulatedMember, ticks: number): void {
+  const { schedule, scenario } = context.world;
+  const { incarnation } = leader;
   let isOver = false;
-  stage.undoLater(() => {
+  context.undoLater(() => {
     isOver = true;
   });
   const work = (): void => {
-    if (isOver || life !== leader.life) return;
+    if (isOver || incarnation !== leader.incarnation) return;
     leader.pause();
     schedule.after(ticks * scenario.tickMs, rest);
   };
   const rest = (): void => {
-    if (isOver || life !== leader.life) return;
+    if (isOver || incarnation !== leader.incarnation) return;
     leader.resume();
     schedule.after(2 * scenario.turnDelayMs + scenario.tickMs / 64, work);
   };

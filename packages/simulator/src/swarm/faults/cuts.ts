@@ -4,12 +4,12 @@
  */
 import type { SimulatedMember } from '../../world/member.js';
 import type { World } from '../../world/world.js';
-import { giveSigns } from './signs.js';
+import { sendFailureHints } from './signs.js';
 
 /** A directed link between two members, identified by name. */
 export type CutLink = `${string}>${string}`;
 
-export class Cuts {
+export class CutLinks {
   readonly #world: World;
   readonly #links = new Set<CutLink>();
 
@@ -23,7 +23,7 @@ export class Cuts {
   add(links: readonly CutLink[]): void {
     for (const link of links) this.#links.add(link);
     this.#apply();
-    if (this.#world.signs.chance(this.#world.scenario.falseSignChance ?? 0)) this.#reject(links);
+    if (this.#world.hintRandom.chance(this.#world.scenario.falseSignChance ?? 0)) this.#reject(links);
   }
 
   /** Makes the cut links refuse connections, so that followers suspect that their leader is dead. */
@@ -32,7 +32,7 @@ export class Cuts {
     if (leader === undefined) return;
     for (const member of members) {
       const link = linkOf(member, leader);
-      if (links.includes(link)) giveSigns(this.#world, member, leader.memberId, () => this.#links.has(link));
+      if (links.includes(link)) sendFailureHints(this.#world, member, leader.memberId, () => this.#links.has(link));
     }
   }
 

@@ -1,48 +1,49 @@
 /** Repeats the scenario's fault plan until fault injection ends. */
 import type { World } from '../../world/world.js';
-import type { Cuts } from './cuts.js';
+import type { CutLinks } from './cuts.js';
 import type { MembershipFaults } from './membership.js';
 import { PLANS } from './plans.js';
-import { type FaultPlan, Stage } from './stage.js';
+import { type FaultPlan, PlanContext } from './stage.js';
 
-export class Director {
+export class PlanRunner {
   readonly #world: World;
-  readonly #stage: Stage;
+  readonly #context: PlanContext;
   #plan: FaultPlan | undefined;
-  performed = 0;
+  completedRuns = 0;
 
-  constructor(world: World, cuts: Cuts, membership: MembershipFaults) {
+  constructor(world: World, cuts: CutLinks, membership: MembershipFaults) {
     this.#world = world;
-    this.#stage = new Stage(world, cuts, membership);
+    this.#context = new PlanContext(world, cuts, membership);
   }
 
   start(): void {
     const { plan } = this.#world.scenario;
-    if (plan !== 'none') this.#later(this.#stage.electionMs);
+    if (plan !== 'none') this.#scheduleStep(this.#context.electionMs);
   }
 
   /** Aborts the running plan and undoes its effects. */
   end(): void {
     this.#plan?.return();
     this.#plan = undefined;
-    this.#stage.clear();
+    this.#context.clear();
   }
 
-  #later(withinMs: number): void {
-    const { random } = this.#stage;
+  #scheduleStep(withinMs: number): void {
+    const { random } = this.#context;
     this.#world.schedule.after(random.between(0, withinMs), () => {
-      if (this.#world.isStorm) this.#later(this.#go() ? this.#world.scenario.tickMs : this.#stage.electionMs);
+      if (this.#world.isInjectingFaults)
+        this.#scheduleStep(this.#step() ? this.#world.scenario.tickMs : this.#context.electionMs);
     });
   }
 
   /** Runs the plan until its next wait. Returns false if the plan has ended. */
-  #go(): boolean {
+  #step(): boolean {
     const { plan: name } = this.#world.scenario;
     if (name === 'none') return false;
-    this.#plan ??= PLANS[name](this.#stage);
+    this.#plan ??= PLANS[name](this.#context);
     if (this.#plan.next().done !== true) return true;
     this.#world.log.note('fault', '', `${name} is through`);
-    this.performed += 1;
+    this.completedRuns += 1;
     this.end();
     return false;
   }

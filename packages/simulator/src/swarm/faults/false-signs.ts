@@ -2,55 +2,63 @@
 import { require } from '../../checks/violation.js';
 import type { Scenario } from '../../world/scenario.js';
 import { linksBetween } from './cuts.js';
-import { giveSigns } from './signs.js';
-import type { FaultPlan, Scene, Stage } from './stage.js';
+import { sendFailureHints } from './signs.js';
+import type { ClusterRoles, FaultPlan, PlanContext } from './stage.js';
 
-export function* falseSigns(stage: Stage): FaultPlan {
-  const { world, random } = stage;
-  const scene = yield* stage.scene(world.members.length - 1);
-  if (scene === undefined) return;
+export function* falseFailureHints(context: PlanContext): FaultPlan {
+  const { world, random } = context;
+  const roles = yield* context.awaitLeader(world.members.length - 1);
+  if (roles === undefined) return;
   const [first] = world.members;
-  if (world.scenario.isLeaseAlone === true && first !== undefined && scene.leader !== first) {
-    scene.leader.administer({ kind: 'transfer', target: first.memberId }, () => {});
-    yield* stage.sleep(2 * stage.electionMs);
+  if (world.scenario.isLeaseAlone === true && first !== undefined && roles.leader !== first) {
+    roles.leader.administer({ kind: 'transfer', target: first.memberId }, () => {});
+    yield* context.sleep(2 * context.electionMs);
     return;
   }
-  yield* stage.sleep(stage.electionMs);
-  if (world.leader !== scene.leader || scene.leader.replica?.raft.term !== scene.term) return;
-  yield* random.chance(0.5) && isQuiet(world.scenario) ? badLinks(stage, scene) : firewall(stage, scene);
+  yield* context.sleep(context.electionMs);
+  if (world.leader !== roles.leader || roles.leader.replica?.raft.term !== roles.term) return;
+  yield* random.chance(0.5) && isFaultFree(world.scenario) ? badLinks(context, roles) : firewall(context, roles);
 }
 
 /** Whether the scenario has no other fault that could cause an election. Overrides given with `--set` may add one. */
-export function isQuiet({ faults, dropChance, clockSkew, latencyMaxMs, heartbeatTicks, tickMs }: Scenario): boolean {
+export function isFaultFree({
+  faults,
+  dropChance,
+  clockSkew,
+  latencyMaxMs,
+  heartbeatTicks,
+  tickMs,
+}: Scenario): boolean {
   const isLinkGood = dropChance === 0 && latencyMaxMs <= (heartbeatTicks * tickMs) / 4;
   return isLinkGood && clockSkew === 0 && Object.keys(faults).length === 0;
 }
 
 /** Checks the rule `one bad link`: if the leader refuses the connections of just one follower, the term must not change. */
-function* badLinks(stage: Stage, { leader, others, term }: Scene): FaultPlan {
+function* badLinks(context: PlanContext, { leader, others, term }: ClusterRoles): FaultPlan {
   for (const follower of others) {
     const links = linksBetween([leader], [follower]);
     let isRefused = true;
-    stage.cut(links);
-    giveSigns(stage.world, follower, leader.memberId, () => isRefused);
-    yield* stage.sleep(stage.random.between(0, stage.electionMs / 2));
+    context.cut(links);
+    sendFailureHints(context.world, follower, leader.memberId, () => isRefused);
+    yield* context.sleep(context.random.between(0, context.electionMs / 2));
     isRefused = false;
-    stage.uncut(links);
+    context.uncut(links);
     // The next link may fail only when this follower hears the leader again.
-    yield* stage.sleep(stage.electionMs / 2);
-    const isKept = stage.world.members.every(({ replica }) => replica?.raft.term === term);
+    yield* context.sleep(context.electionMs / 2);
+    const isKept = context.world.members.every(({ replica }) => replica?.raft.term === term);
     require(isKept, 'one bad link', () => `${follower.name} alone has lost ${leader.name}, and term ${term} has ended`);
   }
 }
 
 /** Refuses all followers' connections to the leader, which keeps running and receives reads. */
-function* firewall(stage: Stage, { leader, others, term }: Scene): FaultPlan {
-  stage.cut(linksBetween([leader], others));
-  for (const follower of others) giveSigns(stage.world, follower, leader.memberId, () => !stage.isSucceeded(term));
+function* firewall(context: PlanContext, { leader, others, term }: ClusterRoles): FaultPlan {
+  context.cut(linksBetween([leader], others));
+  for (const follower of others)
+    sendFailureHints(context.world, follower, leader.memberId, () => !context.hasLeaderAfter(term));
   const isOver = (): boolean => {
     leader.read(() => {});
-    return stage.isSucceeded(term);
+    return context.hasLeaderAfter(term);
   };
-  yield* stage.until(isOver, 4);
-  yield* stage.sleep(stage.random.between(0, stage.electionMs));
+  yield* context.until(isOver, 4);
+  yield* context.sleep(context.random.between(0, context.electionMs));
 }

@@ -15,50 +15,50 @@
  * The other members vote but receive no appends until step 4. Frames that `leader` received in step 1 are replayed in step 3.
  */
 import type { SimulatedMember } from '../../world/member.js';
-import type { FaultPlan, Stage } from './stage.js';
+import type { FaultPlan, PlanContext } from './stage.js';
 
-export function* figureEight(stage: Stage): FaultPlan {
-  const scene = yield* stage.scene(4);
-  if (scene === undefined) return;
-  const { leader, others, term } = scene;
+export function* figureEight(context: PlanContext): FaultPlan {
+  const roles = yield* context.awaitLeader(4);
+  if (roles === undefined) return;
+  const { leader, others, term } = roles;
   const [mirror, ...rest] = others as [SimulatedMember, ...SimulatedMember[]];
 
-  for (const member of rest) stage.delay(member, 'append');
-  leader.inbox?.remember();
-  stage.allow([leader, mirror], rest);
+  for (const member of rest) context.delay(member, 'append');
+  leader.inbox?.startRecording();
+  context.partition([leader, mirror], rest);
   const isReplicated = (): boolean => {
     const raft = leader.replica?.raft;
     return (
       raft !== undefined && raft.lastIndex > raft.commit + 1 && mirror.replica?.raft.persistedIndex === raft.lastIndex
     );
   };
-  yield* stage.until(isReplicated, 2);
+  yield* context.until(isReplicated, 2);
   // Wait until the acknowledgements from `mirror` have reached the leader.
-  yield* stage.sleep(2 * stage.world.scenario.latencyMaxMs);
+  yield* context.sleep(2 * context.world.scenario.latencyMaxMs);
   const entries = lastIndex(leader);
-  yield* stage.until(() => rest.some((member) => lead(member, term)), 4);
-  const second = rest.find((member) => lead(member, term));
+  yield* context.until(() => rest.some((member) => isLeaderAfterTerm(member, term)), 4);
+  const second = rest.find((member) => isLeaderAfterTerm(member, term));
   if (second === undefined) return;
   const secondTerm = second.replica?.raft.term ?? 0;
 
-  const [overwritten, other] = stage.random.chance(0.5) ? [leader, mirror] : [mirror, leader];
-  stage.release(second);
-  stage.allow([second, overwritten]);
-  yield* stage.until(() => overwritten.replica?.raft.core.log.lastTerm === secondTerm, 3);
+  const [overwritten, other] = context.random.chance(0.5) ? [leader, mirror] : [mirror, leader];
+  context.release(second);
+  context.partition([second, overwritten]);
+  yield* context.until(() => overwritten.replica?.raft.core.log.lastTerm === secondTerm, 3);
 
   const voters = rest.filter((member) => member !== second);
-  stage.allow([leader, ...voters.slice(0, 2)]);
-  if (!(yield* stage.until(() => lead(leader, secondTerm), 8))) return;
-  leader.inbox?.repeat();
-  yield* stage.until(() => lastIndex(leader) > entries, 2);
+  context.partition([leader, ...voters.slice(0, 2)]);
+  if (!(yield* context.until(() => isLeaderAfterTerm(leader, secondTerm), 8))) return;
+  leader.inbox?.replay();
+  yield* context.until(() => lastIndex(leader) > entries, 2);
 
   const leaderTerm = leader.replica?.raft.term ?? 0;
-  for (const member of voters) stage.release(member);
-  stage.allow([other, ...voters.slice(0, 2)]);
-  yield* stage.until(() => stage.isSucceeded(leaderTerm), 8);
+  for (const member of voters) context.release(member);
+  context.partition([other, ...voters.slice(0, 2)]);
+  yield* context.until(() => context.hasLeaderAfter(leaderTerm), 8);
 }
 
-function lead(member: SimulatedMember, after: number): boolean {
+function isLeaderAfterTerm(member: SimulatedMember, after: number): boolean {
   const raft = member.replica?.raft;
   return raft?.role === 'leader' && raft.term > after;
 }

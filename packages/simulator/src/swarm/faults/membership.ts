@@ -15,7 +15,7 @@ export const MEMBERS_MAX = 9;
 /** Minimum number of voters required before a voter may be removed, demoted or wiped. */
 const VOTERS_MIN = 3;
 /** Minimum number of voters that a cluster needs before two voters may be demoted at once. */
-const VOTERS_MANY = 5;
+const DOUBLE_DEMOTION_VOTERS_MIN = 5;
 const NO_CONTEXT: Uint8Array = new Uint8Array(0);
 
 export class MembershipFaults {
@@ -24,7 +24,7 @@ export class MembershipFaults {
   /** The most recent wipe, disk corruption or removal. Only one may be in progress at a time. */
   #change: { readonly member: SimulatedMember; readonly isLoss: boolean } | undefined;
   /** True if a removal has an unknown outcome and may still take effect. */
-  #isUnsure = false;
+  #isRemovalOutcomeUnknown = false;
   /** Log index of the last proposed configuration change. The entry committed at this index shows whether the change took effect. */
   #proposedAt = 0;
 
@@ -43,10 +43,10 @@ export class MembershipFaults {
    * Restarts the member with `forceNewCluster`, so that it forms its own single-member cluster. The restart counts as a disk loss, because
    * the original cluster loses the member's data.
    */
-  force(member: SimulatedMember): void {
-    if (!this.mayForce(member)) return;
+  forceNewCluster(member: SimulatedMember): void {
+    if (!this.mayForceNewCluster(member)) return;
     this.#change = { member, isLoss: true };
-    member.force();
+    member.forceNewCluster();
   }
 
   /**
@@ -58,8 +58,8 @@ export class MembershipFaults {
    * 2. The learner believes this and stops, if the restarted member alone is a majority in the outdated configuration.
    * 3. The latest configuration may already count that learner as a voter.
    */
-  mayForce(member: SimulatedMember): boolean {
-    return this.mayLose(member) && this.#isKnown(this.#world.config?.learners ?? []);
+  mayForceNewCluster(member: SimulatedMember): boolean {
+    return this.mayLose(member) && this.#isConfigPersistedBy(this.#world.config?.learners ?? []);
   }
 
   damage(member: SimulatedMember, kind: DamageKind): void {
@@ -68,40 +68,40 @@ export class MembershipFaults {
 
   remove(member: SimulatedMember): void {
     if (!this.mayLose(member)) return;
-    const asked = this.#random.pick(this.#world.upMembers);
+    const via = this.#random.pick(this.#world.upMembers);
     const change = { member, isLoss: false };
     this.#change = change;
     const { memberId: id } = member;
-    let isAnswered = false;
-    const isThere = asked.administer({ kind: 'remove', id }, (result) => {
-      isAnswered = true;
-      this.#world.log.note('fault', member.name, `removal by ${asked.name}: ${result.ok ? 'done' : result.message}`);
-      if (!result.ok && result.outcome === 'unknown') this.#isUnsure = true;
+    let hasResponse = false;
+    const isReachable = via.administer({ kind: 'remove', id }, (result) => {
+      hasResponse = true;
+      this.#world.log.note('fault', member.name, `removal by ${via.name}: ${result.ok ? 'done' : result.message}`);
+      if (!result.ok && result.outcome === 'unknown') this.#isRemovalOutcomeUnknown = true;
       if (this.#change === change) this.#change = undefined;
     });
-    if (!isThere) this.#change = undefined;
+    if (!isReachable) this.#change = undefined;
     const { schedule, scenario } = this.#world;
     schedule.after(3 * scenario.requestTimeoutTicks * scenario.tickMs, () => {
-      if (isAnswered || this.#change !== change) return;
-      this.#isUnsure = true;
+      if (hasResponse || this.#change !== change) return;
+      this.#isRemovalOutcomeUnknown = true;
       this.#change = undefined;
     });
   }
 
-  transfer(asked: SimulatedMember): void {
+  transfer(via: SimulatedMember): void {
     const target = this.#random.chance(0.3) ? 0 : this.#random.pick(this.#world.upMembers).memberId;
-    asked.administer({ kind: 'transfer', target }, (result) => {
-      this.#world.log.note('fault', asked.name, `transfer: ${result.ok ? 'done' : result.message}`);
+    via.administer({ kind: 'transfer', target }, (result) => {
+      this.#world.log.note('fault', via.name, `transfer: ${result.ok ? 'done' : result.message}`);
     });
   }
 
   /** Requests the promotion of a learner. */
-  promote(asked: SimulatedMember): void {
+  promote(via: SimulatedMember): void {
     const { learners } = this.#world.config ?? { learners: [] };
     if (learners.length === 0) return;
     const id = this.#random.pick(learners);
-    asked.administer({ kind: 'promote', id }, (result) => {
-      this.#world.log.note('fault', asked.name, `promotion: ${result.ok ? 'done' : result.message}`);
+    via.administer({ kind: 'promote', id }, (result) => {
+      this.#world.log.note('fault', via.name, `promotion: ${result.ok ? 'done' : result.message}`);
     });
   }
 
@@ -113,7 +113,7 @@ export class MembershipFaults {
     if (leader === undefined || config === undefined || this.#isChanging()) return;
     this.#leaveJoint(leader, config);
     if (config.votersOutgoing.length > 0) return;
-    if (!this.#isKnown(config.voters)) return;
+    if (!this.#isConfigPersistedBy(config.voters)) return;
     const changes = this.#drawChanges(leader, config);
     if (changes.length === 0) return;
     const transition = this.#random.pick(['auto', 'joint-implicit', 'joint-explicit'] as const);
@@ -124,7 +124,7 @@ export class MembershipFaults {
    * Demotes the current leader to a learner. Despite the demotion, the member must keep leading until enough other members have persisted
    * the change.
    */
-  retire(leader: SimulatedMember): void {
+  demoteLeader(leader: SimulatedMember): void {
     const { config } = this.#world;
     if (config === undefined || !this.mayLose(leader)) return;
     const changes = [{ type: 'add-learner', member: leader.memberId }] as const;
@@ -156,7 +156,7 @@ export class MembershipFaults {
     const index = leader.reconfigure(change);
     if (index === undefined) return;
     this.#proposedAt = index;
-    const steps = change.changes.map(({ type, member }) => `${type} ${this.#world.shortIds(`${member}`)}`);
+    const steps = change.changes.map(({ type, member }) => `${type} ${this.#world.replaceIdsWithNames(`${member}`)}`);
     this.#world.log.note('fault', leader.name, `proposes ${steps.join(', ')} (${change.transition}) at ${index}`);
   }
 
@@ -166,12 +166,15 @@ export class MembershipFaults {
    */
   #drawChanges(leader: SimulatedMember, { voters, learners }: ConfigState): readonly SingleChange[] {
     const demoted = [...voters];
-    const count = voters.length < VOTERS_MIN ? 0 : this.#random.integer(voters.length < VOTERS_MANY ? 2 : 3);
+    const count =
+      voters.length < VOTERS_MIN ? 0 : this.#random.integer(voters.length < DOUBLE_DEMOTION_VOTERS_MIN ? 2 : 3);
     while (demoted.length > count) demoted.splice(this.#random.integer(demoted.length), 1);
     const isReady = (id: number): boolean => {
       const progress = leader.replica?.raft.core.progress.get(id);
-      const isThere = this.#world.members.some(({ memberId, isUp }) => memberId === id && isUp);
-      return isThere && progress?.recentlyActive === true && progress.match + 1 >= (leader.replica?.raft.commit ?? 0);
+      const isReachable = this.#world.members.some(({ memberId, isUp }) => memberId === id && isUp);
+      return (
+        isReachable && progress?.recentlyActive === true && progress.match + 1 >= (leader.replica?.raft.commit ?? 0)
+      );
     };
     const ready = learners.filter(isReady);
     const promoted = ready.length > 0 ? [this.#random.pick(ready)] : [];
@@ -182,7 +185,7 @@ export class MembershipFaults {
   }
 
   #isChanging(): boolean {
-    if (this.#isUnsure || this.#world.rules.lastDecided < this.#proposedAt) return true;
+    if (this.#isRemovalOutcomeUnknown || this.#world.rules.lastAppliedIndex < this.#proposedAt) return true;
     const change = this.#change;
     if (change === undefined) return false;
     const { config } = this.#world;
@@ -197,14 +200,14 @@ export class MembershipFaults {
     if (config === undefined || this.#isChanging()) return false;
     const isSpare = config.voters.length >= VOTERS_MIN && config.voters.includes(member.memberId);
     if (!isSpare || config.votersOutgoing.length > 0) return false;
-    return this.#isKnown(config.voters) && this.#isKnownToBeStarted(member, config.voters);
+    return this.#isConfigPersistedBy(config.voters) && this.#isFirstStartPersisted(member, config.voters);
   }
 
   /**
    * Whether every voter has persisted the log entry that records this member's first start. Without that entry, a restarted peer cannot
    * tell whether the member lost its disk or has never run (docs/internals/decisions/0010).
    */
-  #isKnownToBeStarted({ memberId }: SimulatedMember, voters: readonly number[]): boolean {
+  #isFirstStartPersisted({ memberId }: SimulatedMember, voters: readonly number[]): boolean {
     const replicas = this.#world.members.filter((member) => voters.includes(member.memberId));
     return replicas.every(({ replica }) => {
       if (replica === undefined) return false;
@@ -217,7 +220,7 @@ export class MembershipFaults {
    * Whether each of the given members has persisted a commit index that covers the latest configuration. Until all voters have done so,
    * wiping a member is unsafe: they might keep using the old configuration, and wait forever for the wiped member's vote.
    */
-  #isKnown(voters: readonly number[]): boolean {
+  #isConfigPersistedBy(voters: readonly number[]): boolean {
     const { rules, members } = this.#world;
     return voters.every((voter) => {
       const raft = members.find((member) => member.memberId === voter)?.replica?.raft;

@@ -3,13 +3,13 @@ import type { SimulatedMember } from '../../world/member.js';
 import type { Stream } from '../../world/random.js';
 import { FAULT_NAMES, type FaultName } from '../../world/scenario.js';
 import type { World } from '../../world/world.js';
-import { type CutLink, Cuts, linkOf, linksBetween } from './cuts.js';
-import { Director } from './director.js';
+import { type CutLink, CutLinks, linkOf, linksBetween } from './cuts.js';
+import { PlanRunner } from './director.js';
 import { MEMBERS_MAX, MembershipFaults } from './membership.js';
-import { signalEnd } from './signs.js';
+import { hintLeaderExit } from './signs.js';
 
 /** Probability that a partition isolates the leader. Deposed leaders are a likely source of bugs. */
-const LONELY_LEADER_CHANCE = 0.5;
+const ISOLATE_LEADER_CHANCE = 0.5;
 
 type MembershipFault = Extract<
   FaultName,
@@ -19,11 +19,11 @@ type MembershipFault = Extract<
 export class Nemesis {
   readonly #world: World;
   readonly #random: Stream;
-  readonly #cuts: Cuts;
-  readonly #director: Director;
+  readonly #cuts: CutLinks;
+  readonly #planRunner: PlanRunner;
   readonly #membership: MembershipFaults;
   /** One cleanup function per active fault. Calling the function ends the fault. */
-  readonly #ends = new Set<() => void>();
+  readonly #faultCleanups = new Set<() => void>();
   /** The only members that are restarted after healOnly(). */
   #healed: readonly SimulatedMember[] | undefined;
   readonly #counts = new Map<FaultName, number>();
@@ -31,27 +31,30 @@ export class Nemesis {
   constructor(world: World) {
     this.#world = world;
     this.#random = world.random.stream('nemesis');
-    this.#cuts = new Cuts(world);
+    this.#cuts = new CutLinks(world);
     this.#membership = new MembershipFaults(world, this.#random);
-    this.#director = new Director(world, this.#cuts, this.#membership);
-    world.onGone = (member, id) => signalEnd(world, member, id);
+    this.#planRunner = new PlanRunner(world, this.#cuts, this.#membership);
+    world.onGone = (member, id) => hintLeaderExit(world, member, id);
   }
 
   /** Number of faults by kind. */
   get counts(): Readonly<Record<string, number>> {
     const { plan } = this.#world.scenario;
-    return { ...Object.fromEntries(this.#counts), ...(plan === 'none' ? {} : { [plan]: this.#director.performed }) };
+    return {
+      ...Object.fromEntries(this.#counts),
+      ...(plan === 'none' ? {} : { [plan]: this.#planRunner.completedRuns }),
+    };
   }
 
   start(): void {
-    this.#director.start();
-    this.#later();
+    this.#planRunner.start();
+    this.#scheduleFault();
   }
 
   /** Ends all active faults and stops injecting new ones. */
   heal(): void {
-    this.#director.end();
-    for (const end of this.#ends) end();
+    this.#planRunner.end();
+    for (const end of this.#faultCleanups) end();
     this.#cuts.clear();
     for (const member of this.#world.members) revive(member);
     this.#membership.finishChanges();
@@ -60,22 +63,22 @@ export class Nemesis {
   /** Ends the faults of these members and of the links between them. All other faults become permanent. */
   healOnly(members: readonly SimulatedMember[]): void {
     this.#healed = members;
-    this.#ends.clear();
+    this.#faultCleanups.clear();
     this.#cuts.remove(linksBetween(members, members));
     for (const member of members) revive(member);
   }
 
-  #later(): void {
+  #scheduleFault(): void {
     const { schedule, scenario } = this.#world;
     schedule.after(this.#random.between(0, 2 * scenario.faultIntervalMs), () => {
-      if (!this.#world.isStorm) return;
-      const fault = this.#draw();
+      if (!this.#world.isInjectingFaults) return;
+      const fault = this.#drawFault();
       if (fault !== undefined) this.#perform(fault);
-      this.#later();
+      this.#scheduleFault();
     });
   }
 
-  #draw(): FaultName | undefined {
+  #drawFault(): FaultName | undefined {
     const { faults } = this.#world.scenario;
     let total = 0;
     for (const name of FAULT_NAMES) total += faults[name] ?? 0;
@@ -93,11 +96,11 @@ export class Nemesis {
   }
 
   /** Schedules the end of a fault. The fault ends after a random duration, or earlier if fault injection stops. */
-  #during(end: () => void): void {
+  #scheduleFaultEnd(end: () => void): void {
     const once = (): void => {
-      if (this.#ends.delete(once)) end();
+      if (this.#faultCleanups.delete(once)) end();
     };
-    this.#ends.add(once);
+    this.#faultCleanups.add(once);
     this.#world.schedule.after(this.#durationMs(), once);
   }
 
@@ -117,7 +120,7 @@ export class Nemesis {
         break;
       case 'pause':
         victim.pause();
-        this.#during(() => victim.resume());
+        this.#scheduleFaultEnd(() => victim.resume());
         break;
       case 'partition':
         this.#partition();
@@ -129,10 +132,10 @@ export class Nemesis {
         this.#flap(victim, this.#random.pick(up), 1 + this.#random.integer(6));
         break;
       case 'slow-network':
-        this.#slow();
+        this.#slowNetwork();
         break;
       case 'late-frames':
-        this.#repeatLater(victim);
+        this.#replayLater(victim);
         break;
       case 'campaign':
         victim.campaign();
@@ -169,7 +172,7 @@ export class Nemesis {
         break;
       case 'disk-full':
         victim.disk.limitTo(victim.disk.usedBytes + this.#random.integer(64 * 1024));
-        this.#during(() => victim.disk.limitTo(Number.POSITIVE_INFINITY));
+        this.#scheduleFaultEnd(() => victim.disk.limitTo(Number.POSITIVE_INFINITY));
         break;
     }
   }
@@ -195,7 +198,7 @@ export class Nemesis {
         break;
       case 'readdress':
         // Skip a member whose address comes from the initial member list, because only an operator can change such an address.
-        if (!this.#world.founding.lists(member)) member.move();
+        if (!this.#world.bootstrap.isInitialMember(member)) member.changeAddress();
         break;
       case 'add':
         if (this.#world.members.length < MEMBERS_MAX) this.#world.addMember().start();
@@ -225,7 +228,7 @@ export class Nemesis {
   /** Schedules the restart of a member whose process has ended. */
   restartLater(member: SimulatedMember): void {
     if (this.#healed?.includes(member) === false) return;
-    if (!this.#world.isStorm) {
+    if (!this.#world.isInjectingFaults) {
       this.#world.schedule.after(1, () => {
         replaceIfRefused(member);
         member.start();
@@ -234,7 +237,7 @@ export class Nemesis {
     }
     // A removed member may return with an empty disk, as a new member with the old name.
     const isBack = member.removed && this.#random.chance(0.5);
-    this.#during(() => {
+    this.#scheduleFaultEnd(() => {
       member.disk.limitTo(Number.POSITIVE_INFINITY);
       if (isBack) member.wipe();
       replaceIfRefused(member);
@@ -245,10 +248,10 @@ export class Nemesis {
   // ---- network ---------------------------------------------------------------------------------------------------
 
   #partition(): void {
-    const lonely = this.#random.chance(LONELY_LEADER_CHANCE) ? this.#world.leader : undefined;
+    const isolated = this.#random.chance(ISOLATE_LEADER_CHANCE) ? this.#world.leader : undefined;
     const sides = this.#world.members.map((member) => ({
       member,
-      side: lonely === undefined ? this.#random.integer(2) : Number(member === lonely),
+      side: isolated === undefined ? this.#random.integer(2) : Number(member === isolated),
     }));
     const added: CutLink[] = [];
     for (const a of sides) {
@@ -257,13 +260,13 @@ export class Nemesis {
       }
     }
     this.#cuts.add(added);
-    this.#during(() => this.#cuts.remove(added));
+    this.#scheduleFaultEnd(() => this.#cuts.remove(added));
   }
 
   #cut(from: SimulatedMember, to: SimulatedMember, isReversed: boolean): void {
     const cut = [isReversed ? linkOf(to, from) : linkOf(from, to)];
     this.#cuts.add(cut);
-    this.#during(() => this.#cuts.remove(cut));
+    this.#scheduleFaultEnd(() => this.#cuts.remove(cut));
   }
 
   /** Cuts and restores a connection several times. */
@@ -273,26 +276,26 @@ export class Nemesis {
     const { schedule, scenario } = this.#world;
     schedule.after(this.#random.between(0, scenario.electionTicks * scenario.tickMs), () => {
       this.#cuts.remove(cuts);
-      if (times <= 1 || !this.#world.isStorm) return;
+      if (times <= 1 || !this.#world.isInjectingFaults) return;
       schedule.after(this.#random.between(0, 10 * scenario.tickMs), () => {
-        if (this.#world.isStorm) this.#flap(from, to, times - 1);
+        if (this.#world.isInjectingFaults) this.#flap(from, to, times - 1);
       });
     });
   }
 
-  #slow(): void {
+  #slowNetwork(): void {
     const { network, scenario } = this.#world;
     const electionMs = scenario.electionTicks * scenario.tickMs;
     network.setLatency(scenario.latencyMinMs, scenario.latencyMaxMs + this.#random.between(0, electionMs));
-    this.#during(() => network.setLatency(scenario.latencyMinMs, scenario.latencyMaxMs));
+    this.#scheduleFaultEnd(() => network.setLatency(scenario.latencyMinMs, scenario.latencyMaxMs));
   }
 
   /** Records the frames that the given member receives, and replays them much later. */
-  #repeatLater(victim: SimulatedMember): void {
+  #replayLater(victim: SimulatedMember): void {
     const { inbox } = victim;
-    inbox?.remember();
-    this.#during(() => {
-      if (inbox === victim.inbox && this.#world.isStorm) inbox?.repeat();
+    inbox?.startRecording();
+    this.#scheduleFaultEnd(() => {
+      if (inbox === victim.inbox && this.#world.isInjectingFaults) inbox?.replay();
     });
   }
 
@@ -301,7 +304,7 @@ export class Nemesis {
   #hang(victim: SimulatedMember): void {
     const { disk } = victim;
     disk.hang();
-    this.#during(() => disk.resume());
+    this.#scheduleFaultEnd(() => disk.resume());
   }
 }
 
@@ -315,5 +318,5 @@ function revive(member: SimulatedMember): void {
 
 /** Wipes the disk of a member that has rejected its data directory, as an operator would. */
 function replaceIfRefused(member: SimulatedMember): void {
-  if (member.refused) member.wipe();
+  if (member.needsNewDisk) member.wipe();
 }

@@ -6,10 +6,10 @@
 import { majorityOf } from '@quorate/raft';
 import { require } from '../../checks/violation.js';
 import type { Stream } from '../../world/random.js';
-import { drawChanceScenario, drawNetwork, type Scenario, withPlan } from '../../world/scenario.js';
+import { drawNetwork, drawUnscriptedScenario, type Scenario, withPlan } from '../../world/scenario.js';
 import { linkOf } from './cuts.js';
-import { isQuiet } from './false-signs.js';
-import type { FaultPlan, Stage } from './stage.js';
+import { isFaultFree } from './false-signs.js';
+import type { FaultPlan, PlanContext } from './stage.js';
 
 /** Share of runs that are turned into the fault plan `one-way-removal`. */
 const ONE_WAY_CHANCE = 0.03;
@@ -17,27 +17,27 @@ const ONE_WAY_CHANCE = 0.03;
 /** Sets up the plan `one-way-removal` for a share of the runs. No other fault may delay an acknowledgement or heal a link. */
 export function oneWayRemovalByChance(random: Stream): Scenario | undefined {
   if (!random.chance(ONE_WAY_CHANCE)) return undefined;
-  const planned = withPlan(random, drawChanceScenario(random), 'one-way-removal');
+  const planned = withPlan(random, drawUnscriptedScenario(random), 'one-way-removal');
   const network = drawNetwork(random, true, planned.heartbeatTicks * planned.tickMs);
   return { ...planned, ...network, members: random.pick([3, 5]), faults: {}, clockSkew: 0 };
 }
 
-export function* oneWayRemoval(stage: Stage): FaultPlan {
-  const { world, random, membership } = stage;
-  const scene = yield* stage.scene(2);
-  if (scene === undefined) return;
-  const { leader, others, term } = scene;
+export function* oneWayRemoval(context: PlanContext): FaultPlan {
+  const { world, random, membership } = context;
+  const roles = yield* context.awaitLeader(2);
+  if (roles === undefined) return;
+  const { leader, others, term } = roles;
   const removed = random.pick(others);
   if (!membership.mayLose(removed)) return;
   // The leader keeps a bare majority, so that it stays leader and can commit the removal.
   const cutOff = others.slice(0, Math.floor(others.length / 2));
-  stage.cut(cutOff.map((member) => (random.chance(0.8) ? linkOf(leader, member) : linkOf(member, leader))));
+  context.cut(cutOff.map((member) => (random.chance(0.8) ? linkOf(leader, member) : linkOf(member, leader))));
   // Wait until acknowledgements sent before the cut have arrived, and the cut-off members have begun to request votes.
-  yield* stage.sleep(random.between(1, 3) * stage.electionMs);
+  yield* context.sleep(random.between(1, 3) * context.electionMs);
   membership.remove(removed);
-  const isRemoved = yield* stage.until(() => leader.replica?.state.directory.isRemoved(removed.memberId) === true, 3);
+  const isRemoved = yield* context.until(() => leader.replica?.state.directory.isRemoved(removed.memberId) === true, 3);
   const raft = leader.replica?.raft;
-  if (!isRemoved || raft?.term !== term || !isQuiet(world.scenario)) return;
+  if (!isRemoved || raft?.term !== term || !isFaultFree(world.scenario)) return;
   const { voters } = raft.config;
   const reached = voters.filter((id) => cutOff.every(({ memberId }) => memberId !== id)).length;
   const detail = (): string =>

@@ -5,47 +5,47 @@
 import { ListedBootstrap } from '../../world/bootstrap.js';
 import type { SimulatedMember } from '../../world/member.js';
 import type { PlanName } from '../../world/scenario.js';
-import { bareHeader } from './bare-header.js';
+import { headerOnlySegment } from './bare-header.js';
 import { busyLoop } from './busy-loop.js';
 import { linkOf, linksBetween } from './cuts.js';
-import { falseSigns } from './false-signs.js';
+import { falseFailureHints } from './false-signs.js';
 import { figureEight } from './figure-eight.js';
-import { laggard } from './laggard.js';
+import { laggingFollower } from './laggard.js';
 import { MEMBERS_MAX } from './membership.js';
 import { oneWayRemoval } from './one-way-removal.js';
-import { forcedMember, lostVolume, movingDay, twoJoins } from './operators.js';
+import { changeAddresses, forcedMember, lostVolume, twoJoins } from './operators.js';
 import { rollingUpgrade } from './rolling-upgrade.js';
 import { secondMachine } from './second-machine.js';
-import type { FaultPlan, Scene, Stage } from './stage.js';
+import type { ClusterRoles, FaultPlan, PlanContext } from './stage.js';
 import { tornWrite } from './torn-write.js';
 
-export const PLANS: Readonly<Record<PlanName, (stage: Stage) => FaultPlan>> = {
-  'lonely-leader': lonelyLeader,
-  'cut-tail': cutTail,
-  'late-answers': lateAnswers,
+export const PLANS: Readonly<Record<PlanName, (context: PlanContext) => FaultPlan>> = {
+  'lonely-leader': isolatedLeader,
+  'cut-tail': truncatedLogTail,
+  'late-answers': lateReadAcks,
   'frozen-leader': frozenLeader,
   'voters-restart': votersRestart,
   'transfer-cut': transferCut,
   'hung-voter': hungVoter,
-  'hasty-campaign': hastyCampaign,
+  'hasty-campaign': campaignBeforeConfigApplied,
   'figure-eight': figureEight,
-  laggard,
-  'bare-header': bareHeader,
+  laggard: laggingFollower,
+  'bare-header': headerOnlySegment,
   'joint-changes': jointChanges,
   'damaged-disk': damagedDisk,
-  farewell,
-  'retiring-leader': retiringLeader,
-  'forgotten-founder': forgottenFounder,
-  'forgetful-founder': forgetfulFounder,
+  farewell: replayRemovedMember,
+  'retiring-leader': demotedLeader,
+  'forgotten-founder': wipeInitialMember,
+  'forgetful-founder': bootstrapTwice,
   'busy-loop': busyLoop,
   'forced-member': forcedMember,
   'lost-volume': lostVolume,
-  'moving-day': movingDay,
+  'moving-day': changeAddresses,
   'two-joins': twoJoins,
   'rolling-upgrade': rollingUpgrade,
   'torn-write': tornWrite,
   'second-machine': secondMachine,
-  'false-signs': falseSigns,
+  'false-signs': falseFailureHints,
   'one-way-removal': oneWayRemoval,
 };
 
@@ -53,52 +53,52 @@ export const PLANS: Readonly<Record<PlanName, (stage: Stage) => FaultPlan>> = {
  * Waits until a random moment between two of the leader's quorum checks. The random timing varies how long the leader takes to step down
  * once it is isolated.
  */
-function* lateInItsCheck(stage: Stage, { leader }: Scene): FaultPlan {
-  const share = stage.random.between(0, 0.9);
-  const { electionTicks } = stage.world.scenario;
-  yield* stage.until(() => (leader.replica?.raft.core.electionElapsed ?? 0) >= share * electionTicks, 1);
+function* waitWithinQuorumCheck(context: PlanContext, { leader }: ClusterRoles): FaultPlan {
+  const share = context.random.between(0, 0.9);
+  const { electionTicks } = context.world.scenario;
+  yield* context.until(() => (leader.replica?.raft.core.electionElapsed ?? 0) >= share * electionTicks, 1);
 }
 
 /**
  * Cuts the leader off from the majority. A few other voters may stay on the leader's side. The partition ends a random time after a new
  * leader takes over.
  */
-function* lonelyLeader(stage: Stage): FaultPlan {
-  const scene = yield* stage.scene(2);
-  if (scene === undefined) return;
-  const { leader, others, term } = scene;
-  const companions = stage.random.integer(Math.ceil(others.length / 2));
-  yield* lateInItsCheck(stage, scene);
-  stage.cut(linksBetween([leader, ...others.slice(0, companions)], others.slice(companions)));
-  yield* stage.until(() => stage.isSucceeded(term), 4);
-  yield* stage.sleep(stage.random.between(0, stage.electionMs));
+function* isolatedLeader(context: PlanContext): FaultPlan {
+  const roles = yield* context.awaitLeader(2);
+  if (roles === undefined) return;
+  const { leader, others, term } = roles;
+  const companions = context.random.integer(Math.ceil(others.length / 2));
+  yield* waitWithinQuorumCheck(context, roles);
+  context.cut(linksBetween([leader, ...others.slice(0, companions)], others.slice(companions)));
+  yield* context.until(() => context.hasLeaderAfter(term), 4);
+  yield* context.sleep(context.random.between(0, context.electionMs));
 }
 
 /**
  * Fault plan: a new leader overwrites the uncommitted entries of an old leader that was isolated. The old leader's log gets shorter as a
  * result, and the old leader then crashes.
  */
-function* cutTail(stage: Stage): FaultPlan {
-  const scene = yield* stage.scene(2);
-  if (scene === undefined) return;
-  const { leader, others, term } = scene;
-  const { world, random } = stage;
+function* truncatedLogTail(context: PlanContext): FaultPlan {
+  const roles = yield* context.awaitLeader(2);
+  if (roles === undefined) return;
+  const { leader, others, term } = roles;
+  const { world, random } = context;
   const links = linksBetween([leader], others);
-  stage.cut(links);
+  context.cut(links);
   const hasTail = (): boolean => {
     const raft = leader.replica?.raft;
     return raft !== undefined && raft.persistedIndex > raft.commit + 1;
   };
-  yield* stage.until(hasTail, 2);
-  stage.quiet();
-  yield* stage.until(() => stage.isSucceeded(term), 4);
-  stage.uncut(links);
-  yield* stage.until(() => (leader.replica?.raft.core.log.lastTerm ?? 0) > term, 3);
-  yield* stage.sleep(random.between(0, 2 * world.scenario.diskLatencyMaxMs + 2));
+  yield* context.until(hasTail, 2);
+  context.suspendWrites();
+  yield* context.until(() => context.hasLeaderAfter(term), 4);
+  context.uncut(links);
+  yield* context.until(() => (leader.replica?.raft.core.log.lastTerm ?? 0) > term, 3);
+  yield* context.sleep(random.between(0, 2 * world.scenario.diskLatencyMaxMs + 2));
   leader.crash(world.drawCrashKind(random), 'cut tail');
   leader.start();
-  stage.loud();
-  yield* stage.sleep(stage.electionMs);
+  context.resumeWrites();
+  yield* context.sleep(context.electionMs);
 }
 
 /**
@@ -107,44 +107,44 @@ function* cutTail(stage: Stage): FaultPlan {
  * 2. A new leader is elected, and the old leader starts a second read.
  * 3. The delayed acknowledgements reach the old leader.
  */
-function* lateAnswers(stage: Stage): FaultPlan {
-  const scene = yield* stage.scene(2);
-  if (scene === undefined) return;
-  const { leader, others, term } = scene;
-  yield* lateInItsCheck(stage, scene);
-  stage.delay(leader, 'everything');
+function* lateReadAcks(context: PlanContext): FaultPlan {
+  const roles = yield* context.awaitLeader(2);
+  if (roles === undefined) return;
+  const { leader, others, term } = roles;
+  yield* waitWithinQuorumCheck(context, roles);
+  context.delay(leader, 'everything');
   leader.read(() => {});
-  const { latencyMaxMs, turnDelayMs, tickMs } = stage.world.scenario;
-  yield* stage.sleep(2 * latencyMaxMs + 2 * turnDelayMs + stage.random.between(0, tickMs));
-  stage.cut(linksBetween([leader], others));
+  const { latencyMaxMs, turnDelayMs, tickMs } = context.world.scenario;
+  yield* context.sleep(2 * latencyMaxMs + 2 * turnDelayMs + context.random.between(0, tickMs));
+  context.cut(linksBetween([leader], others));
   const isAlone = (): boolean => leader.replica?.raft.role !== 'leader' || leader.replica.raft.term !== term;
-  yield* stage.until(() => stage.isSucceeded(term) || isAlone(), 4);
+  yield* context.until(() => context.hasLeaderAfter(term) || isAlone(), 4);
   leader.read(() => {});
-  yield* stage.sleep(2 * turnDelayMs);
-  stage.release(leader);
-  yield* stage.sleep(stage.random.between(0, stage.electionMs / 2));
+  yield* context.sleep(2 * turnDelayMs);
+  context.release(leader);
+  yield* context.sleep(context.random.between(0, context.electionMs / 2));
 }
 
 /**
  * Pauses the leader while writes are in flight. The pause lasts until a new leader has compacted away the log entries that the old leader
  * would need to catch up.
  */
-function* frozenLeader(stage: Stage): FaultPlan {
-  const scene = yield* stage.scene(2);
-  if (scene === undefined) return;
-  const { leader, term } = scene;
-  const { latencyMaxMs, turnDelayMs } = stage.world.scenario;
+function* frozenLeader(context: PlanContext): FaultPlan {
+  const roles = yield* context.awaitLeader(2);
+  if (roles === undefined) return;
+  const { leader, term } = roles;
+  const { latencyMaxMs, turnDelayMs } = context.world.scenario;
   const isWriting = (): boolean => {
     const raft = leader.replica?.raft;
     return raft !== undefined && raft.lastIndex > raft.commit;
   };
-  yield* stage.until(isWriting, 2);
-  yield* stage.sleep(stage.random.between(0, latencyMaxMs + turnDelayMs));
-  stage.pause(leader);
+  yield* context.until(isWriting, 2);
+  yield* context.sleep(context.random.between(0, latencyMaxMs + turnDelayMs));
+  context.pause(leader);
   const end = leader.replica?.raft.lastIndex ?? 0;
   const isBehind = ({ replica }: SimulatedMember): boolean =>
     replica?.raft.role === 'leader' && replica.raft.term > term && replica.raft.core.log.compactedIndex > end;
-  yield* stage.until(() => stage.world.members.some(isBehind), 12);
+  yield* context.until(() => context.world.members.some(isBehind), 12);
 }
 
 /**
@@ -154,83 +154,83 @@ function* frozenLeader(stage: Stage): FaultPlan {
  * 2. Cut the leader off from some voters. The voters that stay connected keep the leader's lease alive.
  * 3. Just before an election starts, restart the connected voters, so that they forget the lease.
  */
-function* votersRestart(stage: Stage): FaultPlan {
-  const scene = yield* stage.scene(2);
-  if (scene === undefined) return;
-  const { leader, others, term } = scene;
+function* votersRestart(context: PlanContext): FaultPlan {
+  const roles = yield* context.awaitLeader(2);
+  if (roles === undefined) return;
+  const { leader, others, term } = roles;
   const count = Math.floor((others.length + 1) / 2);
-  const company = others.slice(0, count);
+  const connected = others.slice(0, count);
   const rest = others.slice(count);
-  stage.quiet();
+  context.suspendWrites();
   const isEqual = ({ replica }: SimulatedMember): boolean =>
     replica?.raft.persistedIndex === leader.replica?.raft.lastIndex;
-  if (!(yield* stage.until(() => others.every(isEqual), 2))) return;
-  stage.cut(linksBetween([leader], rest));
-  const { tickMs, diskLatencyMaxMs } = stage.world.scenario;
-  const leadMs = stage.random.between(0.5, 2) * (10 + 4 * diskLatencyMaxMs);
+  if (!(yield* context.until(() => others.every(isEqual), 2))) return;
+  context.cut(linksBetween([leader], rest));
+  const { tickMs, diskLatencyMaxMs } = context.world.scenario;
+  const leadMs = context.random.between(0.5, 2) * (10 + 4 * diskLatencyMaxMs);
   const isAboutTo = ({ replica }: SimulatedMember): boolean => {
     const core = replica?.raft.core;
     return core !== undefined && (core.electionTimeout - core.electionElapsed) * tickMs <= leadMs;
   };
-  yield* stage.until(() => rest.some(isAboutTo), 3);
-  stage.cut(linksBetween([leader], company));
-  for (const member of company) {
+  yield* context.until(() => rest.some(isAboutTo), 3);
+  context.cut(linksBetween([leader], connected));
+  for (const member of connected) {
     member.crash('kill', 'voters restart');
     member.start();
   }
-  yield* stage.until(() => stage.isSucceeded(term), 2);
-  stage.loud();
-  yield* stage.sleep(stage.random.between(0, stage.electionMs));
+  yield* context.until(() => context.hasLeaderAfter(term), 2);
+  context.resumeWrites();
+  yield* context.sleep(context.random.between(0, context.electionMs));
 }
 
 /** Fault plan: the leader starts a leadership transfer and is then cut off, so that it does not learn the result. */
-function* transferCut(stage: Stage): FaultPlan {
-  const scene = yield* stage.scene(2);
-  if (scene === undefined) return;
-  const { leader, others, term } = scene;
+function* transferCut(context: PlanContext): FaultPlan {
+  const roles = yield* context.awaitLeader(2);
+  if (roles === undefined) return;
+  const { leader, others, term } = roles;
   const [target] = others;
   if (target === undefined) return;
-  if (stage.random.chance(0.5)) stage.quiet();
+  if (context.random.chance(0.5)) context.suspendWrites();
   leader.administer({ kind: 'transfer', target: target.memberId }, () => {});
   const raft = leader.replica?.raft;
-  yield* stage.until(() => raft?.core.leaseBroken === true, 2);
-  stage.cut(others.map((other) => linkOf(other, leader)));
-  yield* stage.until(() => (target.replica?.raft.term ?? 0) > term, 1);
-  stage.cut(others.map((other) => linkOf(leader, other)));
-  yield* stage.until(() => stage.isSucceeded(term), 2);
-  stage.loud();
-  yield* stage.sleep(stage.random.between(0, stage.electionMs));
+  yield* context.until(() => raft?.core.leaseBroken === true, 2);
+  context.cut(others.map((other) => linkOf(other, leader)));
+  yield* context.until(() => (target.replica?.raft.term ?? 0) > term, 1);
+  context.cut(others.map((other) => linkOf(leader, other)));
+  yield* context.until(() => context.hasLeaderAfter(term), 2);
+  context.resumeWrites();
+  yield* context.sleep(context.random.between(0, context.electionMs));
 }
 
 /** Fault plan: a voter with unpersisted entries receives a vote request from a candidate that lacks those entries. */
-function* hungVoter(stage: Stage): FaultPlan {
-  const scene = yield* stage.scene(2);
-  if (scene === undefined) return;
-  const { leader, others, term } = scene;
+function* hungVoter(context: PlanContext): FaultPlan {
+  const roles = yield* context.awaitLeader(2);
+  if (roles === undefined) return;
+  const { leader, others, term } = roles;
   const [voter, candidate] = others as [SimulatedMember, SimulatedMember];
-  stage.cut(linksBetween([leader], [candidate]));
-  stage.hang(voter);
+  context.cut(linksBetween([leader], [candidate]));
+  context.hangDisk(voter);
   const hasMore = (): boolean => {
     const raft = voter.replica?.raft;
     const other = candidate.replica?.raft.lastIndex ?? 0;
     return raft !== undefined && raft.lastIndex > raft.persistedIndex && raft.lastIndex > other;
   };
-  yield* stage.until(hasMore, 2);
-  stage.cut(linksBetween([leader], others));
-  yield* stage.until(() => stage.isSucceeded(term), stage.random.between(1, 4));
+  yield* context.until(hasMore, 2);
+  context.cut(linksBetween([leader], others));
+  yield* context.until(() => context.hasLeaderAfter(term), context.random.between(1, 4));
 }
 
 /** Fault plan: members start elections after learning that a configuration change is committed, but before applying the change. */
-function* hastyCampaign(stage: Stage): FaultPlan {
-  const scene = yield* stage.scene(2);
-  if (scene === undefined) return;
-  const { leader, others } = scene;
+function* campaignBeforeConfigApplied(context: PlanContext): FaultPlan {
+  const roles = yield* context.awaitLeader(2);
+  if (roles === undefined) return;
+  const { leader, others } = roles;
   for (const member of others) {
-    let told = 0;
-    stage.follow(member, () => {
+    let handledCommit = 0;
+    context.onStep(member, () => {
       const raft = member.replica?.raft;
-      if (raft?.core.hasUnappliedConfig !== true || raft.commit === told) return;
-      told = raft.commit;
+      if (raft?.core.hasUnappliedConfig !== true || raft.commit === handledCommit) return;
+      handledCommit = raft.commit;
       member.campaign();
     });
   }
@@ -240,83 +240,83 @@ function* hastyCampaign(stage: Stage): FaultPlan {
     transition: 'auto',
     context: new Uint8Array(0),
   });
-  yield* stage.sleep(stage.random.between(0, 2 * stage.electionMs));
+  yield* context.sleep(context.random.between(0, 2 * context.electionMs));
 }
 
 /** Repeatedly promotes and demotes several members at once, while members restart and the leader is partly cut off. */
-function* jointChanges(stage: Stage): FaultPlan {
-  const scene = yield* stage.scene(2);
-  if (scene === undefined) return;
-  const { leader, others } = scene;
-  const isJoint = (): boolean => (stage.world.config?.votersOutgoing.length ?? 0) > 0;
-  if (!isJoint()) stage.membership.reconfigure();
-  yield* stage.until(isJoint, 1);
-  if (isJoint() && stage.random.chance(0.5)) {
-    const [victim = leader] = stage.random.chance(0.5) ? others : [leader];
-    victim.crash(stage.world.drawCrashKind(stage.random), 'joint changes');
+function* jointChanges(context: PlanContext): FaultPlan {
+  const roles = yield* context.awaitLeader(2);
+  if (roles === undefined) return;
+  const { leader, others } = roles;
+  const isJoint = (): boolean => (context.world.config?.votersOutgoing.length ?? 0) > 0;
+  if (!isJoint()) context.membership.reconfigure();
+  yield* context.until(isJoint, 1);
+  if (isJoint() && context.random.chance(0.5)) {
+    const [victim = leader] = context.random.chance(0.5) ? others : [leader];
+    victim.crash(context.world.drawCrashKind(context.random), 'joint changes');
     victim.start();
-  } else if (stage.random.chance(0.5)) {
-    stage.cut(linksBetween([leader], others.slice(0, Math.floor(others.length / 2))));
+  } else if (context.random.chance(0.5)) {
+    context.cut(linksBetween([leader], others.slice(0, Math.floor(others.length / 2))));
   }
-  yield* stage.sleep(stage.random.between(0, 2 * stage.electionMs));
-  if (isJoint()) stage.membership.reconfigure();
+  yield* context.sleep(context.random.between(0, 2 * context.electionMs));
+  if (isJoint()) context.membership.reconfigure();
 }
 
 /** Corrupts a stopped member's disk. If the member then rejects its data directory, an operator replaces the member. */
-function* damagedDisk(stage: Stage): FaultPlan {
-  const scene = yield* stage.scene(2);
-  if (scene === undefined) return;
-  const [victim] = scene.others as [SimulatedMember];
-  const kind = stage.random.pick(['bit-rot', 'bit-rot', 'bit-rot', 'lost-segment', 'lost-log'] as const);
-  stage.membership.damage(victim, kind);
+function* damagedDisk(context: PlanContext): FaultPlan {
+  const roles = yield* context.awaitLeader(2);
+  if (roles === undefined) return;
+  const [victim] = roles.others as [SimulatedMember];
+  const kind = context.random.pick(['bit-rot', 'bit-rot', 'bit-rot', 'lost-segment', 'lost-log'] as const);
+  context.membership.damage(victim, kind);
   victim.start();
-  yield* stage.sleep(stage.random.between(0, 2 * stage.electionMs));
+  yield* context.sleep(context.random.between(0, 2 * context.electionMs));
 }
 
 /** Removes a member, then replays its earlier frames to the leader. */
-function* farewell(stage: Stage): FaultPlan {
-  const scene = yield* stage.scene(2);
-  if (scene === undefined) return;
-  const { leader, others } = scene;
+function* replayRemovedMember(context: PlanContext): FaultPlan {
+  const roles = yield* context.awaitLeader(2);
+  if (roles === undefined) return;
+  const { leader, others } = roles;
   const [victim] = others as [SimulatedMember];
   const { memberId } = victim;
   const { inbox } = leader;
-  inbox?.remember();
-  yield* stage.sleep(stage.random.between(0, stage.electionMs));
-  stage.membership.remove(victim);
+  inbox?.startRecording();
+  yield* context.sleep(context.random.between(0, context.electionMs));
+  context.membership.remove(victim);
   const isGone = (): boolean => leader.replica?.state.directory.isRemoved(memberId) === true;
-  const isRemoved = yield* stage.until(isGone, 4);
-  yield* stage.sleep(stage.random.between(0, stage.electionMs / 4));
-  if (inbox === leader.inbox) inbox?.repeat();
+  const isRemoved = yield* context.until(isGone, 4);
+  yield* context.sleep(context.random.between(0, context.electionMs / 4));
+  if (inbox === leader.inbox) inbox?.replay();
   // Add a replacement, so that the plan does not run out of members to remove.
-  if (isRemoved && stage.world.members.length < MEMBERS_MAX) stage.world.addMember().start();
-  yield* stage.sleep(stage.random.between(0, 4 * stage.electionMs));
+  if (isRemoved && context.world.members.length < MEMBERS_MAX) context.world.addMember().start();
+  yield* context.sleep(context.random.between(0, 4 * context.electionMs));
 }
 
 /**
  * Fault plan: the leader is demoted to a learner, and a member that acknowledged the demotion loses power. The old leader is then promoted
  * again.
  */
-function* retiringLeader(stage: Stage): FaultPlan {
-  const scene = yield* stage.scene(2);
-  if (scene === undefined) return;
-  const { leader, others } = scene;
+function* demotedLeader(context: PlanContext): FaultPlan {
+  const roles = yield* context.awaitLeader(2);
+  if (roles === undefined) return;
+  const { leader, others } = roles;
   const [victim] = others as [SimulatedMember];
-  if (stage.random.chance(0.7)) stage.quiet();
-  stage.membership.retire(leader);
-  const isKnown = (): boolean => leader.replica?.raft.core.farewellKnown.has(victim.memberId) === true;
+  if (context.random.chance(0.7)) context.suspendWrites();
+  context.membership.demoteLeader(leader);
+  const isKnown = (): boolean => leader.replica?.raft.core.removalAcks.has(victim.memberId) === true;
   let isDone = false;
-  stage.follow(leader, () => {
+  context.onStep(leader, () => {
     if (isDone || !isKnown()) return;
     isDone = true;
-    stage.world.schedule.after(0, () => victim.crash('power', 'retiring leader'));
+    context.world.schedule.after(0, () => victim.crash('power', 'retiring leader'));
   });
-  yield* stage.until(() => isDone, 4);
+  yield* context.until(() => isDone, 4);
   victim.start();
-  stage.loud();
-  yield* stage.sleep(stage.random.between(0, stage.electionMs));
-  stage.membership.promote(stage.world.leader ?? leader);
-  yield* stage.sleep(stage.random.between(0, stage.electionMs));
+  context.resumeWrites();
+  yield* context.sleep(context.random.between(0, context.electionMs));
+  context.membership.promote(context.world.leader ?? leader);
+  yield* context.sleep(context.random.between(0, context.electionMs));
 }
 
 /**
@@ -325,42 +325,45 @@ function* retiringLeader(stage: Stage): FaultPlan {
  * The member loses its disk just after the cluster has committed the entry that records the member's first start. The other members then
  * restart, before they have persisted the new commit index.
  */
-function* forgottenFounder(stage: Stage): FaultPlan {
-  stage.quiet();
-  const scene = yield* stage.scene(2);
-  if (scene === undefined) return;
-  const members = stage.shuffle([scene.leader, ...scene.others]);
-  const [victim = scene.leader, ...others] = members;
-  if (!(yield* stage.until(() => stage.membership.mayLose(victim), 4))) return;
-  stage.membership.wipe(victim);
+function* wipeInitialMember(context: PlanContext): FaultPlan {
+  context.suspendWrites();
+  const roles = yield* context.awaitLeader(2);
+  if (roles === undefined) return;
+  const members = context.shuffle([roles.leader, ...roles.others]);
+  const [victim = roles.leader, ...others] = members;
+  if (!(yield* context.until(() => context.membership.mayLose(victim), 4))) return;
+  context.membership.wipe(victim);
   for (const member of others) {
-    member.crash(stage.world.drawCrashKind(stage.random), 'forgotten founder');
+    member.crash(context.world.drawCrashKind(context.random), 'forgotten founder');
     member.start();
   }
   victim.start();
-  yield* stage.sleep(stage.random.between(0, 4 * stage.electionMs));
+  yield* context.sleep(context.random.between(0, 4 * context.electionMs));
 }
 
 /**
  * Fault plan: the member that created the cluster loses its disk and creates the cluster again, sometimes while isolated. That member must
  * accept nothing from the members of the original cluster. It must stop as soon as it has contact with one of them.
  */
-function* forgetfulFounder(stage: Stage): FaultPlan {
-  const { founding, members } = stage.world;
-  const founder = members.find((member) => founding instanceof ListedBootstrap && member === founding.founder);
-  if (!(founding instanceof ListedBootstrap) || founder === undefined) return;
-  if (!(yield* stage.until(() => stage.membership.mayLose(founder), 10)) || !founding.forget()) return;
-  const links = linksBetween(
-    [founder],
-    stage.world.members.filter((member) => member !== founder),
+function* bootstrapTwice(context: PlanContext): FaultPlan {
+  const { bootstrap: founding, members } = context.world;
+  const initialMember = members.find(
+    (member) => founding instanceof ListedBootstrap && member === founding.initialMember,
   );
-  const isCutOff = stage.random.chance(0.7);
-  if (isCutOff) stage.cut(links);
-  stage.membership.wipe(founder);
-  founder.start();
+  if (!(founding instanceof ListedBootstrap) || initialMember === undefined) return;
+  if (!(yield* context.until(() => context.membership.mayLose(initialMember), 10)) || !founding.armSecondBootstrap())
+    return;
+  const links = linksBetween(
+    [initialMember],
+    context.world.members.filter((member) => member !== initialMember),
+  );
+  const isCutOff = context.random.chance(0.7);
+  if (isCutOff) context.cut(links);
+  context.membership.wipe(initialMember);
+  initialMember.start();
   if (isCutOff) {
-    yield* stage.sleep(stage.random.between(0, 2 * stage.electionMs));
-    stage.uncut(links);
+    yield* context.sleep(context.random.between(0, 2 * context.electionMs));
+    context.uncut(links);
   }
-  yield* stage.sleep(stage.random.between(0, 8 * stage.electionMs));
+  yield* context.sleep(context.random.between(0, 8 * context.electionMs));
 }

@@ -9,14 +9,14 @@ import type { World } from '../../world/world.js';
 const REDIALS = 4;
 
 /** Hints to `member` that `peer` is dead, a round trip from now and at each reconnect, while `isRefused` returns true. */
-export function giveSigns(world: World, member: SimulatedMember, peer: number, isRefused: () => boolean): void {
+export function sendFailureHints(world: World, member: SimulatedMember, peer: number, isRefused: () => boolean): void {
   const { latencyMinMs, latencyMaxMs, tickMs } = world.scenario;
   const redial = (waitMs: number, left: number): void => {
-    world.schedule.after(waitMs + 2 * world.signs.between(latencyMinMs, latencyMaxMs), () => {
-      const { life } = member;
-      if (life === undefined || !isRefused()) return;
-      world.log.note('fault', member.name, `has a sign that ${world.shortIds(String(peer))} is gone`);
-      member.enter(life, () => life.driver?.gone(peer));
+    world.schedule.after(waitMs + 2 * world.hintRandom.between(latencyMinMs, latencyMaxMs), () => {
+      const { incarnation } = member;
+      if (incarnation === undefined || !isRefused()) return;
+      world.log.note('fault', member.name, `has a sign that ${world.replaceIdsWithNames(String(peer))} is gone`);
+      member.runInProcess(incarnation, () => incarnation.driver?.gone(peer));
       if (left > 1) redial(Math.max(tickMs, 2 * waitMs), left - 1);
     });
   };
@@ -26,9 +26,10 @@ export function giveSigns(world: World, member: SimulatedMember, peer: number, i
 /**
  * Sends failure hints to the followers of a leader whose process has ended. Some get none, as after a power cut or with an earlier release.
  */
-export function signalEnd(world: World, ended: SimulatedMember, id: number): void {
+export function hintLeaderExit(world: World, ended: SimulatedMember, id: number): void {
   for (const member of world.members) {
-    if (id === 0 || member.replica?.raft.leader !== id || !world.signs.chance(world.scenario.signChance ?? 1)) continue;
-    giveSigns(world, member, id, () => !ended.isUp);
+    if (id === 0 || member.replica?.raft.leader !== id || !world.hintRandom.chance(world.scenario.signChance ?? 1))
+      continue;
+    sendFailureHints(world, member, id, () => !ended.isUp);
   }
 }

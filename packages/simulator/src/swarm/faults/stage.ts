@@ -4,30 +4,30 @@ import type { SimulatedMember } from '../../world/member.js';
 import type { Stream } from '../../world/random.js';
 import type { CrashKind } from '../../world/resident.js';
 import type { World } from '../../world/world.js';
-import { type CutLink, type Cuts, linksBetween } from './cuts.js';
+import { type CutLink, type CutLinks, linksBetween } from './cuts.js';
 import type { MembershipFaults } from './membership.js';
 
 /** A scripted sequence of faults, written as a generator. Each `yield` waits for half a tick on average. */
 export type FaultPlan = Generator<void, void>;
 /** A part of a fault plan that waits for a condition. Returns whether the condition became true. */
-export type Wait = Generator<void, boolean>;
+export type ConditionWait = Generator<void, boolean>;
 
 /** A leader, together with the running voters that follow it. */
-export interface Scene {
+export interface ClusterRoles {
   readonly leader: SimulatedMember;
   readonly others: readonly SimulatedMember[];
   /** Term of the leader. */
   readonly term: number;
 }
 
-export class Stage {
+export class PlanContext {
   readonly world: World;
   readonly random: Stream;
-  readonly cuts: Cuts;
+  readonly cuts: CutLinks;
   readonly membership: MembershipFaults;
   readonly #undo: (() => void)[] = [];
 
-  constructor(world: World, cuts: Cuts, membership: MembershipFaults) {
+  constructor(world: World, cuts: CutLinks, membership: MembershipFaults) {
     this.membership = membership;
     this.world = world;
     this.random = world.random.stream('plan');
@@ -54,7 +54,7 @@ export class Stage {
   }
 
   /** Waits until `condition` is true, for at most `elections` election timeouts. */
-  *until(condition: () => boolean, elections: number): Wait {
+  *until(condition: () => boolean, elections: number): ConditionWait {
     const untilMs = this.world.schedule.nowMs + elections * this.electionMs;
     while (!condition()) {
       if (this.world.schedule.nowMs >= untilMs) return false;
@@ -67,17 +67,17 @@ export class Stage {
    * Waits until a leader has committed an entry in its own term, and at least `othersMin` running voters follow it. Returns undefined on a
    * timeout.
    */
-  *scene(othersMin: number): Generator<void, Scene | undefined> {
-    let scene: Scene | undefined;
-    const look = (): boolean => {
-      scene = this.#look(othersMin);
-      return scene !== undefined;
+  *awaitLeader(othersMin: number): Generator<void, ClusterRoles | undefined> {
+    let roles: ClusterRoles | undefined;
+    const poll = (): boolean => {
+      roles = this.#currentRoles(othersMin);
+      return roles !== undefined;
     };
-    yield* this.until(look, 10);
-    return scene;
+    yield* this.until(poll, 10);
+    return roles;
   }
 
-  #look(othersMin: number): Scene | undefined {
+  #currentRoles(othersMin: number): ClusterRoles | undefined {
     const { leader, upMembers } = this.world;
     const raft = leader?.replica?.raft;
     if (leader?.isUp !== true || raft?.core.hasCommittedInTerm !== true) return undefined;
@@ -110,7 +110,7 @@ export class Stage {
   }
 
   /** Partitions the network into the given groups. Members in no group are isolated. */
-  allow(...groups: readonly (readonly SimulatedMember[])[]): void {
+  partition(...groups: readonly (readonly SimulatedMember[])[]): void {
     const { members } = this.world;
     const groupOf = (member: SimulatedMember): number => groups.findIndex((group) => group.includes(member));
     const apart = (a: SimulatedMember, b: SimulatedMember): boolean => groupOf(a) < 0 || groupOf(a) !== groupOf(b);
@@ -132,15 +132,15 @@ export class Stage {
   /** Kills the member and keeps it from restarting until allowRestart() is called. */
   keepDown(member: SimulatedMember): void {
     member.keepDown(true);
-    this.undoLater(() => this.letUp(member));
+    this.undoLater(() => this.allowRestart(member));
   }
 
-  letUp(member: SimulatedMember): void {
+  allowRestart(member: SimulatedMember): void {
     member.keepDown(false);
     member.start();
   }
 
-  hang(member: SimulatedMember): void {
+  hangDisk(member: SimulatedMember): void {
     const { disk } = member;
     disk.hang();
     this.undoLater(() => disk.resume());
@@ -152,17 +152,17 @@ export class Stage {
   }
 
   /** Restricts clients to read requests until resumeWrites() is called. */
-  quiet(): void {
-    this.world.isQuiet = true;
-    this.undoLater(() => this.loud());
+  suspendWrites(): void {
+    this.world.areWritesSuspended = true;
+    this.undoLater(() => this.resumeWrites());
   }
 
-  loud(): void {
-    this.world.isQuiet = false;
+  resumeWrites(): void {
+    this.world.areWritesSuspended = false;
   }
 
   /** Passes each of the member's trace events to the listener, even after the member restarts. */
-  watch(member: SimulatedMember, event: TraceListener): void {
+  onTrace(member: SimulatedMember, event: TraceListener): void {
     member.onTrace = event;
     this.undoLater(() => {
       member.onTrace = undefined;
@@ -186,7 +186,7 @@ export class Stage {
   }
 
   /** Calls `step` each time the member has finished handling an input. */
-  follow(member: SimulatedMember, step: () => void): void {
+  onStep(member: SimulatedMember, step: () => void): void {
     member.onStep = step;
     this.undoLater(() => {
       member.onStep = undefined;
@@ -196,7 +196,7 @@ export class Stage {
   // ---- queries -----------------------------------------------------------------------------------------------------
 
   /** Whether some leader has a term higher than `term` and has committed an entry of its own term. */
-  isSucceeded(term: number): boolean {
+  hasLeaderAfter(term: number): boolean {
     return this.world.members.some(({ replica }) => {
       const raft = replica?.raft;
       return raft !== undefined && raft.role === 'leader' && raft.term > term && raft.core.hasCommittedInTerm;

@@ -13,7 +13,7 @@ import { nodePlatform } from '@quorate/io/node';
 import { encodeCommand, putOf } from '@quorate/store';
 import type { SimulatedMember } from '../../world/member.js';
 import { linksBetween } from './cuts.js';
-import type { FaultPlan, Stage } from './stage.js';
+import type { FaultPlan, PlanContext } from './stage.js';
 
 const VOTERS = 5;
 const FRAME_BYTES = 256 * 1024;
@@ -22,53 +22,58 @@ const ENTRIES_BEFORE = 4;
 const ENTRIES_AFTER = 40;
 const NO_CONTEXT: Uint8Array = new Uint8Array(0);
 
-export function* tornWrite(stage: Stage): FaultPlan {
+export function* tornWrite(context: PlanContext): FaultPlan {
   const isWhole = (): boolean => {
-    const { leader, config } = stage.world;
-    if (leader !== undefined && config?.learners.length !== 0) stage.membership.promote(leader);
+    const { leader, config } = context.world;
+    if (leader !== undefined && config?.learners.length !== 0) context.membership.promote(leader);
     return config?.voters.length === VOTERS;
   };
-  yield* stage.until(isWhole, 20);
-  const scene = yield* stage.scene(VOTERS - 1);
-  if (scene === undefined) return;
-  const { leader, others } = scene;
-  const [victim, away, last, witness] = others as [SimulatedMember, SimulatedMember, SimulatedMember, SimulatedMember];
-  stage.cut(linksBetween([victim, away], [leader, last, witness]));
+  yield* context.until(isWhole, 20);
+  const roles = yield* context.awaitLeader(VOTERS - 1);
+  if (roles === undefined) return;
+  const { leader, others } = roles;
+  const [victim, away, last, bystander] = others as [
+    SimulatedMember,
+    SimulatedMember,
+    SimulatedMember,
+    SimulatedMember,
+  ];
+  context.cut(linksBetween([victim, away], [leader, last, bystander]));
   // Add filler entries, so that the demotions do not fit into the first write of `victim` after it reconnects. That write would save the
   // demotions together with a commit index that covers them, but the plan needs the commit index to get lost.
-  fill(stage, leader, ENTRIES_BEFORE);
-  yield* stage.sleep(stage.electionMs / 4);
-  if (!(yield* demote(stage, leader, away))) return;
-  if (!(yield* demote(stage, leader, last))) return;
-  stage.cut(linksBetween([last], [leader, witness]));
-  fill(stage, leader, ENTRIES_AFTER);
-  yield* stage.sleep(stage.electionMs / 2);
+  fill(context, leader, ENTRIES_BEFORE);
+  yield* context.sleep(context.electionMs / 4);
+  if (!(yield* demote(context, leader, away))) return;
+  if (!(yield* demote(context, leader, last))) return;
+  context.cut(linksBetween([last], [leader, bystander]));
+  fill(context, leader, ENTRIES_AFTER);
+  yield* context.sleep(context.electionMs / 2);
   // Make the disk of `victim` hang, so that the next entries from the leader pile up into one long write.
   victim.disk.hang();
-  stage.undoLater(() => victim.disk.resume());
-  stage.uncut(linksBetween([victim], [leader]));
+  context.undoLater(() => victim.disk.resume());
+  context.uncut(linksBetween([victim], [leader]));
   const hasAll = (): boolean => (victim.replica?.raft.lastIndex ?? 0) >= (leader.replica?.raft.commit ?? 0);
-  yield* stage.until(hasAll, 10);
+  yield* context.until(hasAll, 10);
   let isLong = false;
   const isTorn = (operation: string, path: string, bytes: number): boolean => {
     if (operation === 'write' && path.startsWith('wal/')) isLong = bytes > FRAME_BYTES;
     return operation === 'sync' && isLong;
   };
-  stage.crashAt(victim, isTorn, 'torn');
+  context.crashAt(victim, isTorn, 'torn');
   victim.disk.resume();
-  yield* stage.until(() => !victim.isRunning, 4);
-  stage.cut(linksBetween([victim], [leader, witness]));
-  stage.uncut(linksBetween([last], [victim, away]));
+  yield* context.until(() => !victim.isRunning, 4);
+  context.cut(linksBetween([victim], [leader, bystander]));
+  context.uncut(linksBetween([last], [victim, away]));
   victim.start();
-  yield* stage.until(() => victim.isUp, 4);
+  yield* context.until(() => victim.isUp, 4);
   for (let round = 0; round < 8; round += 1) {
     victim.campaign();
-    yield* stage.sleep(stage.electionMs / 2);
+    yield* context.sleep(context.electionMs / 2);
   }
 }
 
 /** Pads the log with large, distinct entries. */
-function fill({ random }: Stage, leader: SimulatedMember, entries: number): void {
+function fill({ random }: PlanContext, leader: SimulatedMember, entries: number): void {
   for (let entry = 0; entry < entries; entry += 1) {
     const value = new Uint8Array(ENTRY_BYTES);
     new DataView(value.buffer).setFloat64(0, random.fraction());
@@ -77,9 +82,9 @@ function fill({ random }: Stage, leader: SimulatedMember, entries: number): void
 }
 
 /** Demotes the member to a learner. Returns whether the change was committed. */
-function* demote(stage: Stage, leader: SimulatedMember, member: SimulatedMember): Generator<void, boolean> {
+function* demote(context: PlanContext, leader: SimulatedMember, member: SimulatedMember): Generator<void, boolean> {
   const changes = [{ type: 'add-learner', member: member.memberId }] as const;
   const index = leader.reconfigure({ changes, transition: 'auto', context: NO_CONTEXT });
   if (index === undefined) return false;
-  return yield* stage.until(() => (leader.replica?.raft.core.log.applied ?? 0) >= index, 4);
+  return yield* context.until(() => (leader.replica?.raft.core.log.applied ?? 0) >= index, 4);
 }

@@ -3,11 +3,11 @@
 import type { TraceEventName, Tracer } from '@quorate/io';
 import type { MemoryDisk } from '@quorate/io/virtual';
 import { Violation } from '../../checks/violation.js';
-import type { Life } from '../life.js';
+import type { Incarnation } from '../life.js';
 import type { Stream } from '../random.js';
-import type { CrashKind, Surroundings } from '../resident.js';
+import type { CrashKind, MemberEnvironment } from '../resident.js';
 import { GatedDisk } from './gated-disk.js';
-import type { Stall } from './stall.js';
+import type { FileStall } from './stall.js';
 
 /** Probability of injecting a crash when the member emits a trace event. Trace events are rare and mark error-prone state transitions. */
 const TRACE_CRASH_CHANCE = 0.03;
@@ -17,19 +17,19 @@ export type TraceListener = (name: TraceEventName, data: Readonly<Record<string,
 interface CrashingMember {
   readonly name: string;
   readonly disk: MemoryDisk;
-  readonly stall: Stall;
+  readonly stall: FileStall;
   readonly onTrace: TraceListener | undefined;
   readonly onDisk: ((operation: string, path: string, bytes: number) => CrashKind | undefined) | undefined;
   crash(kind: CrashKind, why: string): void;
-  enter(life: Life, run: () => void): void;
+  runInProcess(incarnation: Incarnation, run: () => void): void;
 }
 
 export class CrashPoints {
-  readonly #world: Surroundings;
+  readonly #world: MemberEnvironment;
   readonly #member: CrashingMember;
   readonly #faults: Stream;
 
-  constructor(world: Surroundings, member: CrashingMember, faults: Stream) {
+  constructor(world: MemberEnvironment, member: CrashingMember, faults: Stream) {
     this.#world = world;
     this.#member = member;
     this.#faults = faults;
@@ -38,7 +38,7 @@ export class CrashPoints {
   /** Returns the number of operations after which a new process crashes, or undefined for no crash. */
   draw(): number | undefined {
     const { crashPointChance } = this.#world.scenario;
-    if (!this.#world.isStorm || !this.#world.isOn('crash-point')) return undefined;
+    if (!this.#world.isInjectingFaults || !this.#world.isFaultEnabled('crash-point')) return undefined;
     return 1 + Math.floor((2 * this.#faults.fraction()) / crashPointChance);
   }
 
@@ -48,21 +48,21 @@ export class CrashPoints {
    * Returns true if the process has ended, in which case the caller must skip the operation. `what`, `path` and `suffix` describe the
    * operation in the crash message.
    */
-  isReached(life: Life, what: string, path?: string, suffix: string = ''): boolean {
-    if (life.over) return true;
-    if (life.operationsLeft === undefined || !this.#world.isStorm) return false;
-    life.operationsLeft -= 1;
-    if (life.operationsLeft > 0) return false;
+  crashIfDue(incarnation: Incarnation, what: string, path?: string, suffix: string = ''): boolean {
+    if (incarnation.hasEnded) return true;
+    if (incarnation.operationsLeft === undefined || !this.#world.isInjectingFaults) return false;
+    incarnation.operationsLeft -= 1;
+    if (incarnation.operationsLeft > 0) return false;
     const where = path === undefined ? what : `${what} ${path}${suffix}`;
     this.#member.crash(this.#world.drawCrashKind(this.#faults), `before ${where}`);
     return true;
   }
 
-  gatedDisk(life: Life): GatedDisk {
+  gatedDisk(incarnation: Incarnation): GatedDisk {
     const { log, tamper } = this.#world;
     return new GatedDisk(tamper.disk?.(this.#member.disk, this.#faults) ?? this.#member.disk, {
       begin: (operation, path, bytes) => {
-        if (this.isReached(life, operation, path)) return false;
+        if (this.crashIfDue(incarnation, operation, path)) return false;
         const kind = this.#member.onDisk?.(operation, path, bytes);
         if (kind !== undefined) {
           this.#member.crash(kind, `before ${operation} ${path}`);
@@ -72,23 +72,23 @@ export class CrashPoints {
         return true;
       },
       complete: (operation, path, done) => {
-        if (this.isReached(life, operation, path, ' is answered')) return;
-        this.#member.stall.complete(path, () => this.#member.enter(life, done));
+        if (this.crashIfDue(incarnation, operation, path, ' is answered')) return;
+        this.#member.stall.complete(path, () => this.#member.runInProcess(incarnation, done));
       },
     });
   }
 
-  tracer(life: Life): Tracer {
+  tracer(incarnation: Incarnation): Tracer {
     const { log } = this.#world;
     return {
       event: (name, data) => {
-        if (life.over || life.isFormer) return;
+        if (incarnation.hasEnded || incarnation.isSuperseded) return;
         log.record('trace', this.#member.name, name.length, () => `${name} ${JSON.stringify(data)}`);
         // A refused snapshot indicates a bug, because the simulated network never truncates or corrupts frames.
         if (name === 'snapshot-refused')
           throw new Violation('snapshot transfer', `${this.#member.name}: ${JSON.stringify(data)}`);
         this.#member.onTrace?.(name, data);
-        if (life.operationsLeft === undefined || !this.#world.isStorm) return;
+        if (incarnation.operationsLeft === undefined || !this.#world.isInjectingFaults) return;
         if (this.#faults.chance(TRACE_CRASH_CHANCE))
           this.#member.crash(this.#world.drawCrashKind(this.#faults), `at ${name}`);
       },

@@ -13,7 +13,7 @@ export type DamageKind = 'lost-log' | 'lost-segment' | 'bit-rot';
 
 export interface Damage {
   /** Description of the damage, for the event log. */
-  readonly what: string;
+  readonly description: string;
   readonly mustBeRefused: boolean;
 }
 
@@ -31,29 +31,29 @@ const TRIES = 20;
 
 /** Corrupts the disk and describes the damage. Returns undefined if there is nothing to corrupt. */
 export function damageDisk(disk: MemoryDisk, kind: DamageKind, random: Stream): Damage | undefined {
-  const segments = filesOf(disk, 'wal').filter((path) => isBegun(disk, path));
+  const segments = filesOf(disk, 'wal').filter((path) => isSegmentUsed(disk, path));
   if (segments.length === 0) return undefined;
-  if (kind === 'bit-rot') return rot(disk, segments, random);
+  if (kind === 'bit-rot') return injectBitRot(disk, segments, random);
   if (kind === 'lost-log') {
     for (const path of filesOf(disk, 'wal')) disk.loseFile(path);
-    return { what: 'its log is lost', mustBeRefused: true };
+    return { description: 'its log is lost', mustBeRefused: true };
   }
   if (segments.length < 2) return undefined;
   const path = segments[random.integer(segments.length - 1)] as string;
   disk.loseFile(path);
-  return { what: `${path} is lost`, mustBeRefused: false };
+  return { description: `${path} is lost`, mustBeRefused: false };
 }
 
-function rot(disk: MemoryDisk, segments: readonly string[], random: Stream): Damage | undefined {
+function injectBitRot(disk: MemoryDisk, segments: readonly string[], random: Stream): Damage | undefined {
   const snapshots = filesOf(disk, 'snapshots').filter((path) => path.endsWith('.snap'));
   const losing = [...segments.slice(0, -1), ...snapshots];
   if (losing.length > 0 && random.chance(SECTOR_CHANCE)) {
     const path = random.pick(losing);
     const offset = random.integer(disk.size(path));
     disk.loseSector(path, offset);
-    return { what: `${path} reads as zeros around byte ${offset}`, mustBeRefused: false };
+    return { description: `${path} reads as zeros around byte ${offset}`, mustBeRefused: false };
   }
-  if (random.chance(END_CHANCE)) return rotAtTheEnd(disk, segments.at(-1) ?? '', random);
+  if (random.chance(END_CHANCE)) return flipBitNearEnd(disk, segments.at(-1) ?? '', random);
   const path = random.pick([
     ...segments,
     ...snapshots,
@@ -63,17 +63,17 @@ function rot(disk: MemoryDisk, segments: readonly string[], random: Stream): Dam
   let offset = random.integer(disk.size(path));
   for (let i = 0; i < TRIES && disk.read(path, offset, 1)[0] === 0; i += 1) offset = random.integer(disk.size(path));
   disk.flipBit(path, offset, random.integer(8));
-  return { what: `a bit of byte ${offset} of ${path} has flipped`, mustBeRefused: false };
+  return { description: `a bit of byte ${offset} of ${path} has flipped`, mustBeRefused: false };
 }
 
-function rotAtTheEnd(disk: MemoryDisk, path: string, random: Stream): Damage {
+function flipBitNearEnd(disk: MemoryDisk, path: string, random: Stream): Damage {
   const bytes = disk.read(path, 0, disk.size(path));
   let end = bytes.length;
   while (end > 1 && bytes[end - 1] === 0) end -= 1;
   const offset = end - 1 - random.integer(Math.min(end, END_BYTES));
   disk.flipBit(path, offset, random.integer(8));
   return {
-    what: `a bit of byte ${offset} of ${path}, whose last byte is ${end - 1}, has flipped`,
+    description: `a bit of byte ${offset} of ${path}, whose last byte is ${end - 1}, has flipped`,
     mustBeRefused: false,
   };
 }
@@ -83,6 +83,6 @@ function filesOf(disk: MemoryDisk, folder: string): readonly string[] {
 }
 
 /** Whether the log segment has been written to. A preallocated, unused segment contains only zeros. */
-function isBegun(disk: MemoryDisk, path: string): boolean {
+function isSegmentUsed(disk: MemoryDisk, path: string): boolean {
   return disk.read(path, 0, 4).some((byte) => byte !== 0);
 }

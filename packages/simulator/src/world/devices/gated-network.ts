@@ -2,19 +2,19 @@
 
 import type { Network } from '@quorate/io';
 import type { MemoryEndpoint } from '@quorate/transport/virtual';
-import type { Life } from '../life.js';
+import type { Incarnation } from '../life.js';
 
 /** `crashes` is called before each send. If it returns true, the process has ended and the frame is dropped. */
-export function gatedNetwork(life: Life, endpoint: MemoryEndpoint, crashes: () => boolean): Network {
+export function gatedNetwork(incarnation: Incarnation, endpoint: MemoryEndpoint, crashes: () => boolean): Network {
   return {
     setPeers: (all) => {
-      if (!life.over) endpoint.setPeers(all);
+      if (!incarnation.hasEnded) endpoint.setPeers(all);
     },
     send: (to, channel, chunks) => {
       if (!crashes()) endpoint.send(to, channel, chunks);
     },
     flush: () => {
-      if (!life.over) endpoint.flush();
+      if (!incarnation.hasEnded) endpoint.flush();
     },
   };
 }

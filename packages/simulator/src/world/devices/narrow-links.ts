@@ -9,7 +9,7 @@ const PACKET_BYTES = 1_500;
 
 interface Frame {
   bytesLeft: number;
-  readonly sent: () => void;
+  readonly onSent: () => void;
 }
 
 /** One direction between two members. */
@@ -19,7 +19,7 @@ interface Link {
   readonly waiting: Map<Channel, Frame[]>;
 }
 
-export class NarrowLinks {
+export class ThrottledLinks {
   /** Total bytes sent over throttled links, including those still queued. */
   bytes = 0;
   readonly #schedule: EventQueue;
@@ -39,7 +39,7 @@ export class NarrowLinks {
     this.bytes += bytes;
     const wasIdle = link.waiting.size === 0;
     const frames = link.waiting.get(channel) ?? [];
-    frames.push({ bytesLeft: bytes, sent });
+    frames.push({ bytesLeft: bytes, onSent: sent });
     link.waiting.set(channel, frames);
     if (wasIdle) this.#sendPacket(link);
   };
@@ -56,7 +56,7 @@ export class NarrowLinks {
       if (bytes === PACKET_BYTES) break;
     }
     this.#schedule.after((1_000 * bytes) / link.bytesPerSecond, () => {
-      while (frames[0]?.bytesLeft === 0) frames.shift()?.sent();
+      while (frames[0]?.bytesLeft === 0) frames.shift()?.onSent();
       link.waiting.delete(channel);
       if (frames.length > 0) link.waiting.set(channel, frames);
       this.#sendPacket(link);

@@ -1,9 +1,9 @@
 /** Simulates a disk that hangs only for selected files. Operations on those files complete late. */
 import type { EventQueue } from '../schedule.js';
 
-export class Stall {
+export class FileStall {
   readonly #schedule: EventQueue;
-  #part: string | undefined;
+  #pathPart: string | undefined;
   #waiting: (() => void)[] = [];
 
   constructor(schedule: EventQueue) {
@@ -13,18 +13,18 @@ export class Stall {
   /** Starts stalling disk operations on files whose path contains `part`. Any earlier stall ends. */
   begin(part: string): void {
     this.end();
-    this.#part = part;
+    this.#pathPart = part;
   }
 
   end(): void {
-    this.#part = undefined;
+    this.#pathPart = undefined;
     // Schedule the waiting callbacks instead of running them here, because the member's code may be executing right now.
     for (const run of this.#waiting.splice(0)) this.#schedule.after(0, run);
   }
 
   /** Runs the completion callback of a disk operation on `path`. If that path is stalled, the callback waits until the stall ends. */
   complete(path: string, completion: () => void): void {
-    if (this.#part !== undefined && path.includes(this.#part)) this.#waiting.push(completion);
+    if (this.#pathPart !== undefined && path.includes(this.#pathPart)) this.#waiting.push(completion);
     else completion();
   }
 }

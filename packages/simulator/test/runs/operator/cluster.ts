@@ -1,14 +1,14 @@
 /** A small cluster whose members run the real uploader. A run has several, each on a network of its own, and they share one bucket. */
 import { Archive, type BackupKey, ContinuousBackup, type UploadLimits } from '@quorate/backup';
 import {
-  type Booted,
+  type BootResult,
   boot,
   type Driver,
-  type DriverSeams,
+  type DriverIo,
   peerChecks,
   restoredState,
+  runBoot,
   type StateMachine,
-  walkBoot,
   wireDriver,
   writeRestoredDirectory,
 } from '@quorate/core';
@@ -157,8 +157,8 @@ export class OperatedMember {
     const process: Process = {};
     this.process = process;
     const about = { name: this.name, peerAddress: this.address, clientAddress: '', segmentBytes: SEGMENT_BYTES };
-    walkBoot(
-      boot({ ...about, forceNewCluster: false, beginning: { kind: 'found' } }, this.#seams()),
+    runBoot(
+      boot({ ...about, forceNewCluster: false, bootstrapMode: { kind: 'found' } }, this.#seams()),
       (step, next) => {
         require(step.kind === 'write', 'simulator', () => `${this.name} has no data`);
         step.begin(() => this.#enter(process, next));
@@ -185,7 +185,7 @@ export class OperatedMember {
     this.#site.isAwake = true;
   }
 
-  #seams(): Omit<DriverSeams, 'loop' | 'network'> {
+  #seams(): Omit<DriverIo, 'loop' | 'network'> {
     const site = this.#site;
     return {
       disk: this.disk,
@@ -197,7 +197,7 @@ export class OperatedMember {
     };
   }
 
-  #run(process: Process, { recovered }: Booted): void {
+  #run(process: Process, { recovered }: BootResult): void {
     const site = this.#site;
     const { network, origin, keys } = this.#cluster;
     const ids = { clusterId: origin.clusterId, memberId: this.id };
@@ -207,7 +207,7 @@ export class OperatedMember {
       enter(run);
     };
     const loopOf = (way: typeof enter): MemberLoop =>
-      new MemberLoop(site.schedule, { enter: way, wake: way, drawTurnDelayMs: () => 0 }, 1);
+      new MemberLoop(site.schedule, { runInProcess: way, wake: way, drawTurnDelayMs: () => 0 }, 1);
     const checks = peerChecks((): Driver => driver);
     const endpoint = network.endpoint(this.id, { address: this.address, clusterId: ids.clusterId, ...checks });
     const seams = { ...this.#seams(), network: endpoint, loop: loopOf(enter) };
@@ -220,7 +220,7 @@ export class OperatedMember {
       },
     });
     const isAlive = (): boolean => this.process === process;
-    const bucket = site.bucket.clientOf({ name: `${origin.name}.${this.name}`, isAlive, enter: awake });
+    const bucket = site.bucket.clientOf({ name: `${origin.name}.${this.name}`, isAlive, runInProcess: awake });
     const random = site.random.stream('ids');
     const randomBytes = (count: number): Uint8Array => Uint8Array.from({ length: count }, () => random.integer(256));
     const archive = new Archive({ bucket, keys, randomBytes, isInline: true });

@@ -15,10 +15,10 @@ import {
   type Catalog,
   MemoryBucket,
   type RebuildOptions,
-  type Rebuilt,
+  type RebuildResult,
+  type RestoreTarget,
   readCatalog,
   rebuild,
-  type Target,
 } from '@quorate/backup';
 import { require } from '../../../src/checks/violation.js';
 import type { OperatedCluster, Site } from './cluster.js';
@@ -102,7 +102,9 @@ export class RestoreJudge {
   }
 
   /** Restores as `quorate backup restore` does, and returns the result with the cluster that had that state. */
-  async restore(target: Target): Promise<{ readonly rebuilt: Rebuilt; readonly source: OperatedCluster } | undefined> {
+  async restore(
+    target: RestoreTarget,
+  ): Promise<{ readonly rebuilt: RebuildResult; readonly source: OperatedCluster } | undefined> {
     const rebuilt = await tried(await this.view(), target, {});
     if (!this.#isGiven(`restore ${JSON.stringify(target)}`, rebuilt)) return undefined;
     const content = contentOf(rebuilt.state.store);
@@ -117,7 +119,7 @@ export class RestoreJudge {
   }
 
   /** Chooses the state that `quorate undo` goes back to, once the history lacks it (cli/src/undo/from-backup.ts). */
-  async undo(cluster: OperatedCluster, target: Exclude<Target, { kind: 'latest' }>): Promise<void> {
+  async undo(cluster: OperatedCluster, target: Exclude<RestoreTarget, { kind: 'latest' }>): Promise<void> {
     const uploaded = cluster.leader?.process?.backup?.status();
     const timeline = uploaded?.timeline;
     if (timeline === undefined) return;
@@ -133,7 +135,7 @@ export class RestoreJudge {
     require(isRight, RIGHT, () => `${cluster.name} did not have ${content} at ${JSON.stringify(target)}`);
   }
 
-  #isGiven(what: string, outcome: Rebuilt | ArchiveError): outcome is Rebuilt {
+  #isGiven(what: string, outcome: RebuildResult | ArchiveError): outcome is RebuildResult {
     const isRefused = outcome instanceof ArchiveError;
     this.counts[isRefused ? 'refused' : 'given'] += 1;
     const text = isRefused ? `refused, ${outcome.message}` : `${outcome.timeline} ${JSON.stringify(outcome.moment)}`;
@@ -198,7 +200,11 @@ export class RestoreJudge {
   }
 }
 
-function isStateAt({ model }: OperatedCluster, target: Exclude<Target, { kind: 'latest' }>, content: string): boolean {
+function isStateAt(
+  { model }: OperatedCluster,
+  target: Exclude<RestoreTarget, { kind: 'latest' }>,
+  content: string,
+): boolean {
   const versions =
     target.kind === 'time' ? model.at(target.timeMs) : model.versions.filter((one) => one.revision === target.revision);
   return versions.some((version) => version.content === content);
@@ -206,9 +212,9 @@ function isStateAt({ model }: OperatedCluster, target: Exclude<Target, { kind: '
 
 async function tried(
   { archive, catalog }: View,
-  target: Target,
+  target: RestoreTarget,
   options: RebuildOptions,
-): Promise<Rebuilt | ArchiveError> {
+): Promise<RebuildResult | ArchiveError> {
   try {
     return await rebuild(archive, target, { ...options, catalog, pause: () => Promise.resolve() });
   } catch (error) {

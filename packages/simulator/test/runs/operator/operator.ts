@@ -2,11 +2,11 @@
 import {
   ArchiveError,
   BackupKey,
-  branchingDirectory,
   deleteTimeline,
+  memberListWithParentTimeline,
   planPrune,
-  renew,
-  type Target,
+  prepareForNewCluster,
+  type RestoreTarget,
 } from '@quorate/backup';
 import { StateMachine } from '@quorate/core';
 import { nodePlatform } from '@quorate/io/node';
@@ -73,13 +73,13 @@ export class Operator {
     else await this.judge.undo(cluster, target);
   }
 
-  #drawTarget({ model }: OperatedCluster): Target {
+  #drawTarget({ model }: OperatedCluster): RestoreTarget {
     const { dateMs, limits, schedule } = this.#site;
     const pastMs = dateMs - this.#random.between(0, Math.min(schedule.nowMs - SECOND_MS, limits.keepMs));
     const timeMs = Math.floor(pastMs / SECOND_MS) * SECOND_MS;
     const { revision } = model.at(timeMs)[0] ?? model.latest;
     const byTime = { kind: 'time', timeMs } as const;
-    return this.#random.pick<Target>([{ kind: 'latest' }, { kind: 'revision', revision }, byTime, byTime]);
+    return this.#random.pick<RestoreTarget>([{ kind: 'latest' }, { kind: 'revision', revision }, byTime, byTime]);
   }
 
   #restart(cluster: OperatedCluster, how: 'kill' | 'stop'): void {
@@ -112,10 +112,10 @@ export class Operator {
     const restored = await this.judge.restore(this.#drawTarget(cluster));
     if (restored === undefined) return;
     const { rebuilt, source } = restored;
-    await renew(rebuilt, this.#site.dateMs);
+    await prepareForNewCluster(rebuilt, this.#site.dateMs);
     const { store, position } = rebuilt.state;
     const keys = this.#random.chance(0.1) ? [] : this.judge.keys.toReversed();
-    this.#found(new StateMachine(nodePlatform, store, branchingDirectory(rebuilt), position), keys, source);
+    this.#found(new StateMachine(nodePlatform, store, memberListWithParentTimeline(rebuilt), position), keys, source);
   }
 
   #found(state: StateMachine, keys: readonly BackupKey[], source: OperatedCluster | undefined): void {

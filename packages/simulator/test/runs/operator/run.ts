@@ -40,18 +40,18 @@ export async function runOperator(seed: number, linesMax: number = 0): Promise<O
 function drawLimits(random: Stream): UploadLimits {
   return {
     intervalMs: ROUND_MS,
-    lookMs: ROUND_MS,
+    pollMs: ROUND_MS,
     keepMs: random.pick([6_000, 12_000]),
     slowPeriodMs: 2_000,
     fileBytes: 65_536,
     partBytes: random.pick([1_024, 65_536]),
-    fullMs: random.pick([3_000, 6_000, 60_000]),
+    fullBackupIntervalMs: random.pick([3_000, 6_000, 60_000]),
     fullLogBytesMin: 2 ** 30,
     bucketCheckMs: 5_000,
-    refusedMs: 2_000,
+    refusedRetryMs: 2_000,
     retryMsMax: 1_000,
     timeoutMs: 1_500,
-    listingMs: 3_000,
+    readTimeoutMs: 3_000,
     progressMs: 2_000,
   };
 }
@@ -62,7 +62,7 @@ class OperatorRun implements Site {
   readonly log: EventLog;
   readonly bucket: FaultyBucket;
   readonly limits: UploadLimits;
-  isStorm = true;
+  isInjectingFaults = true;
   isAwake = false;
 
   constructor(seed: number, linesMax: number) {
@@ -86,16 +86,16 @@ class OperatorRun implements Site {
     const acts = ['crash', ...ACTS.filter((act) => random.chance(ACT_CHANCES[act] ?? 0.4))] as const;
     const writeChance = random.pick([0.2, 0.7]);
     for (let round = 0; round < STORM_ROUNDS + CALM_ROUNDS; round += 1) {
-      this.isStorm = round < STORM_ROUNDS;
+      this.isInjectingFaults = round < STORM_ROUNDS;
       for (const cluster of operator.running) {
-        if (this.isStorm && random.chance(writeChance))
+        if (this.isInjectingFaults && random.chance(writeChance))
           this.schedule.after(random.between(0, ROUND_MS), () => cluster.put(random.pick(KEYS)));
       }
       await this.#pass(ROUND_MS);
-      if (this.isStorm && round > 4 && random.chance(0.15)) await operator.act(random.pick(acts));
+      if (this.isInjectingFaults && round > 4 && random.chance(0.15)) await operator.act(random.pick(acts));
       if (!operator.isMounted) continue;
       for (const cluster of operator.running) await judge.listen(cluster);
-      if (round > 4 && this.isStorm && random.chance(0.2)) await operator.lookBack();
+      if (round > 4 && this.isInjectingFaults && random.chance(0.2)) await operator.lookBack();
       if (round % 14 === 13 && round < PRUNE_ROUNDS) await operator.act('prune');
     }
     for (const cluster of operator.running) await judge.listen(cluster, true);

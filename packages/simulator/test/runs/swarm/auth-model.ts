@@ -8,7 +8,7 @@
  * The rule `denied answer` covers reads: no caller gets a response that the committed permissions deny [P1].
  */
 
-import { containsCommand, raisedTo, type StateMachine } from '@quorate/core';
+import { containsCommand, decodeVersionEntry, type StateMachine } from '@quorate/core';
 import type { Entry, MemberId } from '@quorate/raft';
 import {
   type AuthOperation,
@@ -25,7 +25,7 @@ import {
 } from '@quorate/store';
 import { comparable } from '@quorate/store/reference/model-format';
 import { StoreModel } from '@quorate/store/reference/store-model';
-import { tell } from '../../../src/checks/questions.js';
+import { stringify } from '../../../src/checks/questions.js';
 import { require } from '../../../src/checks/violation.js';
 
 export const RIGHTS = 'rights';
@@ -104,19 +104,19 @@ export class AuthModel {
     const permissions = user === undefined ? undefined : grants?.get(user);
     const isPermitted = grants === undefined || (permissions !== undefined && mayOperate(permissions, operation));
     require(isPermitted, DENIED_ANSWER, () =>
-      `${member} answered ${tell(operation)} for ${user ?? 'nobody'} at entry ${appliedIndex}, which entry ${index} denies`);
+      `${member} answered ${stringify(operation)} for ${user ?? 'nobody'} at entry ${appliedIndex}, which entry ${index} denies`);
   }
 
   #apply({ index, type, data }: Entry): void {
     let why = 'no command';
-    this.#store.clusterVersion = (type === 'normal' && raisedTo(data)) || this.#store.clusterVersion;
+    this.#store.clusterVersion = (type === 'normal' && decodeVersionEntry(data)) || this.#store.clusterVersion;
     if (type === 'normal' && containsCommand(data)) {
       const command = decodeCommand(this.#platform, data);
       const isPermitted = this.#mayCommand(command);
       if (command.author !== SYSTEM && this.#isEnabled) this.counts[isPermitted ? 'permitted' : 'refused'] += 1;
-      why = `${tell(command)} ${isPermitted ? 'has' : 'lacks'} the right`;
+      why = `${stringify(command)} ${isPermitted ? 'has' : 'lacks'} the right`;
       const { operation } = command;
-      if (!isPermitted) why += `: ${tell([...this.#users].map(([user, roles]) => [user, ...roles]))}`;
+      if (!isPermitted) why += `: ${stringify([...this.#users].map(([user, roles]) => [user, ...roles]))}`;
       else if (operation.kind === 'auth') this.#change(operation);
       else this.#store.apply(command);
     }
@@ -146,7 +146,8 @@ export class AuthModel {
     const everything = rangeOf('\0', '\0');
     const found = comparable(store.range(everything));
     const expected = this.#store.range(everything);
-    require(tell(found) === tell(expected), RIGHTS, () => `${name} holds ${tell(found)}, the model ${tell(expected)}`);
+    require(stringify(found) === stringify(expected), RIGHTS, () =>
+      `${name} holds ${stringify(found)}, the model ${stringify(expected)}`);
   }
 
   #mayCommand({ author, operation }: Command): boolean {

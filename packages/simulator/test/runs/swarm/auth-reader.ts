@@ -2,7 +2,7 @@
  * A client that reads as a random user or anonymously. As in a server, each read passes the member's ClientGate and is then judged on the
  * state that answers. The reader prefers members that are joining or have just restarted, because those know the least.
  */
-import { behindOf, ClientGate, type Replica, type Result } from '@quorate/core';
+import { ClientGate, catchUpStateOf, type Replica, type Result } from '@quorate/core';
 import { rangeOf } from '@quorate/store';
 import type { SimulatedMember } from '../../../src/world/member.js';
 import type { Stream } from '../../../src/world/random.js';
@@ -31,7 +31,7 @@ export class AuthReader {
     schedule.after(this.#random.between(0, 2 * scenario.tickMs), () => {
       if (this.#isStopped) return;
       const up = this.#world.upMembers;
-      const behind = up.filter(({ replica, memberId }) => replica && behindOf(replica, memberId));
+      const behind = up.filter(({ replica, memberId }) => replica && catchUpStateOf(replica, memberId));
       const member = up.length === 0 ? undefined : this.#random.pick([...up, ...behind, ...behind]);
       if (member?.replica !== undefined) this.#read(member, member.replica);
       this.start();
@@ -44,7 +44,7 @@ export class AuthReader {
 
   #read(member: SimulatedMember, replica: Replica): void {
     const random = this.#random;
-    const { claims } = this.#world.rules;
+    const { memberRules: claims } = this.#world.rules;
     const user = random.chance(ANONYMOUS_CHANCE) ? undefined : random.pick(USERS);
     const { key, rangeEnd } = drawRange(random);
     const operation = rangeOf(key, rangeEnd);
@@ -57,7 +57,7 @@ export class AuthReader {
       this.counts.answered += 1;
       this.#model.answered({ member: member.name, user, operation, appliedIndex, knownIndex });
     };
-    if (behindOf(replica, member.memberId) !== undefined) this.counts.early += 1;
+    if (catchUpStateOf(replica, member.memberId) !== undefined) this.counts.early += 1;
     gateOf(member, replica).pass('data', (result) => {
       if (isSerializable || !result.ok) answer(result);
       // The gate may call back inside a step of the member, which cannot be entered twice.
@@ -69,7 +69,7 @@ export class AuthReader {
 function gateOf(member: SimulatedMember, replica: Replica): ClientGate {
   return new ClientGate({
     get behind() {
-      return behindOf(replica, member.memberId);
+      return catchUpStateOf(replica, member.memberId);
     },
     read: (_consistency, done) => void member.read(done),
     rights: () => replica.state.store,

@@ -37,8 +37,8 @@ export function runWithUsers(seed: number, linesMax: number = 0): AuthRunResult 
   };
   const world = new World({ seed, scenario, linesMax, tamper: {} });
   const model = new AuthModel(world.platform);
-  world.rules.onDecided = (entry) => model.decided(entry);
-  world.rules.onPosition = (id, state) => model.position(id, state);
+  world.rules.onCommitted = (entry) => model.decided(entry);
+  world.rules.onStateAdvanced = (id, state) => model.position(id, state);
   const reader = new AuthReader(world, model);
   let failure: RunResult['failure'];
   try {
@@ -78,7 +78,7 @@ class AuthRun {
     this.#until(stormMs, () => false);
     for (const person of people) person.stop();
     reader.stop();
-    world.isStorm = false;
+    world.isInjectingFaults = false;
     world.setNetworkFaults(false);
     this.#nemesis.heal();
     const isOver = (): boolean => people.every(({ isIdle }) => isIdle) && this.#isEqual();

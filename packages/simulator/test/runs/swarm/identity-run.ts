@@ -9,11 +9,11 @@
  * member.
  */
 import {
+  type BootstrapPeer,
   type BootstrapPlan,
-  type Cofounder,
-  type Finding,
+  initialMemberRecord,
+  type ProbeResult,
   RESTORED_PREFIX,
-  recordOf,
   restoredState,
   StateMachine,
   writeRestoredDirectory,
@@ -101,7 +101,7 @@ class IdentityRun implements Deployment {
     return [...founders, ready.length === 0 ? undefined : this.#choices.pick(ready)];
   }
 
-  planOf(pod: Pod, self: Cofounder, findings: readonly Finding[], rounds: number): BootstrapPlan {
+  planOf(pod: Pod, self: BootstrapPeer, findings: readonly ProbeResult[], rounds: number): BootstrapPlan {
     if (this.#settings !== 'single founder') return { kind: 'together', size: FOUNDERS, self, findings };
     if (pod !== this.pods[0]) return { kind: 'join-only' };
     return { kind: 'alone', findings, isLastCall: rounds >= LAST_CALL_ROUNDS };
@@ -198,7 +198,7 @@ class IdentityRun implements Deployment {
     const memberId = ids.members.find(({ name }) => name === pod.name)?.id ?? 0;
     const instance = `${RESTORED_PREFIX}${(2 ** 28 + this.#choices.integer(2 ** 31)).toString(16)}`;
     const identity = { clusterId: ids.clusterId, memberId, name: pod.name, instance };
-    const state = restoredState(nodePlatform, new StateMachine(nodePlatform), ids.members.map(recordOf), 0);
+    const state = restoredState(nodePlatform, new StateMachine(nodePlatform), ids.members.map(initialMemberRecord), 0);
     writeRestoredDirectory(
       { disk: pod.disk, platform: nodePlatform },
       identity,

@@ -10,10 +10,10 @@ import { encodeCommand, putOf } from '@quorate/store';
 import { require } from '../../../src/checks/violation.js';
 import { Nemesis } from '../../../src/swarm/faults/nemesis.js';
 import { failureOf, type RunResult } from '../../../src/swarm/run.js';
-import type { Life } from '../../../src/world/life.js';
+import type { Incarnation } from '../../../src/world/life.js';
 import type { SimulatedMember } from '../../../src/world/member.js';
 import { SeededRandom, type Stream } from '../../../src/world/random.js';
-import { drawChanceScenario, type FaultName, type Scenario } from '../../../src/world/scenario.js';
+import { drawUnscriptedScenario, type FaultName, type Scenario } from '../../../src/world/scenario.js';
 import { World } from '../../../src/world/world.js';
 
 export interface LivenessRunResult extends Pick<RunResult, 'failure' | 'lines'> {
@@ -55,7 +55,7 @@ const LARGE_VALUE = new Uint8Array(17 * 1024);
 interface Call {
   readonly kind: (typeof KINDS)[number];
   readonly member: SimulatedMember;
-  readonly life: Life | undefined;
+  readonly life: Incarnation | undefined;
   readonly sinceMs: number;
   result?: Result<unknown>;
 }
@@ -75,7 +75,7 @@ export function runLiveness(seed: number, linesMax: number = 0): LivenessRunResu
 
 function scenarioOf(seed: number): Scenario & { readonly checkIntervalMs: number } {
   const random = new SeededRandom(seed).stream('scenario');
-  const drawn = drawChanceScenario(random);
+  const drawn = drawUnscriptedScenario(random);
   const electionMs = drawn.electionTicks * drawn.tickMs;
   return {
     ...drawn,
@@ -139,7 +139,7 @@ class LivenessRun {
       const member = random.pick(world.members);
       for (let left = random.integer(BURST_MAX); left >= 0; left -= 1) this.#call(member, random.pick(KINDS));
     }
-    world.isStorm = false;
+    world.isInjectingFaults = false;
   }
 
   /**
@@ -198,7 +198,7 @@ class LivenessRun {
 
   #call(member: SimulatedMember, kind: Call['kind']): Call {
     const { schedule, platform, log } = this.#world;
-    const call: Call = { kind, member, life: member.replica && member.life, sinceMs: schedule.nowMs };
+    const call: Call = { kind, member, life: member.replica && member.incarnation, sinceMs: schedule.nowMs };
     const done = (result: Result<unknown>): void => {
       call.result = result;
       log.note('check', member.name, `${describe(call)}: ${result.ok ? 'ok' : result.message}`);
@@ -236,7 +236,7 @@ class LivenessRun {
 
 /** The end of a process ends its calls, because their connections break. */
 function isPending({ result, life }: Call): boolean {
-  return result === undefined && life?.over === false;
+  return result === undefined && life?.hasEnded === false;
 }
 
 function describe({ kind, member, sinceMs }: Call): string {

@@ -163,23 +163,23 @@ class MemoryRun {
 
   /** Begins a list or a backup that is never read, or a watch that is read slowly or never. */
   #read(member: SimulatedMember): void {
-    const { replica, life } = member;
+    const { replica, incarnation: life } = member;
     if (replica === undefined || life === undefined) return;
     const ended = (): void => {
       this.endedReaders += 1;
     };
     const kind = this.#random.pick(['list', 'backup', 'slow watch', 'unread watch']);
-    member.enter(life, () => {
+    member.runInProcess(life, () => {
       if (kind === 'backup') {
         replica.freeze().allowAbort(ended);
       } else if (kind === 'list') {
         const walk = replica.state.store.walkRange(rangeOf('key', EVERY_KEY_FROM));
-        if (!('kind' in walk)) walk.keep();
+        if (!('kind' in walk)) walk.retain();
       } else {
         const options = { startRevision: 0, previous: false, noPut: false, noDelete: false };
         const sink = { events: () => false, compacted: ended };
         const watcher = replica.watches.watch({ key: 'key', rangeEnd: EVERY_KEY_FROM, ...options }, sink);
-        if (kind === 'slow watch') this.#resumes.push(() => member.enter(life, () => watcher.resume()));
+        if (kind === 'slow watch') this.#resumes.push(() => member.runInProcess(life, () => watcher.resume()));
       }
     });
   }

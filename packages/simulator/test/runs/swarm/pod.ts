@@ -3,27 +3,27 @@
  * the replica, mayBootstrap() and secondCluster() are the product's. Direct calls replace the HTTP requests between members.
  */
 import {
-  type BootAnswer,
-  type Booted,
+  type AsyncBootStep,
+  type BootResult,
+  type BootStepResult,
+  type BootstrapPeer,
   type BootstrapPlan,
   boot,
+  bootstrapToken,
   type ClusterReport,
-  type Cofounder,
   type Driver,
-  type Finding,
-  foundersToken,
   type HaltReason,
-  type JoinAnswer,
   type JoiningMember,
+  type JoinStepResult,
   mayBootstrap,
+  mergeProbeResults,
   type PeerView,
+  type ProbeResult,
   peerChecks,
   type Replica,
-  remembered,
+  runBoot,
   StartRefused,
   secondCluster,
-  type WaitingStep,
-  walkBoot,
   wireDriver,
 } from '@quorate/core';
 import { noTrace } from '@quorate/io';
@@ -53,7 +53,7 @@ export interface Deployment {
   /** The pod that answers at each join address at this moment; undefined for a load balancer without a ready pod. */
   reachedBy(pod: Pod): readonly (Pod | undefined)[];
   /** The pod's settings with its findings. */
-  planOf(pod: Pod, self: Cofounder, findings: readonly Finding[], rounds: number): BootstrapPlan;
+  planOf(pod: Pod, self: BootstrapPeer, findings: readonly ProbeResult[], rounds: number): BootstrapPlan;
   /** Returns the history that begins when `pod` bootstraps this cluster. */
   bootstrapped(pod: Pod, clusterId: number): LogLineage;
 }
@@ -72,7 +72,7 @@ interface Process {
   view?: PeerView;
   /** The history that the process has been admitted to. */
   joined?: LogLineage | undefined;
-  booted?: Booted;
+  booted?: BootResult;
   driver?: Driver;
   endpoint?: MemoryEndpoint;
   isYielding: boolean;
@@ -84,7 +84,7 @@ export class Pod {
   readonly #deployment: Deployment;
   #process: Process | undefined;
   #starts = 0;
-  #founders: readonly Cofounder[] | undefined;
+  #founders: readonly BootstrapPeer[] | undefined;
   #isDown = true;
   #isForced = false;
   disk: MemoryDisk;
@@ -163,15 +163,15 @@ export class Pod {
     const place = { name: this.name, peerAddress: this.address, clientAddress: '', times: BOOTSTRAP_TIMES };
     const { segmentBytes } = scenario;
     const booting = boot(
-      { ...place, segmentBytes, beginning: { kind: 'ask' }, forceNewCluster: this.#isForced },
+      { ...place, segmentBytes, bootstrapMode: { kind: 'ask' }, forceNewCluster: this.#isForced },
       seams,
     );
-    const carryOut = (step: WaitingStep, next: (answer?: BootAnswer) => void): void =>
+    const carryOut = (step: AsyncBootStep, next: (answer?: BootStepResult) => void): void =>
       this.#carryOut(process, step, (answer) => this.#enter(process, () => next(answer)));
-    this.#enter(process, () => walkBoot(booting, carryOut, (booted) => this.#run(process, booted, seams)));
+    this.#enter(process, () => runBoot(booting, carryOut, (booted) => this.#run(process, booted, seams)));
   }
 
-  #carryOut(process: Process, step: WaitingStep, next: (answer?: BootAnswer) => void): void {
+  #carryOut(process: Process, step: AsyncBootStep, next: (answer?: BootStepResult) => void): void {
     const { schedule, pods } = this.#deployment;
     if (step.kind === 'write') step.begin(() => next());
     else if (step.kind === 'join') {
@@ -194,22 +194,22 @@ export class Pod {
   #join(
     process: Process,
     request: JoiningMember,
-    earlier: readonly Finding[],
+    earlier: readonly ProbeResult[],
     rounds: number,
-    done: (answer: JoinAnswer) => void,
+    done: (answer: JoinStepResult) => void,
   ): void {
     const deployment = this.#deployment;
     const reached = deployment.reachedBy(this);
     const round = reached.map((pod) => (pod === undefined ? ({ kind: 'absent' } as const) : pod.#findingFor(this)));
     const isTogether = deployment.planOf(this, request, round, rounds).kind === 'together';
-    const findings = remembered(earlier, round, isTogether);
+    const findings = mergeProbeResults(earlier, round, isTogether);
     const verdict = mayBootstrap(deployment.planOf(this, request, findings, rounds), request.formerId !== undefined);
     if (verdict.kind === 'go') {
       const { founders } = verdict.value;
       this.#founders = founders;
       if (founders === undefined) return done({ kind: 'found' });
       const members = founders.map(({ name, peerAddress }) => ({ name, peerUrls: [`http://${peerAddress}`] }));
-      return done({ kind: 'found', list: { ...idsOf(foundersToken(founders), members), state: 'new' } });
+      return done({ kind: 'found', list: { ...idsOf(bootstrapToken(founders), members), state: 'new' } });
     }
     let isOpen = true;
     const asked = reached.find((pod) => pod?.leader !== undefined);
@@ -227,7 +227,7 @@ export class Pod {
     });
   }
 
-  #findingFor(asking: Pod): Finding {
+  #findingFor(asking: Pod): ProbeResult {
     if (asking === this) return { kind: 'self' };
     if (this.#process === undefined) return { kind: 'absent' };
     const { request, driver } = this.#process;
@@ -238,7 +238,7 @@ export class Pod {
       : { kind: 'empty', founder: request };
   }
 
-  #run(process: Process, booted: Booted, seams: Parameters<typeof boot>[1]): void {
+  #run(process: Process, booted: BootResult, seams: Parameters<typeof boot>[1]): void {
     const { scenario, schedule, network } = this.#deployment;
     const { identity, peers, recovered, isListed } = booted;
     const { clusterId, memberId } = identity;
@@ -251,7 +251,7 @@ export class Pod {
       ...peerChecks((): Driver => driver),
     });
     const enter = (run: () => void): void => this.#enter(process, run);
-    const loop = new MemberLoop(schedule, { enter, wake: enter, drawTurnDelayMs: () => 0 }, 1);
+    const loop = new MemberLoop(schedule, { runInProcess: enter, wake: enter, drawTurnDelayMs: () => 0 }, 1);
     const peering = { peerAddress: this.address, initialPeers: peers, isIdGiven: isListed };
     const options = replicaOptions(scenario, identity, peering);
     const calendar = { dateMs: () => seams.clock.nowMs(), uptimeMs: () => 0 };

@@ -95,7 +95,7 @@ class RepairRun {
   run(): void {
     const world = this.#world;
     const nemesis = new Nemesis(world);
-    world.rules.mayDiffer = true;
+    world.rules.statesMayDiffer = true;
     world.onEnd = (member) => nemesis.restartLater(member);
     for (const member of world.members) member.onStep = () => this.#observe(member);
     world.setNetworkFaults(false);
@@ -104,7 +104,7 @@ class RepairRun {
     world.setNetworkFaults(true);
     nemesis.start();
     this.#play(this.#operate(), STORM_ELECTIONS);
-    world.isStorm = false;
+    world.isInjectingFaults = false;
     world.setNetworkFaults(false);
     for (const member of world.members) member.keepDown(false);
     nemesis.heal();
@@ -141,15 +141,16 @@ class RepairRun {
     else this.#rightAt.delete(memberId);
     const { check } = directory;
     if (check === undefined) return;
-    if (replica.hasHalted && check.stopped === memberId && !member.refused) {
+    if (replica.hasHalted && check.stopped === memberId && !member.needsNewDisk) {
       // The nemesis gives such a member an empty disk, as a repair does.
-      member.refused = true;
+      member.needsNewDisk = true;
       this.counts.repairs += 1;
     }
     if (check.index <= this.#judged.index) return;
     for (const id of check.differing.filter((one) => !this.#judged.differing.includes(one))) {
       const wasWrong = (this.#wrongUntil.get(id) ?? 0) >= check.index;
-      require(wasWrong, 'repair', () => `the sound ${this.#world.shortIds(`${id} loses: ${JSON.stringify(check)}`)}`);
+      require(wasWrong, 'repair', () =>
+        `the sound ${this.#world.replaceIdsWithNames(`${id} loses: ${JSON.stringify(check)}`)}`);
     }
     this.#judged = check;
   }
@@ -249,9 +250,9 @@ class RepairRun {
 
   *#check(): Steps {
     const { leader } = this.#world;
-    const { life, replica } = leader ?? {};
+    const { incarnation: life, replica } = leader ?? {};
     let isDone = false;
-    if (life !== undefined) leader?.enter(life, () => replica?.checks.request(() => (isDone = true)));
+    if (life !== undefined) leader?.runInProcess(life, () => replica?.checks.request(() => (isDone = true)));
     yield* this.#wait(life === undefined ? 1 : PATIENCE_ELECTIONS, () => isDone);
   }
 

@@ -5,11 +5,11 @@
 import type { Result } from '@quorate/core';
 import { encodeCommand, putOf } from '@quorate/store';
 import { require } from '../../../src/checks/violation.js';
-import { signalEnd } from '../../../src/swarm/faults/signs.js';
+import { hintLeaderExit } from '../../../src/swarm/faults/signs.js';
 import { failureOf, type RunResult } from '../../../src/swarm/run.js';
 import type { SimulatedMember } from '../../../src/world/member.js';
 import { SeededRandom, type Stream } from '../../../src/world/random.js';
-import { drawChanceScenario, drawNetwork, type Scenario } from '../../../src/world/scenario.js';
+import { drawNetwork, drawUnscriptedScenario, type Scenario } from '../../../src/world/scenario.js';
 import { World } from '../../../src/world/world.js';
 
 export const SLOW_KINDS = ['equal disks', 'mixed disks', 'log', 'snapshot', 'hung leader', 'long trouble'] as const;
@@ -58,7 +58,7 @@ export function runSlow(options: SlowRunOptions): SlowRunResult {
 function scenarioOf({ seed, kind }: SlowRunOptions): Scenario & { readonly checkIntervalMs: number } {
   const random = new SeededRandom(seed).stream('scenario');
   return {
-    ...drawChanceScenario(random),
+    ...drawUnscriptedScenario(random),
     ...TIMING,
     ...drawNetwork(random, true, TIMING.heartbeatTicks * TIMING.tickMs),
     members: random.pick(kind.endsWith('disks') ? [1, 2, 3, 3, 3, 4, 5] : [3, 3, 5]),
@@ -88,7 +88,7 @@ class SlowRun {
     const brief = options.kind === 'mixed disks' ? [] : [300, 600];
     this.#syncMs = options.syncMs ?? this.#random.pick([...brief, 1_100, 1_100, 3_000]);
     this.#bytesPerSecond = options.bytesPerSecond ?? this.#random.pick([20_000, 100_000, 250_000, 1_000_000]);
-    world.onGone = (member, id) => signalEnd(world, member, id);
+    world.onGone = (member, id) => hintLeaderExit(world, member, id);
   }
 
   run(kind: SlowKind): number {

@@ -4,13 +4,13 @@ import { formatAge, formatNumber, formatSize, formatTime } from '../../common/fo
 import {
   CodeSamples,
   type Column,
-  Facts,
-  type Figure,
-  Figures,
   KeyText,
   NothingYet,
   Page,
+  PropertyList,
   Section,
+  type Stat,
+  StatRow,
   Status,
   Table,
   Time,
@@ -46,7 +46,7 @@ function backupOf({ members, leaderId }: Overview): BackupView | undefined {
   return leader?.figures?.backup ?? members.find(({ figures }) => figures?.backup)?.figures?.backup;
 }
 
-function figuresOf({ state, pendingMs, lastUploadMs, earliestMs, verifiedMs }: BackupView): readonly Figure[] {
+function statsOf({ state, pendingMs, lastUploadMs, earliestMs, verifiedMs }: BackupView): readonly Stat[] {
   const [tone, word] = STATES[state];
   const pending = pendingMs < PENDING_SHOWN_MS ? undefined : `${formatAge(pendingMs)} of writes are not uploaded`;
   return [
@@ -122,8 +122,8 @@ function Content({ overview }: { readonly overview: Overview }): VNode {
   return (
     <>
       <Problems overview={overview} />
-      <Figures figures={figuresOf(backup)} />
-      <Facts
+      <StatRow figures={statsOf(backup)} />
+      <PropertyList
         facts={{
           Destination: <KeyText value={url} wrap />,
           Timeline: timeline === undefined ? undefined : <KeyText value={timeline} />,

@@ -9,7 +9,7 @@ import { theme } from '../../common/preferences.js';
 const HEIGHT = 120;
 const DARK = matchMedia('(prefers-color-scheme: dark)');
 /** The index under the pointer, in whichever chart that is. All charts have the same times. */
-const pointed = signal<number | undefined>(undefined);
+const hoveredIndex = signal<number | undefined>(undefined);
 
 export interface Series {
   readonly label: string;
@@ -32,7 +32,7 @@ export interface ChartProps {
 }
 
 /** Returns the y-axis maximum: the first of 1, 2, 4, 6, 10, 20 … units that no value exceeds. Bytes go in powers of two. */
-function topOf({ series, unit }: ChartProps): number {
+function axisMaxOf({ series, unit }: ChartProps): number {
   const max = Math.max(0, ...series.flatMap(({ values }) => values.map((value) => value ?? 0)));
   const units = Math.max(1, max / unit);
   if (unit === 1024) return unit * 2 ** Math.ceil(Math.log2(units));
@@ -70,13 +70,13 @@ function optionsOf(box: HTMLElement, latest: { readonly current: ChartProps }): 
     hooks: {
       setCursor: [
         ({ cursor }): void => {
-          pointed.value = cursor.idx ?? undefined;
+          hoveredIndex.value = cursor.idx ?? undefined;
         },
       ],
     },
     scales: {
       x: { time: false, range: () => [-latest.current.spanSeconds, 0] },
-      y: { range: () => [0, topOf(latest.current)] },
+      y: { range: () => [0, axisMaxOf(latest.current)] },
     },
     // The labels are HTML, so that they follow the theme and take no width from the lines.
     axes: [{ show: false }, { show: false }],
@@ -120,11 +120,11 @@ export function Chart(props: ChartProps): VNode {
       resizing.disconnect();
       DARK.removeEventListener('change', redraw);
       made?.destroy();
-      pointed.value = undefined;
+      hoveredIndex.value = undefined;
     };
   }, []);
   useEffect(() => plot?.setData(dataOf(props)), [plot, times, theme.value]);
-  const index = Math.min(pointed.value ?? Infinity, times.length - 1);
+  const index = Math.min(hoveredIndex.value ?? Infinity, times.length - 1);
   const agoSeconds = -(times[index] ?? 0);
   const isEmpty = series.every(({ values }) => values.every((value) => value === null));
   return (
@@ -149,7 +149,7 @@ export function Chart(props: ChartProps): VNode {
       </div>
       <div class="plot" aria-hidden="true">
         <div ref={box} style={{ height: `${HEIGHT}px` }} />
-        {!isEmpty && <span class="label">{format(topOf(props))}</span>}
+        {!isEmpty && <span class="label">{format(axisMaxOf(props))}</span>}
       </div>
       <div class="times label" aria-hidden="true">
         <span>{formatAge(1000 * props.spanSeconds)} ago</span>

@@ -3,10 +3,10 @@ import type { VNode } from 'preact';
 import { formatDuration, formatNumber, formatSize } from '../../common/format.js';
 import { samples, type TimedOverview } from '../../common/overview.js';
 import { Chart, type Series } from './chart.js';
-import { foremost, isGap, type Point, pointOf, windowOf } from './rates.js';
+import { isGap, mostUpToDateStats, type Point, pointOf, windowOf } from './rates.js';
 
 const SPAN_SECONDS_MIN = 10;
-const computed = new WeakMap<TimedOverview, Point>();
+const pointCache = new WeakMap<TimedOverview, Point>();
 
 function formatRate(value: number): string {
   if (value >= 10_000) return `${formatNumber(Math.round(value / 100) / 10)}k`;
@@ -16,8 +16,8 @@ function formatRate(value: number): string {
 /** Returns a row for each sample, and an empty one in each gap, which breaks the lines there. */
 function rowsOf(all: readonly TimedOverview[]): readonly { readonly atMs: number; readonly point?: Point }[] {
   return all.flatMap((sample, index) => {
-    const point = computed.get(sample) ?? pointOf(windowOf(all, index));
-    computed.set(sample, point);
+    const point = pointCache.get(sample) ?? pointOf(windowOf(all, index));
+    pointCache.set(sample, point);
     const [row, before] = [{ atMs: sample.atMs, point }, all[index - 1]];
     return before !== undefined && isGap(before.overview, sample.overview)
       ? [{ atMs: (before.atMs + row.atMs) / 2 }, row]
@@ -34,7 +34,7 @@ export function Charts(): VNode {
     label,
     values: rows.map(({ point }) => point?.[name] ?? null),
   });
-  const store = last && foremost(last.overview);
+  const store = last && mostUpToDateStats(last.overview);
   const share = store?.quotaBytes && (100 * store.storeBytes) / store.quotaBytes;
   return (
     <div class="cluster-charts">

@@ -3,11 +3,11 @@ import type { ComponentChildren, VNode } from 'preact';
 import { formatCount, formatNumber } from '../../common/format.js';
 import {
   type Column,
-  type Figure,
-  Figures,
   KeyText,
   Notice,
   Page,
+  type Stat,
+  StatRow,
   Status,
   Table,
   Time,
@@ -27,7 +27,7 @@ const RESULTS: Readonly<Record<CheckResult, readonly [Tone, string]>> = {
   'not-checked': ['warn', 'Not checked'],
 };
 
-function figuresOf({ result, revision, dateMs, equalDateMs }: CheckView, { members }: Overview): readonly Figure[] {
+function statsOf({ result, revision, dateMs, equalDateMs }: CheckView, { members }: Overview): readonly Stat[] {
   const [tone, word] = RESULTS[result];
   const repairs = members.reduce((sum, { figures }) => sum + (figures?.files?.repairs ?? 0), 0);
   return [
@@ -94,7 +94,7 @@ function Summary({ overview }: { readonly overview: Overview }): VNode {
       </Notice>
     );
   }
-  if (check !== undefined) return <Figures figures={figuresOf(check, overview)} />;
+  if (check !== undefined) return <StatRow figures={statsOf(check, overview)} />;
   return clusterVersion < CHECK_VERSION ? (
     <Notice tone="warn" title={`Checks wait for cluster version ${CHECK_VERSION}`}>
       The cluster is at version {clusterVersion}. Upgrade every member.

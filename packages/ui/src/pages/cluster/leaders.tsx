@@ -7,9 +7,20 @@ import { nameOf } from './sentence.js';
 
 const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];
 /** The possible lengths of the time axis. The length changes in steps, so that the bars move at a steady pace. */
-const SPANS = [MINUTE, 4 * MINUTE, 10 * MINUTE, 30 * MINUTE, 2 * HOUR, 6 * HOUR, DAY, 4 * DAY, 14 * DAY, 60 * DAY];
+const AXIS_SPANS_MS = [
+  MINUTE,
+  4 * MINUTE,
+  10 * MINUTE,
+  30 * MINUTE,
+  2 * HOUR,
+  6 * HOUR,
+  DAY,
+  4 * DAY,
+  14 * DAY,
+  60 * DAY,
+];
 /** Minimum width of a bar that is labelled with its term, as a fraction of the axis. */
-const LABELLED = 0.13;
+const LABEL_SHARE_MIN = 0.13;
 
 function describe(overview: Overview, { term, leaderId, fromAgoMs, toAgoMs }: Leadership): string {
   const length = formatAge(fromAgoMs - (toAgoMs ?? 0));
@@ -20,7 +31,7 @@ function describe(overview: Overview, { term, leaderId, fromAgoMs, toAgoMs }: Le
 export function Leaders({ overview }: { readonly overview: Overview }): VNode {
   const { members, leaderships } = overview;
   const oldestMs = leaderships[0]?.fromAgoMs ?? 0;
-  const spanMs = SPANS.find((span) => span >= oldestMs) ?? oldestMs;
+  const spanMs = AXIS_SPANS_MS.find((span) => span >= oldestMs) ?? oldestMs;
   const lanes = new Set([...members.map(({ id }) => id), ...leaderships.map(({ leaderId }) => leaderId)]);
   const bar = (one: Leadership): VNode => {
     const { term, fromAgoMs, toAgoMs } = one;
@@ -35,7 +46,7 @@ export function Leaders({ overview }: { readonly overview: Overview }): VNode {
         class={toAgoMs === undefined ? 'accent' : 'neutral'}
         style={{ right: `${(100 * (toAgoMs ?? 0)) / spanMs}%`, width: `${100 * share}%` }}
       >
-        {share >= LABELLED && `term ${term}`}
+        {share >= LABEL_SHARE_MIN && `term ${term}`}
       </span>
     );
   };

@@ -11,7 +11,7 @@ import { nameOf, quorumAfter } from './sentence.js';
 
 type Kind = 'transfer-leadership' | 'promote' | 'remove';
 
-interface Wording {
+interface DialogTexts {
   readonly action: string;
   readonly cost: readonly (string | false)[];
   readonly done: string;
@@ -22,7 +22,7 @@ interface Props {
   readonly member: MemberView;
 }
 
-function wordingOf(kind: Kind, { overview, member }: Props): Wording {
+function dialogTextsOf(kind: Kind, { overview, member }: Props): DialogTexts {
   const { id, name, lag = 0, isVoter } = member;
   if (kind === 'promote') {
     return {
@@ -58,30 +58,30 @@ function wordingOf(kind: Kind, { overview, member }: Props): Wording {
 }
 
 /** Returns the reason why no change can be made now, if there is one. */
-function obstacleOf({ leaderId }: Overview): string | undefined {
+function disabledReasonOf({ leaderId }: Overview): string | undefined {
   if (session.value?.isRoot === false) return 'Only a user with the role root may change the cluster.';
   return leaderId === undefined ? 'There is no leader to make the change.' : undefined;
 }
 
 /** The change whose dialog is open. The dialog outlives its button, which goes when the member's role changes. */
-const asked = signal<{ readonly kind: Kind; readonly id: string } | undefined>(undefined);
+const pendingChange = signal<{ readonly kind: Kind; readonly id: string } | undefined>(undefined);
 
-function ask(kind: Kind, { id }: MemberView): void {
-  asked.value = { kind, id };
+function openChangeDialog(kind: Kind, { id }: MemberView): void {
+  pendingChange.value = { kind, id };
 }
 
 /** The button that promotes a learner, or makes a follower the leader. */
-export function RaiseButton({ overview, member, small }: Props & { readonly small?: boolean }): VNode | null {
+export function PromoteButton({ overview, member, small }: Props & { readonly small?: boolean }): VNode | null {
   if (member.role === 'leader') return null;
-  const isAway = member.isVoter && (member.contact === 'unreachable' || member.contact === 'silent');
+  const isUnresponsive = member.isVoter && (member.contact === 'unreachable' || member.contact === 'silent');
   return (
     <Button
       icon={member.isVoter ? 'crown' : 'up'}
       kind={small ? 'quiet' : undefined}
       small={small}
       writes
-      disabled={obstacleOf(overview) ?? (isAway && `${member.name} does not respond.`)}
-      onClick={() => ask(member.isVoter ? 'transfer-leadership' : 'promote', member)}
+      disabled={disabledReasonOf(overview) ?? (isUnresponsive && `${member.name} does not respond.`)}
+      onClick={() => openChangeDialog(member.isVoter ? 'transfer-leadership' : 'promote', member)}
     >
       {member.isVoter ? 'Make leader' : 'Promote'}
     </Button>
@@ -91,9 +91,15 @@ export function RaiseButton({ overview, member, small }: Props & { readonly smal
 export function MemberActions({ overview, member }: Props): VNode {
   return (
     <>
-      <RaiseButton overview={overview} member={member} />
+      <PromoteButton overview={overview} member={member} />
       <span class="grow" />
-      <Button kind="danger" icon="trash" writes disabled={obstacleOf(overview)} onClick={() => ask('remove', member)}>
+      <Button
+        kind="danger"
+        icon="trash"
+        writes
+        disabled={disabledReasonOf(overview)}
+        onClick={() => openChangeDialog('remove', member)}
+      >
         Remove
       </Button>
     </>
@@ -101,15 +107,15 @@ export function MemberActions({ overview, member }: Props): VNode {
 }
 
 function close(): void {
-  asked.value = undefined;
+  pendingChange.value = undefined;
 }
 
 export function ChangeDialog({ overview }: { readonly overview: Overview }): VNode | null {
   useEffect(() => close, []);
-  const member = overview.members.find(({ id }) => id === asked.value?.id);
-  if (member === undefined || asked.value === undefined) return null;
-  const { kind, id } = asked.value;
-  const { action, cost, done } = wordingOf(kind, { overview, member });
+  const member = overview.members.find(({ id }) => id === pendingChange.value?.id);
+  if (member === undefined || pendingChange.value === undefined) return null;
+  const { kind, id } = pendingChange.value;
+  const { action, cost, done } = dialogTextsOf(kind, { overview, member });
   const change = async (): Promise<void> => {
     await call(`members/${kind}`, { id });
     toast(done);

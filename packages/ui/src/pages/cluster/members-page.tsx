@@ -3,22 +3,22 @@ import type { ComponentChildren, VNode } from 'preact';
 import { formatAge, formatCount, formatDuration, formatNumber, formatSize } from '../../common/format.js';
 import { overview as latest } from '../../common/overview.js';
 import { route, setParams } from '../../common/route.js';
-import { shellWord } from '../../common/text.js';
+import { shellQuote } from '../../common/text.js';
 import {
   Button,
   Code,
   type Column,
   Dialog,
-  Facts,
   KeyText,
   Notice,
   Page,
   Panel,
+  PropertyList,
   Section,
   Table,
 } from '../../kit/index.js';
-import type { MemberFigures, MemberView, Overview } from '../../protocol/cluster.js';
-import { ChangeDialog, MemberActions, RaiseButton } from './member-actions.js';
+import type { MemberStats, MemberView, Overview } from '../../protocol/cluster.js';
+import { ChangeDialog, MemberActions, PromoteButton } from './member-actions.js';
 import { Lag, MemberName, MemberState, Memory, releaseOf, Unknown, WithOverview } from './parts.js';
 
 function address(text: string): VNode {
@@ -51,7 +51,7 @@ function columnsOf(overview: Overview): readonly Column<MemberView>[] {
       kind: 'actions',
       width: 128,
       needs: 'wide',
-      cell: (member) => <RaiseButton overview={overview} member={member} small />,
+      cell: (member) => <PromoteButton overview={overview} member={member} small />,
     },
   ];
 }
@@ -89,12 +89,12 @@ function RoundTrips({ overview: { members } }: { readonly overview: Overview }):
   );
 }
 
-function Details({ figures }: { readonly figures: MemberFigures }): VNode {
+function Details({ figures }: { readonly figures: MemberStats }): VNode {
   const { term, firstIndex, lastIndex, commitIndex, appliedIndex, snapshotIndex, logBytes } = figures;
   return (
     <>
       <Section title="Log">
-        <Facts
+        <PropertyList
           facts={{
             Term: formatNumber(term),
             'Last entry': formatNumber(lastIndex),
@@ -111,7 +111,7 @@ function Details({ figures }: { readonly figures: MemberFigures }): VNode {
         />
       </Section>
       <Section title="Store">
-        <Facts
+        <PropertyList
           facts={{
             Revision: formatNumber(figures.revision),
             History: `${formatSize(figures.historyBytes)}, from revision ${formatNumber(Math.max(1, figures.compactRevision))}`,
@@ -141,7 +141,7 @@ function MemberPanel({ overview, member }: { readonly overview: Overview; readon
       onClose={() => setParams({ member: undefined })}
       footer={<MemberActions overview={overview} member={member} />}
     >
-      <Facts
+      <PropertyList
         facts={{
           Role: <MemberState member={member} />,
           Vote: isVoter ? undefined : promoteWhenCaughtUp ? 'as soon as it has caught up' : 'none until it is promoted',
@@ -163,12 +163,12 @@ function MemberPanel({ overview, member }: { readonly overview: Overview; readon
 }
 
 /** A member joins by itself, so the page only shows how to start one. */
-function Adding(): VNode {
+function AddMemberDialog(): VNode {
   const addresses = latest.value?.members.map(({ clientAddress }) => clientAddress).filter(Boolean) ?? [];
   const command = [
     'quorate serve --name NAME --data-dir DIRECTORY',
     '--listen HOST:8888 --peer-listen HOST:21001',
-    `--join ${shellWord(addresses.join(','))}`,
+    `--join ${shellQuote(addresses.join(','))}`,
   ];
   return (
     <Dialog title="Add a member" wide onClose={() => setParams({ add: undefined }, { replace: true })}>
@@ -211,7 +211,7 @@ export function MembersPage(): VNode {
             <div class="cluster-below">
               {shown.members.length > 1 && <RoundTrips overview={shown} />}
               <Section title="Cluster">
-                <Facts
+                <PropertyList
                   facts={{
                     Id: <code>{shown.clusterId}</code>,
                     Version: shown.clusterVersion,
@@ -225,7 +225,7 @@ export function MembersPage(): VNode {
           </>
         )}
       </WithOverview>
-      {params['add'] !== undefined && <Adding />}
+      {params['add'] !== undefined && <AddMemberDialog />}
     </Page>
   );
 }

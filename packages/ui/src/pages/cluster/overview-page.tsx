@@ -3,8 +3,8 @@ import type { ComponentChildren, VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { connection } from '../../common/connection.js';
 import { formatAge, formatCount, formatDuration, formatNumber } from '../../common/format.js';
-import { events, HEALTH_WORDS, samples } from '../../common/overview.js';
-import { go } from '../../common/route.js';
+import { events, HEALTH_LABELS, samples } from '../../common/overview.js';
+import { navigate } from '../../common/route.js';
 import { session } from '../../common/session.js';
 import { Button, type Column, Page, Section, Table, Time } from '../../kit/index.js';
 import type { MemberView, Overview, Problem } from '../../protocol/cluster.js';
@@ -30,7 +30,7 @@ function Headline({ overview }: { readonly overview: Overview }): VNode {
     keys !== undefined && formatCount(keys, 'key'),
     formatCount(leases, 'lease'),
   ];
-  const word = HEALTH_WORDS[health.state];
+  const word = HEALTH_LABELS[health.state];
   return (
     <div class="cluster-headline">
       <Ring overview={overview} />
@@ -49,14 +49,16 @@ function Headline({ overview }: { readonly overview: Overview }): VNode {
   );
 }
 
-const LOGINS: Problem = {
+const ROOT_ONLY_LOGIN_PROBLEM: Problem = {
   level: 'warn',
   title: 'only a user with the role root can log in now',
   remedy: 'this member checks a login against the users that it last knew. Open logins stay valid until they expire',
 };
 
 function problemsOf({ health, problems }: Overview): readonly Problem[] {
-  return health.state === 'no-quorum' && session.value?.isAuthEnabled ? [...problems, LOGINS] : problems;
+  return health.state === 'no-quorum' && session.value?.isAuthEnabled
+    ? [...problems, ROOT_ONLY_LOGIN_PROBLEM]
+    : problems;
 }
 
 function duration(ms: number | null | undefined): ComponentChildren {
@@ -142,7 +144,7 @@ function Content({ overview }: { readonly overview: Overview }): VNode {
         columns={columnsOf(overview)}
         rows={overview.members}
         rowKey={({ id }) => id}
-        onOpen={({ id }) => go('members', { member: id })}
+        onOpen={({ id }) => navigate('members', { member: id })}
       />
       <Charts />
       <div class="cluster-past">

@@ -3,7 +3,7 @@ import type { ComponentChildren, VNode } from 'preact';
 import { formatAge, formatCount, formatSize } from '../../common/format.js';
 import { overview, samples, streamError } from '../../common/overview.js';
 import { ErrorState, Icon, KeyText, Loading, Meter, Status, type Tone } from '../../kit/index.js';
-import type { MemberFigures, MemberView, Overview } from '../../protocol/cluster.js';
+import type { MemberStats, MemberView, Overview } from '../../protocol/cluster.js';
 import { lagMsOf } from './rates.js';
 
 /** Shows the latest overview. If the stream fails later, the app shell shows how old the overview is. */
@@ -74,7 +74,7 @@ export function releaseOf({ figures, protocolVersion, contact }: MemberView): st
   return figures?.release ?? (contact === 'older' ? `protocol ${protocolVersion}` : undefined);
 }
 
-export function Memory({ figures }: { readonly figures: MemberFigures }): VNode {
+export function Memory({ figures }: { readonly figures: MemberStats }): VNode {
   const { storeBytes, historyBytes, quotaBytes } = figures;
   const used = `${formatSize(storeBytes)}${quotaBytes === undefined ? '' : ` of ${formatSize(quotaBytes)}`}`;
   const live = storeBytes - historyBytes;

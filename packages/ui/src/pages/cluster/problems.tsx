@@ -5,7 +5,7 @@ import { Icon } from '../../kit/index.js';
 import type { Overview, Problem } from '../../protocol/cluster.js';
 
 /** Formats a message of `quorate status`: capitalizes it, and renders the text between backticks as code. */
-function prose(text: string, { members }: Overview): ComponentChildren {
+function formatMessage(text: string, { members }: Overview): ComponentChildren {
   const isName = members.some(({ name }) => text.startsWith(`${name} `) || text.startsWith(`${name},`));
   const parts = (isName ? text : text.charAt(0).toUpperCase() + text.slice(1)).split('`');
   return parts.map((part, index) => (index % 2 === 1 ? <code>{part}</code> : part));
@@ -21,10 +21,16 @@ export function Problems(props: { readonly overview: Overview; readonly problems
       {problems.map(({ level, title, remedy, page = open }) => (
         <li key={`${title} ${page}`} class={level}>
           <Icon name="alert" />
-          <strong>{page === open ? prose(title, overview) : <a href={`#/${page}`}>{prose(title, overview)}</a>}</strong>
+          <strong>
+            {page === open ? (
+              formatMessage(title, overview)
+            ) : (
+              <a href={`#/${page}`}>{formatMessage(title, overview)}</a>
+            )}
+          </strong>
           {remedy.split('\n').map((line) => (
             <p key={line} class="muted">
-              {prose(`${line}.`, overview)}
+              {formatMessage(`${line}.`, overview)}
             </p>
           ))}
         </li>

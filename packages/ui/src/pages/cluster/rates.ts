@@ -2,16 +2,16 @@
  * Computes rates and percentiles from the members' counters and histograms. A value is null where it is not known: while the page was
  * hidden or disconnected, or while no request was timed. A member's counters are compared only if it has not restarted in between.
  */
-import type { Histogram, MemberFigures, Overview } from '../../protocol/cluster.js';
+import type { Histogram, MemberStats, Overview } from '../../protocol/cluster.js';
 
 /** Number of seconds over which a point is computed. */
-export const WINDOW = 5;
+export const WINDOW_SECONDS = 5;
 /** Two overviews that are more than this many milliseconds apart leave a gap in the charts. */
 const GAP_MS = 4000;
 
 type HistogramName = 'writeSeconds' | 'readSeconds' | 'syncSeconds';
 /** One member's statistics at the start and at the end of a window. */
-type Change = readonly [before: MemberFigures, after: MemberFigures];
+type Change = readonly [before: MemberStats, after: MemberStats];
 
 export interface Point {
   readonly writes: number | null;
@@ -24,19 +24,19 @@ export interface Point {
   readonly liveBytes: number | null;
 }
 
-function runOf({ members, selfId }: Overview): number | undefined {
+function processRunIdOf({ members, selfId }: Overview): number | undefined {
   return members.find(({ id }) => id === selfId)?.figures?.run;
 }
 
 export function isGap(before: Overview, after: Overview): boolean {
-  return after.clockMs - before.clockMs > GAP_MS || runOf(before) !== runOf(after);
+  return after.clockMs - before.clockMs > GAP_MS || processRunIdOf(before) !== processRunIdOf(after);
 }
 
 /** Returns up to `seconds` + 1 overviews that end with the one at `index`, and have no gap between them. */
 export function windowOf(
   samples: readonly { readonly overview: Overview }[],
   index: number,
-  seconds: number = WINDOW,
+  seconds: number = WINDOW_SECONDS,
 ): readonly Overview[] {
   const window = samples.slice(Math.max(0, index - seconds), index + 1).map(({ overview }) => overview);
   const start = window.findLastIndex((overview, at) => at > 0 && isGap(window[at - 1] as Overview, overview));
@@ -67,7 +67,7 @@ export function percentile({ bounds, cumulative }: Histogram, share: number): nu
 export function durationsIn(window: readonly Overview[], name: HistogramName, memberId?: string): Histogram {
   const changes = changesIn(window, memberId);
   const { bounds = [], cumulative = [] } = changes[0]?.[1][name] ?? {};
-  const countAt = (figures: MemberFigures, bucket: number): number => figures[name].cumulative[bucket] ?? 0;
+  const countAt = (figures: MemberStats, bucket: number): number => figures[name].cumulative[bucket] ?? 0;
   return {
     bounds,
     cumulative: cumulative.map((_, bucket) =>
@@ -77,16 +77,16 @@ export function durationsIn(window: readonly Overview[], name: HistogramName, me
 }
 
 /** Returns the statistics of the member that has applied the most. A member that catches up would show old writes as new ones. */
-export function foremost({ members }: Overview): MemberFigures | undefined {
+export function mostUpToDateStats({ members }: Overview): MemberStats | undefined {
   return members
     .flatMap(({ figures }) => figures ?? [])
     .toSorted((left, right) => right.appliedIndex - left.appliedIndex)[0];
 }
 
-function writesIn(window: readonly Overview[]): number | null {
+function writeRateIn(window: readonly Overview[]): number | null {
   const [first, last] = [window[0], window.at(-1)];
   if (first === undefined || last === undefined || first === last) return null;
-  const revisions = (foremost(last)?.revision ?? 0) - (foremost(first)?.revision ?? 0);
+  const revisions = (mostUpToDateStats(last)?.revision ?? 0) - (mostUpToDateStats(first)?.revision ?? 0);
   return revisions < 0 ? null : (1000 * revisions) / (last.clockMs - first.clockMs);
 }
 
@@ -94,13 +94,13 @@ export function pointOf(window: readonly Overview[]): Point {
   const changes = changesIn(window);
   const [writeTimes, readTimes] = [durationsIn(window, 'writeSeconds'), durationsIn(window, 'readSeconds')];
   const last = window.at(-1);
-  const store = last && foremost(last);
+  const store = last && mostUpToDateStats(last);
   const reads = changes.reduce(
     (sum, [before, after]) => sum + (1000 * (after.reads - before.reads)) / (after.uptimeMs - before.uptimeMs),
     0,
   );
   return {
-    writes: writesIn(window),
+    writes: writeRateIn(window),
     reads: changes.length === 0 ? null : reads,
     writeP50: percentile(writeTimes, 0.5),
     writeP99: percentile(writeTimes, 0.99),
@@ -118,7 +118,7 @@ export function lagMsOf(
 ): number {
   const last = samples.at(-1);
   if (last === undefined) return 0;
-  const applied = (foremost(last.overview)?.commitIndex ?? 0) - lag;
-  const first = samples.find(({ overview }) => (foremost(overview)?.commitIndex ?? 0) > applied) ?? last;
+  const applied = (mostUpToDateStats(last.overview)?.commitIndex ?? 0) - lag;
+  const first = samples.find(({ overview }) => (mostUpToDateStats(overview)?.commitIndex ?? 0) > applied) ?? last;
   return last.atMs - first.atMs;
 }

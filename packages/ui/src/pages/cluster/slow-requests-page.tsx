@@ -6,13 +6,13 @@ import { route, setParams } from '../../common/route.js';
 import {
   AllDone,
   type Column,
-  Facts,
   KeyText,
   Meter,
   NothingYet,
   Notice,
   Page,
   Panel,
+  PropertyList,
   Section,
   Table,
   Time,
@@ -81,7 +81,7 @@ function Details({ overview, request }: { readonly overview: Overview; readonly 
   ]);
   return (
     <Panel title={method} onClose={() => setParams({ request: undefined })}>
-      <Facts
+      <PropertyList
         facts={{
           Ended: <When request={request} />,
           Key: key !== undefined && <KeyText value={key} wrap />,
@@ -95,7 +95,7 @@ function Details({ overview, request }: { readonly overview: Overview; readonly 
         }}
       />
       <Section title="Phases" summary={formatDuration(milliseconds)}>
-        <Facts facts={Object.fromEntries(bars)} />
+        <PropertyList facts={Object.fromEntries(bars)} />
         <p class="muted">{PHASES[longestPhase].meaning}</p>
       </Section>
     </Panel>

@@ -4,7 +4,7 @@ import { formatCount, formatNumber } from '../../common/format.js';
 import { useCall } from '../../common/resource.js';
 import { href, type Params } from '../../common/route.js';
 import { Icon, KeyText } from '../../kit/index.js';
-import type { Affected } from '../../protocol/work.js';
+import type { AffectedNames } from '../../protocol/work.js';
 
 const EVERY_MS = 15_000;
 
@@ -12,7 +12,7 @@ interface LineProps {
   readonly page: 'queues' | 'schedules';
   readonly params?: Params;
   readonly title: string;
-  readonly affected: Affected;
+  readonly affected: AffectedNames;
 }
 
 function Line({ page, params, title, affected: { count, names, isMore } }: LineProps): VNode | null {

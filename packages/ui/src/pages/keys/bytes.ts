@@ -28,7 +28,7 @@ export function ofRaw(raw: string): JsonBytes {
 }
 
 /** Converts bytes to a request argument. Leaves out the text, which would double the request's size. */
-export function sent({ base64 }: JsonBytes): BytesArgument {
+export function toArgument({ base64 }: JsonBytes): BytesArgument {
   return { base64 };
 }
 
@@ -52,4 +52,4 @@ export function numberParam(name: string): number | undefined {
   return /^[1-9]\d{0,15}$/.test(text) ? Number(text) : undefined;
 }
 
-export const ROOT: JsonBytes = ofText('');
+export const EMPTY_BYTES: JsonBytes = ofText('');

@@ -4,10 +4,10 @@ import { formatCount } from '../../common/format.js';
 import { confirm, KeyText, toast } from '../../kit/index.js';
 import type { JsonBytes } from '../../protocol/common.js';
 import type { KeyRow, Scope } from '../../protocol/keys.js';
-import { sent } from './bytes.js';
-import { wrote } from './live.js';
+import { toArgument } from './bytes.js';
+import { recordOwnWrite } from './live.js';
 
-const NAMED_MAX = 8;
+const LISTED_KEYS_MAX = 8;
 
 export interface RestoredKeys {
   /** The revision of the last step that changed a key, or 0. */
@@ -18,10 +18,10 @@ export interface RestoredKeys {
 }
 
 /** Number of restores in progress. The page sends their transactions one by one, so closing the tab would end them halfway. */
-let restoring = 0;
+let activeRestores = 0;
 
 addEventListener('beforeunload', (event) => {
-  if (restoring > 0) event.preventDefault();
+  if (activeRestores > 0) event.preventDefault();
 });
 
 /** Sends the transactions of a restore until it is complete or `stop` is aborted. An error says how far the restore has come. */
@@ -32,11 +32,11 @@ export async function restore(
 ): Promise<RestoredKeys> {
   const total = { revision: 0, restored: 0, skipped: 0, steps: 0 };
   let from: JsonBytes | undefined;
-  restoring += 1;
+  activeRestores += 1;
   try {
     do {
       if (stop?.aborted) throw new Error('you closed the dialog');
-      const step = await call('keys/restore', { ...request, from: from && sent(from) });
+      const step = await call('keys/restore', { ...request, from: from && toArgument(from) });
       total.restored += step.restored;
       total.skipped += step.skipped;
       // A step that changes nothing returns the latest revision, which may be somebody else's write.
@@ -52,15 +52,15 @@ export async function restore(
       error.message = `The restore stopped after ${formatCount(total.restored, 'key')} had been put back: ${error.message}`;
     throw error;
   } finally {
-    restoring -= 1;
-    if (total.steps > 0) wrote(total.revision);
+    activeRestores -= 1;
+    if (total.steps > 0) recordOwnWrite(total.revision);
   }
   return total;
 }
 
 /** Shows a toast for a write, with an Undo button that restores the keys to the revision before it. */
-export function done(text: string, scope: Scope, revision: number): void {
-  wrote(revision);
+export function toastWithUndo(text: string, scope: Scope, revision: number): void {
+  recordOwnWrite(revision);
   const undo = async (): Promise<void> => {
     const { restored, skipped } = await restore({ ...scope, revision: revision - 1, seenRevision: revision });
     const left = `Put back ${formatCount(restored, 'key')}, but not ${formatCount(skipped, 'key')} with a lease or a TTL, or below quorate/. History shows their values.`;
@@ -74,19 +74,19 @@ export async function deleteKeys(rows: readonly Pick<KeyRow, 'key' | 'modRevisio
   const count = formatCount(rows.length, 'key');
   const body = (
     <ul class="keys-names">
-      {rows.slice(0, NAMED_MAX).map(({ key }) => (
+      {rows.slice(0, LISTED_KEYS_MAX).map(({ key }) => (
         <li key={key.base64}>
           <KeyText value={key} />
         </li>
       ))}
-      {rows.length > NAMED_MAX && <li class="muted">and {rows.length - NAMED_MAX} more</li>}
+      {rows.length > LISTED_KEYS_MAX && <li class="muted">and {rows.length - LISTED_KEYS_MAX} more</li>}
     </ul>
   );
   if (!(await confirm({ title: `Delete ${count}?`, body, action: `Delete ${count}`, danger: true }))) return false;
   const { revision } = await call('keys/delete', {
-    keys: rows.map(({ key, modRevision }) => ({ key: sent(key), ifRevision: modRevision })),
+    keys: rows.map(({ key, modRevision }) => ({ key: toArgument(key), ifRevision: modRevision })),
   });
-  done(`Deleted ${count}.`, { keys: rows.map(({ key }) => sent(key)) }, revision);
+  toastWithUndo(`Deleted ${count}.`, { keys: rows.map(({ key }) => toArgument(key)) }, revision);
   return true;
 }
 
@@ -100,7 +100,7 @@ export async function deleteFolder(prefix: JsonBytes, keys: number, seenRevision
   );
   if (!(await confirm({ title: `Delete a folder of ${count}?`, body, action: `Delete ${count}`, danger: true })))
     return;
-  const { revision, deleted } = await call('keys/delete-prefix', { prefix: sent(prefix), seenRevision });
-  if (deleted > 0) done(`Deleted ${formatCount(deleted, 'key')}.`, { prefix: sent(prefix) }, revision);
+  const { revision, deleted } = await call('keys/delete-prefix', { prefix: toArgument(prefix), seenRevision });
+  if (deleted > 0) toastWithUndo(`Deleted ${formatCount(deleted, 'key')}.`, { prefix: toArgument(prefix) }, revision);
   else toast('The folder was empty already.');
 }

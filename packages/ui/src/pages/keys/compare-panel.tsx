@@ -8,9 +8,9 @@ import { setParams } from '../../common/route.js';
 import { AllDone, Button, Field, Loaded, Panel } from '../../kit/index.js';
 import type { JsonBytes } from '../../protocol/common.js';
 import type { Difference } from '../../protocol/keys.js';
-import { sent } from './bytes.js';
+import { toArgument } from './bytes.js';
 import { Differences } from './differences.js';
-import { atRevision, type Place, scopeOf } from './parts.js';
+import { atRevision, type KeyOrPrefix, scopeOf } from './parts.js';
 import { type Restore, RestoreDialog } from './restore-dialog.js';
 
 const PAGE_KEYS = 200;
@@ -44,12 +44,12 @@ function RevisionField({
   );
 }
 
-function Compared({
+function ComparisonResult({
   place,
   before,
   after,
 }: {
-  readonly place: Place;
+  readonly place: KeyOrPrefix;
   readonly before: number;
   readonly after: number;
 }): VNode {
@@ -59,7 +59,7 @@ function Compared({
     for (let from = first; ; ) {
       const page = await call(
         'keys/compare',
-        { ...scopeOf(place), before, after, from: from && sent(from), limit: PAGE_KEYS - differences.length },
+        { ...scopeOf(place), before, after, from: from && toArgument(from), limit: PAGE_KEYS - differences.length },
         abort,
       );
       differences.push(...page.differences);
@@ -94,7 +94,7 @@ export function ComparePanel({
   before,
   after,
 }: {
-  readonly place: Place;
+  readonly place: KeyOrPrefix;
   readonly before: number;
   readonly after: number;
 }): VNode {
@@ -122,7 +122,12 @@ export function ComparePanel({
         <RevisionField label="From revision" name="before" value={before} />
         <RevisionField label="To revision" name="after" value={after} />
       </div>
-      <Compared key={JSON.stringify([scopeOf(place), before, after])} place={place} before={before} after={after} />
+      <ComparisonResult
+        key={JSON.stringify([scopeOf(place), before, after])}
+        place={place}
+        before={before}
+        after={after}
+      />
       {restore && <RestoreDialog {...restore} onClose={() => setRestore(undefined)} />}
     </Panel>
   );

@@ -5,7 +5,7 @@ import { useMemo } from 'preact/hooks';
 import { formatCount } from '../../common/format.js';
 import { fromBase64, visibleText } from '../../common/text.js';
 import type { JsonBytes } from '../../protocol/common.js';
-import { formatsOf, hexOf, LARGE, show } from './formats.js';
+import { formatsOf, formatValue, hexOf, LARGE_VALUE_LENGTH } from './formats.js';
 
 const CONTEXT_LINES = 3;
 const LINES_MAX = 300;
@@ -26,12 +26,13 @@ function textsOf(before: JsonBytes | undefined, after: JsonBytes | undefined): s
   if (values.some((value) => value !== undefined && value.text === undefined)) {
     const [left, right] = values.map((value) => fromBase64(value?.base64 ?? '')) as [Uint8Array, Uint8Array];
     // Large binary values are shown from the line of their first difference on.
-    const first = Math.max(left.length, right.length) > LARGE ? left.findIndex((byte, at) => byte !== right[at]) : 0;
+    const first =
+      Math.max(left.length, right.length) > LARGE_VALUE_LENGTH ? left.findIndex((byte, at) => byte !== right[at]) : 0;
     const start = 16 * Math.floor((first < 0 ? left.length : first) / 16);
-    return [left, right].map((bytes) => hexOf(bytes.subarray(start, start + LARGE)));
+    return [left, right].map((bytes) => hexOf(bytes.subarray(start, start + LARGE_VALUE_LENGTH)));
   }
   const isJson = values.every((value) => value === undefined || formatsOf(value)[0] === 'json');
-  const texts = values.map((value) => (value === undefined ? '' : show(value, isJson ? 'json' : 'text')));
+  const texts = values.map((value) => (value === undefined ? '' : formatValue(value, isJson ? 'json' : 'text')));
   return texts[0] === texts[1] && before !== after ? values.map((value) => value?.text ?? '') : texts;
 }
 
@@ -67,14 +68,14 @@ function linesOf(before: JsonBytes | undefined, after: JsonBytes | undefined): L
   return lines.length > LINES_MAX ? [...lines.slice(0, LINES_MAX), gap(lines.length - LINES_MAX, 'more')] : lines;
 }
 
-function part(text: string, keeps: 'start' | 'end'): string {
+function truncatePart(text: string, keeps: 'start' | 'end'): string {
   const cut = keeps === 'start' ? `${text.slice(0, PART_MAX)}…` : `…${text.slice(-PART_MAX)}`;
   return (text.length > PART_MAX ? cut : text).replaceAll(/[^\t ]+/g, visibleText);
 }
 
 /** Highlights the part of a line that differs between its old and new version. */
-function marked({ text, partner }: Line): ComponentChildren {
-  if (partner === undefined) return part(text, 'start');
+function highlightChange({ text, partner }: Line): ComponentChildren {
+  if (partner === undefined) return truncatePart(text, 'start');
   const most = Math.min(text.length, partner.length);
   let [head, tail] = [0, 0];
   while (head < most && text[head] === partner[head]) head++;
@@ -85,9 +86,9 @@ function marked({ text, partner }: Line): ComponentChildren {
   for (let step = 0; step < 16 && head > 0 && isInWord(head); step++) head--;
   for (let step = 0; step < 16 && isInWord(end); step++) end++;
   return [
-    part(text.slice(0, head), 'end'),
-    <mark key="mark">{part(text.slice(head, end), 'start')}</mark>,
-    part(text.slice(end), 'start'),
+    truncatePart(text.slice(0, head), 'end'),
+    <mark key="mark">{truncatePart(text.slice(head, end), 'start')}</mark>,
+    truncatePart(text.slice(end), 'start'),
   ];
 }
 
@@ -107,7 +108,7 @@ export function Diff({
       {lines.length === 0 && <div class="gap">An empty value</div>}
       {lines.map((line, at) => (
         <div key={at} class={`${line.kind} ${TONES[line.kind]}`} data-sign={SIGNS[line.kind]}>
-          {line.kind === 'gap' ? line.text : marked(line)}
+          {line.kind === 'gap' ? line.text : highlightChange(line)}
         </div>
       ))}
     </div>

@@ -7,25 +7,25 @@ import { useResource } from '../../common/resource.js';
 import { Icon, KeyText, Loaded, Pill } from '../../kit/index.js';
 import type { JsonBytes } from '../../protocol/common.js';
 import type { Difference, ValueSummary } from '../../protocol/keys.js';
-import { rawOf, sent } from './bytes.js';
+import { rawOf, toArgument } from './bytes.js';
 import { Diff } from './diff.js';
 import { Kind } from './parts.js';
 
 /** Number of keys that are initially expanded. */
-const OPEN_FIRST = 3;
+const INITIALLY_EXPANDED = 3;
 
-interface Sides {
+interface ComparedRevisions {
   readonly before: number;
   readonly after: number;
   /** Whether `after` is about to be written, so that a lease that has ended matters. */
   readonly isRestore?: boolean;
 }
 
-function Values({ difference, before, after }: Sides & { readonly difference: Difference }): VNode {
+function Values({ difference, before, after }: ComparedRevisions & { readonly difference: Difference }): VNode {
   const load = (abort: AbortSignal): Promise<(JsonBytes | undefined)[]> => {
     const valueAt = async (summary: ValueSummary | undefined, revision: number): Promise<JsonBytes | undefined> => {
       if (summary === undefined || rawOf(summary.preview).length === summary.bytes) return summary?.preview;
-      return (await call('keys/get', { key: sent(difference.key), revision }, abort)).found?.value;
+      return (await call('keys/get', { key: toArgument(difference.key), revision }, abort)).found?.value;
     };
     return Promise.all([valueAt(difference.before, before), valueAt(difference.after, after)]);
   };
@@ -47,7 +47,7 @@ function Item({
   difference,
   isOpenFirst,
   ...sides
-}: Sides & { readonly difference: Difference; readonly isOpenFirst: boolean }): VNode {
+}: ComparedRevisions & { readonly difference: Difference; readonly isOpenFirst: boolean }): VNode {
   const [isOpen, setOpen] = useState(isOpenFirst);
   const { key, before, after } = difference;
   return (
@@ -66,11 +66,14 @@ function Item({
   );
 }
 
-export function Differences({ differences, ...sides }: Sides & { readonly differences: readonly Difference[] }): VNode {
+export function Differences({
+  differences,
+  ...sides
+}: ComparedRevisions & { readonly differences: readonly Difference[] }): VNode {
   return (
     <ul class="keys-differences" aria-label="Differences">
       {differences.map((difference, at) => (
-        <Item key={difference.key.base64} difference={difference} isOpenFirst={at < OPEN_FIRST} {...sides} />
+        <Item key={difference.key.base64} difference={difference} isOpenFirst={at < INITIALLY_EXPANDED} {...sides} />
       ))}
     </ul>
   );

@@ -5,7 +5,7 @@ import type { JsonBytes } from '../../protocol/common.js';
 export type Format = 'text' | 'json' | 'hex';
 
 /** Characters or bytes beyond which a value is not formatted, and is shown in parts. */
-export const LARGE = 100_000;
+export const LARGE_VALUE_LENGTH = 100_000;
 /** Depth from which JSON is indented no further, so that a deeply nested value does not grow quadratically. */
 const DEPTH_MAX = 20;
 const TOKEN = /"(?:[^"\\]|\\.)*"|\[\s*\]|\{\s*\}|[[\]{},:]|[^\s"[\]{},:]+/g;
@@ -67,13 +67,13 @@ export function bytesOfHex(text: string): Uint8Array {
 /** Returns the formats in which a value can be edited, the best first. */
 export function formatsOf({ text }: JsonBytes): readonly [Format, ...Format[]] {
   if (text === undefined) return ['hex'];
-  if (text.length > LARGE) return ['text', 'hex'];
+  if (text.length > LARGE_VALUE_LENGTH) return ['text', 'hex'];
   const isJson = jsonError(text) === undefined;
   if (isJson) return /^\s*[[{]/.test(text) ? ['json', 'text', 'hex'] : ['text', 'json', 'hex'];
   return /[^\P{Cc}\t\r\n]/u.test(text) ? ['hex', 'text'] : ['text', 'json', 'hex'];
 }
 
-export function show(value: JsonBytes, format: Format): string {
+export function formatValue(value: JsonBytes, format: Format): string {
   if (format === 'hex' || value.text === undefined) return hexOf(fromBase64(value.base64));
   // JSON of several lines keeps its own layout, which an edit would otherwise replace unseen.
   const indents = format === 'json' && !/[\r\n]/.test(value.text) && jsonError(value.text) === undefined;

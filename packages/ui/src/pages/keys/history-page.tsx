@@ -4,7 +4,7 @@ import { useMemo } from 'preact/hooks';
 import { call, type PageResponseOf } from '../../common/calls.js';
 import { formatCount, formatNumber, formatSize } from '../../common/format.js';
 import { type Resource, useResource } from '../../common/resource.js';
-import { go, setParams } from '../../common/route.js';
+import { navigate, setParams } from '../../common/route.js';
 import { session } from '../../common/session.js';
 import { visibleText } from '../../common/text.js';
 import {
@@ -21,19 +21,19 @@ import {
   Table,
 } from '../../kit/index.js';
 import type { Change } from '../../protocol/keys.js';
-import { asParam, numberParam, ofText, param, ROOT, sent } from './bytes.js';
+import { asParam, EMPTY_BYTES, numberParam, ofText, param, toArgument } from './bytes.js';
 import { ComparePanel } from './compare-panel.js';
-import { useLive, useSteady } from './live.js';
-import { Author, atRevision, Kind, type Place, paramsOf, When } from './parts.js';
-import { BackInTime, PastStrip, usePastRevision } from './past.js';
+import { useLiveReload, useStableRows } from './live.js';
+import { Author, atRevision, ChangeTime, type KeyOrPrefix, Kind, paramsOf } from './parts.js';
+import { BackInTime, PastRevisionBanner, usePastRevision } from './past.js';
 
 const PAGE_ROWS = 100;
 
 type Changes = PageResponseOf<'keys/changes'> & { readonly scope: string };
 
 /** Loads the newest changes up to a revision. Later loads ask only for the revisions since the last. */
-function useChanges({ prefix, key }: Place, revision: number | undefined): Resource<Changes> {
-  const subject = key === undefined ? { prefix: sent(prefix) } : { key: sent(key) };
+function useChanges({ prefix, key }: KeyOrPrefix, revision: number | undefined): Resource<Changes> {
+  const subject = key === undefined ? { prefix: toArgument(prefix) } : { key: toArgument(key) };
   const scope = JSON.stringify([subject, revision]);
   const known = useMemo((): { changes?: Changes } => ({}), [scope]);
   const load = async (abort: AbortSignal): Promise<Changes> => {
@@ -57,7 +57,7 @@ function useChanges({ prefix, key }: Place, revision: number | undefined): Resou
     }
   };
   const resource = useResource(load, [scope], { keepsPrevious: true });
-  useLive(resource, revision === undefined);
+  useLiveReload(resource, revision === undefined);
   return resource;
 }
 
@@ -94,12 +94,12 @@ function columnsOf(isOfKey: boolean, hasUsers: boolean): Column<Change>[] {
       kind: 'number',
       ...(!isOfKey && { width: 184 }),
       ...needs,
-      cell: (change) => <When {...change} />,
+      cell: (change) => <ChangeTime {...change} />,
     },
   ];
 }
 
-function Start({ oldest }: Changes): VNode {
+function HistoryStartNote({ oldest }: Changes): VNode {
   return (
     <>{oldest > 1 ? `The history up to ${atRevision(oldest)} has been compacted.` : 'This is the whole history.'}</>
   );
@@ -115,7 +115,7 @@ function compare({ oldest, latest, changes }: Changes): void {
 }
 
 function ChangeTable(props: {
-  place: Place;
+  place: KeyOrPrefix;
   changes: Changes;
   rows: readonly Change[];
   openKey: string | undefined;
@@ -124,7 +124,7 @@ function ChangeTable(props: {
   const { next, oldest } = changes;
   const footer =
     next === undefined ? (
-      <Start {...changes} />
+      <HistoryStartNote {...changes} />
     ) : (
       <>
         {formatCount(rows.length, 'change')}
@@ -137,11 +137,11 @@ function ChangeTable(props: {
   const isAll = place.key === undefined && place.prefix.base64 === '';
   const empty = isAll ? (
     <NothingYet icon="history" title="No changes to show">
-      {oldest > 1 ? <Start {...changes} /> : 'Each write will appear here, and can be undone.'}
+      {oldest > 1 ? <HistoryStartNote {...changes} /> : 'Each write will appear here, and can be undone.'}
     </NothingYet>
   ) : (
-    <NothingFound title="No changes here" onClear={() => go('history')}>
-      {oldest > 1 && <Start {...changes} />}
+    <NothingFound title="No changes here" onClear={() => navigate('history')}>
+      {oldest > 1 && <HistoryStartNote {...changes} />}
     </NothingFound>
   );
   // The version that a compaction has kept has no revision before it, so it is compared with the present.
@@ -165,12 +165,12 @@ function ChangeTable(props: {
 }
 
 export function HistoryPage(): VNode {
-  const place = { prefix: param('prefix') ?? ROOT, key: param('key') };
+  const place = { prefix: param('prefix') ?? EMPTY_BYTES, key: param('key') };
   const { prefix, key } = place;
   const [revision, before, after] = [usePastRevision(), numberParam('before'), numberParam('after')];
   const resource = useChanges(place, revision);
   const { data } = resource;
-  const steady = useSteady(data?.changes ?? [], {
+  const steady = useStableRows(data?.changes ?? [], {
     idOf: rowKey,
     scope: data?.scope ?? '',
     latest: data?.latest ?? 0,
@@ -178,7 +178,7 @@ export function HistoryPage(): VNode {
   });
   const actions = (
     <>
-      <Button icon={key ? 'key' : 'folder'} onClick={() => go('keys', paramsOf(place))}>
+      <Button icon={key ? 'key' : 'folder'} onClick={() => navigate('keys', paramsOf(place))}>
         {key ? 'Open the key' : 'Open the folder'}
       </Button>
       <Button disabled={data === undefined} onClick={() => data && compare(data)}>
@@ -192,7 +192,7 @@ export function HistoryPage(): VNode {
       title="History"
       summary={data && `revisions ${formatNumber(data.oldest)} to ${formatNumber(data.latest)}`}
       actions={actions}
-      past={revision !== undefined && <PastStrip place={place} revision={revision} />}
+      past={revision !== undefined && <PastRevisionBanner place={place} revision={revision} />}
       panel={
         before !== undefined && after !== undefined && <ComparePanel place={place} before={before} after={after} />
       }
@@ -210,7 +210,7 @@ export function HistoryPage(): VNode {
           </Pill>
         )}
         <span class="grow" />
-        <NewRows count={steady.waiting} onShow={steady.showAll} />
+        <NewRows count={steady.hiddenCount} onShow={steady.showAll} />
       </div>
       <Loaded resource={resource}>
         {(changes) => (

@@ -6,29 +6,29 @@ import { call } from '../../common/calls.js';
 import { now } from '../../common/clock.js';
 import { formatAge, formatNumber, formatSize } from '../../common/format.js';
 import { type Resource, useResource } from '../../common/resource.js';
-import { go, setParams } from '../../common/route.js';
+import { navigate, setParams } from '../../common/route.js';
 import { session } from '../../common/session.js';
 import { fromBase64, visibleText } from '../../common/text.js';
 import {
-  attempt,
   Button,
   CopyAsCode,
   CopyButton,
-  Facts,
   Flash,
   KeyText,
   Loaded,
   NothingFound,
   Notice,
   Panel,
+  PropertyList,
+  runWithErrorToast,
 } from '../../kit/index.js';
 import type { JsonBytes } from '../../protocol/common.js';
-import type { Found } from '../../protocol/keys.js';
-import { asParam, ofBytes, ROOT, sent } from './bytes.js';
+import type { KeyDetails } from '../../protocol/keys.js';
+import { asParam, EMPTY_BYTES, ofBytes, toArgument } from './bytes.js';
 import { deleteKeys } from './changes.js';
 import { formatsOf } from './formats.js';
-import { useLive } from './live.js';
-import { Author, atRevision, samplesOf, When } from './parts.js';
+import { useLiveReload } from './live.js';
+import { Author, atRevision, ChangeTime, samplesOf } from './parts.js';
 import { SaveDialog } from './save-dialog.js';
 import { type Edit, editOf, ValueField, valueOf } from './value-field.js';
 
@@ -36,7 +36,7 @@ import { type Edit, editOf, ValueField, valueOf } from './value-field.js';
 const FILE_BYTES_MAX = 1.5 * 1024 * 1024;
 
 interface Draft {
-  readonly base: Found;
+  readonly base: KeyDetails;
   readonly edit: Edit;
 }
 
@@ -58,7 +58,7 @@ function Countdown({
   lease,
   loadedAt,
 }: {
-  readonly lease: NonNullable<Found['lease']>;
+  readonly lease: NonNullable<KeyDetails['lease']>;
   readonly loadedAt: number;
 }): VNode {
   const left =
@@ -72,17 +72,17 @@ function Countdown({
   );
 }
 
-function KeyFacts({ found, loadedAt }: { readonly found: Found; readonly loadedAt: number }): VNode {
+function KeyMetadata({ found, loadedAt }: { readonly found: KeyDetails; readonly loadedAt: number }): VNode {
   const { lease } = found;
   const facts = {
-    Changed: <When {...found} />,
+    Changed: <ChangeTime {...found} />,
     By: <Author {...found} />,
     Revision: <Flash value={formatNumber(found.modRevision)} />,
     Version: `${formatNumber(found.version)}, created at ${atRevision(found.createRevision)}`,
     Size: formatSize(found.bytes),
     [lease?.isTtl ? 'TTL' : 'Lease']: lease && <Countdown lease={lease} loadedAt={loadedAt} />,
   };
-  return <Facts facts={facts} />;
+  return <PropertyList facts={facts} />;
 }
 
 function download(name: JsonBytes, value: JsonBytes): void {
@@ -119,24 +119,29 @@ function Upload({ onValue }: { readonly onValue: (value: JsonBytes) => void }): 
         label="Replace with a file"
         onClick={() => input.current?.click()}
       />
-      <input ref={input} type="file" hidden onChange={({ currentTarget }) => void attempt(() => take(currentTarget))} />
+      <input
+        ref={input}
+        type="file"
+        hidden
+        onChange={({ currentTarget }) => void runWithErrorToast(() => take(currentTarget))}
+      />
     </>
   );
 }
 
-interface Read {
+interface KeyReadResult {
   readonly latest: number;
-  readonly found: Found | undefined;
+  readonly found: KeyDetails | undefined;
 }
 
 /** Loads a key. The value is sent again only if it has changed. */
-function useKey(name: JsonBytes, revision: number | undefined): Resource<Read> {
-  const known = useRef<Found | undefined>(undefined);
-  const load = async (abort: AbortSignal): Promise<Read> => {
+function useKey(name: JsonBytes, revision: number | undefined): Resource<KeyReadResult> {
+  const known = useRef<KeyDetails | undefined>(undefined);
+  const load = async (abort: AbortSignal): Promise<KeyReadResult> => {
     const before = known.current;
     const { latest, found } = await call(
       'keys/get',
-      { key: sent(name), revision, knownRevision: before?.modRevision },
+      { key: toArgument(name), revision, knownRevision: before?.modRevision },
       abort,
     );
     known.current = found && { ...found, value: found.value ?? before?.value };
@@ -144,13 +149,13 @@ function useKey(name: JsonBytes, revision: number | undefined): Resource<Read> {
   };
   // Poll a key with a lease, because a renewal changes no revision and so triggers no reload.
   const resource = useResource(load, [revision], { keepsPrevious: true, everyMs: known.current?.lease && 2000 });
-  useLive(resource, revision === undefined);
+  useLiveReload(resource, revision === undefined);
   return resource;
 }
 
 /** Returns the unedited value in the chosen format, and the function that turns an edit into a draft. */
-function useEdit(name: JsonBytes, base: Found | undefined, isPast: boolean): [Edit, (edit: Edit) => void] {
-  const value = base?.value ?? ROOT;
+function useEdit(name: JsonBytes, base: KeyDetails | undefined, isPast: boolean): [Edit, (edit: Edit) => void] {
+  const value = base?.value ?? EMPTY_BYTES;
   const [format, setFormat] = useState<Edit['format'] | undefined>(undefined);
   const clean = useMemo(
     () => editOf(value, format && formatsOf(value).includes(format) ? format : undefined),
@@ -169,20 +174,20 @@ interface Props {
   readonly revision: number | undefined;
 }
 
-interface Edited {
+interface DraftProps {
   readonly draft: Draft | undefined;
-  readonly found: Found | undefined;
+  readonly found: KeyDetails | undefined;
 }
 
 /** Opens the save dialog for a value. Undefined at a past revision, where nothing can be saved. */
-type Review = ((value: JsonBytes) => void) | undefined;
+type OpenSaveDialog = ((value: JsonBytes) => void) | undefined;
 
-function Missing({ revision }: Pick<Props, 'revision'>): VNode {
+function MissingKey({ revision }: Pick<Props, 'revision'>): VNode {
   if (revision !== undefined) return <NothingFound title={`This key did not exist at ${atRevision(revision)}`} />;
   return <NothingFound title="This key does not exist">If it was deleted, its history can put it back.</NothingFound>;
 }
 
-function Overtaken({ draft, found }: Edited): VNode | null {
+function ConcurrentChangeNotice({ draft, found }: DraftProps): VNode | null {
   if (draft?.base.modRevision === found?.modRevision) return null;
   return (
     <Notice tone="warn">
@@ -191,7 +196,7 @@ function Overtaken({ draft, found }: Edited): VNode | null {
   );
 }
 
-function Tools({ name, value, onUpload }: { name: JsonBytes; value: JsonBytes; onUpload: Review }): VNode {
+function Tools({ name, value, onUpload }: { name: JsonBytes; value: JsonBytes; onUpload: OpenSaveDialog }): VNode {
   return (
     <>
       {value.text !== undefined && <CopyButton text={value.text} label="Copy the value" />}
@@ -201,7 +206,12 @@ function Tools({ name, value, onUpload }: { name: JsonBytes; value: JsonBytes; o
   );
 }
 
-function Footer({ name, found, draft, onSave }: Edited & { readonly name: JsonBytes; readonly onSave: Review }): VNode {
+function Footer({
+  name,
+  found,
+  draft,
+  onSave,
+}: DraftProps & { readonly name: JsonBytes; readonly onSave: OpenSaveDialog }): VNode {
   return (
     <>
       {onSave && (
@@ -211,7 +221,7 @@ function Footer({ name, found, draft, onSave }: Edited & { readonly name: JsonBy
       )}
       {draft && <Button onClick={() => setDraft(name, undefined)}>Discard</Button>}
       <span class="grow" />
-      <Button icon="history" label="History of this key" onClick={() => go('history', asParam('key', name))}>
+      <Button icon="history" label="History of this key" onClick={() => navigate('history', asParam('key', name))}>
         History
       </Button>
       {found && (
@@ -237,8 +247,8 @@ export function KeyPanel({ name, revision }: Props): VNode {
   const isPast = revision !== undefined;
   const draft = isPast ? undefined : drafts.value.get(name.base64);
   const base = draft?.base ?? found;
-  const value = base?.value ?? ROOT;
-  const [saved, setSaved] = useState<{ base: Found; value: JsonBytes } | undefined>(undefined);
+  const value = base?.value ?? EMPTY_BYTES;
+  const [saved, setSaved] = useState<{ base: KeyDetails; value: JsonBytes } | undefined>(undefined);
   const [clean, onEdit] = useEdit(name, base, isPast);
   const review = (next: JsonBytes): void => setSaved(base && { base, value: next });
   const actions = (
@@ -259,7 +269,7 @@ export function KeyPanel({ name, revision }: Props): VNode {
       <Loaded resource={resource}>
         {() => (
           <>
-            {base === undefined && <Missing revision={revision} />}
+            {base === undefined && <MissingKey revision={revision} />}
             {base && (
               <ValueField
                 edit={draft?.edit ?? clean}
@@ -269,8 +279,8 @@ export function KeyPanel({ name, revision }: Props): VNode {
                 actions={<Tools name={name} value={value} onUpload={isPast ? undefined : review} />}
               />
             )}
-            {draft && <Overtaken draft={draft} found={found} />}
-            {found && <KeyFacts found={found} loadedAt={resource.loadedAt} />}
+            {draft && <ConcurrentChangeNotice draft={draft} found={found} />}
+            {found && <KeyMetadata found={found} loadedAt={resource.loadedAt} />}
           </>
         )}
       </Loaded>

@@ -6,12 +6,12 @@ import { setParams } from '../../common/route.js';
 import { visibleText } from '../../common/text.js';
 import { Button, type Column, Flash, Icon, KeyText, Pill, Table, Time } from '../../kit/index.js';
 import type { JsonBytes } from '../../protocol/common.js';
-import type { FolderRow, Hit, Size } from '../../protocol/keys.js';
+import type { FolderRow, SearchHit, Size } from '../../protocol/keys.js';
 import { asParam, ofRaw, param, rawOf } from './bytes.js';
 import { deleteKeys } from './changes.js';
 import { drafts } from './key-panel.js';
 
-export type ListingRow = FolderRow | Hit;
+export type ListingRow = FolderRow | SearchHit;
 
 export function nameOf(row: ListingRow): JsonBytes {
   return 'key' in row ? row.key : row.prefix;
@@ -37,7 +37,7 @@ function excerpt(bytes: JsonBytes): string {
     : bytes.text.replaceAll(/\s+/g, ' ').replaceAll(/[^ ]+/g, visibleText);
 }
 
-function Value({ row }: { readonly row: Hit }): VNode {
+function Value({ row }: { readonly row: SearchHit }): VNode {
   if (row.inValue !== undefined) {
     const [before, match, after] = row.inValue;
     const isCut = !rawOf(row.preview).startsWith(rawOf(before) + rawOf(match));
@@ -156,7 +156,7 @@ function columnsOf({ prefix, gone, sizes }: KeyTableProps): Column<ListingRow>[]
 export function KeyTable(props: KeyTableProps): VNode {
   const { rows, gone, isPast, empty, footer, onDeleted } = props;
   const [chosen, choose] = useState<ReadonlySet<string>>(new Set());
-  const canSelect = (row: ListingRow): row is Hit => 'key' in row && !gone?.has(idOf(row));
+  const canSelect = (row: ListingRow): row is SearchHit => 'key' in row && !gone?.has(idOf(row));
   const selected = rows.filter(canSelect).filter((row) => chosen.has(idOf(row)));
   const remove = async (): Promise<void> => {
     if (!(await deleteKeys(selected))) return;

@@ -2,8 +2,8 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 import { formatCount, formatNumber } from '../../common/format.js';
-import { remembered } from '../../common/preferences.js';
-import { go, href, route, setParams } from '../../common/route.js';
+import { persistedSignal } from '../../common/preferences.js';
+import { href, navigate, route, setParams } from '../../common/route.js';
 import { session } from '../../common/session.js';
 import {
   Button,
@@ -19,17 +19,17 @@ import {
   Segmented,
 } from '../../kit/index.js';
 import type { JsonBytes } from '../../protocol/common.js';
-import { asParam, ofRaw, ofText, param, ROOT, rawOf } from './bytes.js';
+import { asParam, EMPTY_BYTES, ofRaw, ofText, param, rawOf } from './bytes.js';
 import { deleteFolder } from './changes.js';
 import { KeyPanel } from './key-panel.js';
 import { idOf, KeyTable, type ListingRow, nameOf, Paging } from './key-table.js';
-import { type FolderListing, type Listed, useFolder, useSearch, useSizes, type Where } from './listing.js';
-import { type Steady, useSteady } from './live.js';
+import { type FolderListing, type ListingQuery, type SearchTarget, useFolder, useSearch, useSizes } from './listing.js';
+import { type StableRows, useStableRows } from './live.js';
 import { NewKey } from './new-key.js';
 import { atRevision, samplesOf } from './parts.js';
-import { BackInTime, PastStrip, usePastRevision } from './past.js';
+import { BackInTime, PastRevisionBanner, usePastRevision } from './past.js';
 
-const WHERE = [
+const SEARCH_TARGETS = [
   { value: 'both', label: 'Both' },
   { value: 'keys', label: 'Names' },
   { value: 'values', label: 'Values' },
@@ -39,7 +39,7 @@ const CRUMBS_MAX = 12;
 const FIRST_PAGE = asParam('from', undefined);
 
 /** The user's saved folder separators, with spaces between them. The URL may override them. */
-const usualSeparators = remembered('separators', '/');
+const savedSeparators = persistedSignal('separators', '/');
 
 function crumbsOf(prefix: JsonBytes, separators: readonly string[]): Crumb[] {
   const raw = rawOf(prefix);
@@ -59,9 +59,9 @@ function crumbsOf(prefix: JsonBytes, separators: readonly string[]): Crumb[] {
   return crumbs;
 }
 
-function Empty({ prefix, revision }: Listed): VNode {
+function Empty({ prefix, revision }: ListingQuery): VNode {
   const history = (
-    <Button icon="history" onClick={() => go('history', asParam('prefix', prefix))}>
+    <Button icon="history" onClick={() => navigate('history', asParam('prefix', prefix))}>
       Look for deleted keys
     </Button>
   );
@@ -82,9 +82,9 @@ function FolderTable({
   folder,
   steady,
 }: {
-  readonly listed: Listed;
+  readonly listed: ListingQuery;
   readonly folder: FolderListing;
-  readonly steady: Steady<ListingRow>;
+  readonly steady: StableRows<ListingRow>;
 }): VNode {
   const { rows, gone } = steady;
   const prefixes = rows.flatMap((row) => ('prefix' in row ? [row.prefix] : []));
@@ -116,9 +116,9 @@ function SearchTable({
   text,
   where,
 }: {
-  readonly listed: Listed;
+  readonly listed: ListingQuery;
   readonly text: string;
-  readonly where: Where;
+  readonly where: SearchTarget;
 }): VNode {
   const resource = useSearch(listed, text, where);
   return (
@@ -155,13 +155,13 @@ function SearchTable({
 }
 
 /** A change of the search or the separators begins at the first page again. */
-function change(params: Record<string, string | undefined>): void {
+function setListParams(params: Record<string, string | undefined>): void {
   setParams({ ...params, ...FIRST_PAGE }, { replace: true });
 }
 
-function separate(typed: string): void {
-  usualSeparators.value = typed;
-  change({ separators: typed === '/' ? undefined : typed });
+function setSeparators(typed: string): void {
+  savedSeparators.value = typed;
+  setListParams({ separators: typed === '/' ? undefined : typed });
 }
 
 function Toolbar({
@@ -172,7 +172,7 @@ function Toolbar({
   children,
 }: {
   readonly text: string;
-  readonly where: Where;
+  readonly where: SearchTarget;
   readonly separators: string;
   readonly onUp: (() => void) | undefined;
   readonly children: ComponentChildren;
@@ -183,14 +183,14 @@ function Toolbar({
       <SearchInput
         label="Search names and values"
         value={text}
-        onInput={(typed) => change({ search: typed || undefined })}
+        onInput={(typed) => setListParams({ search: typed || undefined })}
       />
       {text !== '' && (
         <Segmented
           label="Search in"
-          options={WHERE}
+          options={SEARCH_TARGETS}
           value={where}
-          onChange={(chosen) => change({ in: chosen === 'both' ? undefined : chosen })}
+          onChange={(chosen) => setListParams({ in: chosen === 'both' ? undefined : chosen })}
         />
       )}
       <span class="grow" />
@@ -205,7 +205,7 @@ function Toolbar({
             placeholder="none"
             spellcheck={false}
             autocapitalize="off"
-            onInput={(event) => separate(event.currentTarget.value)}
+            onInput={(event) => setSeparators(event.currentTarget.value)}
           />
         </label>
       )}
@@ -214,7 +214,7 @@ function Toolbar({
 }
 
 function Actions(
-  props: Listed & { keys: number | undefined; latest: number | undefined; onCreate: () => void },
+  props: ListingQuery & { keys: number | undefined; latest: number | undefined; onCreate: () => void },
 ): VNode {
   const { prefix, revision, keys, latest, onCreate } = props;
   return (
@@ -223,7 +223,7 @@ function Actions(
         kind="quiet"
         icon="history"
         label="History of this folder"
-        onClick={() => go('history', asParam('prefix', prefix))}
+        onClick={() => navigate('history', asParam('prefix', prefix))}
       >
         <span class="keys-word">History</span>
       </Button>
@@ -250,15 +250,15 @@ function Actions(
 }
 
 export function KeysPage(): VNode {
-  const { search = '', in: given, separators: typed = usualSeparators.value } = route.value.params;
-  const where = WHERE.find(({ value }) => value === given)?.value ?? 'both';
+  const { search = '', in: given, separators: typed = savedSeparators.value } = route.value.params;
+  const where = SEARCH_TARGETS.find(({ value }) => value === given)?.value ?? 'both';
   const separators = typed.split(' ').filter(Boolean).slice(0, SEPARATORS_MAX);
-  const [prefix, key, revision] = [param('prefix') ?? ROOT, param('key'), usePastRevision()];
+  const [prefix, key, revision] = [param('prefix') ?? EMPTY_BYTES, param('key'), usePastRevision()];
   const listed = { prefix, from: param('from'), revision };
   const resource = useFolder(listed, separators);
   const folder = resource.data;
   const isCovered = (row: ListingRow): boolean => folder?.next === undefined || rawOf(nameOf(row)) < rawOf(folder.next);
-  const steady = useSteady<ListingRow>(folder?.children ?? [], {
+  const steady = useStableRows<ListingRow>(folder?.children ?? [], {
     idOf,
     scope: folder?.scope ?? '',
     latest: folder?.latest ?? 0,
@@ -277,16 +277,16 @@ export function KeysPage(): VNode {
       summary={keys !== undefined && <Flash key={prefix.base64} value={formatCount(keys, 'key')} />}
       path={path}
       actions={<Actions {...listed} keys={keys} latest={folder?.latest} onCreate={() => setCreating(true)} />}
-      past={revision !== undefined && <PastStrip place={{ prefix, key }} revision={revision} />}
+      past={revision !== undefined && <PastRevisionBanner place={{ prefix, key }} revision={revision} />}
       panel={key && <KeyPanel key={key.base64} name={key} revision={revision} />}
     >
       <Toolbar onUp={isRoot ? undefined : up} text={search} where={where} separators={typed}>
-        {search === '' && steady.waiting === 0 && steady.gone.size > 0 && (
+        {search === '' && steady.hiddenCount === 0 && steady.gone.size > 0 && (
           <Button small onClick={steady.showAll}>
             Hide {steady.gone.size} deleted
           </Button>
         )}
-        {search === '' && <NewRows count={steady.waiting} onShow={steady.showAll} />}
+        {search === '' && <NewRows count={steady.hiddenCount} onShow={steady.showAll} />}
       </Toolbar>
       {search === '' ? (
         <Loaded resource={resource}>{(data) => <FolderTable listed={listed} folder={data} steady={steady} />}</Loaded>

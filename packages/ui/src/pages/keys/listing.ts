@@ -4,14 +4,14 @@ import { call, type PageResponseOf } from '../../common/calls.js';
 import { type Resource, useResource } from '../../common/resource.js';
 import type { JsonBytes } from '../../protocol/common.js';
 import type { Size } from '../../protocol/keys.js';
-import { sent } from './bytes.js';
-import { settle, useLive } from './live.js';
+import { toArgument } from './bytes.js';
+import { debounce, useLiveReload } from './live.js';
 
 const PAGE_ROWS = 200;
 /** Number of keys up to which the sizes follow live changes. Measuring visits every key, so larger folders are measured once. */
 const LIVE_SIZES_MAX = 10_000;
 
-export interface Listed {
+export interface ListingQuery {
   readonly prefix: JsonBytes;
   readonly from: JsonBytes | undefined;
   readonly revision: number | undefined;
@@ -20,16 +20,19 @@ export interface Listed {
 /** `scope` identifies the request's arguments, because the previous listing stays visible until the next one arrives. */
 export type FolderListing = PageResponseOf<'keys/children'> & { readonly prefix: JsonBytes; readonly scope: string };
 
-export function useFolder({ prefix, from, revision }: Listed, separators: readonly string[]): Resource<FolderListing> {
+export function useFolder(
+  { prefix, from, revision }: ListingQuery,
+  separators: readonly string[],
+): Resource<FolderListing> {
   const scope = JSON.stringify([prefix.base64, from?.base64, revision, separators]);
   const load = async (abort: AbortSignal): Promise<FolderListing> => {
     const children: FolderListing['children'][number][] = [];
     for (let next = from; ; ) {
       const request = {
-        prefix: sent(prefix),
+        prefix: toArgument(prefix),
         separators,
         revision,
-        from: next && sent(next),
+        from: next && toArgument(next),
         limit: PAGE_ROWS - children.length,
       };
       const page = await call('keys/children', request, abort);
@@ -39,7 +42,7 @@ export function useFolder({ prefix, from, revision }: Listed, separators: readon
     }
   };
   const resource = useResource(load, [scope], { keepsPrevious: true });
-  useLive(resource, revision === undefined);
+  useLiveReload(resource, revision === undefined);
   return resource;
 }
 
@@ -49,12 +52,12 @@ export function useSizes(
   revision: number | undefined,
 ): ReadonlyMap<string, Size> | undefined {
   const load = async (abort: AbortSignal): Promise<{ latest: number; sizes: Map<string, Size> }> => {
-    if (revision !== undefined) await settle(abort);
+    if (revision !== undefined) await debounce(abort);
     const sizes = new Map<string, Size>();
     for (let from: JsonBytes | undefined; ; ) {
       const page = await call(
         'keys/sizes',
-        { prefixes: prefixes.map(sent), revision, from: from && sent(from) },
+        { prefixes: prefixes.map(toArgument), revision, from: from && toArgument(from) },
         abort,
       );
       for (const [at, { keys, bytes }] of page.sizes.entries()) {
@@ -70,26 +73,30 @@ export function useSizes(
     revision,
     prefixes.map(({ base64 }) => base64).join(),
   ]);
-  useLive(resource, revision === undefined && (folder.keys ?? 0) <= LIVE_SIZES_MAX);
+  useLiveReload(resource, revision === undefined && (folder.keys ?? 0) <= LIVE_SIZES_MAX);
   return resource.data?.sizes;
 }
 
-export type Where = 'both' | 'keys' | 'values';
+export type SearchTarget = 'both' | 'keys' | 'values';
 export type Search = PageResponseOf<'keys/search'> & { readonly isDone: boolean };
 
 /** The resource's data grows while the search runs. */
-export function useSearch({ prefix, from, revision }: Listed, text: string, where: Where): Resource<Search> {
+export function useSearch(
+  { prefix, from, revision }: ListingQuery,
+  text: string,
+  where: SearchTarget,
+): Resource<Search> {
   const [partial, setPartial] = useState<Search | undefined>(undefined);
   const load = async (abort: AbortSignal): Promise<Search> => {
-    await settle(abort);
+    await debounce(abort);
     for (let found: Search | undefined; ; ) {
       const [next, hits] = [found?.next ?? from, found?.hits ?? []];
       const request = {
-        prefix: sent(prefix),
+        prefix: toArgument(prefix),
         text,
         in: where,
         revision,
-        from: next && sent(next),
+        from: next && toArgument(next),
         limit: PAGE_ROWS - hits.length,
       };
       const page = await call('keys/search', request, abort);

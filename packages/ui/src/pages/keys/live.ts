@@ -8,15 +8,15 @@ import { revision } from '../../common/overview.js';
 import type { Resource } from '../../common/resource.js';
 
 /** The revision of this page's last write. */
-const written = signal(0);
+const lastWriteRevision = signal(0);
 
 /** Makes the lists show a write of this page at once. */
-export function wrote(at: number): void {
-  written.value = at;
+export function recordOwnWrite(at: number): void {
+  lastWriteRevision.value = at;
 }
 
-export function useLive(resource: Resource<{ readonly latest: number }>, isOn: boolean = true): void {
-  const wanted = Math.max(revision.value, written.value);
+export function useLiveReload(resource: Resource<{ readonly latest: number }>, isOn: boolean = true): void {
+  const wanted = Math.max(revision.value, lastWriteRevision.value);
   const loaded = resource.data?.latest;
   const asked = useRef(0);
   const [isBusy, setBusy] = useState(false);
@@ -29,12 +29,12 @@ export function useLive(resource: Resource<{ readonly latest: number }>, isOn: b
   }, [isOn, isBusy, resource.isLoading, wanted, loaded]);
 }
 
-export interface Steady<Row> {
+export interface StableRows<Row> {
   readonly rows: readonly Row[];
   /** The ids of deleted rows that are still displayed. */
   readonly gone: ReadonlySet<string>;
   /** Number of new rows that are hidden until showAll() is called. */
-  readonly waiting: number;
+  readonly hiddenCount: number;
   readonly showAll: () => void;
 }
 
@@ -42,7 +42,7 @@ export interface Steady<Row> {
  * Keeps the rows' positions stable, so that nothing moves under the pointer. The list is reset when `scope` changes, and after a write of
  * this page. `isCovered` says whether `fresh` would contain a row if it still existed.
  */
-export function useSteady<Row>(
+export function useStableRows<Row>(
   fresh: readonly Row[],
   {
     idOf,
@@ -50,12 +50,12 @@ export function useSteady<Row>(
     latest,
     isCovered,
   }: { idOf: (row: Row) => string; scope: string; latest: number; isCovered: (row: Row) => boolean },
-): Steady<Row> {
+): StableRows<Row> {
   const [shownTimes, setShownTimes] = useState(0);
   const kept = useRef({ scope: '', rows: fresh, write: 0 });
   const whole = `${shownTimes} ${scope}`;
   const before = kept.current;
-  const write = written.value <= latest ? written.value : before.write;
+  const write = lastWriteRevision.value <= latest ? lastWriteRevision.value : before.write;
   const byId = new Map(fresh.map((row) => [idOf(row), row]));
   const startsAnew = before.scope !== whole || before.rows.length === 0 || write !== before.write;
   const rows = startsAnew ? fresh : before.rows.map((row) => byId.get(idOf(row)) ?? row);
@@ -64,13 +64,13 @@ export function useSteady<Row>(
   return {
     rows,
     gone: new Set(missing.filter(isCovered).map(idOf)),
-    waiting: fresh.length - (rows.length - missing.length),
+    hiddenCount: fresh.length - (rows.length - missing.length),
     showAll: () => setShownTimes(shownTimes + 1),
   };
 }
 
 /** Waits until the user has stopped typing or dragging. Rejects if the result is no longer wanted. */
-export async function settle(abort: AbortSignal): Promise<void> {
+export async function debounce(abort: AbortSignal): Promise<void> {
   await new Promise((resolve) => setTimeout(resolve, 150));
   abort.throwIfAborted();
 }

@@ -5,24 +5,28 @@ import { call } from '../../common/calls.js';
 import { setParams } from '../../common/route.js';
 import { Dialog, Field } from '../../kit/index.js';
 import type { JsonBytes } from '../../protocol/common.js';
-import { asParam, ofBytes, ofText, ROOT, sent } from './bytes.js';
-import { done } from './changes.js';
-import { bytesOfHex, hexError, show } from './formats.js';
+import { asParam, EMPTY_BYTES, ofBytes, ofText, toArgument } from './bytes.js';
+import { toastWithUndo } from './changes.js';
+import { bytesOfHex, formatValue, hexError } from './formats.js';
 import { editOf, ValueField, valueOf } from './value-field.js';
 
 export function NewKey({ prefix, onClose }: { readonly prefix: JsonBytes; readonly onClose: () => void }): VNode {
   const [isHex, setHex] = useState(prefix.text === undefined);
-  const [name, setName] = useState(prefix.text ?? show(prefix, 'hex'));
-  const [edit, setEdit] = useState(editOf(ROOT));
+  const [name, setName] = useState(prefix.text ?? formatValue(prefix, 'hex'));
+  const [edit, setEdit] = useState(editOf(EMPTY_BYTES));
   const error = isHex ? hexError(name) : undefined;
   const key = isHex ? ofBytes(bytesOfHex(name)) : ofText(name);
   const create = async (): Promise<void> => {
-    const { revision } = await call('keys/put', { key: sent(key), value: sent(valueOf(edit)), ifRevision: 0 });
-    done('Created the key.', { keys: [sent(key)] }, revision);
+    const { revision } = await call('keys/put', {
+      key: toArgument(key),
+      value: toArgument(valueOf(edit)),
+      ifRevision: 0,
+    });
+    toastWithUndo('Created the key.', { keys: [toArgument(key)] }, revision);
     setParams(asParam('key', key));
   };
   const switchForm = (): void => {
-    setName(isHex ? (key.text ?? '') : show(key, 'hex').replaceAll(/\s+/g, ' '));
+    setName(isHex ? (key.text ?? '') : formatValue(key, 'hex').replaceAll(/\s+/g, ' '));
     setHex(!isHex);
   };
   return (

@@ -3,27 +3,27 @@ import type { VNode } from 'preact';
 import { formatNumber } from '../../common/format.js';
 import type { Params } from '../../common/route.js';
 import { endpoint, session } from '../../common/session.js';
-import { shellWord } from '../../common/text.js';
+import { shellQuote } from '../../common/text.js';
 import { KeyText, type Samples, Status, Time } from '../../kit/index.js';
 import type { JsonBytes } from '../../protocol/common.js';
 import type { Authorship, ChangeKind, Scope } from '../../protocol/keys.js';
-import { asParam, sent } from './bytes.js';
+import { asParam, toArgument } from './bytes.js';
 
 /** One key, or all keys below a prefix. */
-export interface Place {
+export interface KeyOrPrefix {
   readonly prefix: JsonBytes;
   readonly key?: JsonBytes | undefined;
 }
 
-export function scopeOf({ prefix, key }: Place): Scope {
-  return key === undefined ? { prefix: sent(prefix) } : { keys: [sent(key)] };
+export function scopeOf({ prefix, key }: KeyOrPrefix): Scope {
+  return key === undefined ? { prefix: toArgument(prefix) } : { keys: [toArgument(key)] };
 }
 
-export function paramsOf({ prefix, key }: Place): Params {
+export function paramsOf({ prefix, key }: KeyOrPrefix): Params {
   return { ...asParam('prefix', prefix), ...asParam('key', key) };
 }
 
-export function PlaceName({ place: { prefix, key } }: { readonly place: Place }): VNode {
+export function KeyOrPrefixName({ place: { prefix, key } }: { readonly place: KeyOrPrefix }): VNode {
   return key === undefined && prefix.base64 === '' ? <>all keys</> : <KeyText value={key ?? prefix} wrap />;
 }
 
@@ -39,7 +39,7 @@ export function Author({ user }: Authorship): VNode {
   );
 }
 
-export function When({ dateMs }: Authorship): VNode {
+export function ChangeTime({ dateMs }: Authorship): VNode {
   if (dateMs !== undefined) return <Time at={dateMs} />;
   return (
     <span
@@ -75,10 +75,10 @@ export function samplesOf(
   const words = isPut ? ['put', key.text, value] : ['get', ...(revision ? [`--rev=${revision}`] : []), '--', key.text];
   return {
     TypeScript: `import { connect } from 'quorate/client';\nconst store = await connect({ endpoints: ['${endpoint()}'] });\nawait store.kv.${call};`,
-    curl: `curl ${endpoint()}/v3/kv/${isPut ? 'put' : 'range'} -d ${shellWord(body)}`,
+    curl: `curl ${endpoint()}/v3/kv/${isPut ? 'put' : 'range'} -d ${shellQuote(body)}`,
     // No argument of a program can contain a zero byte.
     ...(key.text?.includes('\0') === false && {
-      etcdctl: `etcdctl --endpoints ${endpoint()} ${words.map((word = '') => shellWord(word)).join(' ')}`,
+      etcdctl: `etcdctl --endpoints ${endpoint()} ${words.map((word = '') => shellQuote(word)).join(' ')}`,
     }),
   };
 }

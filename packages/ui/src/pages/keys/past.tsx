@@ -4,12 +4,12 @@ import { useEffect, useState } from 'preact/hooks';
 import { CallError, call, messageOf } from '../../common/calls.js';
 import { formatNumber } from '../../common/format.js';
 import { useCall } from '../../common/resource.js';
-import { go, route, setParams } from '../../common/route.js';
+import { navigate, route, setParams } from '../../common/route.js';
 import { Button, Time, toast } from '../../kit/index.js';
 import type { ReadableRevisions } from '../../protocol/keys.js';
 import { numberParam } from './bytes.js';
-import { useLive } from './live.js';
-import { type Place, paramsOf } from './parts.js';
+import { useLiveReload } from './live.js';
+import { type KeyOrPrefix, paramsOf } from './parts.js';
 import { RestoreDialog } from './restore-dialog.js';
 
 /** Returns the revision in the URL. A time in the URL is replaced by its revision. */
@@ -40,13 +40,19 @@ export function BackInTime({ latest }: { readonly latest: number | undefined }):
   );
 }
 
-export function PastStrip({ place, revision }: { readonly place: Place; readonly revision: number }): VNode {
+export function PastRevisionBanner({
+  place,
+  revision,
+}: {
+  readonly place: KeyOrPrefix;
+  readonly revision: number;
+}): VNode {
   const moment = useCall('keys/moment', { revision }, { keepsPrevious: true });
   const [isRestoring, setRestoring] = useState(false);
   const [dragged, setDragged] = useState<number | undefined>(undefined);
   // Freeze the slider's range while the user drags it.
   const [isHeld, setHeld] = useState(false);
-  useLive(moment, !isHeld);
+  useLiveReload(moment, !isHeld);
   const refused =
     moment.error instanceof CallError ? (moment.error.details as ReadableRevisions | undefined) : undefined;
   const { oldest, latest } = moment.data ?? refused ?? { oldest: revision, latest: revision };
@@ -84,11 +90,14 @@ export function PastStrip({ place, revision }: { readonly place: Place; readonly
         onPointerUp={() => setHeld(false)}
       />
       {!isKeys && (
-        <Button small onClick={() => go('keys', { ...paramsOf(place), revision })}>
+        <Button small onClick={() => navigate('keys', { ...paramsOf(place), revision })}>
           Show the keys
         </Button>
       )}
-      <Button small onClick={() => go('history', { ...paramsOf(place), revision, before: revision, after: latest })}>
+      <Button
+        small
+        onClick={() => navigate('history', { ...paramsOf(place), revision, before: revision, after: latest })}
+      >
         Compare with now
       </Button>
       <Button small icon="undo" writes onClick={() => setRestoring(true)}>

@@ -7,12 +7,12 @@ import { useResource } from '../../common/resource.js';
 import { setParams } from '../../common/route.js';
 import { AllDone, Dialog, Loaded, Notice, toast } from '../../kit/index.js';
 import type { RestorePreview } from '../../protocol/keys.js';
-import { done, restore } from './changes.js';
+import { restore, toastWithUndo } from './changes.js';
 import { Differences } from './differences.js';
-import { atRevision, type Place, PlaceName, scopeOf } from './parts.js';
+import { atRevision, type KeyOrPrefix, KeyOrPrefixName, scopeOf } from './parts.js';
 
 export interface Restore {
-  readonly place: Place;
+  readonly place: KeyOrPrefix;
   readonly revision: number;
   /** Set to undo the changes up to this revision only. */
   readonly seenRevision?: number | undefined;
@@ -26,7 +26,7 @@ function sentenceOf({ counts, isMore }: RestorePreview): string {
   return `This ${new Intl.ListFormat('en').format(texts)}. The history stays as it is.`;
 }
 
-function Steps({ steps, isMore }: RestorePreview): VNode {
+function MultiTransactionNotice({ steps, isMore }: RestorePreview): VNode {
   return (
     <Notice tone="warn" title="This is too large for one transaction.">
       It takes {isMore ? 'at least ' : ''}
@@ -36,7 +36,7 @@ function Steps({ steps, isMore }: RestorePreview): VNode {
   );
 }
 
-function Unfinished(): VNode {
+function PartialPreviewNotice(): VNode {
   return (
     <Notice tone="warn" title="This preview has compared only the first keys.">
       The later keys are put back too. <code>quorate undo --dry-run</code> lists every difference.
@@ -63,7 +63,7 @@ function EndedLeases({
   );
 }
 
-function LeftAlone({ count }: { count: number }): VNode {
+function SkippedKeysNotice({ count }: { count: number }): VNode {
   return (
     <Notice tone="warn" title={`This skips ${formatCount(count, 'key')}.`}>
       Locks, sessions and other keys that have a lease or a TTL stay as they are. So do the records below{' '}
@@ -76,7 +76,7 @@ function titleOf({ place, revision, seenRevision }: Restore): VNode | string {
   if (seenRevision !== undefined) return `Undo ${atRevision(seenRevision)}`;
   return (
     <>
-      Put back <PlaceName place={place} /> as of {atRevision(revision)}
+      Put back <KeyOrPrefixName place={place} /> as of {atRevision(revision)}
     </>
   );
 }
@@ -99,7 +99,7 @@ export function RestoreDialog(props: Restore & { readonly onClose: () => void })
     try {
       const result = await restore({ ...request, seenRevision: seen }, setProgress, closing.signal);
       const text = `Put back ${formatCount(result.restored, 'key')}.`;
-      if (result.steps === 1) done(text, scope, result.revision);
+      if (result.steps === 1) toastWithUndo(text, scope, result.revision);
       else toast(text);
       setParams({ revision: undefined, time: undefined, before: undefined, after: undefined });
     } catch (error) {
@@ -127,9 +127,9 @@ export function RestoreDialog(props: Restore & { readonly onClose: () => void })
               <p role="status">
                 {progress === undefined ? sentenceOf(data) : `${formatCount(progress, 'key')} put back so far.`}
               </p>
-              {data.isMore && <Unfinished />}
-              {data.steps > 1 && <Steps {...data} />}
-              {data.leftAlone > 0 && <LeftAlone count={data.leftAlone} />}
+              {data.isMore && <PartialPreviewNotice />}
+              {data.steps > 1 && <MultiTransactionNotice {...data} />}
+              {data.leftAlone > 0 && <SkippedKeysNotice count={data.leftAlone} />}
               {data.leaseGone > 0 && (
                 <EndedLeases count={data.leaseGone} isOn={dropsLeases} onChange={setDropsLeases} />
               )}

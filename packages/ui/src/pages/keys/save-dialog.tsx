@@ -4,25 +4,25 @@ import { useState } from 'preact/hooks';
 import { CallError, call } from '../../common/calls.js';
 import { Button, Dialog, KeyText, Notice } from '../../kit/index.js';
 import type { JsonBytes } from '../../protocol/common.js';
-import type { Found } from '../../protocol/keys.js';
-import { sent } from './bytes.js';
-import { done } from './changes.js';
+import type { KeyDetails } from '../../protocol/keys.js';
+import { toArgument } from './bytes.js';
+import { toastWithUndo } from './changes.js';
 import { Diff } from './diff.js';
 import { atRevision } from './parts.js';
 
 interface Props {
   readonly name: JsonBytes;
   /** The version that was edited. */
-  readonly base: Found;
+  readonly base: KeyDetails;
   /** The version that the page saw last, or undefined if the key has been deleted. */
-  readonly current: Found | undefined;
+  readonly current: KeyDetails | undefined;
   readonly value: JsonBytes;
   /** Called when the edit has been saved or given up. */
   readonly onSettled: () => void;
   readonly onClose: () => void;
 }
 
-function ThreeTexts({ base, current: theirs, value }: Pick<Props, 'base' | 'current' | 'value'>): VNode {
+function ThreeWayDiff({ base, current: theirs, value }: Pick<Props, 'base' | 'current' | 'value'>): VNode {
   return (
     <div class="keys-three">
       <section aria-label="Before">
@@ -50,11 +50,15 @@ function ThreeTexts({ base, current: theirs, value }: Pick<Props, 'base' | 'curr
 export function SaveDialog({ name, base, current, value, onSettled, onClose }: Props): VNode {
   // The dialog does not follow live changes, so that a click never replaces a value that the user has not seen.
   const [theirs, setTheirs] = useState(current);
-  const key = sent(name);
+  const key = toArgument(name);
   const save = async (): Promise<void> => {
     try {
-      const { revision } = await call('keys/put', { key, value: sent(value), ifRevision: theirs?.modRevision ?? 0 });
-      done(`Saved as ${atRevision(revision)}.`, { keys: [key] }, revision);
+      const { revision } = await call('keys/put', {
+        key,
+        value: toArgument(value),
+        ifRevision: theirs?.modRevision ?? 0,
+      });
+      toastWithUndo(`Saved as ${atRevision(revision)}.`, { keys: [key] }, revision);
       onSettled();
     } catch (error) {
       if (error instanceof CallError && error.code === 'conflict') setTheirs((await call('keys/get', { key })).found);
@@ -113,7 +117,7 @@ export function SaveDialog({ name, base, current, value, onSettled, onClose }: P
           <>This key was deleted while you edited it.{base.lease && ' It would come back without its lease or TTL.'}</>
         )}
       </Notice>
-      <ThreeTexts base={base} current={theirs} value={value} />
+      <ThreeWayDiff base={base} current={theirs} value={value} />
     </Dialog>
   );
 }

@@ -4,7 +4,15 @@ import { useId, useMemo, useRef, useState } from 'preact/hooks';
 import { Button, Segmented, toast } from '../../kit/index.js';
 import type { JsonBytes } from '../../protocol/common.js';
 import { ofBytes, ofText } from './bytes.js';
-import { bytesOfHex, compactJson, errorIn, type Format, formatsOf, LARGE, show } from './formats.js';
+import {
+  bytesOfHex,
+  compactJson,
+  errorIn,
+  type Format,
+  formatsOf,
+  formatValue,
+  LARGE_VALUE_LENGTH,
+} from './formats.js';
 
 const LABELS = { text: 'Text', json: 'JSON', hex: 'Hex' } as const;
 
@@ -17,7 +25,7 @@ export interface Edit {
 }
 
 export function editOf(source: JsonBytes, format: Format = formatsOf(source)[0]): Edit {
-  const shown = show(source, format);
+  const shown = formatValue(source, format);
   return { source, format, shown, text: shown };
 }
 
@@ -48,7 +56,7 @@ function usePart(whole: string): Part {
   const [wanted, go] = useState(0);
   const cut = useRef({ whole: '', wanted, index: 0, count: 1, head: 0, tail: 0 });
   if (cut.current.whole !== whole || cut.current.wanted !== wanted) {
-    const count = whole.length > LARGE ? Math.ceil(whole.length / PART_LENGTH) : 1;
+    const count = whole.length > LARGE_VALUE_LENGTH ? Math.ceil(whole.length / PART_LENGTH) : 1;
     const index = Math.min(wanted, count - 1);
     const startOf = (at: number): number =>
       at * PART_LENGTH + (/[\udc00-\udfff]/.test(whole.charAt(at * PART_LENGTH)) ? 1 : 0);
@@ -116,7 +124,7 @@ export function ValueField(props: {
       toast('This value is not UTF-8, so only hex can show it.', { isError: true });
     else onEdit(editOf(value, next));
   };
-  const isLarge = edit.source.base64.length > (4 / 3) * LARGE;
+  const isLarge = edit.source.base64.length > (4 / 3) * LARGE_VALUE_LENGTH;
   const formats = isLarge ? (['text', 'hex'] as const) : (['text', 'json', 'hex'] as const);
   const part = usePart(text);
   const note =

@@ -2,7 +2,7 @@
 import type { VNode } from 'preact';
 import { call } from '../../common/calls.js';
 import { formatCount, formatNumber } from '../../common/format.js';
-import { attempt, Section, Segmented, Status } from '../../kit/index.js';
+import { runWithErrorToast, Section, Segmented, Status } from '../../kit/index.js';
 import type {
   LinearizabilityVerdict,
   PlaygroundClients,
@@ -53,7 +53,7 @@ function VerdictText({
 }
 
 function choose(consistency: ReadConsistency): void {
-  void attempt(() => call('playground/reads', { consistency }));
+  void runWithErrorToast(() => call('playground/reads', { consistency }));
 }
 
 export function Clients({ clients }: { readonly clients: PlaygroundClients }): VNode {

@@ -14,7 +14,7 @@ export function toneOf(tone: PlaygroundState['summary']['tone']): Tone {
 }
 
 /** Returns a member's role, or the state of its process if that is not running. */
-export function standingOf({ process, role }: PlaygroundMember): string {
+export function statusLabelOf({ process, role }: PlaygroundMember): string {
   const word = process === 'running' ? (role ?? process) : process;
   return word.charAt(0).toUpperCase() + word.slice(1);
 }

@@ -1,7 +1,7 @@
 /** The buttons that inject and heal faults of the chosen member and its links. */
 import type { VNode } from 'preact';
 import { call } from '../../common/calls.js';
-import { attempt, Button, Segmented } from '../../kit/index.js';
+import { Button, runWithErrorToast, Segmented } from '../../kit/index.js';
 import type { LinkState, MemberActionKind, PlaygroundMember, PlaygroundState } from '../../protocol/playground.js';
 import { isIsolated, linkOf } from './common.js';
 
@@ -55,7 +55,9 @@ export function Controls({
                   label={`Link between ${name} and ${to}`}
                   options={LINK_STATES}
                   value={linkOf(state, name, to)}
-                  onChange={(next) => void attempt(() => call('playground/link', { from: name, to, state: next }))}
+                  onChange={(next) =>
+                    void runWithErrorToast(() => call('playground/link', { from: name, to, state: next }))
+                  }
                 />
               </div>
             ),

@@ -12,8 +12,8 @@ interface Experiment {
   readonly target: 'leader' | 'follower' | 'majority';
   readonly kind: MemberActionKind;
   readonly verb: string;
-  readonly watch: string;
-  readonly mend: string;
+  readonly observation: string;
+  readonly healLabel: string;
   readonly isSerializable?: boolean;
 }
 
@@ -24,9 +24,9 @@ const EXPERIMENTS: readonly Experiment[] = [
     target: 'leader',
     kind: 'kill',
     verb: 'Kill',
-    watch:
+    observation:
       'The followers find its port closed, and elect the one with the longest log at once. After a pause of the leader instead, they wait until the bar of a timeout runs out.',
-    mend: 'Start it again',
+    healLabel: 'Start it again',
   },
   {
     title: 'Cut off the leader',
@@ -34,9 +34,9 @@ const EXPERIMENTS: readonly Experiment[] = [
     target: 'leader',
     kind: 'isolate',
     verb: 'Isolate',
-    watch:
+    observation:
       'Its new entries stay hollow, because no majority stores them. Wait for the next leader, then reconnect and watch those entries go.',
-    mend: 'Reconnect it',
+    healLabel: 'Reconnect it',
   },
   {
     title: 'Cut off a follower',
@@ -45,8 +45,9 @@ const EXPERIMENTS: readonly Experiment[] = [
     target: 'follower',
     kind: 'isolate',
     verb: 'Isolate',
-    watch: 'Watch its term. A member first asks whether it could win, and raises its term only if a majority says yes.',
-    mend: 'Reconnect it',
+    observation:
+      'Watch its term. A member first asks whether it could win, and raises its term only if a majority says yes.',
+    healLabel: 'Reconnect it',
   },
   {
     title: 'Lose the majority',
@@ -54,9 +55,9 @@ const EXPERIMENTS: readonly Experiment[] = [
     target: 'majority',
     kind: 'kill',
     verb: 'Kill',
-    watch:
+    observation:
       'The leader steps down, and writes are refused or end unknown. No acknowledged write is lost: the verdict holds when the others return.',
-    mend: 'Start them again',
+    healLabel: 'Start them again',
   },
   {
     title: 'Lose a disk',
@@ -64,8 +65,8 @@ const EXPERIMENTS: readonly Experiment[] = [
     target: 'follower',
     kind: 'wipe',
     verb: 'Wipe',
-    watch: 'Its log is gone. Start it, and watch it return as a learner that votes only after it has caught up.',
-    mend: 'Start it again',
+    observation: 'Its log is gone. Start it, and watch it return as a learner that votes only after it has caught up.',
+    healLabel: 'Start it again',
   },
   {
     title: 'Catch a stale read',
@@ -75,9 +76,9 @@ const EXPERIMENTS: readonly Experiment[] = [
     kind: 'isolate',
     verb: 'Read serializably and isolate',
     isSerializable: true,
-    watch:
+    observation:
       'Readers now get old values after newer ones were acknowledged. The checker’s verdict fails, and names a read that proves it.',
-    mend: 'Back to linearizable reads',
+    healLabel: 'Back to linearizable reads',
   },
 ];
 
@@ -103,7 +104,7 @@ export function Experiments({
 }): VNode {
   const { place, isBroken } = progress.value;
   const experiment = EXPERIMENTS[place] as Experiment;
-  const { title, question, kind, verb, watch, mend, isSerializable } = experiment;
+  const { title, question, kind, verb, observation, healLabel, isSerializable } = experiment;
   const targets = targetsOf(experiment, state);
   const move = (step: number): void => {
     progress.value = { place: (place + step + EXPERIMENTS.length) % EXPERIMENTS.length, isBroken: false };
@@ -119,13 +120,13 @@ export function Experiments({
     await call('playground/cluster', { kind: 'heal' });
     move(1);
   };
-  const isWhole =
+  const isHealthy =
     state.links.every((link) => link.state === 'normal') &&
     state.members.every(({ pid, process }) => pid !== undefined && process !== 'paused');
   const next = (): readonly [text: string, click?: () => Promise<unknown>] => {
-    if (isBroken) return [mend, end];
+    if (isBroken) return [healLabel, end];
     if (state.members.length < 3) return ['Add a member first', () => call('playground/cluster', { kind: 'add' })];
-    if (!isWhole) return ['Heal the cluster first', () => call('playground/cluster', { kind: 'heal' })];
+    if (!isHealthy) return ['Heal the cluster first', () => call('playground/cluster', { kind: 'heal' })];
     return targets.length === 0 ? ['Waiting for the cluster'] : [`${verb} ${targets.join(', ')}`, begin];
   };
   const [text, click] = next();
@@ -139,7 +140,7 @@ export function Experiments({
         <Button kind="quiet" small icon="left" label="Previous experiment" onClick={() => move(-1)} />
         <Button kind="quiet" small icon="right" label="Next experiment" onClick={() => move(1)} />
       </div>
-      <p>{isBroken ? watch : question}</p>
+      <p>{isBroken ? observation : question}</p>
       <Button kind="primary" disabled={click === undefined} onClick={click}>
         {text}
       </Button>

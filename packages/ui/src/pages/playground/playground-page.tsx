@@ -15,7 +15,7 @@ import { Ring } from './ring.js';
 
 const EVENTS_SHOWN = 100;
 
-async function startAfresh(): Promise<void> {
+async function resetCluster(): Promise<void> {
   const body = 'All members are killed and their data is deleted. A new cluster takes their place.';
   if (await confirm({ title: 'Start afresh?', body, action: 'Start afresh', danger: true }))
     await call('playground/cluster', { kind: 'reset' });
@@ -57,7 +57,7 @@ function Events({ events }: { readonly events: readonly PlaygroundEvent[] }): VN
 }
 
 /** Adds an update's events to the earlier ones. A stream that was opened again repeats events. */
-function merged(before: PlaygroundUpdate | undefined, update: PlaygroundUpdate): PlaygroundUpdate {
+function mergeUpdates(before: PlaygroundUpdate | undefined, update: PlaygroundUpdate): PlaygroundUpdate {
   const firstId = update.events[0]?.id ?? Infinity;
   const earlier = before?.events.filter(({ id }) => id < firstId) ?? [];
   return { ...update, events: [...earlier, ...update.events].slice(-EVENTS_SHOWN) };
@@ -67,7 +67,7 @@ export function PlaygroundPage(): VNode {
   const [update, setUpdate] = useState<PlaygroundUpdate | undefined>(undefined);
   const [chosen, choose] = useState<string | undefined>(undefined);
   const { error } = useStream('playground', {}, (next) => {
-    setUpdate((before) => merged(before, next));
+    setUpdate((before) => mergeUpdates(before, next));
     choose((name) => name ?? next.state.leader);
   });
   if (update === undefined)
@@ -87,7 +87,7 @@ export function PlaygroundPage(): VNode {
       <Button icon="done" onClick={() => call('playground/cluster', { kind: 'heal' })}>
         Heal everything
       </Button>
-      <Button icon="retry" onClick={startAfresh}>
+      <Button icon="retry" onClick={resetCluster}>
         Start afresh
       </Button>
     </>

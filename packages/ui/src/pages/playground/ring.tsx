@@ -2,14 +2,14 @@
 import type { VNode } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import { call } from '../../common/calls.js';
-import { attempt, Icon } from '../../kit/index.js';
+import { Icon, runWithErrorToast } from '../../kit/index.js';
 import type {
   PlaygroundLink,
   PlaygroundMember,
   PlaygroundMessage,
   PlaygroundState,
 } from '../../protocol/playground.js';
-import { standingOf, termClass } from './common.js';
+import { statusLabelOf, termClass } from './common.js';
 
 /** A position in the drawing area, in percent of its width and height. */
 interface Point {
@@ -19,19 +19,19 @@ interface Point {
 
 const CARD_ENTRIES = 8;
 /** Minimum duration of a message's animation. The eye cannot follow a faster dot. */
-const FLIGHT_MS_MIN = 450;
+const ANIMATION_MS_MIN = 450;
 
 /** Scales the values to the range from 0 to 100. */
-function fill(values: readonly number[]): readonly number[] {
+function scaleToPercent(values: readonly number[]): readonly number[] {
   const [least, span] = [Math.min(...values), Math.max(...values) - Math.min(...values)];
   return values.map((value) => (span < 0.01 ? 50 : (100 * (value - least)) / span));
 }
 
 /** Spreads the members over an ellipse that is stretched to fill the drawing area. */
-function placesOf(members: readonly PlaygroundMember[]): ReadonlyMap<string, Point> {
-  const angles = members.map((_, place) => (2 * Math.PI * place) / members.length);
-  const [xs, ys] = [fill(angles.map(Math.sin)), fill(angles.map((angle) => -Math.cos(angle)))];
-  return new Map(members.map(({ name }, place) => [name, { x: xs[place] ?? 0, y: ys[place] ?? 0 }]));
+function positionsOf(members: readonly PlaygroundMember[]): ReadonlyMap<string, Point> {
+  const angles = members.map((_, index) => (2 * Math.PI * index) / members.length);
+  const [xs, ys] = [scaleToPercent(angles.map(Math.sin)), scaleToPercent(angles.map((angle) => -Math.cos(angle)))];
+  return new Map(members.map(({ name }, index) => [name, { x: xs[index] ?? 0, y: ys[index] ?? 0 }]));
 }
 
 function styleAt({ x, y }: Point): { left: string; top: string } {
@@ -54,7 +54,7 @@ function Link(props: {
   // Links between opposite members all cross in the middle, so their icons lie to one side of it.
   const share = Math.hypot(x - 50, y - 50) < 1 ? 0.35 : 0.5;
   const toggle = (): void =>
-    void attempt(() => call('playground/link', { from, to, state: state === 'normal' ? 'cut' : 'normal' }));
+    void runWithErrorToast(() => call('playground/link', { from, to, state: state === 'normal' ? 'cut' : 'normal' }));
   return (
     <g class={`playground-link is-${state}${isLed ? ' is-led' : ''}`} data-link={`${from} ${to}`} onClick={toggle}>
       <title>{`${state === 'normal' ? 'Cut' : 'Heal'} the link between ${from} and ${to}`}</title>
@@ -79,13 +79,13 @@ function Card(props: {
 }): VNode {
   const { member, at, electionMs, isChosen, onChoose } = props;
   const { name, process, role, term, log, silentMs } = member;
-  const look = process === 'running' ? role : process;
+  const status = process === 'running' ? role : process;
   // Show the election timeout's bar only after a longer silence. It would otherwise flicker between heartbeats.
-  const isWaiting = look === 'follower' && silentMs > electionMs / 4;
+  const isWaiting = status === 'follower' && silentMs > electionMs / 4;
   return (
     <button
       type="button"
-      class={`playground-card is-${look} ${termClass(term)}`}
+      class={`playground-card is-${status} ${termClass(term)}`}
       style={styleAt(at)}
       aria-pressed={isChosen}
       onClick={onChoose}
@@ -94,9 +94,9 @@ function Card(props: {
         <strong>{name}</strong> {term > 0 && <span class="playground-card-term">term {term}</span>}
       </span>{' '}
       <span class="playground-role">
-        {look === 'leader' && <Icon name="crown" />}
-        {look === 'paused' && <Icon name="pause" />}
-        {standingOf(member)}
+        {status === 'leader' && <Icon name="crown" />}
+        {status === 'paused' && <Icon name="pause" />}
+        {statusLabelOf(member)}
       </span>
       <span class="playground-tail">
         {log.slice(-CARD_ENTRIES).map((entry) => (
@@ -114,14 +114,18 @@ function Card(props: {
 }
 
 /** Animates a dot for each message. The dots live outside of Preact, because each one only appears, moves and goes. */
-function fly(layer: HTMLElement, messages: readonly PlaygroundMessage[], places: ReadonlyMap<string, Point>): void {
+function animateMessages(
+  layer: HTMLElement,
+  messages: readonly PlaygroundMessage[],
+  positions: ReadonlyMap<string, Point>,
+): void {
   if (matchMedia('(prefers-reduced-motion)').matches) return;
   for (const { from, to, kind, term, delayMs } of messages) {
-    const [start, end] = [places.get(from), places.get(to)];
+    const [start, end] = [positions.get(from), positions.get(to)];
     if (start === undefined || end === undefined) continue;
     const dot = layer.appendChild(document.createElement('i'));
     dot.className = `playground-dot is-${kind} ${termClass(term)}`;
-    const flight = dot.animate([styleAt(start), styleAt(end)], Math.max(FLIGHT_MS_MIN, delayMs));
+    const flight = dot.animate([styleAt(start), styleAt(end)], Math.max(ANIMATION_MS_MIN, delayMs));
     flight.addEventListener('finish', () => dot.remove());
   }
 }
@@ -133,14 +137,14 @@ export function Ring(props: {
   readonly onChoose: (name: string) => void;
 }): VNode {
   const { state, messages, chosen, onChoose } = props;
-  const places = placesOf(state.members);
+  const positions = positionsOf(state.members);
   const layer = useRef<HTMLDivElement>(null);
   useEffect(() => {
-    if (layer.current) fly(layer.current, messages, places);
+    if (layer.current) animateMessages(layer.current, messages, positions);
   }, [messages]);
   const running = new Map(state.members.filter(({ process }) => process === 'running').map((one) => [one.name, one]));
   const follows = (one: string, other: string): boolean => running.get(one)?.leader === other && running.has(other);
-  const placeOf = (name: string): Point => places.get(name) ?? { x: 50, y: 50 };
+  const positionOf = (name: string): Point => positions.get(name) ?? { x: 50, y: 50 };
   const term = state.members.find(({ name }) => name === state.leader)?.term ?? 0;
   return (
     <div
@@ -157,7 +161,7 @@ export function Ring(props: {
               <Link
                 key={`${from} ${to}`}
                 link={link}
-                ends={[placeOf(from), placeOf(to)]}
+                ends={[positionOf(from), positionOf(to)]}
                 isLed={follows(from, to) || follows(to, from)}
               />
             );
@@ -168,7 +172,7 @@ export function Ring(props: {
           <Card
             key={member.name}
             member={member}
-            at={placeOf(member.name)}
+            at={positionOf(member.name)}
             electionMs={state.electionMs}
             isChosen={member.name === chosen}
             onChoose={() => onChoose(member.name)}

@@ -46,7 +46,7 @@ function Result({
   );
 }
 
-export function Question({ user, title }: { readonly user: string; readonly title: string }): VNode {
+export function PermissionChecker({ user, title }: { readonly user: string; readonly title: string }): VNode {
   const [chosen, choose] = useState(0);
   const [key, setKey] = useState('');
   const { action = 'read', isPrefix = false } = QUESTIONS[chosen] ?? {};

@@ -1,29 +1,29 @@
 /** Users and roles, with the permissions that they add up to. */
 import type { VNode } from 'preact';
 import { useCall } from '../../common/resource.js';
-import { go, href, route, setParams } from '../../common/route.js';
+import { href, navigate, route, setParams } from '../../common/route.js';
 import { endpoint } from '../../common/session.js';
 import {
   Code,
   type Column,
-  Facts,
   KeyText,
   Loaded,
   NothingYet,
   Notice,
   Page,
   Panel,
+  PropertyList,
   Section,
   Table,
   Tabs,
 } from '../../kit/index.js';
 import type { Role, User } from '../../protocol/users.js';
-import { emptyOf, Filter, namesRequest, pagerOf } from '../work/parts.js';
+import { emptyStateOf, Filter, namesRequest, pagerOf } from '../work/parts.js';
 import { PermissionList, PermissionSummary } from './permissions.js';
-import { Question } from './question.js';
+import { PermissionChecker } from './question.js';
 
 /** Poll slowly, because users change rarely. */
-const SLOW = { everyMs: 5000, keepsPrevious: true } as const;
+const SLOW_POLLING = { everyMs: 5000, keepsPrevious: true } as const;
 
 const USER_COLUMNS: readonly Column<User>[] = [
   { title: 'User', cell: ({ name }) => <KeyText value={name} /> },
@@ -57,7 +57,7 @@ function Roles({ user: { roles }, hasLinks }: { readonly user: User; readonly ha
 }
 
 function UserPanel({ name, isEnabled }: { readonly name: string; readonly isEnabled: boolean }): VNode {
-  const found = useCall('user', { name: { base64: name } }, SLOW);
+  const found = useCall('user', { name: { base64: name } }, SLOW_POLLING);
   return (
     <Panel
       title={found.data ? <KeyText value={found.data.name} /> : 'User'}
@@ -66,8 +66,8 @@ function UserPanel({ name, isEnabled }: { readonly name: string; readonly isEnab
       <Loaded resource={found}>
         {(user) => (
           <>
-            <Facts facts={{ Roles: <Roles user={user} hasLinks /> }} />
-            <Question
+            <PropertyList facts={{ Roles: <Roles user={user} hasLinks /> }} />
+            <PermissionChecker
               user={name}
               title={isEnabled ? 'May this user do that?' : 'May this user do that, once users are on?'}
             />
@@ -82,7 +82,7 @@ function UserPanel({ name, isEnabled }: { readonly name: string; readonly isEnab
 }
 
 function RolePanel({ name }: { readonly name: string }): VNode {
-  const found = useCall('role', { name: { base64: name } }, SLOW);
+  const found = useCall('role', { name: { base64: name } }, SLOW_POLLING);
   return (
     <Panel
       title={found.data ? <KeyText value={found.data.name} /> : 'Role'}
@@ -100,7 +100,7 @@ function RolePanel({ name }: { readonly name: string }): VNode {
 }
 
 function RoleList(): VNode {
-  const roles = useCall('roles', namesRequest(), SLOW);
+  const roles = useCall('roles', namesRequest(), SLOW_POLLING);
   const code = `quorate role add worker --endpoint ${endpoint()}\nquorate role grant-permission worker readwrite --prefix jobs/ --endpoint ${endpoint()}`;
   const nothing = (
     <NothingYet icon="user" title="No roles" samples={{ quorate: code }}>
@@ -117,7 +117,7 @@ function RoleList(): VNode {
           rowKey={({ name }) => name.base64}
           openKey={route.value.params.role}
           onOpen={({ name }) => setParams({ role: name.base64 })}
-          empty={emptyOf('roles', nothing)}
+          empty={emptyStateOf('roles', nothing)}
           footer={pagerOf(page)}
         />
       )}
@@ -125,16 +125,16 @@ function RoleList(): VNode {
   );
 }
 
-const OFF = 'Every client may read and change every key.';
+const AUTH_OFF_TEXT = 'Every client may read and change every key.';
 
-function enabling(): string {
+function enableAuthCommands(): string {
   return `quorate user add root --endpoint ${endpoint()}\nquorate auth enable --endpoint ${endpoint()}`;
 }
 
 export function UsersPage(): VNode {
   const { tab, user, role, filter, after } = route.value.params;
   const isRoles = tab === 'roles';
-  const users = useCall('users', isRoles ? {} : namesRequest(), SLOW);
+  const users = useCall('users', isRoles ? {} : namesRequest(), SLOW_POLLING);
   const { isEnabled = true, seesAll = true, total } = users.data ?? {};
   const panel = isRoles
     ? role && <RolePanel key={role} name={role} />
@@ -142,8 +142,8 @@ export function UsersPage(): VNode {
   if (!isEnabled && total === 0 && (tab ?? filter ?? after) === undefined) {
     return (
       <Page title="Users and roles">
-        <NothingYet icon="user" title="Users are off" samples={{ quorate: enabling() }}>
-          {OFF} To turn users on, add the user root and enable authentication. The members need no restart.
+        <NothingYet icon="user" title="Users are off" samples={{ quorate: enableAuthCommands() }}>
+          {AUTH_OFF_TEXT} To turn users on, add the user root and enable authentication. The members need no restart.
         </NothingYet>
       </Page>
     );
@@ -156,10 +156,10 @@ export function UsersPage(): VNode {
       panel={panel}
     >
       {!isEnabled && (
-        <Notice tone="warn" title={`Users are off. ${OFF}`}>
+        <Notice tone="warn" title={`Users are off. ${AUTH_OFF_TEXT}`}>
           <div class="stack">
             <p>These permissions apply once the user root exists and you enable authentication:</p>
-            <Code text={enabling()} />
+            <Code text={enableAuthCommands()} />
           </div>
         </Notice>
       )}
@@ -170,7 +170,7 @@ export function UsersPage(): VNode {
           { value: 'roles', label: 'Roles' },
         ]}
         value={isRoles ? 'roles' : 'users'}
-        onChange={(value) => go('users', { tab: value })}
+        onChange={(value) => navigate('users', { tab: value })}
       />
       {isRoles ? (
         <RoleList />
@@ -184,7 +184,7 @@ export function UsersPage(): VNode {
               rowKey={({ name }) => name.base64}
               openKey={user}
               onOpen={({ name }) => setParams({ user: name.base64 })}
-              empty={emptyOf('users', <NothingYet icon="user" title="No users" />)}
+              empty={emptyStateOf('users', <NothingYet icon="user" title="No users" />)}
               footer={pagerOf(page)}
             />
           )}

@@ -11,22 +11,22 @@ import {
   Code,
   CopyButton,
   confirm,
-  Facts,
   KeyText,
   Loaded,
   Panel,
+  PropertyList,
   Section,
   Status,
   Time,
   toast,
 } from '../../kit/index.js';
 import type { Job, JobChange, JobText, Worker } from '../../protocol/work.js';
-import { Countdown, ErrorText, LIVE } from './parts.js';
-import { TONES, WORDS } from './queue-state.js';
+import { Countdown, ErrorText, POLLING } from './parts.js';
+import { STATE_LABELS, TONES } from './queue-state.js';
 
 /** Maximum number of a value's characters that are rendered. More would make the panel slow. */
-const DRAWN_MAX = 20_000;
-const DONE: Readonly<Record<JobChange, string>> = {
+const RENDERED_CHARS_MAX = 20_000;
+const SUCCESS_MESSAGES: Readonly<Record<JobChange, string>> = {
   retry: 'The job is back in the queue.',
   promote: 'The job can start now.',
   remove: 'The job is removed.',
@@ -42,15 +42,15 @@ function indented(json: string): string {
 }
 
 function Json({ title, json, bytes }: JobText & { readonly title: string }): VNode {
-  const text = useMemo(() => (json.length > DRAWN_MAX ? json : indented(json)), [json]);
-  const isCut = text.length > DRAWN_MAX;
+  const text = useMemo(() => (json.length > RENDERED_CHARS_MAX ? json : indented(json)), [json]);
+  const isCut = text.length > RENDERED_CHARS_MAX;
   return (
     <Section
       title={title}
       summary={isCut ? `the beginning of ${formatSize(bytes)}` : formatSize(bytes)}
       actions={isCut && <CopyButton text={json} label={`Copy the whole ${title.toLowerCase()}`} />}
     >
-      <Code text={isCut ? `${text.slice(0, DRAWN_MAX)}…` : text} />
+      <Code text={isCut ? `${text.slice(0, RENDERED_CHARS_MAX)}…` : text} />
     </Section>
   );
 }
@@ -72,9 +72,9 @@ function Details(props: {
   const { job, workers, countdown } = props;
   return (
     <>
-      <Facts
+      <PropertyList
         facts={{
-          State: <Status tone={TONES[job.state]}>{WORDS[job.state]}</Status>,
+          State: <Status tone={TONES[job.state]}>{STATE_LABELS[job.state]}</Status>,
           ...attemptsOf(job, workers),
           Group: job.group !== undefined && <KeyText value={job.group} wrap />,
           Priority: job.priority !== 0 && formatNumber(job.priority),
@@ -108,11 +108,11 @@ export function JobPanel(props: {
   readonly onChange: () => Promise<unknown>;
 }): VNode {
   const { queue, id, workers, onChange } = props;
-  const found = useCall('job', { queue, id }, LIVE);
+  const found = useCall('job', { queue, id }, POLLING);
   const state = found.data?.job?.state;
   const apply = async (change: JobChange): Promise<void> => {
     await call('job/change', { queue, id, change });
-    toast(DONE[change]);
+    toast(SUCCESS_MESSAGES[change]);
     await Promise.all([found.reload(), onChange()]);
   };
   const remove = async (): Promise<void> => {

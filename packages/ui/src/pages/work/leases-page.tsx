@@ -10,20 +10,29 @@ import {
   type Column,
   CopyAsCode,
   confirm,
-  Facts,
   KeyText,
   Loaded,
   NothingFound,
   NothingYet,
   Page,
   Panel,
+  PropertyList,
   Section,
   Table,
   toast,
 } from '../../kit/index.js';
 import type { JsonBytes } from '../../protocol/common.js';
 import type { Lease } from '../../protocol/work.js';
-import { Countdown, emptyOf, Filter, LIVE, LIVE_LIST, namesRequest, pagerOf, program } from './parts.js';
+import {
+  Countdown,
+  emptyStateOf,
+  Filter,
+  LIST_POLLING,
+  namesRequest,
+  POLLING,
+  pagerOf,
+  sampleProgram,
+} from './parts.js';
 
 const PURPOSES: readonly (readonly [RegExp, string])[] = [
   [/\/\.queue\/workers\/[0-9a-f]+$/, 'Worker of a queue'],
@@ -93,7 +102,7 @@ function close(): void {
 }
 
 function LeasePanel({ id, onChange }: { readonly id: string; readonly onChange: () => Promise<void> }): VNode {
-  const found = useCall('lease', { id }, LIVE);
+  const found = useCall('lease', { id }, POLLING);
   const shown = found.data?.lease;
   const revoke = async (lease: Lease): Promise<void> => {
     const { keyCount } = lease;
@@ -115,7 +124,9 @@ function LeasePanel({ id, onChange }: { readonly id: string; readonly onChange: 
     await onChange();
   };
   const samples = (): Record<string, string> => ({
-    TypeScript: program(`console.log(await store.leases.timeToLive(${id.replace(/^-?/, '$&0x')}n, { keys: true }));`),
+    TypeScript: sampleProgram(
+      `console.log(await store.leases.timeToLive(${id.replace(/^-?/, '$&0x')}n, { keys: true }));`,
+    ),
     etcdctl: `etcdctl --endpoints ${endpoint()} lease timetolive --keys -- ${id}`,
   });
   const footer = shown && (
@@ -136,7 +147,7 @@ function LeasePanel({ id, onChange }: { readonly id: string; readonly onChange: 
             <NothingFound title="There is no such lease">It may have ended, together with its keys.</NothingFound>
           ) : (
             <>
-              <Facts
+              <PropertyList
                 facts={{
                   'Ends in': <Countdown lease={lease} loadedAt={found.loadedAt} />,
                   'Time to live': formatAge(lease.ttlMs),
@@ -157,10 +168,10 @@ function LeasePanel({ id, onChange }: { readonly id: string; readonly onChange: 
 
 export function LeasesPage(): VNode {
   const { id } = route.value.params;
-  const leases = useCall('leases', namesRequest(), LIVE_LIST);
+  const leases = useCall('leases', namesRequest(), LIST_POLLING);
   const total = leases.data?.total;
   const samples = {
-    TypeScript: program("await store.kv.put('sessions/anna', 'hello', { ttlMs: 60_000 });"),
+    TypeScript: sampleProgram("await store.kv.put('sessions/anna', 'hello', { ttlMs: 60_000 });"),
     etcdctl: `etcdctl --endpoints ${endpoint()} lease grant 60`,
   };
   const nothing = (
@@ -184,7 +195,7 @@ export function LeasesPage(): VNode {
             rowKey={(row) => row.id}
             openKey={id}
             onOpen={(row) => setParams({ id: row.id })}
-            empty={emptyOf('leases', nothing)}
+            empty={emptyStateOf('leases', nothing)}
             footer={pagerOf(page, 'oldest first')}
           />
         )}

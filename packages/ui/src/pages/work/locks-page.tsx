@@ -18,7 +18,17 @@ import {
   Time,
 } from '../../kit/index.js';
 import type { Lock, LockWaiter } from '../../protocol/work.js';
-import { Countdown, emptyOf, Filter, LIVE, LIVE_LIST, namesRequest, pagerOf, program, summaryOf } from './parts.js';
+import {
+  Countdown,
+  emptyStateOf,
+  Filter,
+  LIST_POLLING,
+  namesRequest,
+  POLLING,
+  pagerOf,
+  sampleProgram,
+  summaryOf,
+} from './parts.js';
 
 const KINDS: Readonly<Record<Lock['kind'], { readonly word: string; readonly holders: string }>> = {
   lock: { word: 'Lock', holders: 'Holder' },
@@ -27,7 +37,7 @@ const KINDS: Readonly<Record<Lock['kind'], { readonly word: string; readonly hol
   election: { word: 'Election', holders: 'Leader' },
 };
 
-function holdersOf({ kind, count, length }: Lock): number {
+function holderCountOf({ kind, count, length }: Lock): number {
   return kind === 'barrier' ? length : Math.min(count, length);
 }
 
@@ -35,7 +45,7 @@ function kindOf({ kind, count }: Lock): string {
   return kind === 'lock' || kind === 'election' ? KINDS[kind].word : `${KINDS[kind].word} for ${formatNumber(count)}`;
 }
 
-function Who({ place: { process, lease } }: { readonly place: LockWaiter }): VNode {
+function ProcessName({ place: { process, lease } }: { readonly place: LockWaiter }): VNode {
   return process ? (
     <KeyText value={process} />
   ) : (
@@ -49,15 +59,15 @@ function holderCell(lock: Lock): VNode | undefined {
   return (
     lock.places[0] && (
       <span class="work-line">
-        <Who place={lock.places[0]} />
-        {holdersOf(lock) > 1 && <span class="muted">and {formatNumber(holdersOf(lock) - 1)} more</span>}
+        <ProcessName place={lock.places[0]} />
+        {holderCountOf(lock) > 1 && <span class="muted">and {formatNumber(holderCountOf(lock) - 1)} more</span>}
       </span>
     )
   );
 }
 
 function waitingCell(lock: Lock): VNode {
-  const count = lock.length - holdersOf(lock);
+  const count = lock.length - holderCountOf(lock);
   return (
     <Flash value={count}>
       <span class={count === 0 ? 'muted' : undefined}>{formatNumber(count)}</span>
@@ -80,7 +90,7 @@ function columnsOf(loadedAt: number): readonly Column<Lock>[] {
   ];
 }
 
-function Line(props: {
+function WaiterList(props: {
   readonly title: string;
   readonly places: readonly LockWaiter[];
   readonly count: number;
@@ -97,7 +107,7 @@ function Line(props: {
             <div class="row">
               {count > 1 && <span class="muted">{at + 1}.</span>}
               <span class="grow work-line">
-                <Who place={place} />
+                <ProcessName place={place} />
               </span>
               <a href={href('leases', { id: place.lease.id })}>Lease</a>
               <Countdown lease={place.lease} loadedAt={loadedAt} />
@@ -123,7 +133,7 @@ function Line(props: {
 }
 
 function LockPanel({ name }: { readonly name: string }): VNode {
-  const found = useCall('lock', { name: { base64: name } }, LIVE);
+  const found = useCall('lock', { name: { base64: name } }, POLLING);
   const shown = found.data?.lock;
   return (
     <Panel title={shown ? <KeyText value={shown.name} /> : 'Lock'} onClose={() => setParams({ lock: undefined })}>
@@ -134,17 +144,17 @@ function LockPanel({ name }: { readonly name: string }): VNode {
           ) : (
             <>
               <p class="muted">{kindOf(lock)}. A process keeps its place until it leaves, or until its lease ends.</p>
-              <Line
+              <WaiterList
                 title={KINDS[lock.kind].holders}
-                places={lock.places.slice(0, holdersOf(lock))}
-                count={holdersOf(lock)}
+                places={lock.places.slice(0, holderCountOf(lock))}
+                count={holderCountOf(lock)}
                 loadedAt={found.loadedAt}
               />
               {lock.kind !== 'barrier' && (
-                <Line
+                <WaiterList
                   title="Waiting"
-                  places={lock.places.slice(holdersOf(lock))}
-                  count={lock.length - holdersOf(lock)}
+                  places={lock.places.slice(holderCountOf(lock))}
+                  count={lock.length - holderCountOf(lock)}
                   loadedAt={found.loadedAt}
                 />
               )}
@@ -158,10 +168,10 @@ function LockPanel({ name }: { readonly name: string }): VNode {
 
 export function LocksPage(): VNode {
   const { lock } = route.value.params;
-  const locks = useCall('locks', namesRequest(), LIVE_LIST);
-  const summary = summaryOf(locks.data, { 'with waiters': (row) => row.length > holdersOf(row) });
+  const locks = useCall('locks', namesRequest(), LIST_POLLING);
+  const summary = summaryOf(locks.data, { 'with waiters': (row) => row.length > holderCountOf(row) });
   const samples = {
-    TypeScript: program("await store.lock('deploy', () => new Promise((done) => setTimeout(done, 60_000)));"),
+    TypeScript: sampleProgram("await store.lock('deploy', () => new Promise((done) => setTimeout(done, 60_000)));"),
     etcdctl: `etcdctl --endpoints ${endpoint()} lock deploy`,
   };
   const nothing = (
@@ -185,7 +195,7 @@ export function LocksPage(): VNode {
             rowKey={({ name }) => name.base64}
             openKey={lock}
             onOpen={({ name }) => setParams({ lock: name.base64 })}
-            empty={emptyOf('locks', nothing)}
+            empty={emptyStateOf('locks', nothing)}
             footer={pagerOf(page)}
           />
         )}

@@ -10,9 +10,9 @@ import type { LeaseTimes, NamesRequest, Paged } from '../../protocol/work.js';
 
 const IMPORT = "import { connect } from 'quorate/client';";
 
-export const LIVE = { everyMs: 2000 } as const;
+export const POLLING = { everyMs: 2000 } as const;
 /** Polling options for a list. Its rows stay visible while the user types a filter. */
-export const LIVE_LIST = { everyMs: 2000, keepsPrevious: true } as const;
+export const LIST_POLLING = { everyMs: 2000, keepsPrevious: true } as const;
 
 /** Returns a list's filter and paging cursor from the URL. */
 export function namesRequest(): NamesRequest {
@@ -59,7 +59,7 @@ export function summaryOf<Row>(
 }
 
 /** Returns what a list without rows shows. `whole` applies if no filter and no paging hides a row. */
-export function emptyOf(things: string, whole: ComponentChildren): ComponentChildren {
+export function emptyStateOf(things: string, whole: ComponentChildren): ComponentChildren {
   const { filter, after } = route.value.params;
   if (filter === undefined && after === undefined) return whole;
   return (
@@ -71,7 +71,7 @@ export function emptyOf(things: string, whole: ComponentChildren): ComponentChil
 }
 
 /** Returns a program that connects to this cluster, and then runs `lines`. */
-export function program(...lines: readonly string[]): string {
+export function sampleProgram(...lines: readonly string[]): string {
   return [IMPORT, `const store = await connect('${endpoint()}');`, ...lines].join('\n');
 }
 

@@ -2,11 +2,11 @@
 import cronstrue from 'cronstrue';
 
 /** Matches what cronstrue would describe wrongly: a date in place of a pattern, and croner's `+`, which joins both day fields by "and". */
-const BEYOND_CRONSTRUE = /[:+]/;
+const UNSUPPORTED_BY_CRONSTRUE = /[:+]/;
 
 /** Describes a cron pattern in English. Returns the pattern itself if that is not possible. */
-export function wordsOf(pattern: string): string {
-  if (BEYOND_CRONSTRUE.test(pattern)) return pattern;
+export function describeCron(pattern: string): string {
+  if (UNSUPPORTED_BY_CRONSTRUE.test(pattern)) return pattern;
   try {
     return cronstrue.toString(pattern, { use24HourTimeFormat: true });
   } catch {

@@ -4,13 +4,13 @@ import { formatNumber } from '../../common/format.js';
 import { setParams } from '../../common/route.js';
 import { type Column, KeyText, Section, Table } from '../../kit/index.js';
 import type { JobGroup, LargestGroups } from '../../protocol/work.js';
-import { WORDS } from './queue-state.js';
+import { STATE_LABELS } from './queue-state.js';
 
 const COLUMNS: readonly Column<JobGroup>[] = [
   { title: 'Group', cell: ({ name }) => <KeyText value={name} /> },
   { title: 'Jobs', kind: 'number', width: 84, cell: ({ jobs }) => formatNumber(jobs) },
   { title: 'First job', needs: 'wide', cell: ({ first }) => first && <KeyText value={first.id} /> },
-  { title: 'Its state', width: 96, cell: ({ first }) => first && WORDS[first.state] },
+  { title: 'Its state', width: 96, cell: ({ first }) => first && STATE_LABELS[first.state] },
   { title: 'Reason', needs: 'medium', cell: ({ first }) => <span title={first?.error}>{first?.error}</span> },
 ];
 

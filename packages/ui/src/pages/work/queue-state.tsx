@@ -2,11 +2,11 @@
 import type { VNode } from 'preact';
 import { formatAge } from '../../common/format.js';
 import { Pill, Status, type Tone } from '../../kit/index.js';
-import type { JobState, OpenState, QueueRow } from '../../protocol/work.js';
+import type { JobState, QueueRow, UnfinishedJobState } from '../../protocol/work.js';
 
 /** The states that count towards a queue's length, in the order of the tabs. */
-export const STATES: readonly OpenState[] = ['failed', 'waiting', 'running', 'delayed'];
-export const WORDS: Readonly<Record<JobState, string>> = {
+export const STATES: readonly UnfinishedJobState[] = ['failed', 'waiting', 'running', 'delayed'];
+export const STATE_LABELS: Readonly<Record<JobState, string>> = {
   failed: 'Failed',
   waiting: 'Waiting',
   running: 'Running',
@@ -22,14 +22,14 @@ export const TONES: Readonly<Record<JobState, Tone>> = {
 };
 
 /** Workers of release 0.3.0 are not listed, so a running job also counts as evidence of a worker. */
-export function isDeserted({ workers, running }: QueueRow): boolean {
+export function hasNoWorkers({ workers, running }: QueueRow): boolean {
   return workers === 0 && running === 0;
 }
 
 export function QueueState({ queue }: { readonly queue: QueueRow }): VNode {
   if (queue.problem !== undefined) return <Pill tone="bad">Bad record</Pill>;
   if (queue.paused) return <Pill>Paused</Pill>;
-  if (isDeserted(queue)) return <Pill tone={queue.waiting > 0 ? 'warn' : 'neutral'}>No workers</Pill>;
+  if (hasNoWorkers(queue)) return <Pill tone={queue.waiting > 0 ? 'warn' : 'neutral'}>No workers</Pill>;
   if (queue.running === 0 && queue.waiting > 0 && queue.ready === 0) return <Pill>Blocked</Pill>;
   return <Status tone={queue.running > 0 ? 'accent' : 'ok'}>{queue.running > 0 ? 'Working' : 'Ready'}</Status>;
 }

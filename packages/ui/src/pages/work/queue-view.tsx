@@ -6,7 +6,7 @@ import { formatNumber, formatSetting } from '../../common/format.js';
 import { useCall } from '../../common/resource.js';
 import { route, setParams } from '../../common/route.js';
 import { endpoint } from '../../common/session.js';
-import { shellWord } from '../../common/text.js';
+import { shellQuote } from '../../common/text.js';
 import {
   AllDone,
   Button,
@@ -25,9 +25,9 @@ import {
 import type { Job, JobState, QueueRow, Worker } from '../../protocol/work.js';
 import { AddJob, ListActions } from './job-changes.js';
 import { JobPanel } from './job-panel.js';
-import { LIVE, LIVE_LIST, pagerOf, program, timeWidth } from './parts.js';
+import { LIST_POLLING, POLLING, pagerOf, sampleProgram, timeWidth } from './parts.js';
 import { Groups } from './queue-groups.js';
-import { OldestAge, QueueState, STATES, WORDS } from './queue-state.js';
+import { OldestAge, QueueState, STATE_LABELS, STATES } from './queue-state.js';
 import { WhyJobsWait } from './why-jobs-wait.js';
 
 const TABS: readonly JobState[] = [...STATES, 'done'];
@@ -145,12 +145,12 @@ function lengthOf(page: PageResponseOf<'jobs'>): number | undefined {
 
 function samplesOf(name: string, state: JobState, group: string | undefined): Record<string, string> {
   const [option, flag] =
-    group === undefined ? ['', ''] : [`, group: ${JSON.stringify(group)}`, ` --group ${shellWord(group)}`];
+    group === undefined ? ['', ''] : [`, group: ${JSON.stringify(group)}`, ` --group ${shellQuote(group)}`];
   return {
-    TypeScript: program(
+    TypeScript: sampleProgram(
       `for await (const job of store.queue(${JSON.stringify(name)}).jobs({ state: '${state}'${option} })) console.log(job);`,
     ),
-    quorate: `quorate queue jobs --state ${state}${flag} --endpoint ${endpoint()} -- ${shellWord(name)}`,
+    quorate: `quorate queue jobs --state ${state}${flag} --endpoint ${endpoint()} -- ${shellQuote(name)}`,
   };
 }
 
@@ -162,7 +162,7 @@ function StateTabs({ counts, state }: { readonly counts: QueueRow; readonly stat
       label="State of the jobs"
       options={tabs.map((value) => ({
         value,
-        label: WORDS[value],
+        label: STATE_LABELS[value],
         count: counts[value] ?? 0,
         tone: value === 'failed' && counts.failed > 0 ? 'bad' : undefined,
       }))}
@@ -204,7 +204,7 @@ function Summary({ queue }: { readonly queue: QueueRow }): VNode {
 export function QueueView({ name }: { readonly name: string }): VNode {
   const { params } = route.value;
   const [isAdding, setAdding] = useState(false);
-  const details = useCall('queue', { name }, LIVE);
+  const details = useCall('queue', { name }, POLLING);
   const queue = details.data?.queue;
   const state = TABS.find((one) => one === params.state) ?? (queue && (TABS.find((one) => queue[one]) ?? 'waiting'));
   // Store the initial tab in the URL. The selected tab would otherwise change with the job counts.
@@ -212,8 +212,8 @@ export function QueueView({ name }: { readonly name: string }): VNode {
     if (state !== undefined && state !== params.state) setParams({ state }, { replace: true });
   }, [state, params.state]);
   const group = params.group || undefined;
-  const jobs = useCall('jobs', state && { queue: name, state, group, after: params.after }, LIVE);
-  const groups = useCall('queue/groups', { name }, LIVE_LIST);
+  const jobs = useCall('jobs', state && { queue: name, state, group, after: params.after }, POLLING);
+  const groups = useCall('queue/groups', { name }, LIST_POLLING);
   const path = useMemo(() => [{ label: <KeyText value={name} /> }], [name]);
   const reload = (): Promise<unknown> => Promise.all([details.reload(), jobs.reload(), groups.reload()]);
   const toggle = async (): Promise<void> => {
@@ -279,7 +279,7 @@ function Jobs({ state, page }: { readonly state: JobState; readonly page: PageRe
   );
   return (
     <Table
-      label={`${WORDS[state]} jobs`}
+      label={`${STATE_LABELS[state]} jobs`}
       columns={jobColumns(state, page.rows)}
       rows={page.rows}
       rowKey={({ id }) => id}

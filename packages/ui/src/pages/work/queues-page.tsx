@@ -2,11 +2,11 @@
 import type { VNode } from 'preact';
 import { formatNumber } from '../../common/format.js';
 import { useCall } from '../../common/resource.js';
-import { go, route } from '../../common/route.js';
+import { navigate, route } from '../../common/route.js';
 import { type Column, Flash, KeyText, Loaded, Meter, NothingYet, Page, Table } from '../../kit/index.js';
-import type { OpenState, QueueRow } from '../../protocol/work.js';
-import { emptyOf, Filter, LIVE_LIST, namesRequest, pagerOf, program, summaryOf } from './parts.js';
-import { isDeserted, OldestAge, QueueState, STATES, TONES, WORDS } from './queue-state.js';
+import type { QueueRow, UnfinishedJobState } from '../../protocol/work.js';
+import { emptyStateOf, Filter, LIST_POLLING, namesRequest, pagerOf, sampleProgram, summaryOf } from './parts.js';
+import { hasNoWorkers, OldestAge, QueueState, STATE_LABELS, STATES, TONES } from './queue-state.js';
 import { QueueView } from './queue-view.js';
 
 function Count({ value, isBad }: { readonly value: number; readonly isBad?: boolean }): VNode {
@@ -32,9 +32,9 @@ function Bar({ queue, max }: { readonly queue: QueueRow; readonly max: number })
   );
 }
 
-function countColumn(state: OpenState): Column<QueueRow> {
+function countColumn(state: UnfinishedJobState): Column<QueueRow> {
   return {
-    title: WORDS[state],
+    title: STATE_LABELS[state],
     kind: 'number',
     width: 84,
     cell: (queue) => <Count value={queue[state]} isBad={state === 'failed'} />,
@@ -64,13 +64,13 @@ function columnsOf(queues: readonly QueueRow[]): readonly Column<QueueRow>[] {
 }
 
 function QueueList(): VNode {
-  const queues = useCall('queues', namesRequest(), LIVE_LIST);
+  const queues = useCall('queues', namesRequest(), LIST_POLLING);
   const summary = summaryOf(queues.data, {
     'with failed jobs': ({ failed }) => failed > 0,
-    'without workers': isDeserted,
+    'without workers': hasNoWorkers,
     paused: ({ paused }) => paused,
   });
-  const code = program(
+  const code = sampleProgram(
     "await store.queue('emails').add({ to: 'anna@example.com' });",
     "await store.queue('emails').work((job) => console.log(job.value));",
   );
@@ -88,8 +88,8 @@ function QueueList(): VNode {
             columns={columnsOf(page.rows)}
             rows={page.rows}
             rowKey={({ name }) => name}
-            onOpen={({ name }) => go('queues', { name })}
-            empty={emptyOf('queues', nothing)}
+            onOpen={({ name }) => navigate('queues', { name })}
+            empty={emptyStateOf('queues', nothing)}
             footer={pagerOf(page)}
           />
         )}

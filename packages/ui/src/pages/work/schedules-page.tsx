@@ -5,12 +5,11 @@ import { formatCount, formatDuration, formatTime } from '../../common/format.js'
 import { useCall } from '../../common/resource.js';
 import { route, setParams } from '../../common/route.js';
 import { endpoint } from '../../common/session.js';
-import { shellWord } from '../../common/text.js';
+import { shellQuote } from '../../common/text.js';
 import {
   Button,
   type Column,
   CopyAsCode,
-  Facts,
   KeyText,
   Loaded,
   NothingFound,
@@ -19,6 +18,7 @@ import {
   Page,
   Panel,
   Pill,
+  PropertyList,
   Section,
   Status,
   Table,
@@ -26,11 +26,21 @@ import {
   toast,
 } from '../../kit/index.js';
 import type { Run, Schedule } from '../../protocol/work.js';
-import { ErrorText, emptyOf, Filter, LIVE, LIVE_LIST, namesRequest, pagerOf, program, summaryOf } from './parts.js';
-import { wordsOf } from './pattern.js';
+import {
+  ErrorText,
+  emptyStateOf,
+  Filter,
+  LIST_POLLING,
+  namesRequest,
+  POLLING,
+  pagerOf,
+  sampleProgram,
+  summaryOf,
+} from './parts.js';
+import { describeCron } from './pattern.js';
 
 /** Number of runs that a schedule records. */
-const MARKS = 10;
+const RUNS_SHOWN = 10;
 /** Number of processes that the panel names. */
 const PROCESSES_MAX = 20;
 
@@ -62,9 +72,9 @@ function State({ schedule }: { readonly schedule: Schedule }): VNode {
 }
 
 /** The last runs, oldest first. A failure's mark is taller, so that it differs by more than its colour. */
-function Marks({ runs }: { readonly runs: readonly Run[] }): VNode {
+function RunHistoryBars({ runs }: { readonly runs: readonly Run[] }): VNode {
   const failed = runs.filter(({ error }) => error !== undefined).length;
-  const slots = Array.from({ length: MARKS }, (_, at) => runs[MARKS - 1 - at]);
+  const slots = Array.from({ length: RUNS_SHOWN }, (_, at) => runs[RUNS_SHOWN - 1 - at]);
   return (
     <span class="schedule-marks" role="img" aria-label={`${formatCount(runs.length, 'run')}, ${failed} failed`}>
       {slots.map((run) =>
@@ -100,7 +110,7 @@ const COLUMNS: readonly Column<Schedule>[] = [
   {
     title: 'When',
     needs: 'medium',
-    cell: ({ pattern }) => (pattern === undefined ? NONE : <span title={pattern}>{wordsOf(pattern)}</span>),
+    cell: ({ pattern }) => (pattern === undefined ? NONE : <span title={pattern}>{describeCron(pattern)}</span>),
   },
   { title: 'Time zone', width: 150, needs: 'wide', cell: ({ timeZone }) => <span class="muted">{timeZone}</span> },
   {
@@ -109,7 +119,7 @@ const COLUMNS: readonly Column<Schedule>[] = [
     needs: 'wide',
     cell: (schedule) => <NextRun schedule={schedule} />,
   },
-  { title: 'Last ten runs', width: 112, needs: 'medium', cell: ({ runs }) => <Marks runs={runs} /> },
+  { title: 'Last ten runs', width: 112, needs: 'medium', cell: ({ runs }) => <RunHistoryBars runs={runs} /> },
 ];
 
 function Problem({ schedule }: { readonly schedule: Schedule }): VNode | null {
@@ -172,10 +182,10 @@ function Details({ schedule }: { readonly schedule: Schedule }): VNode {
   return (
     <>
       <Problem schedule={schedule} />
-      <Facts
+      <PropertyList
         facts={{
           State: <State schedule={schedule} />,
-          When: pattern && wordsOf(pattern),
+          When: pattern && describeCron(pattern),
           Pattern: pattern && <KeyText value={pattern} wrap />,
           'Time zone': timeZone,
           'Next run': nextAt !== undefined && <NextRun schedule={schedule} />,
@@ -198,7 +208,11 @@ function Details({ schedule }: { readonly schedule: Schedule }): VNode {
           ),
         }}
       />
-      <Section title="Last runs" summary={!running && runs.length === 0 && 'none yet'} actions={<Marks runs={runs} />}>
+      <Section
+        title="Last runs"
+        summary={!running && runs.length === 0 && 'none yet'}
+        actions={<RunHistoryBars runs={runs} />}
+      >
         <ol class="work-list">
           {running && <RunItem run={running} isRunning />}
           {runs.map((run) => (
@@ -211,7 +225,7 @@ function Details({ schedule }: { readonly schedule: Schedule }): VNode {
 }
 
 function SchedulePanel({ name, onChange }: { readonly name: string; readonly onChange: () => Promise<void> }): VNode {
-  const found = useCall('schedule', { name }, LIVE);
+  const found = useCall('schedule', { name }, POLLING);
   const shown = found.data?.schedule;
   const apply = async (change: 'trigger' | 'pause' | 'resume'): Promise<void> => {
     await call('schedule/change', { name, change });
@@ -220,8 +234,8 @@ function SchedulePanel({ name, onChange }: { readonly name: string; readonly onC
     await Promise.all([found.reload(), onChange()]);
   };
   const samples = (): Record<string, string> => ({
-    TypeScript: program(`await store.scheduled(${JSON.stringify(name)}).trigger();`),
-    quorate: `quorate schedule trigger --endpoint ${endpoint()} -- ${shellWord(name)}`,
+    TypeScript: sampleProgram(`await store.scheduled(${JSON.stringify(name)}).trigger();`),
+    quorate: `quorate schedule trigger --endpoint ${endpoint()} -- ${shellQuote(name)}`,
   });
   const footer = shown?.pattern !== undefined && (
     <>
@@ -251,14 +265,14 @@ function SchedulePanel({ name, onChange }: { readonly name: string; readonly onC
 
 export function SchedulesPage(): VNode {
   const { name } = route.value.params;
-  const schedules = useCall('schedules', namesRequest(), LIVE_LIST);
+  const schedules = useCall('schedules', namesRequest(), LIST_POLLING);
   const summary = summaryOf(schedules.data, {
     overdue: ({ missedAt }) => missedAt !== undefined,
     'failed at the last run': ({ runs }) => runs[0]?.error !== undefined && runs[0].attempt !== 0,
     'missed the last run': ({ runs }) => runs[0]?.attempt === 0,
     paused: ({ paused }) => paused,
   });
-  const code = program("await store.schedule('report', '0 3 * * *', () => console.log('03:00'));");
+  const code = sampleProgram("await store.schedule('report', '0 3 * * *', () => console.log('03:00'));");
   const nothing = (
     <NothingYet icon="schedule" title="No schedules yet" samples={{ TypeScript: code }}>
       A schedule runs a function at set times, in one of the processes that take part.
@@ -280,7 +294,7 @@ export function SchedulesPage(): VNode {
             rowKey={(row) => row.name}
             openKey={name}
             onOpen={(row) => setParams({ name: row.name })}
-            empty={emptyOf('schedules', nothing)}
+            empty={emptyStateOf('schedules', nothing)}
             footer={pagerOf(page)}
           />
         )}

@@ -4,16 +4,16 @@ import { formatCount, formatNumber, formatSetting } from '../../common/format.js
 import { setParams } from '../../common/route.js';
 import { Button, KeyText, Notice, Time } from '../../kit/index.js';
 import type { JobGroup, QueueRow, Worker } from '../../protocol/work.js';
-import { isDeserted } from './queue-state.js';
+import { hasNoWorkers } from './queue-state.js';
 
-interface Facts {
+interface Props {
   readonly queue: QueueRow;
   readonly workers: readonly Worker[];
   readonly usedUp: Worker['rateLimit'];
   readonly groups: readonly JobGroup[];
 }
 
-export function WhyJobsWait(facts: Facts): VNode | null {
+export function WhyJobsWait(facts: Props): VNode | null {
   const { queue } = facts;
   if (queue.problem !== undefined)
     return (
@@ -28,20 +28,20 @@ export function WhyJobsWait(facts: Facts): VNode | null {
       </Notice>
     );
   if (queue.waiting === 0) return null;
-  if (isDeserted(queue))
+  if (hasNoWorkers(queue))
     return (
       <>
         <Notice tone="warn" title={`No worker takes the ${formatCount(queue.waiting, 'waiting job')}.`}>
           {queue.ready === 0 ? 'None' : formatNumber(queue.ready)} could start now. Start a process that calls{' '}
           <code>work()</code> on this queue.
         </Notice>
-        <JobsBehind {...facts} />
+        <JobsBlockedByGroup {...facts} />
       </>
     );
   return (
     <>
       <ReadyJobs {...facts} />
-      <JobsBehind {...facts} />
+      <JobsBlockedByGroup {...facts} />
     </>
   );
 }
@@ -50,7 +50,7 @@ function waitOf(count: number, noun: string): string {
   return `${formatCount(count, noun)} ${count === 1 ? 'waits' : 'wait'}`;
 }
 
-function ReadyJobs({ queue, workers, usedUp }: Facts): VNode | null {
+function ReadyJobs({ queue, workers, usedUp }: Props): VNode | null {
   if (queue.ready === 0) return null;
   if (usedUp !== undefined)
     return (
@@ -67,7 +67,7 @@ function ReadyJobs({ queue, workers, usedUp }: Facts): VNode | null {
   );
 }
 
-function JobsBehind({ queue, groups }: Facts): VNode | null {
+function JobsBlockedByGroup({ queue, groups }: Props): VNode | null {
   const behind = queue.waiting - queue.ready;
   const lines = groups.filter(({ jobs, first }) => jobs > 1 && first !== undefined);
   // Prefer a group that is blocked by a delayed job: it explains the wait better than a larger group that makes progress.

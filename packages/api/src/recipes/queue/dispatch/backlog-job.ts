@@ -1,25 +1,25 @@
 import type { KeyState } from '../keys.js';
-import { NOT_READY, type Ranked } from './ready-jobs.js';
+import { NOT_READY, type RankedJob } from './ready-jobs.js';
 
 /** The keys of one job, as a dispatcher knows them. */
-export class BacklogJob implements Ranked {
+export class BacklogJob implements RankedJob {
   readonly id: string;
   /** Revision at which the job was added; 0 if only other keys have this id. */
   addedRevision = 0;
   /** Revision at which the job's value was last written. */
   modRevision = 0;
   /** Revision at which the job was last requeued: its delay or claim ended, or the previous job of its group did. */
-  rejoinedRevision = 0;
+  requeuedRevision = 0;
   /** Revision of the latest event about the job. */
   seenRevision = 0;
   priority = 0;
   /** The key prefix of the job's group, if the job is known to hold the group lock. */
-  line: string | undefined;
+  groupPrefix: string | undefined;
   isDelayed = false;
   /** Whether the job waits for an earlier job of its group. */
-  isBehind = false;
+  isBlockedByGroup = false;
   claim: KeyState | undefined;
-  ranked: KeyState | undefined;
+  priorityMarker: KeyState | undefined;
   /** The marker keys that count crashes, with the job running alone or beside others (keys.ts). */
   alone: KeyState | undefined;
   shared: KeyState | undefined;
@@ -29,20 +29,20 @@ export class BacklogJob implements Ranked {
   skippedRevision = 0;
   isOffered = false;
   /** False if only the claim and the crashes are certain, because the job's other keys have not been read. */
-  isKnown: boolean;
+  isLoaded: boolean;
 
-  constructor(id: string, isKnown: boolean) {
+  constructor(id: string, isLoaded: boolean) {
     this.id = id;
-    this.isKnown = isKnown;
+    this.isLoaded = isLoaded;
   }
 
   get rankRevision(): number {
-    return this.ranked?.modRevision ?? this.addedRevision;
+    return this.priorityMarker?.modRevision ?? this.addedRevision;
   }
 
   /** Revision since which the job is ready. A new dispatcher has seen no requeue, and uses the job's last retry or postponement instead. */
   get readyRevision(): number {
-    return Math.max(this.rankRevision, this.modRevision, this.postponed?.modRevision ?? 0, this.rejoinedRevision);
+    return Math.max(this.rankRevision, this.modRevision, this.postponed?.modRevision ?? 0, this.requeuedRevision);
   }
 
   get hasCrashed(): boolean {
@@ -50,7 +50,7 @@ export class BacklogJob implements Ranked {
   }
 
   get isHeldBack(): boolean {
-    return this.isDelayed || this.isBehind;
+    return this.isDelayed || this.isBlockedByGroup;
   }
 
   get isWaiting(): boolean {

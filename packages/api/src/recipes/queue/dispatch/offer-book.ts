@@ -12,7 +12,7 @@
  * An offer in the first three states *holds* its job and a permit, so that no other worker gets them. Such an offer ends when the worker
  * claims or returns the job, or the dispatcher withdraws it. Every offer ends when its job changes or its worker leaves.
  */
-import type { Applicant } from '../../../store/backend.js';
+import type { DispatchWorker } from '../../../store/backend.js';
 import type { BasicStore } from '../../../store/basic-store.js';
 import type { Backlog } from './backlog.js';
 import type { BacklogJob } from './backlog-job.js';
@@ -21,18 +21,18 @@ import { Permits } from './permits.js';
 export type OfferState = 'open' | 'spare' | 'successor' | 'lapsed' | 'declined';
 
 /** A worker, as its dispatcher knows it. */
-export interface Taker extends Applicant {
+export interface WorkerState extends DispatchWorker {
   /** Revision of the worker's latest claim. */
   claimedRevision: number;
   /** False for a worker of release 0.8.0, which is offered no job in advance. */
   keepsSpares: boolean;
   /** True if the worker has let an offer expire, and has sent nothing since. */
-  isSilent: boolean;
+  isUnresponsive: boolean;
 }
 
 export interface Offer {
   readonly job: BacklogJob;
-  readonly worker: Taker;
+  readonly worker: WorkerState;
   /** The permit of the rate limit, or 0. */
   readonly permit: number;
   /** Number of claims that the dispatcher had seen before this offer. */
@@ -42,13 +42,13 @@ export interface Offer {
   sinceMs: number;
 }
 
-export function isHolding({ state }: Offer): boolean {
+export function reservesJob({ state }: Offer): boolean {
   return state !== 'lapsed' && state !== 'declined';
 }
 
-export class OfferBook {
+export class OfferTable {
   /** The offers in each state, oldest first. */
-  readonly in: Readonly<Record<OfferState, Set<Offer>>> = {
+  readonly byState: Readonly<Record<OfferState, Set<Offer>>> = {
     open: new Set(),
     spare: new Set(),
     successor: new Set(),
@@ -57,7 +57,7 @@ export class OfferBook {
   };
   readonly #store: BasicStore;
   readonly #backlog: Backlog;
-  readonly #byJob = new Map<string, Map<Taker, Offer>>();
+  readonly #byJob = new Map<string, Map<WorkerState, Offer>>();
   /** The permits of each `perMs`. Workers differ in it during a deploy that changes the limit. */
   readonly #permits = new Map<number, Permits>();
 
@@ -68,17 +68,17 @@ export class OfferBook {
 
   /** Number of records in memory. */
   get size(): number {
-    let size = this.holding + this.in.lapsed.size + this.in.declined.size;
+    let size = this.reservedCount + this.byState.lapsed.size + this.byState.declined.size;
     for (const permits of this.#permits.values()) size += 1 + permits.size;
     return size;
   }
 
   /** Number of offers that reserve their job, so that no other worker gets it. */
-  get holding(): number {
-    return this.in.open.size + this.in.spare.size + this.in.successor.size;
+  get reservedCount(): number {
+    return this.byState.open.size + this.byState.spare.size + this.byState.successor.size;
   }
 
-  get(id: string, worker: Taker): Offer | undefined {
+  get(id: string, worker: WorkerState): Offer | undefined {
     return this.#byJob.get(id)?.get(worker);
   }
 
@@ -86,8 +86,8 @@ export class OfferBook {
     return [...(this.#byJob.get(id)?.values() ?? [])];
   }
 
-  holderOf(id: string): Offer | undefined {
-    return this.ofJob(id).find(isHolding);
+  reservingOfferOf(id: string): Offer | undefined {
+    return this.ofJob(id).find(reservesJob);
   }
 
   permitsOf(periodMs: number): Permits {
@@ -97,44 +97,44 @@ export class OfferBook {
   }
 
   /** Makes an offer that reserves its job, replacing the worker's expired one. Returns undefined if no permit is free. */
-  add(job: BacklogJob, worker: Taker, state: OfferState, claimsBefore: number): Offer | undefined {
+  add(job: BacklogJob, worker: WorkerState, state: OfferState, claimsBefore: number): Offer | undefined {
     const permit = worker.permits === 0 ? 0 : this.permitsOf(worker.periodMs).reserve(worker.permits, job.id);
     if (permit === undefined) return undefined;
     const earlier = this.get(job.id, worker);
     if (earlier !== undefined) this.end(earlier);
     const offer = { job, worker, permit, claimsBefore, state, sinceMs: this.#store.clock.nowMs() };
-    this.in[state].add(offer);
-    this.#byJob.set(job.id, (this.#byJob.get(job.id) ?? new Map<Taker, Offer>()).set(worker, offer));
+    this.byState[state].add(offer);
+    this.#byJob.set(job.id, (this.#byJob.get(job.id) ?? new Map<WorkerState, Offer>()).set(worker, offer));
     job.isOffered = true;
-    this.#backlog.review(job);
+    this.#backlog.updateReadiness(job);
     return offer;
   }
 
   /** Changes an offer's state. An offer that has released its job must not reserve it again. */
   move(offer: Offer, state: OfferState): void {
-    const wasHolding = isHolding(offer);
-    this.in[offer.state].delete(offer);
-    this.in[state].add(offer);
+    const wasHolding = reservesJob(offer);
+    this.byState[offer.state].delete(offer);
+    this.byState[state].add(offer);
     offer.state = state;
     offer.sinceMs = this.#store.clock.nowMs();
-    if (wasHolding && !isHolding(offer)) this.#release(offer);
+    if (wasHolding && !reservesJob(offer)) this.#release(offer);
   }
 
   end(offer: Offer): void {
     const others = this.#byJob.get(offer.job.id);
     if (others?.delete(offer.worker) && others.size === 0) this.#byJob.delete(offer.job.id);
-    this.in[offer.state].delete(offer);
-    if (isHolding(offer)) this.#release(offer);
+    this.byState[offer.state].delete(offer);
+    if (reservesJob(offer)) this.#release(offer);
   }
 
-  endAllOf(worker: Taker): void {
-    for (const offers of Object.values(this.in))
+  endAllOf(worker: WorkerState): void {
+    for (const offers of Object.values(this.byState))
       for (const offer of offers) if (offer.worker === worker) this.end(offer);
   }
 
   #release({ job, worker, permit }: Offer): void {
     this.#permits.get(worker.periodMs)?.release(permit);
     job.isOffered = false;
-    this.#backlog.review(job);
+    this.#backlog.updateReadiness(job);
   }
 }

@@ -10,11 +10,11 @@ import type { CallOptions } from '../../../arguments/call-options.js';
 import { prefixRange } from '../../../arguments/selection.js';
 import { textOf } from '../../../arguments/values.js';
 import { isTooLarge } from '../../../common/errors.js';
-import { idOf, octets } from '../../../common/octets.js';
+import { keyIdOf, octets } from '../../../common/octets.js';
 import type { KeyValue, RangeResult } from '../../../store/backend.js';
 import { BasicStore } from '../../../store/basic-store.js';
 import { Extension } from '../../../store/extension.js';
-import { firstOf } from '../../results.js';
+import { firstKeyValueOf } from '../../results.js';
 import { type KeyState, type QueueKeys, stateOf, unparsedJobIn } from '../keys.js';
 
 /** Deadline of a read in milliseconds. Sorting a long queue may outlast a client's default, and would then be repeated for ever. */
@@ -24,11 +24,11 @@ export const PAGES_MAX = 32;
 /** Maximum keys that one transaction reads. etcd allows 128 operations. */
 const GETS_MAX = 100;
 /** Minimum keys in one read of the priorities. */
-const MARKS_MIN = 16;
+const MARKERS_PER_READ_MIN = 16;
 /** Number of pages of jobs to skip, beyond which one scan of the queue costs less than sorting it for each page. */
-const PASSED_PAGES_MAX = 8;
+const SKIPPED_PAGES_MAX = 8;
 /** Maximum number of negative priorities whose jobs the store's filter, or a scan, can exclude at once. */
-const FOLLOWED_PRIORITIES_MAX = 16;
+const EXCLUDED_PRIORITIES_MAX = 16;
 
 /** Jobs of one priority, from one revision up to another. */
 export interface JobPage {
@@ -39,18 +39,18 @@ export interface JobPage {
 }
 
 /** Keys in the order of their revisions. */
-interface Sorted {
+interface SortedKeys {
   readonly found: readonly KeyState[];
   readonly more: boolean;
 }
 
 /** The prefixes below which a job's id keeps the job out of a page, and the number of keys there. */
-interface Passed {
+interface Exclusions {
   readonly prefixes: readonly string[];
   readonly count: number;
 }
 
-function joined(one: Passed, other: Passed): Passed {
+function mergeExclusions(one: Exclusions, other: Exclusions): Exclusions {
   return { prefixes: [...one.prefixes, ...other.prefixes], count: one.count + other.count };
 }
 
@@ -58,7 +58,7 @@ function joined(one: Passed, other: Passed): Passed {
  * The reads of the jobs that one queue had at one revision. They see those jobs as they are now, because a compaction may pass the revision
  * long before the reads end. The events after the revision bring every later job, and repeat every later change.
  */
-export class Pages {
+export class PageReader {
   readonly #store: BasicStore;
   readonly #keys: QueueKeys;
   readonly #size: number;
@@ -81,37 +81,37 @@ export class Pages {
     const range = prefixRange(octets(this.#keys.priorities));
     let found = highest < 0 ? [] : [0];
     const cut = (): number[] => found.toSorted((one, other) => other - one).slice(0, this.#size);
-    for (let [key, limit] = [range.key, MARKS_MIN]; ; ) {
+    for (let [key, limit] = [range.key, MARKERS_PER_READ_MIN]; ; ) {
       const { keyValues, more } = await this.#range({ ...range, key, limit });
-      const names = keyValues.map((mark) => this.#keys.parse(textOf(mark.key)));
+      const names = keyValues.map((marker) => this.#keys.parse(textOf(marker.key)));
       const seen = new Set(names.map((name) => name?.priority ?? 0));
       for (const priority of seen) if (priority !== 0 && priority <= highest) found.push(priority);
       if (found.length > 2 * this.#size) found = cut();
       const last = keyValues.at(-1);
       if (!more || last === undefined) return cut();
-      key = afterFolder(last.key, range.key.length);
-      limit = Math.min(Math.max(MARKS_MIN, 2 * seen.size), this.#size);
+      key = keyAfterPrefix(last.key, range.key.length);
+      limit = Math.min(Math.max(MARKERS_PER_READ_MIN, 2 * seen.size), this.#size);
     }
   }
 
   /** Reads the oldest jobs of a priority, from a revision on. `priorities` is the result of priorities(). */
   async page(priority: number, from: number, priorities: readonly number[]): Promise<JobPage> {
     const lower = priority === 0 ? priorities.filter((each) => each < 0) : [];
-    const canFollow = lower.length <= FOLLOWED_PRIORITIES_MAX && priorities.length < this.#size;
-    const delays = await this.#passed([this.#keys.of('delays', ''), this.#keys.behind('')]);
-    const marks = await this.#passed(canFollow ? lower.map((each) => this.#keys.priority(each, '')) : []);
+    const canExclude = lower.length <= EXCLUDED_PRIORITIES_MAX && priorities.length < this.#size;
+    const delays = await this.#exclusionsOf([this.#keys.of('delays', ''), this.#keys.behind('')]);
+    const markers = await this.#exclusionsOf(canExclude ? lower.map((each) => this.#keys.priority(each, '')) : []);
     // A few priority markers are cheaper to read all at once than to look up for each job.
-    const isFollowed = marks.count >= this.#size;
-    const passed = isFollowed ? joined(delays, marks) : delays;
-    const sorted = await this.#sorted(priority, from, this.#size, passed);
-    const page = await this.#pageOf(priority, sorted, passed, priority === 0 && !isFollowed);
-    const all = joined(delays, marks);
-    if (page.jobs.length > 0 || page.next === undefined || !canFollow || all.count <= PASSED_PAGES_MAX * this.#size)
+    const excludesLower = markers.count >= this.#size;
+    const excluded = excludesLower ? mergeExclusions(delays, markers) : delays;
+    const sorted = await this.#sortInStore(priority, from, this.#size, excluded);
+    const page = await this.#pageOf(priority, sorted, excluded, priority === 0 && !excludesLower);
+    const all = mergeExclusions(delays, markers);
+    if (page.jobs.length > 0 || page.next === undefined || !canExclude || all.count <= SKIPPED_PAGES_MAX * this.#size)
       return page;
-    return await this.#pageOf(priority, await this.#scanned(priority, page.next, all.prefixes), delays, false);
+    return await this.#pageOf(priority, await this.#sortLocally(priority, page.next, all.prefixes), delays, false);
   }
 
-  async #passed(prefixes: readonly string[]): Promise<Passed> {
+  async #exclusionsOf(prefixes: readonly string[]): Promise<Exclusions> {
     const counts = await Promise.all(prefixes.map((prefix) => this.#count(prefix)));
     return { prefixes: prefixes.filter((_, at) => counts[at] !== 0), count: counts.reduce((sum, one) => sum + one, 0) };
   }
@@ -125,32 +125,37 @@ export class Pages {
     const others = await this.#get([
       keys.of('delays', id),
       keys.behind(id),
-      keys.mark('postponed', id),
+      keys.marker('postponed', id),
       ...(priority === 0 ? [] : [keys.priority(priority, id)]),
     ]);
     return [stateOf(job), ...others.flatMap((found) => (found && found.modRevision <= this.#revision ? [found] : []))];
   }
 
-  async #pageOf(priority: number, { found, more }: Sorted, passed: Passed, mayHaveLower: boolean): Promise<JobPage> {
+  async #pageOf(
+    priority: number,
+    { found, more }: SortedKeys,
+    excluded: Exclusions,
+    mayHaveLower: boolean,
+  ): Promise<JobPage> {
     const keys = this.#keys;
     const [first, last] = [found[0], found.at(-1)].map((state) => state && rankRevisionOf(priority, state));
     if (first === undefined || last === undefined) return { jobs: [], next: undefined };
     if (more && first === last) {
       // One transaction has added more jobs than a page holds.
-      const all = await this.#sorted(priority, first, 0, passed, last);
-      const whole = await this.#pageOf(priority, all, passed, priority === 0);
+      const all = await this.#sortInStore(priority, first, 0, excluded, last);
+      const whole = await this.#pageOf(priority, all, excluded, priority === 0);
       return { jobs: whole.jobs, next: last + 1 };
     }
     const lower = mayHaveLower ? await this.#lowerBetween(first, last) : undefined;
     const start = this.#prefixOf(priority).length;
     let own = found.map((state) => ({ id: state.key.slice(start), state })).filter(({ id }) => !lower?.has(id));
-    for (const prefix of passed.prefixes) {
-      const twins = await this.#get(own.map(({ id }) => prefix + id));
-      own = own.filter((_, index) => twins[index] === undefined);
+    for (const prefix of excluded.prefixes) {
+      const excludingKeys = await this.#get(own.map(({ id }) => prefix + id));
+      own = own.filter((_, index) => excludingKeys[index] === undefined);
     }
     const jobs = priority === 0 ? [] : await this.#get(own.map(({ id }) => keys.of('jobs', id)));
-    const hasPostponed = (await this.#count(keys.mark('postponed', ''))) > 0;
-    const postponed = hasPostponed ? await this.#get(own.map(({ id }) => keys.mark('postponed', id))) : [];
+    const hasPostponed = (await this.#count(keys.marker('postponed', ''))) > 0;
+    const postponed = hasPostponed ? await this.#get(own.map(({ id }) => keys.marker('postponed', id))) : [];
     return {
       jobs: own.map(({ state }, index) => [state, jobs[index], postponed[index]].filter((key) => key !== undefined)),
       next: more ? last : undefined,
@@ -164,7 +169,13 @@ export class Pages {
     return new Set(keyValues.map(({ key }) => this.#keys.parse(textOf(key))?.id));
   }
 
-  async #sorted(priority: number, from: number, limit: number, passed: Passed, to = this.#revision): Promise<Sorted> {
+  async #sortInStore(
+    priority: number,
+    from: number,
+    limit: number,
+    excluded: Exclusions,
+    to = this.#revision,
+  ): Promise<SortedKeys> {
     const order =
       priority === 0
         ? ({ sortTarget: 'CREATE', minCreateRevision: from, maxCreateRevision: to } as const)
@@ -172,15 +183,15 @@ export class Pages {
     const range = prefixRange(octets(this.#prefixOf(priority)));
     const request = { ...range, ...order, sortOrder: 'ASCEND', limit } as const;
     // The filter costs the store a lookup for each job, so it pays only if the jobs to skip could fill a page.
-    const others = (): Promise<RangeResult> => this.#range({ ...request, unlessUnder: passed.prefixes.map(octets) });
-    const filtered = passed.count < this.#size ? undefined : await this.#filter.use(others);
+    const others = (): Promise<RangeResult> => this.#range({ ...request, unlessUnder: excluded.prefixes.map(octets) });
+    const filtered = excluded.count < this.#size ? undefined : await this.#filter.use(others);
     const { keyValues, more } = filtered ?? (await this.#range(request));
     return { found: keyValues.map(stateOf), more };
   }
 
   /** Like #sortInStore(), but sorts in this process, and leaves out each job whose id is also found below an `excluded` prefix. */
-  async #scanned(priority: number, from: number, passed: readonly string[]): Promise<Sorted> {
-    const others = passed.map((prefix) => ({ ids: this.#ids(prefix), id: '' as string | undefined }));
+  async #sortLocally(priority: number, from: number, excluded: readonly string[]): Promise<SortedKeys> {
+    const others = excluded.map((prefix) => ({ ids: this.#ids(prefix), id: '' as string | undefined }));
     let [found, more] = [[] as KeyState[], false];
     const cut = (): void => {
       more ||= found.length > this.#size;
@@ -205,7 +216,7 @@ export class Pages {
     const range = prefixRange(octets(prefix));
     for (let { key } = range; ; ) {
       const { keyValues, more } = await this.#range({ ...range, key, limit: this.#size });
-      for (const keyValue of keyValues) yield { id: idOf(keyValue.key).slice(range.key.length), keyValue };
+      for (const keyValue of keyValues) yield { id: keyIdOf(keyValue.key).slice(range.key.length), keyValue };
       const last = keyValues.at(-1);
       if (!more || last === undefined) return;
       key = Uint8Array.of(...last.key, 0);
@@ -220,7 +231,7 @@ export class Pages {
         .map((name) => ({ requestRange: { key: octets(name), keysOnly: true } }));
       try {
         const { results } = await BasicStore.backendOf(this.#store).txn({ success }, this.#call);
-        for (const read of results.map(firstOf)) found.push(read && stateOf(read));
+        for (const read of results.map(firstKeyValueOf)) found.push(read && stateOf(read));
       } catch (error) {
         if (!isTooLarge(error) || success.length === 1) throw error;
         this.#getsMax = success.length >> 1;
@@ -243,7 +254,7 @@ export class Pages {
 }
 
 /** Returns the first key after all keys that share this key's prefix, up to its next slash from the index `from` on. */
-export function afterFolder(key: Uint8Array, from: number): Uint8Array {
+export function keyAfterPrefix(key: Uint8Array, from: number): Uint8Array {
   const slash = key.indexOf(0x2f, from);
   if (slash !== -1) return prefixRange(key.subarray(0, slash + 1)).rangeEnd;
   const next = new Uint8Array(key.length + 1);

@@ -19,7 +19,7 @@ export class Permits {
   }
 
   /** Records a change of a permit's key. Returns the id of the job whose offer the change has invalidated, if any. */
-  see(permit: number, isTaken: boolean): string | undefined {
+  onChange(permit: number, isTaken: boolean): string | undefined {
     if (isTaken) this.#taken.add(permit);
     else this.#taken.delete(permit);
     return isTaken ? this.#offered.get(permit) : undefined;

@@ -8,7 +8,7 @@ export interface Rank {
   readonly rankRevision: number;
 }
 
-export interface Ranked extends Rank {
+export interface RankedJob extends Rank {
   /** Revision since which the job has been ready. It is later than `rankRevision` for a job that was requeued. */
   readonly readyRevision: number;
   /** Orders the jobs that one transaction has added. */
@@ -19,14 +19,14 @@ export interface Ranked extends Rank {
 
 export const NOT_READY = -1;
 /** Maximum jobs that first() skips, so that a worker that declines every job cannot keep a member busy. */
-const PASSED_MAX = 1_024;
+const SKIPPED_MAX = 1_024;
 
 export function byPriorityAndAge(one: Rank, other: Rank): number {
   return other.priority - one.priority || one.rankRevision - other.rankRevision;
 }
 
 /** The order in which jobs start. */
-export function byTurn(one: Ranked, other: Ranked): number {
+export function byStartOrder(one: RankedJob, other: RankedJob): number {
   return (
     other.priority - one.priority ||
     one.readyRevision - other.readyRevision ||
@@ -35,15 +35,15 @@ export function byTurn(one: Ranked, other: Ranked): number {
   );
 }
 
-export function hasRejoined(job: Ranked): boolean {
+export function wasRequeued(job: RankedJob): boolean {
   return job.readyRevision > job.rankRevision;
 }
 
-const isBefore = (one: Ranked, other: Ranked): boolean => byTurn(one, other) < 0;
+const isBefore = (one: RankedJob, other: RankedJob): boolean => byStartOrder(one, other) < 0;
 
-export class ReadyJobs<Job extends Ranked> {
+export class ReadyJobs<Job extends RankedJob> {
   /** Number of jobs in the heap that were requeued, for example after a delay. */
-  rejoined = 0;
+  requeuedCount = 0;
   readonly #heap = new Heap<Job>(isBefore);
 
   get size(): number {
@@ -51,17 +51,17 @@ export class ReadyJobs<Job extends Ranked> {
   }
 
   /** Returns the first eligible job. After skipping SKIPPED_MAX others, it settles for a later job or none. */
-  first(suits: (job: Job) => boolean): Job | undefined {
+  first(isEligible: (job: Job) => boolean): Job | undefined {
     const { items } = this.#heap;
     const indexes = [0];
     let best: Job | undefined;
-    let passed = 0;
+    let skipped = 0;
     for (const index of indexes) {
       const job = items[index];
       if (job === undefined || (best !== undefined && isBefore(best, job))) continue;
-      if (suits(job)) best = job;
-      else if (++passed < PASSED_MAX) indexes.push(2 * index + 1, 2 * index + 2);
-      else if (passed === PASSED_MAX) indexes.push(items.length - 1);
+      if (isEligible(job)) best = job;
+      else if (++skipped < SKIPPED_MAX) indexes.push(2 * index + 1, 2 * index + 2);
+      else if (skipped === SKIPPED_MAX) indexes.push(items.length - 1);
     }
     return best;
   }
@@ -85,13 +85,13 @@ export class ReadyJobs<Job extends Ranked> {
   add(job: Job): void {
     if (job.heapIndex !== NOT_READY) return;
     this.#heap.add(job);
-    if (hasRejoined(job)) this.rejoined += 1;
+    if (wasRequeued(job)) this.requeuedCount += 1;
   }
 
   delete(job: Job): void {
     if (job.heapIndex === NOT_READY) return;
     this.#heap.remove(job);
     job.heapIndex = NOT_READY;
-    if (hasRejoined(job)) this.rejoined -= 1;
+    if (wasRequeued(job)) this.requeuedCount -= 1;
   }
 }
