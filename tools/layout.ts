@@ -33,13 +33,13 @@ const ORDER: Readonly<Record<string, string>> = {
   core: 'common members state requests timing versions time admission compaction snapshots checks boot .',
   backup: 'common bucket format read open.ts retention.ts etcd-conversion rebuild upload .',
   replica:
-    'member/interface member/arguments member/start member/backup member/repair member member/lasting embedded .',
+    'member/interface member/arguments member/start member/backup member/repair member member/reopening embedded .',
   integrations: '.',
   ui: 'protocol common kit pages frame .',
   client: 'common arguments transport calls . browser',
-  server: `runtime common config budget listen tls auth traffic http-api
+  server: `runtime common config budget http tls auth traffic http-api
     etcd/common etcd/kv etcd/watch etcd/lease etcd/cluster etcd/maintenance etcd/auth etcd/concurrency etcd/queue etcd/guards etcd etcd/transport
-    live metrics ui/common ui/keys ui/work ui/users ui/cluster ui/guards ui/http ui run .`,
+    reload metrics ui/common ui/keys ui/work ui/users ui/cluster ui/guards ui/http ui startup .`,
   simulator: 'checks world swarm/clients swarm/faults swarm machine recipes backups cli .',
   cli: 'common connection cluster backup keys undo queue schedule users certificates migrate serve playground etcd-command .',
   library: 'sharing .',

@@ -13,7 +13,8 @@ const SHARED: Readonly<Record<string, string>> = {
   'api store': 'KeyRange Store WatchEvent',
   'api ui': 'Job JobState Lock Run Schedule',
   'backup core': 'Branch Timeline',
-  'client grpc': 'CallOwner Connection ConnectionOwner Metadata Receiver ReceiverOwner RequestHead Sender',
+  'client grpc':
+    'CallDependencies Connection ConnectionDependencies Metadata Receiver ReceiverDependencies RequestHead Sender',
   'client io': 'TlsOptions',
   'client replica': 'Cluster Consistency MemberInfo',
   'client transport': 'FrameError',

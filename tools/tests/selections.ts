@@ -11,7 +11,7 @@ export const NODE_INTERNALS = [
   'io/test/system/',
   'io/test/passwords/',
   'transport/test/tcp/',
-  'server/test/listen/',
+  'server/test/http/',
   'client/test/http2.',
   // These tests cover AsyncLocalStorage and diagnostics channels.
   'api/test/contract.members.',

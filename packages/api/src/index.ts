@@ -36,8 +36,8 @@ export type {
   QueueOptions,
   WorkOptions,
 } from './recipes/queue/options.js';
-export type { QueueWorker } from './recipes/queue/presence.js';
 export type { FailedJob, Queue } from './recipes/queue/queue.js';
+export type { QueueWorker } from './recipes/queue/worker-lease.js';
 export type { FixedWindowOptions, RateLimitOptions, RateLimitResult } from './recipes/rate-limit/options.js';
 export type { Run, ScheduleOptions } from './recipes/schedule/options.js';
 export type { Schedule, ScheduleStatus } from './recipes/schedule/schedule.js';
@@ -78,7 +78,6 @@ export type {
 } from './store/kv-options.js';
 export { type LeaseCalls, LeaseKeeper } from './store/lease-keeper.js';
 export { type GrantOptions, type Lease, Leases, type TimeToLiveOptions } from './store/leases.js';
-export { type AttemptFailure, type DeduplicatedWrite, RequestIdIssuer, type RetryVerdict } from './store/numbering.js';
 export {
   type Comparison,
   type Conditions,
@@ -92,6 +91,12 @@ export {
   type UpdateSettings,
   when,
 } from './store/operations.js';
+export {
+  type AttemptFailure,
+  type DeduplicatedWrite,
+  RequestIdIssuer,
+  type RetryVerdict,
+} from './store/request-ids.js';
 export type { CommitOptions, Txn } from './store/txn.js';
 export { StoreWatch, type StoreWatchOptions, type WatchOptions } from './store/watches.js';
 export { type Fence, type Guards, type TxnSender, Writes } from './store/writes.js';

@@ -20,14 +20,14 @@ export { QUEUES_PREFIX, queueIn } from './recipes/queue/registry.js';
 export { type JobWindow, windowOf } from './recipes/queue/windows.js';
 export { retryUntilAborted } from './recipes/retry.js';
 export { isMissed, keysOf, parseRuns, SCHEDULES_PREFIX, scheduleNameOf } from './recipes/schedule/state.js';
-export { muteTransactionWarnings } from './recipes/transact/slips.js';
+export { muteTransactionWarnings } from './recipes/transact/mistakes.js';
 export type { DispatchWorker, PlainPutOptions, SendToDispatcher } from './store/backend.js';
 export { BasicStore } from './store/basic-store.js';
-export { setAsyncLocalStorage } from './store/boundary.js';
 export { withBoundedKey } from './store/bounded-increments.js';
+export { instrumentBackend } from './store/instrumented-backend.js';
 export { type FoundLeader, LeaderRoute } from './store/leader-route.js';
-export { type AttemptFailure, DeduplicatedWrite, RequestIdIssuer } from './store/numbering.js';
 export { putOf } from './store/operations.js';
+export { type AttemptFailure, DeduplicatedWrite, RequestIdIssuer } from './store/request-ids.js';
 export {
   classifyFailure,
   decideRetry,
@@ -36,4 +36,4 @@ export {
   type RetryContext,
   shouldTryOtherMember,
 } from './store/retries.js';
-export { instrumentBackend } from './store/wrapped.js';
+export { setAsyncLocalStorage } from './store/transaction-scope.js';

@@ -1,6 +1,6 @@
 /** A store with all recipes: what `open()` and `connect()` return. */
 
-import { checks } from './arguments/kinds.js';
+import { checks } from './arguments/store-checks.js';
 import type { Bytes } from './arguments/values.js';
 import { invalid } from './common/errors.js';
 import { addCallerStacks } from './common/stacks.js';

@@ -11,7 +11,7 @@ import { connect as connectFromBrowser } from '@quorate/client/browser';
 import { open } from '@quorate/library/sharing/open';
 import { TestStore, testStore } from '@quorate/replica/test-store';
 import { EtcdServers, freePorts, QUORATE_ETCD, skipWithoutEtcd, TestCa, userWorld } from '@quorate/testkit';
-import { WITHOUT_SOCKET_FILES } from '@quorate/testkit/common/abilities';
+import { WITHOUT_SOCKET_FILES } from '@quorate/testkit/common/capabilities';
 import { startWithLaggingFollower } from './lagging-follower.js';
 
 export const MODES = ['plain', 'with users'] as const;

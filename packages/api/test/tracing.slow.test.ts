@@ -5,7 +5,7 @@ import { type TestContext, test } from 'node:test';
 import { inspect } from 'node:util';
 import { type Backend, op } from '@quorate/api';
 import { testStore } from '@quorate/replica/test-store';
-import { instrumentBackend } from '../src/store/wrapped.js';
+import { instrumentBackend } from '../src/store/instrumented-backend.js';
 import { STORES } from './stores.js';
 
 type Event = Readonly<Record<string, unknown>>;

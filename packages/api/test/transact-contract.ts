@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type KeyValue, op, type Tx, when } from '@quorate/api';
 import { z } from 'zod';
-import { runOutsideTransactionScope } from '../src/store/boundary.js';
+import { runOutsideTransactionScope } from '../src/store/transaction-scope.js';
 import type { Opened } from './stores.js';
 
 function texts(found: readonly (KeyValue | undefined)[]): string {

@@ -14,7 +14,7 @@ import {
   isUsable,
   listFullBackups,
   type UsableFullBackup,
-} from './read/fulls.js';
+} from './read/full-backups.js';
 import { ancestorsOf, chooseTimeline, droppedEntryWarnings } from './read/lineage.js';
 import {
   checkRestorable,

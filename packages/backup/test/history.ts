@@ -8,7 +8,7 @@ import type { LogEntry, LogLink } from '../src/format/log-file.js';
 import type { TimelineRecord } from '../src/format/records.js';
 import { readCatalog } from '../src/read/catalog.js';
 import type { ArchiveReadOptions, RestoreTarget } from '../src/read/plan.js';
-import { RestoreReader } from '../src/read/reading.js';
+import { RestoreReader } from '../src/read/restore-reader.js';
 
 export const KEY: BackupKey = new BackupKey(Buffer.alloc(32, 1));
 export const OTHER_KEY: BackupKey = new BackupKey(Buffer.alloc(32, 2));

@@ -8,7 +8,7 @@ import { prefetch } from '../src/common/prefetch.js';
 import type { Archive } from '../src/format/archive.js';
 import { logName } from '../src/format/names.js';
 import { readCatalog } from '../src/read/catalog.js';
-import { findLogEnd } from '../src/read/runs.js';
+import { findLogEnd } from '../src/read/log-runs.js';
 import { at, id, inMemory, LATEST, momentAt, range, restore, Writer } from './history.js';
 
 interface Backup {

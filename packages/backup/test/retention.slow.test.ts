@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import * as fc from 'fast-check';
 import { BucketError } from '../src/common/errors.js';
 import type { Archive } from '../src/format/archive.js';
-import { listFullBackups } from '../src/read/fulls.js';
+import { listFullBackups } from '../src/read/full-backups.js';
 import { applyRetention, planRetention, type RetentionResult } from '../src/retention.js';
 import { at, id, inMemory, range, restore, Writer } from './history.js';
 

@@ -12,7 +12,7 @@ import {
 } from '../src/format/notes.js';
 import type { TimelineRecord } from '../src/format/records.js';
 import { readCatalog, readTimelines } from '../src/read/catalog.js';
-import { listFullBackups } from '../src/read/fulls.js';
+import { listFullBackups } from '../src/read/full-backups.js';
 import { inheritedSuspectBackups, otherTimelines } from '../src/read/lineage.js';
 import { checkRestorable } from '../src/read/restorable.js';
 import { deleteTimeline, planPrune, planRetention, verifyRetentionPlan } from '../src/retention.js';

@@ -1,7 +1,7 @@
 /** `client.auth`: etcd's Auth service. */
 import { Buffer } from 'node:buffer';
 import { type Permission as PermissionMessage, type PermissionType, SERVICES } from '@quorate/proto';
-import { checks, optionsOf } from './arguments/kinds.js';
+import { checks, optionsOf } from './arguments/checks.js';
 import { CALL_CHECKS, type CallOptions } from './arguments/options.js';
 import { rangeOfKeys, type SelectingKeys } from './arguments/selection.js';
 import type { Calls } from './calls/calls.js';

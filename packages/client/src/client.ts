@@ -1,7 +1,7 @@
 /** The main client class for a Quorate or etcd cluster. */
 import type { MessageInit, Method } from '@quorate/proto';
+import { checks, optionsOf } from './arguments/checks.js';
 import { type ClientOptions, configOf } from './arguments/client-options.js';
-import { checks, optionsOf } from './arguments/kinds.js';
 import { CALL_CHECKS, type CallOptions } from './arguments/options.js';
 import { checkMessage, checkMethod } from './arguments/request.js';
 import type { Selecting } from './arguments/selection.js';

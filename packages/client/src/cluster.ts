@@ -2,7 +2,7 @@
 
 import type { Check, OptionChecks } from '@quorate/api/arguments';
 import { type Member, SERVICES } from '@quorate/proto';
-import { checks, memberId, optionsOf } from './arguments/kinds.js';
+import { checks, memberId, optionsOf } from './arguments/checks.js';
 import { CALL_CHECKS, type CallOptions } from './arguments/options.js';
 import type { Calls } from './calls/calls.js';
 

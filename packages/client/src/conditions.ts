@@ -3,7 +3,7 @@
 import { type Condition, type Conditions, when as storeWhen } from '@quorate/api';
 import type { Check } from '@quorate/api/arguments';
 import { Compare } from '@quorate/proto';
-import { allWithClientErrors, checks } from './arguments/kinds.js';
+import { allWithClientErrors, checks } from './arguments/checks.js';
 import { checkAndCopyMessage } from './arguments/request.js';
 import { invalidRequest } from './common/errors.js';
 

@@ -4,8 +4,8 @@ import { Kv as CommonKv, type KeyValue, type PutSettings, type RangeResult } fro
 import type { Bytes, OptionChecks } from '@quorate/api/arguments';
 import { withBoundedKey } from '@quorate/api/internal';
 import { SERVICES } from '@quorate/proto';
+import { checks, optionsOf } from './arguments/checks.js';
 import { DIALECT } from './arguments/dialect.js';
-import { checks, optionsOf } from './arguments/kinds.js';
 import { CALL_CHECKS, type CallOptions } from './arguments/options.js';
 import type { KeySelection, Selecting } from './arguments/selection.js';
 import { type Wire, WireBackend } from './common/wire-backend.js';

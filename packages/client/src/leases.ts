@@ -1,8 +1,8 @@
 /** `client.leases`: wraps the leases of @quorate/api with the client's options and errors. */
 
 import { Leases as CommonLeases, type LeaseBackend, type TimeToLive } from '@quorate/api';
+import { checks } from './arguments/checks.js';
 import { DIALECT } from './arguments/dialect.js';
-import { checks } from './arguments/kinds.js';
 import type { CallOptions } from './arguments/options.js';
 
 export interface GrantOptions extends CallOptions {

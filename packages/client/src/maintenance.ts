@@ -4,10 +4,10 @@ import { systemClock } from '@quorate/api';
 import type { Check, OptionChecks } from '@quorate/api/arguments';
 import { shareDeadline } from '@quorate/api/common';
 import { type AlarmType, GRPC_CODES, SERVICES } from '@quorate/proto';
-import { checks, memberId, optionsOf } from './arguments/kinds.js';
+import { checks, memberId, optionsOf } from './arguments/checks.js';
 import { CALL_CHECKS, type CallOptions } from './arguments/options.js';
 import type { Calls } from './calls/calls.js';
-import { retryStreamOpen } from './calls/reopening.js';
+import { retryStreamOpen } from './calls/stream-retry.js';
 import { ClientError } from './common/errors.js';
 import { bufferOf } from './common/results.js';
 

@@ -9,8 +9,8 @@ import { systemClock } from '@quorate/api';
 import { GRPC_CODES, type LeaseKeepAliveRequest, type LeaseKeepAliveResponse, SERVICES } from '@quorate/proto';
 import type { CallOptions } from './arguments/options.js';
 import type { Calls } from './calls/calls.js';
-import { retryStreamOpen } from './calls/reopening.js';
 import type { ClientStream } from './calls/stream.js';
+import { retryStreamOpen } from './calls/stream-retry.js';
 import { ClientError, isTransient } from './common/errors.js';
 import { abandonCall } from './transport/grpc-call.js';
 

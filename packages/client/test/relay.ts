@@ -5,7 +5,7 @@ import type { AddressInfo, Socket } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import type { TestContext } from 'node:test';
 import { GRPC_CODES } from '@quorate/proto';
-import { REQUEST_ID_PATHS } from '@quorate/proto/tickets';
+import { REQUEST_ID_PATHS } from '@quorate/proto/request-ids';
 
 interface Response {
   readonly headers: IncomingHttpHeaders;

@@ -1,7 +1,7 @@
 /** Tests the rules by which a member counts as silent, tick by tick. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { TICK_MS, UnresponsiveDetector } from '../src/transport/silence.js';
+import { TICK_MS, UnresponsiveDetector } from '../src/transport/unresponsive-detector.js';
 
 class Scene {
   nowMs = 0;

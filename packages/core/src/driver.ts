@@ -40,7 +40,7 @@ import type { RecoveredState } from './boot/recovery.js';
 import type { Failure } from './common/failure.js';
 import { COMMIT_NOTICE_PAUSE_MS } from './common/limits.js';
 import type { ReplicaOptions } from './common/options.js';
-import type { ReplicaDependencies, ReplicaIo } from './owner.js';
+import type { ReplicaDependencies, ReplicaIo } from './dependencies.js';
 import { Replica } from './replica.js';
 
 /**

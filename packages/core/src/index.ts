@@ -27,7 +27,7 @@ export {
 } from './boot/may-bootstrap.js';
 export { type RecoveredState, ReplaySweeper } from './boot/recovery.js';
 export { RestoredDirectory, writeRestoredDirectory } from './boot/restored-directory.js';
-export { type AsyncBootStep, runBoot } from './boot/walk-boot.js';
+export { type AsyncBootStep, runBoot } from './boot/run-boot.js';
 export { singleMemberCheck } from './checks/checks.js';
 export { CHECK_INTERVAL_MS } from './checks/schedule.js';
 export {
@@ -77,6 +77,7 @@ export {
   decodeCheckResult,
   encodeCheckResult,
 } from './members/check-record.js';
+export { RESTORED_PREFIX, restoredInstance } from './members/directory-ids.js';
 export {
   directoryIdOf,
   encodeMembers,
@@ -88,8 +89,7 @@ export {
   NAME_CHARS_MAX,
   type RecordedMember,
   removalContext,
-} from './members/directory.js';
-export { RESTORED_PREFIX, restoredInstance } from './members/directory-marks.js';
+} from './members/member-list.js';
 export { type AddRequest, overlongField } from './members/membership.js';
 export { dialAddress, orderedPeerUrls, URLS_MAX } from './members/peer-urls.js';
 export { decodePeerView, encodePeerView, type PeerView } from './members/peer-view.js';

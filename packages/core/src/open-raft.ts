@@ -4,7 +4,7 @@ import { openRaft, type Raft } from '@quorate/raft/internal';
 import type { RecoveredState } from './boot/recovery.js';
 import type { ReplicaLimits } from './common/limits.js';
 import { type ReplicaOptions, raftOptions } from './common/options.js';
-import type { ReplicaIo } from './owner.js';
+import type { ReplicaIo } from './dependencies.js';
 import type { StateMachine } from './state/state-machine.js';
 import { electionDelays } from './timing/election-delay.js';
 

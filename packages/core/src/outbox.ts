@@ -7,7 +7,7 @@
  */
 import type { AppendMessage, HeartbeatMessage, MemberId, Message, Ready } from '@quorate/raft';
 import { PeerEncoder, type PeerMessage } from '@quorate/transport/wire';
-import type { ReplicaIo } from './owner.js';
+import type { ReplicaIo } from './dependencies.js';
 import { channelOf } from './requests/channels.js';
 import { CommitNotices } from './timing/commit-notices.js';
 import { type HeartbeatRounds, SpareHeartbeats } from './timing/spare-heartbeats.js';

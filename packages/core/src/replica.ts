@@ -32,15 +32,15 @@ import { type ReplicaOptions, resultsMaxOf, type StoreLimits } from './common/op
 import type { HistoryRoom } from './compaction/history.js';
 import { LogWindow } from './compaction/log-window.js';
 import { deliver, type Recipients } from './delivery.js';
+import type { ReplicaDependencies, ReplicaIo } from './dependencies.js';
 import { HaltCheck } from './halting.js';
-import type { GracefulStop } from './members/departure.js';
-import { DirectoryIdTracker } from './members/directory-marks.js';
+import { DirectoryIdTracker } from './members/directory-ids.js';
+import type { GracefulStop } from './members/graceful-stop.js';
 import { type PeerView, peerViewOf, startedMembersIn } from './members/peer-view.js';
 import { Peers } from './members/peers.js';
 import type { Priorities } from './members/priorities.js';
 import { openMemberRaft } from './open-raft.js';
 import { Outbox } from './outbox.js';
-import type { ReplicaDependencies, ReplicaIo } from './owner.js';
 import { Persistence } from './persistence.js';
 import { AddressPublisher } from './requests/address-publisher.js';
 import type { AdminOperation, AdminResponse } from './requests/admin.js';

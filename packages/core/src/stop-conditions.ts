@@ -20,8 +20,8 @@ import { type ConfigState, configMembers, type MemberId, type Raft, voteResult }
 import { type Failure, failure } from './common/failure.js';
 import { memberIdText } from './common/member-id.js';
 import type { ReplicaOptions } from './common/options.js';
-import type { MemberList } from './members/directory.js';
-import { RESTORED_PREFIX } from './members/directory-marks.js';
+import { RESTORED_PREFIX } from './members/directory-ids.js';
+import type { MemberList } from './members/member-list.js';
 import type { StateMachine } from './state/state-machine.js';
 
 export const removedFailure: Failure = failure('removed', 'rejected', 'this member was removed from the cluster');

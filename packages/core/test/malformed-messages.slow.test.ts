@@ -9,7 +9,7 @@ import { type Entry, encodeConfigChange } from '@quorate/raft';
 import { encodeCommand, putOf } from '@quorate/store';
 import { decodePeerMessage, PeerEncoder, type PeerMessage, WireError, type WireMessage } from '@quorate/transport/wire';
 import type { Result } from '../src/common/failure.js';
-import { encodeMembers } from '../src/members/directory.js';
+import { encodeMembers } from '../src/members/member-list.js';
 import { VirtualCluster, type VirtualMember } from './virtual-cluster.js';
 
 /** Delivers the message to `to`. The result 'refused' means that a real network would close the sender's connection. */

@@ -4,7 +4,7 @@ import { describe, it } from 'node:test';
 import { nodePlatform } from '@quorate/io/node';
 import { type ConfigState, EMPTY_CONFIG } from '@quorate/raft';
 import { PeerEncoder } from '@quorate/transport/wire';
-import { encodeMembers, FORCED_REMOVAL_CONTEXT, MemberList } from '../src/members/directory.js';
+import { encodeMembers, FORCED_REMOVAL_CONTEXT, MemberList } from '../src/members/member-list.js';
 import type { Replica } from '../src/replica.js';
 import {
   isOnlyVoter,

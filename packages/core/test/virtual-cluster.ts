@@ -13,7 +13,7 @@ import { SnapshotWriter } from '@quorate/wal';
 import { boot } from '../src/boot/boot.js';
 import { initialiseDirectory } from '../src/boot/bootstrap.js';
 import type { RecoveredState } from '../src/boot/recovery.js';
-import { runBoot } from '../src/boot/walk-boot.js';
+import { runBoot } from '../src/boot/run-boot.js';
 import type { Result } from '../src/common/failure.js';
 import type { ReplicaOptions } from '../src/common/options.js';
 import type { Driver, DriverIo, HaltReason } from '../src/driver.js';

@@ -1,11 +1,11 @@
 /** A lean gRPC server that implements HTTP/2 itself, directly on a socket. */
 
 /** @internal */
-export type { Accountant, ClaimedHead } from './common/claims.js';
+export { COSTLY_BYTES, Turns, turns } from './common/event-loop-budget.js';
 export type { GrpcServerOptions } from './common/options.js';
-export { GrpcStatus } from './common/status.js';
 /** @internal */
-export { COSTLY_BYTES, Turns, turns } from './common/turns.js';
+export type { Accountant, ClaimedHead } from './common/reservations.js';
+export { GrpcStatus } from './common/status.js';
 export type { GrpcServerStats } from './connections.js';
 export type {
   CancelReason,

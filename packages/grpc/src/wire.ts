@@ -10,6 +10,6 @@ export { CallQueue } from './http2/call-queue.js';
 export { CallTable } from './http2/call-table.js';
 export { ControlWriter, PING_BYTES } from './http2/control-writer.js';
 export { FrameReader, type FrameSink } from './http2/frame-reader.js';
-export { PartialHeaderBlock } from './http2/open-block.js';
 export { Output, OutputPool } from './http2/output.js';
+export { PartialHeaderBlock } from './http2/partial-header-block.js';
 export { type PeerSettings, parsePeerSettings, settingsPayload } from './http2/settings.js';

@@ -4,7 +4,7 @@ import { it } from 'node:test';
 import { FrameType } from '../src/common/protocol.js';
 import { HpackDecoder } from '../src/hpack/decoder.js';
 import { FrameReader } from '../src/http2/frame-reader.js';
-import { PartialHeaderBlock } from '../src/http2/open-block.js';
+import { PartialHeaderBlock } from '../src/http2/partial-header-block.js';
 import { frame } from './support/raw-client.js';
 
 /** True if `work` takes memory from the pool. Two pooled buffers are neighbours unless something was allocated between them. */

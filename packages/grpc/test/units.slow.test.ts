@@ -5,8 +5,8 @@ import { type DeadlineEntry, DeadlineWheel } from '../src/grpc/deadline-wheel.js
 import { encodeStatusMessage, Metadata, toHeaderFields } from '../src/grpc/metadata.js';
 import { MethodTable } from '../src/grpc/method-table.js';
 import { parseTimeoutMs } from '../src/grpc/timeout.js';
-import { PingPolicy, TokenBucket } from '../src/http2/budgets.js';
 import { ClosedStreams, StreamEnding } from '../src/http2/closed-streams.js';
+import { PingPolicy, TokenBucket } from '../src/http2/rate-limits.js';
 import { GrpcServer } from '../src/index.js';
 import { until } from './support/until.js';
 

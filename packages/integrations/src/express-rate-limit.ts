@@ -6,7 +6,7 @@
  */
 import { type Operation, type OperationResult, op, type Store, when } from '@quorate/api';
 import { checks } from '@quorate/api/arguments';
-import { ADAPTER_CHECKS, type AdapterOptions, PrefixedStore } from './prefixed.js';
+import { ADAPTER_CHECKS, type AdapterOptions, PrefixedStore } from './prefixed-store.js';
 
 export interface RateLimitStoreOptions extends AdapterOptions {
   /** The beginning of the limiter's keys. Each limiter needs its own. Default: `rate-limit/`. */

@@ -5,7 +5,7 @@
  * Keyv 6 at a *legacy* key, `/NAMESPACE::KEY` or `/KEY`. Such an entry is still read until it is written again.
  */
 import { type Operation, op } from '@quorate/api';
-import { type PrefixedStore, ttlOptions } from './prefixed.js';
+import { type PrefixedStore, ttlOptions } from './prefixed-store.js';
 
 /** Keyv 5's default namespace. */
 const DEFAULT_NAMESPACE = 'keyv';

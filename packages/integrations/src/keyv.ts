@@ -3,7 +3,7 @@ import type { Store } from '@quorate/api';
 import { checks } from '@quorate/api/arguments';
 import { invalid } from '@quorate/api/common';
 import { Namespace } from './keyv-6.js';
-import { ADAPTER_CHECKS, type AdapterOptions, PrefixedStore } from './prefixed.js';
+import { ADAPTER_CHECKS, type AdapterOptions, PrefixedStore } from './prefixed-store.js';
 
 export interface KeyvStoreOptions extends AdapterOptions {
   /** The beginning of every key. Default: `keyv/`. */

@@ -1,7 +1,7 @@
 /** Web sessions as JSON, one key each. A key expires with its session's cookie. */
 import { op, type Store, when } from '@quorate/api';
 import { checks, type OptionChecks } from '@quorate/api/arguments';
-import { ADAPTER_CHECKS, type AdapterOptions, PrefixedStore, ttlOptions } from './prefixed.js';
+import { ADAPTER_CHECKS, type AdapterOptions, PrefixedStore, ttlOptions } from './prefixed-store.js';
 
 export interface SessionStoreOptions extends AdapterOptions {
   /** The beginning of every session's key. Default: `sessions/`. */

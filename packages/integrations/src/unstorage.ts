@@ -1,7 +1,7 @@
 /** The entry point `quorate/unstorage`. */
 import type { Store, StoreError, WatchBatch } from '@quorate/api';
 import { checks, type OptionChecks } from '@quorate/api/arguments';
-import { ADAPTER_CHECKS, type AdapterOptions, PrefixedStore } from './prefixed.js';
+import { ADAPTER_CHECKS, type AdapterOptions, PrefixedStore } from './prefixed-store.js';
 
 export interface DriverOptions extends AdapterOptions {
   /** The beginning of every key. Default: `unstorage/`. */

@@ -25,7 +25,7 @@ export async function startServer(
   modules?: Partial<ServerModules>,
   etcdOptions?: EtcdOptions,
 ): Promise<RunningServer> {
-  return await (await import('@quorate/server/run/defaults')).startWithDefaults(config, modules, etcdOptions);
+  return await (await import('@quorate/server/startup/defaults')).startWithDefaults(config, modules, etcdOptions);
 }
 
 /**
@@ -37,6 +37,6 @@ export async function runCli(
   io: CliIo,
   loadServe?: () => Promise<ServeModules>,
 ): Promise<number> {
-  const load = loadServe ?? (async () => (await import('@quorate/server/run/defaults')).MEMBER_MODULES);
+  const load = loadServe ?? (async () => (await import('@quorate/server/startup/defaults')).MEMBER_MODULES);
   return await (await import('@quorate/cli/program')).runCli(argv, io, load);
 }

@@ -11,7 +11,7 @@ export { deferredErrorHandler } from './member/door.js';
 export { openError, promiseCallback, toError } from './member/interface/member-errors.js';
 export { storeError } from './member/key-value.js';
 export { clusterForCaller } from './member/member-cluster.js';
-export { privilegedDoor, servedDoor, uncheckedStoreOf } from './member/owner-door.js';
+export { privilegedDoor, servedDoor, uncheckedStoreOf } from './member/privileged-door.js';
 export type { JournalEventData } from './member/reports/journal.js';
 export type { RequestKind } from './member/reports/log-progress.js';
 export type {

@@ -3,10 +3,10 @@
 /** @internal */
 export { flagName } from './config/settings.js';
 /** @internal */
+export { HttpServer, type HttpServerOptions } from './http/server.js';
+/** @internal */
+export type { HttpRequest, HttpResponse } from './http/types.js';
+/** @internal */
 export { HttpApi, type HttpApiOptions } from './http-api/api.js';
-/** @internal */
-export { HttpServer, type HttpServerOptions } from './listen/server.js';
-/** @internal */
-export type { HttpRequest, HttpResponse } from './listen/types.js';
 /** @internal */
 export { Metrics } from './metrics/metrics.js';

@@ -4,7 +4,6 @@ export { backupProblems, backupSummary, isFirstStart } from './common/backup-pro
 export { checkProblems } from './common/check-problems.js';
 export { errorFields } from './common/error-fields.js';
 export { memberIdText } from './common/member-id.js';
-export { CLOCK_AHEAD_MS_MAX, revisionAtTime } from './common/moments.js';
 export { printable } from './common/printable.js';
 export {
   alarmProblems,
@@ -21,6 +20,7 @@ export {
   splitBrainProblems,
   survivorAdvice,
 } from './common/problems.js';
-export { hasRecipePrefix, reasonToSkip } from './common/put-back.js';
+export { CLOCK_AHEAD_MS_MAX, revisionAtTime } from './common/revision-at-time.js';
 export { HOST_FOLDER, HOST_SOCKET, SOCKET_ENDPOINT, socketEndpoint, socketPathIn } from './common/shared-socket.js';
 export { TransactionPacker } from './common/transaction-packer.js';
+export { hasRecipePrefix, reasonToSkip } from './common/undo-rules.js';

@@ -7,6 +7,6 @@ export type { ConfigEntry, ConfigResult, ConfigSources } from './config/parse.js
 export { parseConfig } from './config/parse.js';
 export type { Config, LogFormat, LogLevel, Setting, SettingKey } from './config/settings.js';
 export { settings } from './config/settings.js';
-export type { Log, LogOptions } from './run/log.js';
-export { createLog } from './run/log.js';
-export type { OpenMember, OpenMemberOptions, OpenStandalone, RunningServer, ServerModules } from './run/serve.js';
+export type { Log, LogOptions } from './startup/log.js';
+export { createLog } from './startup/log.js';
+export type { OpenMember, OpenMemberOptions, OpenStandalone, RunningServer, ServerModules } from './startup/serve.js';

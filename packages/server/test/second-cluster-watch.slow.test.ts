@@ -8,8 +8,8 @@ import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import type { Member } from '@quorate/replica';
 import { runEtcd } from '@quorate/testkit/servers/server';
-import type { Log } from '../src/run/log.js';
-import { ForeignClusterTracker, SplitBrainDetector } from '../src/run/second-cluster-watch.js';
+import type { Log } from '../src/startup/log.js';
+import { ForeignClusterTracker, SplitBrainDetector } from '../src/startup/split-brain-detector.js';
 
 /**
  * Watches a second cluster of three voters, which reports the next of `leaders` in each round, or no status for undefined. Resolves with

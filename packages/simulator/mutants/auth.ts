@@ -33,7 +33,7 @@ export const rights: readonly Mutant[] = [
     bug: 'own',
     name: 'outdated-user-still-counts',
     planted: 'store: users and roles may have changed since the author of a command was established',
-    edits: [inStore('auth/judge', 'if (author.revision < state.revision)', 'if (false)')],
+    edits: [inStore('auth/authorizer', 'if (author.revision < state.revision)', 'if (false)')],
   },
   {
     ...found,

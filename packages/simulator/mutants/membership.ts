@@ -7,8 +7,8 @@ export const membership: readonly Mutant[] = [
     name: 'leaves-before-voters-know',
     planted: 'departure: a former leader stops although a connected voter has not seen the new term',
     kind: 'liveness',
-    edits: [inCore('members/departure', 'unaware.length === 0', 'unaware.length >= 0')],
-    test: coreTest('members/departure'),
+    edits: [inCore('members/graceful-stop', 'unaware.length === 0', 'unaware.length >= 0')],
+    test: coreTest('members/graceful-stop'),
     outOfReach: 'the simulator allows a write to end with an unknown outcome while a member stops',
   },
   {
@@ -16,8 +16,8 @@ export const membership: readonly Mutant[] = [
     name: 'campaigns-while-leaving',
     planted: 'departure: a former leader campaigns while it waits for its voters',
     kind: 'liveness',
-    edits: [inCore('members/departure', 'campaignDelayTicks = Number.POSITIVE_INFINITY', 'campaignDelayTicks = 0')],
-    test: coreTest('members/departure'),
+    edits: [inCore('members/graceful-stop', 'campaignDelayTicks = Number.POSITIVE_INFINITY', 'campaignDelayTicks = 0')],
+    test: coreTest('members/graceful-stop'),
     outOfReach: 'the simulator does not count the terms of a handover',
   },
   {

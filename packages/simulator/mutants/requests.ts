@@ -77,7 +77,7 @@ export const requests: readonly Mutant[] = [
     name: 'forwarded-request-taken-twice',
     planted: 'requests: a forwarded request that arrives twice is proposed twice',
     kind: 'safety',
-    edits: [inCore('requests/taken-requests', 'if (ids[slot] >= requestId)', 'if (requestId < 0)')],
+    edits: [inCore('requests/received-requests', 'if (ids[slot] >= requestId)', 'if (requestId < 0)')],
     test: coreTest('requests/requests'),
   },
   {
@@ -209,7 +209,7 @@ export const requests: readonly Mutant[] = [
     name: 'transaction-reads-two-revisions',
     planted: 'transact(): concurrent first reads each take the newest revision',
     kind: 'safety',
-    edits: [inApi('recipes/transact/shared-reads', 'this.#firstRead = reading.then(ended, ended);', '')],
+    edits: [inApi('recipes/transact/read-batcher', 'this.#firstRead = reading.then(ended, ended);', '')],
     test: 'packages/simulator/dist/test/transactions.slow.test.js',
     outOfReach: 'these runs have no recipes; the runs of transact() are in that test',
   },

@@ -8,7 +8,7 @@ import { main } from '../src/cli/main.js';
 import type { Summary } from '../src/cli/totals.js';
 import { run } from '../src/index.js';
 import { scenarioOf } from '../src/swarm/run.js';
-import { contradictionIn, validateOverrides } from '../src/world/scenario-parts.js';
+import { contradictionIn, validateOverrides } from '../src/world/scenario-validation.js';
 
 interface Ran {
   readonly code: number;

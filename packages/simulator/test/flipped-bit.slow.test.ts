@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Command, encodeCommand, putOf, type Store } from '@quorate/store';
-import type { AsyncWorkload } from '../src/swarm/clients/guests.js';
+import type { AsyncWorkload } from '../src/swarm/clients/async-workload.js';
 import { plainScenarioOf, runInSteps } from '../src/swarm/run.js';
 import type { SimulatedMember } from '../src/world/member.js';
 import type { World } from '../src/world/world.js';

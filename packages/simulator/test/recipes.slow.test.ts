@@ -1,7 +1,7 @@
 /** Tests the recipes on simulated clusters. `quorate simulate --recipe all` runs more seeds. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { lockWithoutFence } from '../src/recipes/holds.js';
+import { lockWithoutFence } from '../src/recipes/locks.js';
 import { RECIPE_NAMES, runRecipe, runWorkload } from '../src/recipes/run.js';
 
 for (const name of RECIPE_NAMES) {

@@ -1,7 +1,7 @@
 /** @quorate/store: the key-value state machine and its watches. Commands go in; responses and events come out. */
 
+export type { AccessRequest, OtherAccessRequest } from './auth/authorizer.js';
 export { comparePermissions, isSameRange } from './auth/changes.js';
-export type { AccessRequest, OtherAccessRequest } from './auth/judge.js';
 export { StoreCodecError, StoreVersionError } from './bytes/bytes.js';
 export {
   authChangeIn,

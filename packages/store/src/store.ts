@@ -17,7 +17,7 @@
  * A refused command changes nothing. Nearly all refusals are decided before the first write; for the rest, writer.ts rolls the writes back.
  */
 
-import type { AccessRequest } from './auth/judge.js';
+import type { AccessRequest } from './auth/authorizer.js';
 import { AuthStore } from './auth/permissions.js';
 import { BrowseView } from './browse/view.js';
 import { unreachable } from './bytes/bytes.js';
@@ -60,8 +60,8 @@ import {
   usesReserve,
   type WriteLimits,
 } from './model/types.js';
-import { PastRevisionCounts } from './read/earlier-counts.js';
 import { canPostponeReads, type LongResponse, type StartWalk } from './read/long-response.js';
+import { PastRevisionCounts } from './read/past-revision-counts.js';
 import { checkRevision, nextSlice, type RangeInSlices, readRange, wrapRangeInSlices } from './read/range.js';
 import { RangeWalk } from './read/range-walk.js';
 import type { ReadView } from './read/read-view.js';
@@ -69,11 +69,11 @@ import type { FrozenStoreState } from './snapshot/frozen-state.js';
 import { EMPTY_STATE, type LoadedState, StoreLoader } from './snapshot/loader.js';
 import { FrozenStore, hashSnapshot, StateHasher, type StoreHash } from './snapshot/snapshot.js';
 import type { ApplyResult } from './write/applied.js';
+import type { CachedReads } from './write/cached-results.js';
 import { Control } from './write/control.js';
-import type { CachedReads } from './write/kept-results.js';
+import { Deduplicator } from './write/deduplicator.js';
 import { LAZY_DELETION_KEYS_MIN } from './write/lazy-deletion.js';
 import { LeaseQueries } from './write/lease-queries.js';
-import { Deduplicator } from './write/numbered.js';
 import { PendingDeletions } from './write/pending-deletions.js';
 import { passesAllChecks, runPlainPut } from './write/plain-put.js';
 import type { RevisionDates } from './write/revision-dates.js';

@@ -23,10 +23,10 @@ import { FrameWriter } from './format/frame-writer.js';
 import { ENTRY_DATA_BYTES_MAX, ENTRY_OVERHEAD_BYTES, HARD_STATE_BYTES, RESET_BYTES } from './format/record.js';
 import { fileBytesMax } from './format/sectors.js';
 import { encodeSegmentHeader, SEGMENT_BYTES_MAX, SEGMENT_HEADER_BYTES, WAL_DIRECTORY } from './format/segment.js';
-import type { LogSizeEstimator } from './marks.js';
 import { type PreparedSegment, SegmentPreparer } from './preparer.js';
 import { type SegmentInfo, segmentInfo, type WrittenSegment, writtenSegmentsOf } from './segment-info.js';
 import { SegmentRemover } from './segment-remover.js';
+import type { LogSizeEstimator } from './size-estimator.js';
 import { SNAPSHOT_DIRECTORY } from './snapshot-file.js';
 import { type DiskStep, inOrder } from './steps.js';
 

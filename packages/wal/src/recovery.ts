@@ -32,12 +32,12 @@ import {
 } from './format/segment.js';
 import { firstNonZero } from './format/zeros.js';
 import { Wal, type WalOptions, type WalState } from './log.js';
-import { LogSizeEstimator } from './marks.js';
 import { PayloadMemory } from './payload-memory.js';
 import { READ_WINDOW_BYTES } from './read-window.js';
 import { Replay, type ReplayRefusal } from './replay.js';
 import { type SegmentInfo, segmentInfo } from './segment-info.js';
 import { type SearchResult, SegmentReader } from './segment-reader.js';
+import { LogSizeEstimator } from './size-estimator.js';
 
 /** Committed entries, contiguous across batches. An empty batch gives the caller a chance to do other work. */
 export type RecoveredBatch = EntryRun;

@@ -1,7 +1,7 @@
 /** The options that every call has. */
 
 import type { OptionChecks } from './checks.js';
-import { checks } from './kinds.js';
+import { checks } from './store-checks.js';
 
 export interface CallOptions {
   /** Timeout in milliseconds. Default: 10 s for a remote store, `requestTimeoutMs` for an embedded member. */

@@ -4,7 +4,7 @@
  */
 import { StoreError } from '../common/errors.js';
 import type { Check, OptionChecks } from './checks.js';
-import { checks } from './kinds.js';
+import { checks } from './store-checks.js';
 
 type AnyOptionChecks = Readonly<Record<string, Check<unknown>>>;
 

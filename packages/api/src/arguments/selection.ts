@@ -7,7 +7,7 @@
 import { copyPooled } from '../common/byte-pool.js';
 import { invalid } from '../common/errors.js';
 import type { OptionChecks } from './checks.js';
-import { checks } from './kinds.js';
+import { checks } from './store-checks.js';
 import { type Bytes, isBytes } from './values.js';
 
 /** One key, all keys with a prefix, or all keys from `from` (default: the first key) up to but not including `to` (default: no end). */

@@ -5,7 +5,7 @@ import type { Outcome } from './errors.js';
 
 // Re-exported for the simulator's fake server.
 export { ETCD_ERRORS, type EtcdErrorName, GRPC_CODES } from '@quorate/proto';
-export { sessionLostMessage } from '@quorate/proto/tickets';
+export { sessionLostMessage } from '@quorate/proto/request-ids';
 
 /** The failure of a call. */
 export interface CallFailure extends ErrorStatus {

@@ -8,8 +8,8 @@
 import { type Bounds, bounded } from './bounds.js';
 import { type Clock, pause } from './clock.js';
 import { StoreError } from './errors.js';
+import { LocalLocks, type LocalWaitQueue, type LockWaiter } from './local-locks.js';
 import { cancelledError } from './signals.js';
-import { LocalLocks, type LocalWaitQueue, type LockWaiter } from './turns.js';
 
 export const CONFLICT: unique symbol = Symbol('conflict');
 

@@ -18,6 +18,6 @@ export { type OnProgress, onlyNewProgress, onProgressOf, withIdleTimeout } from 
 export { outlineOf, parseRecord, truncateText } from './records.js';
 export { linkSignals, onAbort } from './signals.js';
 export { addCallerStacks, withCallerStack } from './stacks.js';
+export { suspendAwareNow } from './suspend-aware-clock.js';
 export { decodeTextFile, encodingOf } from './text-encoding.js';
 export { unreadableFileMessage } from './unreadable.js';
-export { suspendAwareNow } from './wakeful-clock.js';

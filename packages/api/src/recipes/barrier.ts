@@ -9,14 +9,14 @@
  */
 
 import type { OptionChecks } from '../arguments/checks.js';
-import { checks } from '../arguments/kinds.js';
+import { checks } from '../arguments/store-checks.js';
 import { StoreError } from '../common/errors.js';
 import { keyIdOf, octets } from '../common/octets.js';
 import type { BasicStore } from '../store/basic-store.js';
 import { follow } from './follow.js';
 import { encodeParticipant } from './participant.js';
-import type { WaitQueueEntry } from './place.js';
 import { abandon, acquire, HOLD_CHECKS, type HoldOptions, queueOf, withWaitTimeout } from './wait-queue.js';
+import type { WaitQueueEntry } from './wait-queue-entry.js';
 
 export interface BarrierOptions extends HoldOptions {
   /** Number of processes that must have arrived. */

@@ -2,7 +2,7 @@
 
 import { CALL_OPTION_CHECKS, type CallOptions } from '../arguments/call-options.js';
 import type { OptionChecks } from '../arguments/checks.js';
-import { checks } from '../arguments/kinds.js';
+import { checks } from '../arguments/store-checks.js';
 import { type Bytes, textOf } from '../arguments/values.js';
 import { pause } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';

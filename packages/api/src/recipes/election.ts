@@ -6,7 +6,7 @@
  */
 import { CALL_OPTION_CHECKS } from '../arguments/call-options.js';
 import type { OptionChecks } from '../arguments/checks.js';
-import { checks } from '../arguments/kinds.js';
+import { checks } from '../arguments/store-checks.js';
 import { textOf } from '../arguments/values.js';
 import { StoreError } from '../common/errors.js';
 import { abortableGenerator } from '../common/generators.js';

@@ -4,12 +4,12 @@
  * A lock alone cannot stop a paused process, which may wake up and write after losing the lock.
  * To prevent this, pass the lock to each write as `fence`: the store then rejects the write if the lock has been lost.
  */
-import { checks } from '../arguments/kinds.js';
+import { checks } from '../arguments/store-checks.js';
 import { StoreError } from '../common/errors.js';
 import type { BasicStore } from '../store/basic-store.js';
 import { encodeParticipant } from './participant.js';
-import type { WaitQueueEntry } from './place.js';
 import { acquire, HOLD_CHECKS, type Hold, type HoldOptions } from './wait-queue.js';
+import type { WaitQueueEntry } from './wait-queue-entry.js';
 
 /** A lock held by this process. `signal` is aborted before another process can acquire the lock. Call `release()` to unlock. */
 export type Lock = Hold;

@@ -3,7 +3,7 @@ import { backoffMs, jittered } from '../common/backoff.js';
 import { pause } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';
 import type { BasicStore } from '../store/basic-store.js';
-import { messageWithCauses } from './messages.js';
+import { messageWithCauses } from './error-text.js';
 
 /** Pause in milliseconds after the first failure. It doubles up to PAUSE_MS_MAX. */
 const PAUSE_MS = 50;

@@ -1,6 +1,6 @@
 /** Validates schema arguments, so that an invalid schema is rejected immediately instead of on first use. */
 import type { Check } from '../arguments/checks.js';
-import { checks } from '../arguments/kinds.js';
+import { checks } from '../arguments/store-checks.js';
 import type { Schema } from './codecs.js';
 
 export const standardSchema: Check<Schema> = checks.kind(

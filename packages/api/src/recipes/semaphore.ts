@@ -1,11 +1,11 @@
 /** Semaphores: locks that up to `count` processes can hold at a time. */
 
 import type { OptionChecks } from '../arguments/checks.js';
-import { checks } from '../arguments/kinds.js';
+import { checks } from '../arguments/store-checks.js';
 import type { BasicStore } from '../store/basic-store.js';
 import { encodeParticipant } from './participant.js';
-import type { WaitQueueEntry } from './place.js';
 import { acquire, HOLD_CHECKS, type HoldOptions } from './wait-queue.js';
+import type { WaitQueueEntry } from './wait-queue-entry.js';
 
 export interface SemaphoreOptions extends HoldOptions {
   /** Maximum number of concurrent holders. All processes must pass the same value. */

@@ -2,7 +2,7 @@
 
 import { CALL_OPTION_CHECKS } from '../arguments/call-options.js';
 import type { OptionChecks } from '../arguments/checks.js';
-import { checks } from '../arguments/kinds.js';
+import { checks } from '../arguments/store-checks.js';
 import { type Bytes, textOf } from '../arguments/values.js';
 import { type Bounds, shareDeadline } from '../common/bounds.js';
 import { CONFLICT, type OptimisticWrite } from '../common/contention.js';

@@ -11,8 +11,8 @@
  */
 import { CALL_OPTION_CHECKS } from '../arguments/call-options.js';
 import type { OptionChecks } from '../arguments/checks.js';
-import { checks } from '../arguments/kinds.js';
 import { type KeyRange, prefixRange } from '../arguments/selection.js';
+import { checks } from '../arguments/store-checks.js';
 import { textOf } from '../arguments/values.js';
 import { bounded } from '../common/bounds.js';
 import { pause } from '../common/clock.js';
@@ -23,10 +23,10 @@ import type { KeyValue } from '../store/backend.js';
 import { BasicStore } from '../store/basic-store.js';
 import { LeasePool, type PooledLease } from '../store/lease-pool.js';
 import { when } from '../store/operations.js';
-import { withLoadShedding } from './admission.js';
 import { startDeadline } from './deadline.js';
-import { discardLease, type Hold, WaitQueueEntry, waitForDeletion } from './place.js';
+import { withLoadShedding } from './load-shedding.js';
 import { isHistoryGap, isTransient, retryUntilAborted } from './retry.js';
+import { discardLease, type Hold, WaitQueueEntry, waitForDeletion } from './wait-queue-entry.js';
 
 export type { Hold };
 

@@ -1,14 +1,15 @@
 /** The primitives that recipes are built on: keys and values, leases, watches and transactions. */
-import { checks } from '../arguments/kinds.js';
+
 import type { Selecting } from '../arguments/selection.js';
+import { checks } from '../arguments/store-checks.js';
 import { type Clock, pause } from '../common/clock.js';
 import { linkSignals, onAbort } from '../common/signals.js';
 import type { Backend } from './backend.js';
+import { instrumentBackend } from './instrumented-backend.js';
 import { Kv } from './kv.js';
 import { Leases } from './leases.js';
 import { Txn } from './txn.js';
 import { StoreWatch, type StoreWatchOptions } from './watches.js';
-import { instrumentBackend } from './wrapped.js';
 import { Writes } from './writes.js';
 
 /** Longest time in milliseconds that close() waits for running jobs, unless it is given a timeout. */

@@ -4,9 +4,9 @@ import type { CallOptions } from '../arguments/call-options.js';
 import { StoreError } from '../common/errors.js';
 import { keyIdOf, octets } from '../common/octets.js';
 import type { Operation } from './backend.js';
-import { isInTransactionScope } from './boundary.js';
 import type { IncrementOptions } from './kv-options.js';
 import { op } from './operations.js';
+import { isInTransactionScope } from './transaction-scope.js';
 import type { Guards, TxnSender } from './writes.js';
 
 interface PendingIncrement {

@@ -1,5 +1,5 @@
 /**
- * Sends a transaction with extended puts (updates.ts) to a server that lacks them. The client reads their keys, computes the values, and
+ * Sends a transaction with extended puts (extended-puts.ts) to a server that lacks them. The client reads their keys, computes the values, and
  * writes standard puts on the condition that those keys are unchanged.
  */
 import type { MessageInit, PutRequest, TxnRequest } from '@quorate/proto';

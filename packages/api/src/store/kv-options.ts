@@ -1,8 +1,8 @@
 /** Option types, result types and option validators for `store.kv`. */
 import { CALL_OPTION_CHECKS, type CallOptions } from '../arguments/call-options.js';
 import type { Check, OptionChecks } from '../arguments/checks.js';
-import { checks } from '../arguments/kinds.js';
 import { SELECTION_CHECKS, type SelectionOptions } from '../arguments/selection.js';
+import { checks } from '../arguments/store-checks.js';
 import type { Bytes } from '../arguments/values.js';
 import {
   INCREMENT_SETTINGS,

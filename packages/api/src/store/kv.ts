@@ -4,7 +4,6 @@ import { CALL_OPTION_CHECKS, type CallOptions } from '../arguments/call-options.
 import { toOwnedBytes } from '../arguments/checks.js';
 import { DEFAULT_DIALECT, type Dialect } from '../arguments/dialect.js';
 import { rangeAfter } from '../arguments/key-order.js';
-import { checks } from '../arguments/kinds.js';
 import {
   type KeyRange,
   type KeySelection,
@@ -14,6 +13,7 @@ import {
   type Selecting,
   type SelectionOptions,
 } from '../arguments/selection.js';
+import { checks } from '../arguments/store-checks.js';
 import { type Bytes, textOf } from '../arguments/values.js';
 import { shareDeadline } from '../common/bounds.js';
 import { invalid, StoreError } from '../common/errors.js';

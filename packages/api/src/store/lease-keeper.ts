@@ -9,7 +9,7 @@ import type { CallOptions } from '../arguments/call-options.js';
 import type { Clock } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';
 import { checkOnRead } from '../common/signals.js';
-import { machineUptimeMs, suspendAwareNow } from '../common/wakeful-clock.js';
+import { machineUptimeMs, suspendAwareNow } from '../common/suspend-aware-clock.js';
 import type { GrantCall, GrantedLease, LeaseBackend, TimeToLive } from './backend.js';
 
 /** A lease is renewed 3 times per TTL. A failed renewal is retried after 1/20 of the TTL. */

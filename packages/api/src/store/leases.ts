@@ -3,7 +3,7 @@
 import { CALL_OPTION_CHECKS, type CallOptions } from '../arguments/call-options.js';
 import type { OptionChecks } from '../arguments/checks.js';
 import { DEFAULT_DIALECT, type Dialect } from '../arguments/dialect.js';
-import { checks } from '../arguments/kinds.js';
+import { checks } from '../arguments/store-checks.js';
 import { invalid, StoreError } from '../common/errors.js';
 import { addCallerStacks } from '../common/stacks.js';
 import type { LeaseBackend, TimeToLive } from './backend.js';

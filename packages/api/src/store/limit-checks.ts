@@ -2,7 +2,7 @@
 import { parseDecimal } from '@quorate/proto/updates';
 import type { CallOptions } from '../arguments/call-options.js';
 import { toOwnedBytes } from '../arguments/checks.js';
-import { mayBatch, WriteBatcher } from '../common/gatherer.js';
+import { mayBatch, WriteBatcher } from '../common/write-batcher.js';
 import { BasicStore } from './basic-store.js';
 import { Extension } from './extension.js';
 import type { TxnSender } from './writes.js';

@@ -1,7 +1,6 @@
 /** Conditions and operations of transactions. */
 import type { MessageInit, PutRequest } from '@quorate/proto';
 import type { OptionChecks } from '../arguments/checks.js';
-import { checks } from '../arguments/kinds.js';
 import {
   type KnownKeys,
   rangeOfKeys,
@@ -11,6 +10,7 @@ import {
   type SelectingKeys,
   type SelectionOptions,
 } from '../arguments/selection.js';
+import { checks } from '../arguments/store-checks.js';
 import type { Bytes } from '../arguments/values.js';
 import { isPlain } from '../common/copy.js';
 import { invalid } from '../common/errors.js';

@@ -4,7 +4,7 @@ import { StoreError, withDetail } from '../common/errors.js';
 import { formatNameList, textOfId } from '../common/key-texts.js';
 import { keyIdOf } from '../common/octets.js';
 import type { Operation } from './backend.js';
-import { spansChangedBy } from './markers.js';
+import { spansChangedBy } from './once-markers.js';
 
 /** Adds the key to the error's message, and returns the error. */
 export function withRefusedKey(error: unknown, ...branches: readonly (readonly Operation[])[]): unknown {

@@ -3,9 +3,9 @@
 import { GRPC_CODES } from '@quorate/proto';
 import { refusalOf } from '@quorate/proto/refusal-texts';
 import { REFUSALS } from '@quorate/proto/refusals';
-import { parseNewSessionStart } from '@quorate/proto/tickets';
+import { parseNewSessionStart } from '@quorate/proto/request-ids';
 import { type CallFailure, outcomeOf } from '../common/call-failures.js';
-import type { AttemptFailure, DeduplicatedWrite, RetryVerdict } from './numbering.js';
+import type { AttemptFailure, DeduplicatedWrite, RetryVerdict } from './request-ids.js';
 
 /** The properties of a call that retry decisions depend on. */
 export interface RetryContext {

@@ -2,8 +2,8 @@
 import { CALL_OPTION_CHECKS } from '../arguments/call-options.js';
 import type { OptionChecks } from '../arguments/checks.js';
 import { DEFAULT_DIALECT, type Dialect } from '../arguments/dialect.js';
-import { checks } from '../arguments/kinds.js';
 import { type KeyRange, rangeOf, SELECTION_CHECKS, type SelectionOptions } from '../arguments/selection.js';
+import { checks } from '../arguments/store-checks.js';
 import { bounded } from '../common/bounds.js';
 import { invalid } from '../common/errors.js';
 import { withReturnHook } from '../common/generators.js';

@@ -6,17 +6,17 @@
  */
 import type { CallOptions } from '../arguments/call-options.js';
 import type { OptionChecks } from '../arguments/checks.js';
-import { checks } from '../arguments/kinds.js';
+import { checks } from '../arguments/store-checks.js';
 import { type Bytes, textOf } from '../arguments/values.js';
 import { type Bounds, shareDeadline } from '../common/bounds.js';
 import { ConflictRetrier } from '../common/contention.js';
 import { StoreError } from '../common/errors.js';
 import type { Backend, Condition, KeyValue, Operation, OperationResult, TxnResult } from './backend.js';
+import { ExtendedPuts } from './extended-puts.js';
 import type { Leases } from './leases.js';
-import { OnceMarkers } from './markers.js';
-import { SharedLeases } from './memory.js';
+import { OnceMarkers } from './once-markers.js';
 import { op, when } from './operations.js';
-import { ExtendedPuts } from './updates.js';
+import { SharedLeases } from './shared-leases.js';
 
 /** A fencing token, such as a lock. Valid as long as `key` exists with the create revision `revision`. */
 export interface Fence {

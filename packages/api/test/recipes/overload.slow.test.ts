@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import type { Store, StoreError } from '@quorate/api';
 import { type TestStore, testStore } from '@quorate/replica/test-store';
 import { pause } from '../../src/common/clock.js';
-import { LocalLocks } from '../../src/common/turns.js';
+import { LocalLocks } from '../../src/common/local-locks.js';
 
 const LOAD_MS = 60_000;
 const DEADLINE_MS = 10_000;

@@ -6,7 +6,7 @@ import { connect } from '@quorate/client';
 import { connect as connectFromBrowser } from '@quorate/client/browser';
 import type { MemberDoor } from '@quorate/replica';
 import { waitUntil } from '@quorate/testkit';
-import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/guarded-server';
+import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/auth-server';
 import { Link } from '@quorate/testkit/servers/link';
 import { doorWith, type RunningEtcd, runEtcd } from '@quorate/testkit/servers/server';
 

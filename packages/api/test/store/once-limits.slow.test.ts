@@ -5,7 +5,7 @@ import { op, when } from '@quorate/api';
 import { testStore } from '@quorate/replica/test-store';
 import { QUORATE_ETCD } from '@quorate/testkit';
 import { StoreError } from '../../src/common/errors.js';
-import { OnceMarkers } from '../../src/store/markers.js';
+import { OnceMarkers } from '../../src/store/once-markers.js';
 import { MODES, openClients } from '../stores.js';
 
 // Only servers limit the size of a request so tightly.

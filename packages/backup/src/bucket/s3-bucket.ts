@@ -4,8 +4,8 @@
  */
 import { getFips } from 'node:crypto';
 import { AwsV4Signer } from 'aws4fetch';
+import { THREAD_POOL_CODEC } from '../common/codec.js';
 import { BucketError } from '../common/errors.js';
-import { THREAD_POOL_CODEC } from '../common/work.js';
 import type { Bucket, ListedFile } from './bucket.js';
 import type { CredentialSource } from './credentials.js';
 import { type BucketResponse, send } from './http.js';

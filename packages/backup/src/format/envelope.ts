@@ -1,7 +1,7 @@
 /** The container format of backup files: compression, and either encryption or a checksum (docs/internals/backup-format.md). */
 import { createHash } from 'node:crypto';
+import { type Codec, GCM_TAG_BYTES } from '../common/codec.js';
 import { damagedFileError, fileError } from '../common/errors.js';
-import { type Codec, GCM_TAG_BYTES } from '../common/work.js';
 import { type BackupKey, KEY_ID_BYTES } from './keys.js';
 
 export const FORMAT_VERSION = 1;

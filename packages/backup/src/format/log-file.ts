@@ -2,9 +2,9 @@
 import { assert } from '@quorate/common/assert';
 import { ByteReader } from '@quorate/common/byte-reader';
 import { varintBytes, writeVarint } from '@quorate/common/integers';
+import { type Codec, SLICE_BYTES } from '../common/codec.js';
 import { damagedFileError } from '../common/errors.js';
 import { type Moment, TIME_MS_MAX } from '../common/moment.js';
-import { type Codec, SLICE_BYTES } from '../common/work.js';
 import { type LogFileRef, logName, parseLogName } from './names.js';
 
 /** The limit of a log file's content. Files are usually far smaller, but one entry can be large. */

@@ -7,9 +7,9 @@ import { isId, parseTimelineName, TIMELINES_FOLDER, timelineName } from '../form
 import { readNotes, type TimelineNotes } from '../format/notes.js';
 import type { TimelineRecord, VerificationRecord } from '../format/records.js';
 import { type Fork, findForks } from './forks.js';
-import { type FullBackup, isFinished, isUsable, listFullBackups } from './fulls.js';
+import { type FullBackup, isFinished, isUsable, listFullBackups } from './full-backups.js';
+import { gapsIn, type IndexRange, type LogFileRun, listRuns } from './log-runs.js';
 import { mayBeFromClone } from './ownership.js';
-import { gapsIn, type IndexRange, type LogFileRun, listRuns } from './runs.js';
 
 export interface Timeline {
   readonly id: string;

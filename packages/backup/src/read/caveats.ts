@@ -9,7 +9,7 @@ import {
   isSuspect,
   isUsable,
   mismatchWarning,
-} from './fulls.js';
+} from './full-backups.js';
 import { ancestorBranchPoints, inheritedSuspectBackups } from './lineage.js';
 import { hasUnprovenOrigin } from './ownership.js';
 

@@ -6,7 +6,7 @@ import { ArchiveError, toFileError } from '../common/errors.js';
 import type { Archive, LogFile } from '../format/archive.js';
 import type { LogEntry } from '../format/log-file.js';
 import { type LogFileRef, parseLogName } from '../format/names.js';
-import type { IndexRange, LogFileRun } from './runs.js';
+import type { IndexRange, LogFileRun } from './log-runs.js';
 
 export interface Fork {
   /** The first entry that differs. */

@@ -7,7 +7,7 @@ import { fullBackupsFolder, manifestName } from '../format/names.js';
 import { ANY_CLUSTER } from '../format/notes.js';
 import type { TimelineRecord } from '../format/records.js';
 import type { Catalog, Timeline } from './catalog.js';
-import { type FullBackup, hasUnresolvedMismatch, isFinished, isFromDivergedMember } from './fulls.js';
+import { type FullBackup, hasUnresolvedMismatch, isFinished, isFromDivergedMember } from './full-backups.js';
 
 export interface OtherTimelines {
   /** Timelines that share no ancestor with this cluster's. Another cluster uses the prefix. */

@@ -11,8 +11,8 @@ import { type LogFileRef, parseLogName } from '../format/names.js';
 import type { TimelineNotes } from '../format/notes.js';
 import type { Manifest } from '../format/records.js';
 import { type Fork, readToCompare } from './forks.js';
-import { type FullBackup, isFinished, isUsable, listFullBackups } from './fulls.js';
-import type { LogFileRun } from './runs.js';
+import { type FullBackup, isFinished, isUsable, listFullBackups } from './full-backups.js';
+import type { LogFileRun } from './log-runs.js';
 
 const FILES_COMPARED_MAX = 100;
 /** Number of entries at the end of each file that are compared. */

@@ -13,7 +13,7 @@ import {
   isSuspect,
   isUsable,
   type UsableFullBackup,
-} from './fulls.js';
+} from './full-backups.js';
 import {
   ancestorsOf,
   chooseTimeline,
@@ -24,8 +24,8 @@ import {
   requireParentEnded,
   requireUnambiguousTime,
 } from './lineage.js';
+import { gapsIn } from './log-runs.js';
 import { logWriterIdOf } from './ownership.js';
-import { gapsIn } from './runs.js';
 
 export type RestoreTarget =
   | { readonly kind: 'latest' }

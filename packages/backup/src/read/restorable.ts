@@ -9,7 +9,7 @@ import type { Archive } from '../format/archive.js';
 import { parseLogName } from '../format/names.js';
 import type { Catalog, Timeline } from './catalog.js';
 import type { ArchiveReadOptions } from './plan.js';
-import { RestoreReader } from './reading.js';
+import { RestoreReader } from './restore-reader.js';
 
 /** Parses a full backup's state, and rejects with an ArchiveError if the state was already corrupt when its checksums were computed. */
 export type StateCheck = (reader: RestoreReader) => Promise<unknown>;

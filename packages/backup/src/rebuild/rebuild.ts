@@ -17,12 +17,12 @@ import type { LogEntry } from '../format/log-file.js';
 import { type Catalog, readCatalog, type Timeline } from '../read/catalog.js';
 import { ancestorsOf, chooseTimeline } from '../read/lineage.js';
 import type { ArchiveReadOptions, RestoreTarget } from '../read/plan.js';
-import { RestoreReader } from '../read/reading.js';
-import { divergedUploaderWarnings } from './blame.js';
-import { entriesUntil } from './dates.js';
-import { omittedAuthChangeWarnings } from './left-out.js';
-import { loadFullBackup, requireSupportedVersion } from './read-full.js';
+import { RestoreReader } from '../read/restore-reader.js';
+import { divergedUploaderWarnings } from './diagnose-mismatch.js';
+import { omittedAuthChangeWarnings } from './omitted-auth-changes.js';
+import { loadFullBackup, requireSupportedVersion } from './read-full-backup.js';
 import { REVISION_GAP } from './revision-gap.js';
+import { entriesUntil } from './timestamps.js';
 
 /** Entries to apply before yielding to the event loop. */
 const SLICE_ENTRIES = 8_192;

@@ -6,13 +6,13 @@ import type { Archive } from '../format/archive.js';
 import { parseLogName } from '../format/names.js';
 import { flagDamagedFile, flagSuspectBackup, unflagDamagedFile } from '../format/notes.js';
 import { type Catalog, readCatalog, type Timeline } from '../read/catalog.js';
-import { isFinished, isUsable } from '../read/fulls.js';
+import { isFinished, isUsable } from '../read/full-backups.js';
 import { ancestorsOf, parentEndRecordedByChild } from '../read/lineage.js';
 import { checkRestorable, recordedDamage } from '../read/restorable.js';
 import { withoutTimelines } from '../retention.js';
-import { StateMismatchError } from './blame.js';
-import { parseOnlyCheck } from './read-full.js';
-import { type TestRestoreResult, testRestore, type VerifyOptions } from './rehearsal.js';
+import { StateMismatchError } from './diagnose-mismatch.js';
+import { parseOnlyCheck } from './read-full-backup.js';
+import { type TestRestoreResult, testRestore, type VerifyOptions } from './test-restore.js';
 
 const NOT_RECORDED_WARNING =
   'the bucket has refused a note of this, so restores and retention will not know: run the command again with credentials that may write';

@@ -6,7 +6,7 @@
 import { catchArchiveError } from '../common/errors.js';
 import { BACKUP_KEEP_MS } from '../common/options.js';
 import { readCatalog, type Timeline } from '../read/catalog.js';
-import type { FullBackup } from '../read/fulls.js';
+import type { FullBackup } from '../read/full-backups.js';
 import { isSharedWithClone } from '../read/ownership.js';
 import { checkRestorable, type RestoreCheckResult } from '../read/restorable.js';
 import { warnAboutAncestors, warnAboutOtherTimelines, warnAboutOwnTimeline } from './bucket-warnings.js';

@@ -2,7 +2,7 @@
 import { ArchiveError, catchArchiveError } from '../common/errors.js';
 import type { TimelineRecord } from '../format/records.js';
 import { type Catalog, readTimelines, type Timeline } from '../read/catalog.js';
-import { type FullBackup, hasUnresolvedMismatch, isFinished, mismatchWarning } from '../read/fulls.js';
+import { type FullBackup, hasUnresolvedMismatch, isFinished, mismatchWarning } from '../read/full-backups.js';
 import { inheritedSuspectBackups, missedWritesWarning, otherTimelines } from '../read/lineage.js';
 import { recordedDamage } from '../read/restorable.js';
 import type { LeaderContext } from './context.js';

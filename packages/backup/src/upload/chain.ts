@@ -6,10 +6,10 @@
  */
 import { manifestName, partName } from '../format/names.js';
 import type { Manifest, TimelineRecord } from '../format/records.js';
-import { invariant } from './attempts.js';
 import type { LeaderContext } from './context.js';
 import { uploadFullBackup } from './full-upload.js';
 import { gapMessage, LogUpload } from './log-upload.js';
+import { invariant } from './request-runner.js';
 import type { AcceptedTimeline, ResumePlan } from './takeover.js';
 
 /** The full backup at the start of the chain. */

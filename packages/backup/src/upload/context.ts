@@ -9,11 +9,11 @@ import type { Archive } from '../format/archive.js';
 import type { SealedFile } from '../format/envelope.js';
 import { type LogEndNote, longestKeepMs } from '../format/notes.js';
 import type { TimelineRecord } from '../format/records.js';
-import type { RequestRunner, TaskRunner } from './attempts.js';
 import type { UploadBacklog } from './backlog.js';
-import type { ProgressFile } from './last-seen.js';
 import type { UploadLimits } from './limits.js';
 import type { StatusReport, UploadCounts } from './progress.js';
+import type { ProgressFile } from './progress-file.js';
+import type { RequestRunner, TaskRunner } from './request-runner.js';
 
 export interface UploadIo {
   readonly archive: Archive;

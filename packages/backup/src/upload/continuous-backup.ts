@@ -12,13 +12,13 @@ import { INITIAL_CLUSTER_VERSION, SINCE } from '@quorate/store/model/features';
 import { encodeReportFrame } from '@quorate/transport/wire';
 import type { ClusterAndMemberIds } from '@quorate/wal';
 import type { BackupStatus } from '../common/options.js';
-import { ProblemLogger } from './announcer.js';
 import { UploadBacklog } from './backlog.js';
 import type { MemberContext, UploadIo } from './context.js';
 import { destinationWarning } from './destination.js';
-import { savedUpload } from './last-seen.js';
 import { UPLOAD_LIMITS, type UploadLimits } from './limits.js';
+import { ProblemLogger } from './problem-logger.js';
 import { decodeProgress, type ProgressMessage, type UploadProgress } from './progress.js';
+import { savedUpload } from './progress-file.js';
 import { Uploader } from './uploader.js';
 
 const BUSY_POLLS_PER_PERIOD = 4;

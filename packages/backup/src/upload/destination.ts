@@ -7,7 +7,7 @@ import { encodePublication } from '@quorate/core';
 import { SINCE } from '@quorate/store/model/features';
 import { catchArchiveError } from '../common/errors.js';
 import type { Timeline } from '../read/catalog.js';
-import { isFinished, listFullBackups } from '../read/fulls.js';
+import { isFinished, listFullBackups } from '../read/full-backups.js';
 import { containsUpload, type UploadPosition } from '../read/ownership.js';
 import type { LeaderContext, MemberContext } from './context.js';
 

@@ -11,8 +11,8 @@ import { SnapshotFramer } from '@quorate/wal';
 import type { Moment } from '../common/moment.js';
 import type { FullBackupRef } from '../format/names.js';
 import type { LeadershipRecord, Manifest, PartRecord, TimelineRecord } from '../format/records.js';
-import { invariant } from './attempts.js';
 import type { LeaderContext } from './context.js';
+import { invariant } from './request-runner.js';
 
 /**
  * Milliseconds to pause after serialising each slice of the state. A slice takes about 1 ms, so requests keep most of the member's time.

@@ -4,8 +4,8 @@ import type { Replica } from '@quorate/core';
 import type { Entry } from '@quorate/raft';
 import type { Moment } from '../common/moment.js';
 import { LOG_ENTRIES_MAX, type LogLink } from '../format/log-file.js';
-import { invariant } from './attempts.js';
 import type { LeaderContext } from './context.js';
+import { invariant } from './request-runner.js';
 
 /** Bytes of entries to copy before yielding to the event loop. A small entry counts as ENTRY_BYTES_MIN. */
 const SLICE_BYTES = 1024 * 1024;

@@ -1,9 +1,9 @@
 /** Corrects the leader's view of its backup chain (a full backup and the log files after it) with a listing of the bucket. */
 import type { Timeline } from '../read/catalog.js';
-import { isSuspect, isUsable } from '../read/fulls.js';
+import { isSuspect, isUsable } from '../read/full-backups.js';
+import type { LogFileRun } from '../read/log-runs.js';
 import { hasUnprovenOrigin } from '../read/ownership.js';
 import type { RestoreCheckResult } from '../read/restorable.js';
-import type { LogFileRun } from '../read/runs.js';
 import type { BackupChain } from './chain.js';
 import type { LeaderContext } from './context.js';
 

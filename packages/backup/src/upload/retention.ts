@@ -9,11 +9,11 @@ import { ArchiveError } from '../common/errors.js';
 import { readNotes } from '../format/notes.js';
 import type { TimelineRecord } from '../format/records.js';
 import type { Timeline } from '../read/catalog.js';
-import { isFinished, isUsable, listFullBackups } from '../read/fulls.js';
-import { parseOnlyCheck } from '../rebuild/read-full.js';
+import { isFinished, isUsable, listFullBackups } from '../read/full-backups.js';
+import { parseOnlyCheck } from '../rebuild/read-full-backup.js';
 import { applyRetention, planRetention, type RetentionPlan, verifyRetentionPlan } from '../retention.js';
-import { invariant } from './attempts.js';
 import { clusterKeepMs, type LeaderContext } from './context.js';
+import { invariant } from './request-runner.js';
 
 type Listing = Pick<Timeline, 'fulls' | 'notes'>;
 

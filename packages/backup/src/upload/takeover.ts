@@ -9,13 +9,13 @@ import { ArchiveError } from '../common/errors.js';
 import { recordAutoBranch, recordUnprovenOrigin } from '../format/notes.js';
 import type { TimelineRecord } from '../format/records.js';
 import { readTimelines, type Timeline } from '../read/catalog.js';
-import { isUsable } from '../read/fulls.js';
+import { isUsable } from '../read/full-backups.js';
 import { otherTimelines } from '../read/lineage.js';
 import { type LocalHistory, ownerOf, readTail, type TimelineTail } from '../read/ownership.js';
 import type { LeaderContext } from './context.js';
 import { checkForOlderBackup, destinationWarning } from './destination.js';
-import { savedUpload } from './last-seen.js';
 import { gapMessage, isInMemory, LogUpload, reuploadLastEntries } from './log-upload.js';
+import { savedUpload } from './progress-file.js';
 import { ensureTimelineRecord, findTail, MISSING_KEY_PROBLEM, type NoTimelineRecord } from './timeline-record.js';
 
 const STORAGE_NOT_SHARED_WARNING = 'the files of the previous leader are missing: do all members reach the same place?';

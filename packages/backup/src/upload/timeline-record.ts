@@ -7,7 +7,7 @@ import type { LogFileRef } from '../format/names.js';
 import { readNotes, recordAutoBranch, recordBranch, recordUnprovenOrigin } from '../format/notes.js';
 import type { TimelineRecord } from '../format/records.js';
 import { readTimelines } from '../read/catalog.js';
-import { isFinished, isUsable, listFullBackups } from '../read/fulls.js';
+import { isFinished, isUsable, listFullBackups } from '../read/full-backups.js';
 import { otherTimelines } from '../read/lineage.js';
 import { readTail, type TimelineTail } from '../read/ownership.js';
 import { REVISION_GAP } from '../rebuild/revision-gap.js';

@@ -13,15 +13,15 @@ import type { Moment } from '../common/moment.js';
 import { recordAutoBranch } from '../format/notes.js';
 import type { TimelineRecord } from '../format/records.js';
 import type { UploadPosition } from '../read/ownership.js';
-import { invariant, RequestRunner, TaskRunner } from './attempts.js';
 import { BucketCheck } from './bucket-check.js';
 import { BackupChain } from './chain.js';
 import type { LeaderContext, LeadershipState, MemberContext } from './context.js';
 import { DestinationMonitor } from './destination.js';
 import { LogNoteWriter } from './log-notes.js';
 import { StatusReport, type UploadProgress } from './progress.js';
+import { invariant, RequestRunner, TaskRunner } from './request-runner.js';
 import { RetentionJob } from './retention.js';
-import { SuspectBackupFlagger } from './suspect-fulls.js';
+import { SuspectBackupFlagger } from './suspect-backups.js';
 import { type AcceptedTimeline, resume, takeOver } from './takeover.js';
 import { proposeTimeline } from './timeline-record.js';
 

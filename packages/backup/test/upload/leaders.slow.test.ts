@@ -8,11 +8,11 @@ import { encodeCommand, putOf, rangeOf, SYSTEM } from '@quorate/store';
 import { type Interceptor, MemoryBucket } from '../../src/bucket/memory-bucket.js';
 import { BucketError } from '../../src/common/errors.js';
 import { BackupKey } from '../../src/format/keys.js';
-import { listFullBackups } from '../../src/read/fulls.js';
+import { listFullBackups } from '../../src/read/full-backups.js';
 import { rebuild } from '../../src/rebuild/rebuild.js';
 import { verify } from '../../src/rebuild/verify.js';
 import { planRetention } from '../../src/retention.js';
-import { SuspectBackupFlagger } from '../../src/upload/suspect-fulls.js';
+import { SuspectBackupFlagger } from '../../src/upload/suspect-backups.js';
 import { BackedUpCluster, restored } from './support.js';
 
 const working: Interceptor = async (_operation, _name, perform) => perform();

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { BucketError } from '../../src/common/errors.js';
 import { BackupKey } from '../../src/format/keys.js';
-import { listFullBackups } from '../../src/read/fulls.js';
+import { listFullBackups } from '../../src/read/full-backups.js';
 import { rebuild } from '../../src/rebuild/rebuild.js';
 import { BackedUpCluster, restored } from './support.js';
 

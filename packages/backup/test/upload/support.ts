@@ -14,7 +14,7 @@ import type { BackupKey } from '../../src/format/keys.js';
 import { parseLogName } from '../../src/format/names.js';
 import { readCatalog } from '../../src/read/catalog.js';
 import type { ArchiveReadOptions, RestoreTarget } from '../../src/read/plan.js';
-import { RestoreReader } from '../../src/read/reading.js';
+import { RestoreReader } from '../../src/read/restore-reader.js';
 import { ContinuousBackup } from '../../src/upload/continuous-backup.js';
 import type { UploadLimits } from '../../src/upload/limits.js';
 

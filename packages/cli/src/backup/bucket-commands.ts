@@ -18,8 +18,8 @@ import {
 } from '@quorate/backup';
 import { memberIdText } from '@quorate/server/common';
 import { CliFailure, type CliIo, EXIT, print, table } from '../common/io.js';
-import { formatLocalTime } from '../common/moment.js';
 import { formatAmount, withProgress } from '../common/progress.js';
+import { formatLocalTime } from '../common/time-option.js';
 import { type BucketFlags, bucketSettings, isRetentionKnown, warn, withBucket } from './bucket.js';
 
 interface Flags extends BucketFlags {

@@ -3,7 +3,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { envFileOption } from '../common/env-file-option.js';
 import type { CliIo } from '../common/io.js';
-import { atOption, TIME_HELP } from '../common/moment.js';
+import { atOption, TIME_HELP } from '../common/time-option.js';
 import { addExamples } from '../connection/client-command.js';
 import type { ListFlags, PruneFlags, VerifyFlags } from './bucket-commands.js';
 import type { BucketRestoreFlags } from './bucket-restore.js';

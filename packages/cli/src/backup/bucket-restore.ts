@@ -19,8 +19,8 @@ import { checkRestore, restoreState } from '@quorate/replica/starting';
 import { memberIdText } from '@quorate/server/common';
 import type { Config } from '@quorate/server/config';
 import { CliFailure, type CliIo, EXIT, print, table } from '../common/io.js';
-import { formatLocalTime } from '../common/moment.js';
 import { type ProgressLine, withProgress } from '../common/progress.js';
+import { formatLocalTime } from '../common/time-option.js';
 import { type BucketFlags, bucketSettings, refuseFutureTimestamps, warn, withBucket } from './bucket.js';
 
 export interface BucketRestoreFlags extends BucketFlags {

@@ -19,8 +19,8 @@ import {
   type SettingKey,
 } from '@quorate/server/config';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
-import { formatLocalTime } from '../common/moment.js';
 import { SettingsFiles } from '../common/settings-files.js';
+import { formatLocalTime } from '../common/time-option.js';
 
 export interface BucketFlags {
   readonly envFile?: string | undefined;

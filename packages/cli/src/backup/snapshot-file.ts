@@ -12,7 +12,7 @@ import { openEtcdBackup } from '@quorate/backup/etcd';
 import { EtcdFileError, isBolt } from '@quorate/etcd-files/bolt-format';
 import { inspectSnapshot, QuorateError, type SnapshotSummary } from '@quorate/replica';
 import { CliFailure, EXIT } from '../common/io.js';
-import { writeWithPeriodicSync } from './steady-writer.js';
+import { writeWithPeriodicSync } from './syncing-writer.js';
 
 /** Bytes per file read. Large chunks mean fewer waits for the thread pool, which would dominate the time spent on small chunks. */
 const TRANSFER_BYTES = 1024 * 1024;

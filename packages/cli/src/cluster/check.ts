@@ -2,8 +2,8 @@
 import type { CheckStatus } from '@quorate/replica';
 import { checkProblems, MEMBER_DIFFERS_PAGE, memberIdText, printable } from '@quorate/server/common';
 import { CliFailure, EXIT, print, table } from '../common/io.js';
-import { formatLocalTime } from '../common/moment.js';
 import { withProgress } from '../common/progress.js';
+import { formatLocalTime } from '../common/time-option.js';
 import type { CommandContext } from '../connection/client-command.js';
 import { requestOrThrow } from '../connection/http.js';
 

@@ -1,7 +1,7 @@
 /** `quorate history`: prints a key's retained changes, each with its time and its user. */
 import { bytesOfArgument } from '../common/argument-bytes.js';
 import { CliFailure, EXIT, table } from '../common/io.js';
-import { formatLocalTime } from '../common/moment.js';
+import { formatLocalTime } from '../common/time-option.js';
 import type { CommandContext } from '../connection/client-command.js';
 import { requestOrThrow } from '../connection/http.js';
 

@@ -1,6 +1,6 @@
 /** The options with which a command names a past state. past.ts turns them into a revision. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { atOption, TIME_HELP } from '../common/moment.js';
+import { atOption, TIME_HELP } from '../common/time-option.js';
 
 export interface PointInTimeOptions {
   readonly revision?: number;

@@ -1,6 +1,6 @@
 /** Finds the revision that `--revision` or `--at` names. */
 import { CliFailure, EXIT } from '../common/io.js';
-import { formatLocalTime } from '../common/moment.js';
+import { formatLocalTime } from '../common/time-option.js';
 import type { CommandContext } from '../connection/client-command.js';
 import type { PointInTimeOptions } from './past-options.js';
 

@@ -1,9 +1,9 @@
-/** Defines the options and help text for the commands in listing.ts, import.ts, removal.ts, holding.ts and transaction.ts. */
+/** Defines the options and help text for the commands in listing.ts, import.ts, removal.ts, lock-commands.ts and transaction.ts. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { CliIo } from '../common/io.js';
 import { addExamples, type ClientFlags, clientCommand, parseDuration } from '../connection/client-command.js';
-import type { ElectOptions, LockFlags } from './holding.js';
 import type { ListOptions, WatchCommandOptions } from './listing.js';
+import type { ElectOptions, LockFlags } from './lock-commands.js';
 import { addPointInTimeOptions, type PointInTimeOptions } from './past-options.js';
 import type { TxnOptions } from './transaction.js';
 
@@ -110,7 +110,7 @@ function addLockCommands(program: Command, io: CliIo, exit: SetExitCode): void {
     .addOption(ttlOption())
     .option('--wait <duration>', 'longest time to wait for others (default: no limit)', (value) => parseDuration(value))
     .action(async (name: string, command: readonly string[], options: LockFlags) => {
-      const lockCommands = await import('./holding.js');
+      const lockCommands = await import('./lock-commands.js');
       exit(await lockCommands.lock(io, name, command, options));
     });
   addExamples(lock, 'quorate lock nightly-report -- ./report.sh --all', 'quorate lock --wait 0s deploy -- make deploy');
@@ -129,7 +129,7 @@ function addLockCommands(program: Command, io: CliIo, exit: SetExitCode): void {
     .option('--as <name>', 'name by which others see this process (default: host and process id)')
     .option('--listen', 'print who leads, and each change')
     .action(async (name: string, command: readonly string[], options: ElectOptions) => {
-      const lockCommands = await import('./holding.js');
+      const lockCommands = await import('./lock-commands.js');
       exit(await lockCommands.elect(io, name, command, options));
     });
   addExamples(elect, 'quorate elect scheduler -- ./scheduler.sh', 'quorate elect --listen scheduler');

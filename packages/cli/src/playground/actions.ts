@@ -4,9 +4,9 @@ import { operatingSystem } from '@quorate/io/node';
 import { RequestFailure, send } from '@quorate/server/calling';
 import type { LinkState, MemberActionKind, PlaygroundCalls, ReadConsistency } from '@quorate/ui/protocol/playground';
 import type { PlaygroundCluster } from './cluster.js';
+import { formatSeconds } from './format.js';
 import type { MemberProcess } from './member.js';
 import { MEMBERS_MAX, MEMBERS_MIN } from './sizes.js';
-import { formatSeconds } from './words.js';
 
 /** An action that does not fit the cluster's present state. The message says why. */
 export class ActionRefused extends Error {

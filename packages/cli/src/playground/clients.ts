@@ -4,7 +4,7 @@
  */
 import { type ClientRequest, type ClientResponse, RequestFailure, send } from '@quorate/server/calling';
 import type { PlaygroundClients, ReadConsistency, WriteOutcome } from '@quorate/ui/protocol/playground';
-import { LinearizabilityMonitor } from './judge.js';
+import { LinearizabilityMonitor } from './linearizability-monitor.js';
 import type { MemberProcess } from './member.js';
 
 const WRITE_EVERY_MS = 750;

@@ -5,10 +5,10 @@
 import type { MemberInfo, MemberStatus } from '@quorate/replica';
 import { memberIdText } from '@quorate/server/common';
 import type { PlaygroundEvent } from '@quorate/ui/protocol/playground';
+import { formatList, formatSeconds, majorityOf, pluralize } from './format.js';
 import { LogTerms, type Position } from './log-terms.js';
 import type { LogLine } from './member.js';
 import type { SentMessage } from './network.js';
-import { formatList, formatSeconds, majorityOf, pluralize } from './words.js';
 
 export type Announce = (tone: PlaygroundEvent['tone'], text: string, why?: string) => void;
 

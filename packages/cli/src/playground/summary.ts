@@ -1,10 +1,10 @@
 /** Says in one sentence how the playground's cluster is doing, and what was lost if it cannot recover. */
 import type { MemberInfo } from '@quorate/replica';
 import type { PlaygroundState } from '@quorate/ui/protocol/playground';
+import { formatList, majorityOf, pluralize } from './format.js';
 import type { LogTerms, Position } from './log-terms.js';
 import type { MemberProcess } from './member.js';
 import { lastLogPosition } from './narrator.js';
-import { formatList, majorityOf, pluralize } from './words.js';
 
 type Summary = PlaygroundState['summary'];
 type ObservedMember = Pick<MemberProcess, 'name' | 'process' | 'status'>;

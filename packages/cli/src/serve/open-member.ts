@@ -4,7 +4,7 @@ import type { ServeModules } from '@quorate/server/running';
 /** Imports the member implementation on demand, so that commands that do not run a server start quickly. */
 export async function loadMemberModules(): Promise<ServeModules> {
   const [{ MEMBER_MODULES }, { optimizeEarly }, { letSmallHeapGrow }] = await Promise.all([
-    import('@quorate/server/run/defaults'),
+    import('@quorate/server/startup/defaults'),
     import('@quorate/server/runtime/early-optimization'),
     import('@quorate/server/runtime/heap-growth'),
   ]);

@@ -38,8 +38,8 @@ import { serverProblem } from '@quorate/server/runtime/node-version';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { SettingsFiles } from '../common/settings-files.js';
 import { onStopSignals, type StopSignal } from '../common/signals.js';
-import { startMonitors } from './keep-watch.js';
-import { summarizeSecurity } from './protection.js';
+import { startMonitors } from './monitors.js';
+import { summarizeSecurity } from './security-summary.js';
 
 export interface ServeOptions {
   readonly flags: Readonly<Partial<Record<SettingKey, string>>>;

@@ -11,7 +11,7 @@ import { type ClientFlags, type CommandContext, contextOf } from '../connection/
 import { printLines } from '../keys/listing.js';
 import { BeforeHistoryFailure, floorToSecond, resolveRevision } from '../keys/past.js';
 import type { PointInTimeOptions } from '../keys/past-options.js';
-import { jsonOf, keyText, lineOf, summaryOf } from './lines.js';
+import { jsonOf, keyText, lineOf, summaryOf } from './format-plan.js';
 import { isWrite, type OrderedKeys, type UndoKind, UndoPlan, type UndoWrite } from './plan.js';
 import { type ClusterAndTerm, fetchClusterIdentity, missingWrites } from './same-cluster.js';
 import { saveUnwritten } from './saving.js';
@@ -146,9 +146,9 @@ async function compare({ context, options, store, prefix }: UndoContext, progres
       presentRevision,
     };
   };
-  const { checkRevision, checkCompetingTimelines: checkRivals, checkTime } = await import('./check-moment.js');
+  const { checkRevision, checkCompetingTimelines: checkRivals, checkTime } = await import('./check-target.js');
   const flags = { envFile: options.envFile };
-  const anomalies = await (await import('./evidence.js')).findAnomalies(context, flags);
+  const anomalies = await (await import('./anomalies.js')).findAnomalies(context, flags);
   const timeMs = options.at === undefined ? undefined : floorToSecond(options.at);
   let isSuspect = options.revision !== undefined && checkRevision(context, anomalies, options.revision);
   let revision: number | undefined;

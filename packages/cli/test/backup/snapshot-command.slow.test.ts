@@ -22,10 +22,10 @@ import { promisify } from 'node:util';
 import { gzipSync } from 'node:zlib';
 import { Client } from '@quorate/client';
 import type { EtcdServers } from '@quorate/testkit';
-import { WITHOUT_LINKS, WITHOUT_SOCKET_FILES } from '@quorate/testkit/common/abilities';
+import { WITHOUT_LINKS, WITHOUT_SOCKET_FILES } from '@quorate/testkit/common/capabilities';
 import { skipWithout } from '@quorate/testkit/common/tools';
+import { PASSWORD } from '@quorate/testkit/servers/auth-server';
 import type { CliResult } from '@quorate/testkit/servers/command-line';
-import { PASSWORD } from '@quorate/testkit/servers/guarded-server';
 import { type Mode, PROCESS_MODES } from '@quorate/testkit/servers/modes';
 
 const QUORATE = fileURLToPath(new URL('../../../../server/dist/programs/quorate.js', import.meta.url));

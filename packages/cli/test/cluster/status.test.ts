@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type BackupStatus, openStandalone } from '@quorate/replica';
+import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/auth-server';
 import { quorate } from '@quorate/testkit/servers/command-line';
-import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/guarded-server';
 import { runEtcd } from '@quorate/testkit/servers/server';
 
 const COUNTS = { uploadedIndex: 1, pendingMs: 0, uploads: 1, uploadedBytes: 1, errors: 0, gaps: 0 };

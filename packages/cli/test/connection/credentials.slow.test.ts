@@ -8,8 +8,8 @@ import { Client } from '@quorate/client';
 import { makeCertificate } from '@quorate/io/tls';
 import { SERVICES } from '@quorate/proto';
 import { Admission, JOIN_TOKEN_HEADER, statusTokenOf } from '@quorate/server/internal';
+import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/auth-server';
 import { quorate } from '@quorate/testkit/servers/command-line';
-import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/guarded-server';
 import { bytes, call, postJson, runEtcd, WatchCall } from '@quorate/testkit/servers/server';
 import { copyUsers } from '../../src/migrate/users.js';
 

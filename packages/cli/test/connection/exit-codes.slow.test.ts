@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { test } from 'node:test';
 import type { Failure } from '@quorate/replica';
+import { setUpAuth } from '@quorate/testkit/servers/auth-server';
 import { quorate } from '@quorate/testkit/servers/command-line';
-import { setUpAuth } from '@quorate/testkit/servers/guarded-server';
 import { doorWith, runEtcd } from '@quorate/testkit/servers/server';
 
 const READS = [['ls'], ['get', 'a'], ['user', 'list'], ['snapshot', 'save', path.join(tmpdir(), 'missing', 'backup')]];

@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs';
 import { Readable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 import { connect } from '@quorate/client';
-import { WITHOUT_PROC, WITHOUT_SHELL } from '@quorate/testkit/common/abilities';
+import { WITHOUT_PROC, WITHOUT_SHELL } from '@quorate/testkit/common/capabilities';
 import { testModes } from '@quorate/testkit/servers/modes';
 
 const BIN = fileURLToPath(new URL('../../../../server/dist/programs/quorate.js', import.meta.url));

@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { test } from 'node:test';
 import { freePorts } from '@quorate/testkit';
-import { withoutAddress } from '@quorate/testkit/common/abilities';
+import { withoutAddress } from '@quorate/testkit/common/capabilities';
 import { isFree } from '../../src/serve/dev.js';
 
 test('a port that is taken at the second address of localhost is not free', {

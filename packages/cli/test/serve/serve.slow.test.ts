@@ -15,7 +15,6 @@ import {
   type SettingKey,
 } from '@quorate/server/config';
 import { statusTokenOf } from '@quorate/server/internal';
-import { openWith } from '@quorate/server/run/defaults';
 import {
   createLog,
   joinCluster,
@@ -25,6 +24,7 @@ import {
   type RunningServer,
   startServer,
 } from '@quorate/server/running';
+import { openWith } from '@quorate/server/startup/defaults';
 import { TestCa } from '@quorate/testkit';
 import { FakeMember } from '@quorate/testkit/servers/fake-member';
 import { RawConnection, waitFor } from '@quorate/testkit/servers/sockets';

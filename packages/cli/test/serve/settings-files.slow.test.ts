@@ -11,7 +11,7 @@ import * as fc from 'fast-check';
 import { SettingsFiles } from '../../src/common/settings-files.js';
 import { readConfigFile } from '../../src/etcd-command/config-file.js';
 import { planServer } from '../../src/etcd-command/plan.js';
-import { summarizeSecurity } from '../../src/serve/protection.js';
+import { summarizeSecurity } from '../../src/serve/security-summary.js';
 
 const SECRET = 'Zq7hushWv4Kp9Lm2xx';
 const ENV_LINES = [

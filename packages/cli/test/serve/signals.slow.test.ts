@@ -9,7 +9,7 @@ import { type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { waitUntil } from '@quorate/testkit';
 import { SIGNAL_DEBOUNCE_MS } from '../../src/common/signals.js';
-import { isBeingWritten } from '../../src/serve/keep-watch.js';
+import { isBeingWritten } from '../../src/serve/monitors.js';
 
 const BIN = fileURLToPath(new URL('../../../../server/dist/programs/quorate.js', import.meta.url));
 const SIGNALS = fileURLToPath(new URL('../../src/common/signals.js', import.meta.url));

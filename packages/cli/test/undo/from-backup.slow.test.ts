@@ -9,8 +9,8 @@ import { Archive, ContinuousBackup, openArchive, recordAutoBranch, recordUnprove
 import { systemWallClock } from '@quorate/io/node';
 import { open } from '@quorate/replica';
 import { createLog, parseConfig } from '@quorate/server';
-import { openWith } from '@quorate/server/run/defaults';
 import { startServer } from '@quorate/server/running';
+import { openWith } from '@quorate/server/startup/defaults';
 import { RevisionDates } from '@quorate/store/write/revision-dates';
 import { waitUntil } from '@quorate/testkit/common/waiting';
 import { freePorts } from '@quorate/testkit/processes/free-ports';

@@ -6,8 +6,8 @@ import path from 'node:path';
 import { Readable } from 'node:stream';
 import { type TestContext, test } from 'node:test';
 import { decodeSecret } from '@quorate/server/config';
+import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/auth-server';
 import { type CliResult, quorate } from '@quorate/testkit/servers/command-line';
-import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/guarded-server';
 import { runEtcd } from '@quorate/testkit/servers/server';
 
 const SECRET = 'grüne Wiese 7';

@@ -1,8 +1,8 @@
 /** Tests what the commands for roles print. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/auth-server';
 import { quorate } from '@quorate/testkit/servers/command-line';
-import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/guarded-server';
 import { runEtcd } from '@quorate/testkit/servers/server';
 
 test('a grant says which keys it covers', async (t) => {

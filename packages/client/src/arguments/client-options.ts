@@ -2,8 +2,8 @@
 import type { Check, OptionChecks } from '@quorate/api/arguments';
 import { invalidRequest } from '../common/errors.js';
 import type { Password, PasswordSource } from '../common/password.js';
+import { checks, optionsOf } from './checks.js';
 import { originsOf } from './endpoints.js';
-import { checks, optionsOf } from './kinds.js';
 import { TLS_CHECKS, type TlsConnectOptions, type TlsOptions, tlsConnectOptionsOf } from './tls-options.js';
 
 export type { TlsOptions } from './tls-options.js';

@@ -1,7 +1,7 @@
 /** Adapts the argument checks of @quorate/api's Kv, Txn, watch and leases to the client's options and errors. */
 import { Dialect } from '@quorate/api/arguments';
 import { ClientError, invalidRequest } from '../common/errors.js';
-import { checks } from './kinds.js';
+import { checks } from './checks.js';
 import { CALL_CHECKS } from './options.js';
 
 /** Checks throw ClientErrors. Calls take `metadata` and `endpoint`, but not the options that only a store has. */

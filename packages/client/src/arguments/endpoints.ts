@@ -1,6 +1,6 @@
 /** Checks endpoints and converts them to origins, such as `http://127.0.0.1:2379` or `unix:/run/quorate.sock`. */
 import { invalidRequest } from '../common/errors.js';
-import { checks } from './kinds.js';
+import { checks } from './checks.js';
 
 const ENDPOINTS_MAX = 64;
 

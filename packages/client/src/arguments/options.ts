@@ -1,8 +1,8 @@
 /** The options that every call of the client has. */
 import type { Check, OptionChecks } from '@quorate/api/arguments';
 import { invalidRequest } from '../common/errors.js';
+import { checks } from './checks.js';
 import { originOf } from './endpoints.js';
-import { checks } from './kinds.js';
 
 export interface CallOptions {
   /**

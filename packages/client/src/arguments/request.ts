@@ -7,7 +7,7 @@ import type { Check } from '@quorate/api/arguments';
 import { messageOf } from '@quorate/api/common';
 import { type AnyMethod, type Codec, ENUMS, MAX_DEPTH, MESSAGES, type MethodKind } from '@quorate/proto';
 import { invalidRequest } from '../common/errors.js';
-import { checks } from './kinds.js';
+import { checks } from './checks.js';
 
 interface Field {
   readonly type: string;

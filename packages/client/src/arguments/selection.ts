@@ -1,6 +1,6 @@
 /** Key selections from @quorate/api, wrapped to throw ClientErrors. */
 import * as checks from '@quorate/api/arguments';
-import { withClientErrors } from './kinds.js';
+import { withClientErrors } from './checks.js';
 
 export type { KeySelection, Selecting, SelectingKeys, SelectionOptions } from '@quorate/api/arguments';
 

@@ -12,7 +12,7 @@ import {
   type TlsFile,
 } from '@quorate/api/tls-files';
 import { invalidRequest } from '../common/errors.js';
-import { checks } from './kinds.js';
+import { checks } from './checks.js';
 
 /** The node:tls options for certificates and ciphers. */
 type SecureContextOptionName =

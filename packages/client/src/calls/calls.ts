@@ -16,7 +16,7 @@ import {
 } from '@quorate/api/internal';
 import { GRPC_CODES, type MessageInit, type Method, SERVICES, type StatusResponse } from '@quorate/proto';
 import { refusalOf } from '@quorate/proto/refusal-texts';
-import { REQUEST_ID_PATHS } from '@quorate/proto/tickets';
+import { REQUEST_ID_PATHS } from '@quorate/proto/request-ids';
 import type { ClientConfig, Settings } from '../arguments/client-options.js';
 import type { CallOptions } from '../arguments/options.js';
 import { explainDenial } from '../common/denials.js';
@@ -27,17 +27,17 @@ import { Endpoints } from '../transport/endpoints.js';
 import { frameOf, withRequestId } from '../transport/framing.js';
 import { abandonCall, type GrpcCall, type GrpcRequest, type OnUnresponsive } from '../transport/grpc-call.js';
 import { metadataOf } from '../transport/request-headers.js';
-import { LARGE_REQUEST_BYTES } from '../transport/silence.js';
-import { ConcurrencyLimiter } from './admission.js';
+import { LARGE_REQUEST_BYTES } from '../transport/unresponsive-detector.js';
+import { ConcurrencyLimiter } from './concurrency-limiter.js';
 import { headerOf, isBehind, RevisionHighWater } from './high-water.js';
 import { Logins } from './logins.js';
-import { WatchedRanges } from './own-watches.js';
 import { type PendingCall, PendingCalls } from './pending.js';
 import { isRead, type LocalRead, localReadOf, needsVoter } from './reads.js';
 import { ClientStream } from './stream.js';
 import { type Token, TokenCache } from './tokens.js';
 import { tracedError } from './traced-error.js';
 import { AttemptFailure, sendUnary } from './unary.js';
+import { WatchedRanges } from './watched-ranges.js';
 import { WriteRouter } from './write-router.js';
 
 /**

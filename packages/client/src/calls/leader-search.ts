@@ -5,7 +5,7 @@
 import type { FoundLeader } from '@quorate/api/internal';
 import type { StatusResponse } from '@quorate/proto';
 import type { Connection } from '../transport/connection.js';
-import { setStallTolerantTimeout } from '../transport/patience.js';
+import { setStallTolerantTimeout } from '../transport/timers.js';
 
 /** The leader is too far away if its status request takes longer than this multiple of the preferred endpoint's latency, plus NOISE_MS. */
 const LATENCY_RATIO_MAX = 1.5;

@@ -12,7 +12,7 @@ import type { CallFailure } from '../common/errors.js';
 import type { Backoff } from '../transport/backoff.js';
 import { cancelMessageOf } from '../transport/cancellation.js';
 import type { CallLimits, Interruptible } from '../transport/grpc-call.js';
-import { afterPolling } from '../transport/patience.js';
+import { afterPolling } from '../transport/timers.js';
 
 /** The state of one call, shared by all of its attempts. */
 export class PendingCall implements CallLimits {

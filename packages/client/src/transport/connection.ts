@@ -38,12 +38,12 @@ import {
   STREAM_WINDOW_BYTES,
 } from './grpc-call.js';
 import { Heartbeat, type HeartbeatDependencies } from './heartbeat.js';
-import { afterPolling, realTimers, setStallTolerantTimeout } from './patience.js';
 import { CONNECTION_WINDOW_BYTES, Receiver, type ReceiverDependencies } from './receiver.js';
 import { RequestEncoder } from './request-headers.js';
 import { HEADER_BYTES_MAX } from './response-headers.js';
 import { Sender } from './sender.js';
-import { LARGE_REQUEST_BYTES, TICK_MS, UnresponsiveDetector } from './silence.js';
+import { afterPolling, realTimers, setStallTolerantTimeout } from './timers.js';
+import { LARGE_REQUEST_BYTES, TICK_MS, UnresponsiveDetector } from './unresponsive-detector.js';
 
 /** Limit on the bytes that wait in the socket. Only replies to a server that sends pings or settings and does not read can reach it. */
 const UNWRITTEN_BYTES_MAX = 1024 * 1024;

@@ -6,7 +6,7 @@ import { messageOf } from '@quorate/api/common';
 import { socketPathOf } from '../arguments/endpoints.js';
 import type { Connection, ConnectionDependencies } from './connection.js';
 import { Endpoint } from './endpoint.js';
-import { setStallTolerantTimeout } from './patience.js';
+import { setStallTolerantTimeout } from './timers.js';
 
 /** Time after which a search tries the next endpoint too. A frozen machine accepts a connection, and never responds. */
 const HEAD_START_MS = 500;

@@ -2,7 +2,7 @@
 import { Buffer } from 'node:buffer';
 import { readU32 } from '@quorate/grpc/wire';
 import { type Codec, GRPC_PREFIX_BYTES, type MessageInit, Writer } from '@quorate/proto';
-import { REQUEST_ID_BYTES, type RequestId, writeRequestId } from '@quorate/proto/tickets';
+import { REQUEST_ID_BYTES, type RequestId, writeRequestId } from '@quorate/proto/request-ids';
 
 /** Largest writer that is kept for the next request. */
 const WRITER_BYTES_MAX = 65_536;

@@ -5,7 +5,7 @@
  * about 30 bytes, and is the same for every call to a method. Both this encoder and a Quorate server cache such blocks.
  */
 import { ENTRY_OVERHEAD_BYTES, pushInteger, pushString, STATIC_ENTRIES, TABLE_BYTES_DEFAULT } from '@quorate/grpc/wire';
-import { REQUEST_ID_ENCODING } from '@quorate/proto/tickets';
+import { REQUEST_ID_ENCODING } from '@quorate/proto/request-ids';
 import { DURATION_MAX_MS } from '../arguments/client-options.js';
 import { invalidRequest } from '../common/errors.js';
 

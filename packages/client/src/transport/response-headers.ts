@@ -2,7 +2,7 @@
 import { BlockCache, HpackDecoder } from '@quorate/grpc/wire';
 import { GRPC_CODES } from '@quorate/proto';
 import { REFUSAL_TRAILER, retryAfterMsOf } from '@quorate/proto/refusals';
-import { FINAL_TRAILER } from '@quorate/proto/tickets';
+import { FINAL_TRAILER } from '@quorate/proto/request-ids';
 import { type CallFailure, tooLargeErrorOf } from '../common/errors.js';
 
 /** Limit on a response's header block, both encoded and decoded. */

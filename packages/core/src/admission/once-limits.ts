@@ -6,7 +6,7 @@
  * The state machine does not enforce the rules, because existing logs must replay with the same results.
  */
 import { type ErrorResponse, type LeaseId, putOf, ROOT, type Store } from '@quorate/store';
-import { type MarkerUsage, ONCE_MARKER_PREFIX } from '@quorate/store/keyspace/marker-account';
+import { type MarkerUsage, ONCE_MARKER_PREFIX } from '@quorate/store/keyspace/marker-usage';
 import { SINCE } from '@quorate/store/model/features';
 import type { MarkerPuts } from '@quorate/store/write/cost';
 import { type Failure, failure, type Result, success } from '../common/failure.js';

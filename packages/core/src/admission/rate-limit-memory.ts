@@ -10,7 +10,7 @@ import { keyRangeOf, prefixInterval } from '@quorate/store/keyspace/key-ranges';
 import { PACKED_BYTES_MAX } from '@quorate/store/keyspace/key-table';
 import { KEY_OVERHEAD_BYTES, VERSION_OVERHEAD_BYTES } from '@quorate/store/keyspace/keyspace';
 import { PACKED_LEASE_BYTES, PACKED_LEASE_HEAP_BYTES } from '@quorate/store/keyspace/leases';
-import { LIMITS_PREFIX } from '@quorate/store/keyspace/slots';
+import { LIMITS_PREFIX } from '@quorate/store/keyspace/rate-limit-slots';
 import { countLatest } from '@quorate/store/read/read-view';
 
 const SLIDING_WINDOW_SHARE = 0.5;

@@ -8,7 +8,7 @@
 import type { Platform } from '@quorate/io';
 import type { Entry } from '@quorate/raft';
 import { Cost, costOf, type Key, type LeaseId, type PutUpdate, type Store } from '@quorate/store';
-import type { MarkerUsage } from '@quorate/store/keyspace/marker-account';
+import type { MarkerUsage } from '@quorate/store/keyspace/marker-usage';
 import { containsCommand } from '../common/log-entries.js';
 import { TTL_SECONDS_MAX } from './once-limits.js';
 

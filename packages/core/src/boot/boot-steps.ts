@@ -23,7 +23,7 @@ export type BootStep =
    * member responds to the same query from its peers with the view in `own`.
    */
   | ({ readonly kind: 'consult'; readonly pauseMs: number } & BootPeerQuery)
-  /** Gives the caller a chance to prevent an empty cluster. A restore has its own guard (restoring.ts). This step has no result. */
+  /** Gives the caller a chance to prevent an empty cluster. A restore has its own guard (auto-restore.ts). This step has no result. */
   | { readonly kind: 'before-bootstrap'; readonly isAlone: boolean }
   /** Checks whether the bucket holds a backup. With `isWhole`, rebuilds its latest state. The result is a ReadBackupResult. */
   | { readonly kind: 'read-backup'; readonly isWhole: boolean };

@@ -23,6 +23,7 @@ import { unsupportedVersionFailure } from '../common/log-entries.js';
 import { memberIdText } from '../common/member-id.js';
 import { emptyPeerView } from '../members/peer-view.js';
 import type { StateMachine } from '../state/state-machine.js';
+import { AutoRestore } from './auto-restore.js';
 import {
   AWAIT_PEER_CONNECTION_MS,
   type BootSequence,
@@ -35,12 +36,11 @@ import {
   writeStep,
 } from './boot-steps.js';
 import { bootstrapBatch, initialiseDirectory } from './bootstrap.js';
+import { planSoleMember } from './force-new-cluster.js';
 import { type BootstrapContext, type BootstrapTimes, startFromMemberList } from './listed-start.js';
 import { mayBootstrap } from './may-bootstrap.js';
 import { type RecoveredState, type RecoveryIo, recover } from './recovery.js';
 import { writeRestoredDirectory } from './restored-directory.js';
-import { AutoRestore } from './restoring.js';
-import { planSoleMember } from './sole-member.js';
 
 /** How a member with an empty data directory finds or creates its cluster. */
 export type BootstrapMode =

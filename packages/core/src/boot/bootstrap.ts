@@ -16,7 +16,7 @@
 import type { Disk, DiskDone, Platform } from '@quorate/io';
 import { type ConfigChange, encodeConfigChange, type MemberId } from '@quorate/raft';
 import { type Identity, recoverWal, WAL_DIRECTORY, type Wal, type WalBatch, writeIdentity } from '@quorate/wal';
-import { encodeMembers, type RecordedMember } from '../members/directory.js';
+import { encodeMembers, type RecordedMember } from '../members/member-list.js';
 import { dialAddress } from '../members/peer-urls.js';
 
 export interface DirectoryIo {

@@ -10,6 +10,7 @@ import type { Identity } from '@quorate/wal';
 import { failure } from '../common/failure.js';
 import { dialAddress } from '../members/peer-urls.js';
 import { emptyPeerView, type PeerView } from '../members/peer-view.js';
+import type { AutoRestore } from './auto-restore.js';
 import {
   type BootPeerQuery,
   type BootSequence,
@@ -20,7 +21,6 @@ import {
 } from './boot-steps.js';
 import { type InitialMember, initialMemberRecord, staticBootstrapBatch } from './bootstrap.js';
 import { mayBootstrap } from './may-bootstrap.js';
-import type { AutoRestore } from './restoring.js';
 import { type BootstrapVerdict, decideJoin, type JoiningPlan, type JoinTarget } from './static-bootstrap.js';
 
 /** Timeouts and pauses used while creating or joining a static cluster, in milliseconds. */

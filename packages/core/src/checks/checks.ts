@@ -6,7 +6,7 @@
  *     leader         appends the result, and an alarm if need be            verdict.ts, witnesses.ts
  *     every member   keeps the result in its member list               members/check-record.ts
  *
- * A check also precedes each snapshot transfer (copy-gate.ts), and every hash comes with its state's origin (members/origin.ts).
+ * A check also precedes each snapshot transfer (snapshot-gate.ts), and every hash comes with its state's origin (members/origin.ts).
  *
  * A member that the result lists as differing is quarantined (quarantine.ts).
  */

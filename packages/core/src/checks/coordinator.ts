@@ -15,9 +15,9 @@ import { encodeCheckResult } from '../members/check-record.js';
 import { unknownOrigin } from '../members/origin.js';
 import type { Peers } from '../members/peers.js';
 import type { StateMachine } from '../state/state-machine.js';
-import { SnapshotGate } from './copy-gate.js';
 import { assertVerdict } from './invariants.js';
 import { CHECK_INTERVAL_MS, isCheckDue } from './schedule.js';
+import { SnapshotGate } from './snapshot-gate.js';
 import { type CheckContext, compareHashes } from './verdict.js';
 
 /** The member id of the alarm that a check raises. As in etcd, 0 says that the faulty member is unknown. */

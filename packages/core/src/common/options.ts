@@ -54,7 +54,7 @@ export interface ReplicaOptions extends HistoryOptions, QuotaOptions {
    * Setting this option has a second effect: the member does not replace its peer URLs in the member list with its own address.
    */
   readonly directoryOfGivenId?: string | undefined;
-  /** Random id of this member's data directory. A restored member publishes it (members/directory-marks.ts). */
+  /** Random id of this member's data directory. A restored member publishes it (members/directory-ids.ts). */
   readonly instance?: string | undefined;
   /** Maximum number of learners that can be added by peer URL. Default: LEARNERS_MAX. */
   readonly learnersMax?: number | undefined;

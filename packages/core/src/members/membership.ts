@@ -17,7 +17,7 @@ import {
   type MemberList,
   NAME_CHARS_MAX,
   type Publication,
-} from './directory.js';
+} from './member-list.js';
 import { dialAddress, orderedPeerUrls, urlsOf } from './peer-urls.js';
 
 export interface AddRequest {

@@ -4,7 +4,7 @@
  */
 import { type MemberId, type Raft } from '@quorate/raft';
 import { isPublication } from '../common/log-entries.js';
-import { decodePublication, type MemberList, type Publication } from './directory.js';
+import { decodePublication, type MemberList, type Publication } from './member-list.js';
 
 export interface KnownMember {
   readonly id: MemberId;

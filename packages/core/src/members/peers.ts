@@ -7,7 +7,7 @@
 
 import type { Clock, Network, PeerAddress, PeerHandshake } from '@quorate/io';
 import { type ConfigState, configMembers, type MemberId } from '@quorate/raft';
-import type { MemberList } from './directory.js';
+import type { MemberList } from './member-list.js';
 
 class PeerState {
   /** The address in the member list as of the last update, kept to detect address changes. */
@@ -152,7 +152,7 @@ export class Peers {
     return Object.fromEntries(this.#connected.map(({ id }) => [id, this.#peers.get(id)?.ackCount ?? 0]));
   }
 
-  /** The id of each peer's data directory (directory-marks.ts), from its latest handshake. */
+  /** The id of each peer's data directory (directory-ids.ts), from its latest handshake. */
   get directoryIds(): ReadonlyMap<MemberId, number | undefined> {
     return new Map([...this.#handshaken].map((id) => [id, this.#peers.get(id)?.directoryId]));
   }

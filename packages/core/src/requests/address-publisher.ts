@@ -1,8 +1,8 @@
 /** Publishes this member's name and addresses whenever they differ from its record in the member list. */
 
 import type { ReplicaOptions } from '../common/options.js';
-import type { ListedMember, MemberList, Publication } from '../members/directory.js';
-import { RESTORED_PREFIX } from '../members/directory-marks.js';
+import { RESTORED_PREFIX } from '../members/directory-ids.js';
+import type { ListedMember, MemberList, Publication } from '../members/member-list.js';
 import { orderedPeerUrls, urlsOf } from '../members/peer-urls.js';
 import type { AdminOperation } from './admin.js';
 

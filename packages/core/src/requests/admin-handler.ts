@@ -5,7 +5,7 @@ import { type ConfigChange, isLearner, isVoter, type MemberId, NO_MEMBER, type R
 import { type Failure, failure, success } from '../common/failure.js';
 import { CAUGHT_UP_ENTRIES } from '../common/limits.js';
 import { memberIdText } from '../common/member-id.js';
-import { encodePublication, type Publication, removalContext } from '../members/directory.js';
+import { encodePublication, type Publication, removalContext } from '../members/member-list.js';
 import {
   type AddPlan,
   type ChangePlan,

@@ -13,9 +13,9 @@ import {
   type JsonShape,
   parseWithShape,
 } from '../common/json-shape.js';
-import { areMembers, type ListedMember, PUBLICATION, type Publication } from '../members/directory.js';
+import { areMembers, type ListedMember, PUBLICATION, type Publication } from '../members/member-list.js';
 import type { AddByUrlsRequest, AddRequest } from '../members/membership.js';
-import { NEVER } from './taken-requests.js';
+import { NEVER } from './received-requests.js';
 
 /** The lowest revisions that a member's watches still need. A field is undefined if no watch of that kind needs a revision. */
 export interface NeededRevisions {

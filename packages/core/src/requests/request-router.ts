@@ -50,6 +50,7 @@ import {
   readPosition,
 } from './forwards.js';
 import type { ReadDone } from './reads.js';
+import { NEVER, PENDING, ReceivedRequests } from './received-requests.js';
 import {
   type AdminRequest,
   type CommandDependencies,
@@ -59,7 +60,6 @@ import {
   type Request,
   type Requests,
 } from './requests.js';
-import { NEVER, PENDING, ReceivedRequests } from './taken-requests.js';
 
 const notLeader: Failure = failure(REPLY_REASONS.notLeader, 'rejected', 'this member is no longer the leader');
 const tooMuchPending: Failure = failure('busy', 'rejected', 'too many writes are waiting to be committed');

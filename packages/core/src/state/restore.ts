@@ -11,7 +11,7 @@
 import type { Platform } from '@quorate/io';
 import { EMPTY_CONFIG, type SnapshotMetadata } from '@quorate/raft';
 import type { WalBatch } from '@quorate/wal';
-import type { RecordedMember } from '../members/directory.js';
+import type { RecordedMember } from '../members/member-list.js';
 import { StateMachine } from './state-machine.js';
 
 const RESTORED_INDEX = 1;

@@ -28,7 +28,7 @@ import type { Origin } from '@quorate/transport/wire';
 import type { EntryRun } from '@quorate/wal';
 import { decodeDateEntry, decodeVersionEntry, type EntryKind, entryKind } from '../common/log-entries.js';
 import { decodeCheckResult } from '../members/check-record.js';
-import { decodePublication, MemberList } from '../members/directory.js';
+import { decodePublication, MemberList } from '../members/member-list.js';
 import { OWN_ORIGIN, originAfter, originOfLoaded } from '../members/origin.js';
 import { encodeHead, StateStream } from './state-stream.js';
 import type { CommandKind, WorkMeter } from './work-meter.js';

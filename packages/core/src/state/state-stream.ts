@@ -1,6 +1,6 @@
 /** The serialised form of a state machine: the member list's length, the list, then the serialised store. */
 import { MEMBER_LIST_BYTES_MAX } from '@quorate/transport/wire';
-import { MemberList } from '../members/directory.js';
+import { MemberList } from '../members/member-list.js';
 
 /** Size of the little-endian length field that precedes the member list. */
 const MEMBER_LIST_LENGTH_BYTES = 4;

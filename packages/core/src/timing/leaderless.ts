@@ -10,7 +10,7 @@ import { type MemberId, NO_MEMBER } from '@quorate/raft';
 import { noLeader } from '../common/failure.js';
 import type { Reads } from '../requests/reads.js';
 import type { Requests } from '../requests/requests.js';
-import { UnreachableLeaderDetector } from './deaf-leader.js';
+import { UnreachableLeaderDetector } from './unreachable-leader.js';
 
 /** After startup, requests wait for a leader for two election timeouts plus this many milliseconds. etcd uses the same value. */
 const STARTUP_WAIT_MS = 5_000;

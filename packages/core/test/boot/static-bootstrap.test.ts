@@ -13,8 +13,8 @@ import {
   type InitialState,
 } from '@quorate/raft';
 import { staticBootstrapBatch } from '../../src/boot/bootstrap.js';
+import { planSoleMember } from '../../src/boot/force-new-cluster.js';
 import { startFromMemberList } from '../../src/boot/listed-start.js';
-import { planSoleMember } from '../../src/boot/sole-member.js';
 import { decideBootstrap, decideJoin } from '../../src/boot/static-bootstrap.js';
 import { decodePeerView, encodePeerView, type KnownMember, type PeerView } from '../../src/members/peer-view.js';
 

@@ -5,7 +5,7 @@ import { nodePlatform } from '@quorate/io/node';
 import { putOf } from '@quorate/store';
 import { StateHash } from '../../src/checks/state-hash.js';
 import { restrictToConfig } from '../../src/members/check-record.js';
-import { MemberList, type RecordedMember } from '../../src/members/directory.js';
+import { MemberList, type RecordedMember } from '../../src/members/member-list.js';
 import { StateMachine } from '../../src/state/state-machine.js';
 import { ELECTION_MS } from '../virtual-cluster.js';
 import { ask, attempt, check, clusterOf, flip, latest, lead, pair, restart } from './support.js';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { ConfigState } from '@quorate/raft';
-import { encodeMembers, MEMBER_LIST_FULL_BYTES, MemberList } from '../../src/members/directory.js';
+import { encodeMembers, MEMBER_LIST_FULL_BYTES, MemberList } from '../../src/members/member-list.js';
 import {
   type AddRequest,
   type ClusterView,

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { EMPTY_CONFIG, type Entry, type EntryType } from '@quorate/raft';
-import { encodeMembers, encodePublication, MemberList } from '../../src/members/directory.js';
+import { encodeMembers, encodePublication, MemberList } from '../../src/members/member-list.js';
 import { peerViewOf, startedMembersIn } from '../../src/members/peer-view.js';
 
 type Traced = Parameters<typeof startedMembersIn>[0];

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { PeerAddress } from '@quorate/io';
 import { EMPTY_CONFIG } from '@quorate/raft';
-import { MemberList } from '../../src/members/directory.js';
+import { MemberList } from '../../src/members/member-list.js';
 import { Peers } from '../../src/members/peers.js';
 
 const config = { ...EMPTY_CONFIG, voters: [1, 2, 3] };

@@ -1,7 +1,7 @@
 /** Tests how a member publishes its own name and addresses to the cluster. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { type ListedMember, MemberList } from '../../src/members/directory.js';
+import { type ListedMember, MemberList } from '../../src/members/member-list.js';
 import { type PublisherOptions, publicationOf } from '../../src/requests/address-publisher.js';
 
 const known: ListedMember = {

@@ -5,6 +5,7 @@ import { nodePlatform } from '@quorate/io/node';
 import { withRequestId } from '@quorate/store';
 import { outcomeUnknown } from '../../src/common/failure.js';
 import { WAITING_REQUESTS_MAX } from '../../src/common/limits.js';
+import { NEVER, PENDING, ReceivedRequests } from '../../src/requests/received-requests.js';
 import {
   type CommandDependencies,
   CommandRequest,
@@ -12,7 +13,6 @@ import {
   type Request,
   Requests,
 } from '../../src/requests/requests.js';
-import { NEVER, PENDING, ReceivedRequests } from '../../src/requests/taken-requests.js';
 
 const FAR = 1_000;
 

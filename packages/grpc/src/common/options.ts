@@ -1,6 +1,6 @@
 /** Defines the server's limits and their defaults, and checks that the limits are consistent. */
 import type { Socket } from 'node:net';
-import type { Accountant } from './claims.js';
+import type { Accountant } from './reservations.js';
 
 export interface GrpcServerOptions {
   /**

@@ -5,11 +5,11 @@
  * reassembled in an Inbox. The Sender class implements sending, and manages the fields in the "Sending" section below.
  */
 import { gunzipSync } from 'node:zlib';
-import type { Accountant, CallReservation } from '../common/claims.js';
+import { COSTLY_BYTES, turns } from '../common/event-loop-budget.js';
 import type { ServerLimits } from '../common/options.js';
 import { readU32, STREAM_ID_MAX } from '../common/protocol.js';
+import type { Accountant, CallReservation } from '../common/reservations.js';
 import { GrpcStatus } from '../common/status.js';
-import { COSTLY_BYTES, turns } from '../common/turns.js';
 import type { CancelReason, StreamCall, UnaryCall } from './api.js';
 import type { DeadlineEntry } from './deadline-wheel.js';
 import { Inbox } from './inbox.js';

@@ -5,7 +5,7 @@
  * `lingerMs` to read the reason.
  */
 import type { Socket } from 'node:net';
-import type { Accountant, Evictable } from '../common/claims.js';
+import { turns } from '../common/event-loop-budget.js';
 import type { GrpcServerOptions, ServerLimits } from '../common/options.js';
 import {
   CLIENT_PREFACE,
@@ -15,15 +15,14 @@ import {
   INITIAL_WINDOW_BYTES,
   STREAM_ID_MAX,
 } from '../common/protocol.js';
+import type { Accountant, Evictable } from '../common/reservations.js';
 import { GrpcStatus } from '../common/status.js';
-import { turns } from '../common/turns.js';
 import { type CallDependencies, ServerCall } from '../grpc/call.js';
 import type { DeadlineWheel } from '../grpc/deadline-wheel.js';
 import type { MethodTable } from '../grpc/method-table.js';
 import type { EarlyRefusal, RequestHead } from '../grpc/request-head.js';
 import { ResponseEncoder } from '../hpack/encoder.js';
-import { PingPolicy, TokenBucket } from './budgets.js';
-import { BufferReservations } from './buffer-claims.js';
+import { BufferReservations } from './buffer-reservations.js';
 import { CallQueue } from './call-queue.js';
 import { CallTable } from './call-table.js';
 import { ClosedStreams, StreamEnding } from './closed-streams.js';
@@ -33,6 +32,7 @@ import type { HeadSize } from './header-blocks.js';
 import { type HttpHandler, HttpStream } from './http-stream.js';
 import { Output, type OutputDependencies, type OutputPool } from './output.js';
 import type { QueuedMemory } from './queued-memory.js';
+import { PingPolicy, TokenBucket } from './rate-limits.js';
 import { Receiver, type ReceiverDependencies } from './receiver.js';
 import { Sender, type SenderDependencies } from './sender.js';
 import { type PeerSettings, serverSettings } from './settings.js';

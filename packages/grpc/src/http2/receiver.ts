@@ -3,9 +3,10 @@
  *
  * A connection-level error is thrown as a ConnectionError, and the connection sends GOAWAY. A stream-level error resets only that stream.
  */
+
+import { COSTLY_BYTES, turns } from '../common/event-loop-budget.js';
 import type { ServerLimits } from '../common/options.js';
 import { ConnectionError, ErrorCode, Flag, FrameType, readU31 } from '../common/protocol.js';
-import { COSTLY_BYTES, turns } from '../common/turns.js';
 import type { ServerCall } from '../grpc/call.js';
 import type { MethodTable } from '../grpc/method-table.js';
 import { areTrailersValid, type RequestHead } from '../grpc/request-head.js';
@@ -14,7 +15,7 @@ import { type ClosedStreams, StreamEnding } from './closed-streams.js';
 import { type ControlWriter, PING_BYTES } from './control-writer.js';
 import type { FrameSink } from './frame-reader.js';
 import { HeaderBlocks, type HeadSize } from './header-blocks.js';
-import { PartialHeaderBlock } from './open-block.js';
+import { PartialHeaderBlock } from './partial-header-block.js';
 import type { Sender } from './sender.js';
 import { type PeerSettings, parsePeerSettings } from './settings.js';
 

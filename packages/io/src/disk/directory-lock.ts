@@ -1,7 +1,7 @@
 /**
  * Locks a data directory, so that at most one member uses it. The lock works across threads, processes, containers and machines.
  *
- * A process first takes a kernel lock and writes its own lock file (directory-claim.ts). The process then checks all other lock files. If
+ * A process first takes a kernel lock and writes its own lock file (lock-file.ts). The process then checks all other lock files. If
  * two processes start at the same time, at least the later one sees the other's file and gives up.
  *
  * Any process may remove the lock file of a process that has ended. File names are never reused, so a newer file cannot be removed by
@@ -24,6 +24,7 @@ import { nodeLoop } from '../system/event-loop.js';
 import { systemClock } from '../system/system.js';
 import { sleep } from '../system/timeouts.js';
 import { realSetTimeout } from '../system/timers.js';
+import { FormerHolders } from './former-holder.js';
 import {
   checkLockOwner,
   describeThisProcess,
@@ -31,9 +32,8 @@ import {
   listLockFiles,
   readLockFile,
   removeLockFile,
-} from './directory-claim.js';
-import { FormerHolders } from './former-holder.js';
-import { OwnLockFile } from './own-claim.js';
+} from './lock-file.js';
+import { OwnLockFile } from './own-lock-file.js';
 
 export interface DirectoryLock extends Ownership {
   /** Name of the lock file, whose mtime changes with each renewal. */

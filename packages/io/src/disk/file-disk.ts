@@ -30,14 +30,14 @@ import { systemClock } from '../system/system.js';
 import { inMicrotask } from '../system/timers.js';
 import { beginBlockingWrite, endBlockingWrite } from './blocking-writes.js';
 import type { DirectoryLock } from './directory-lock.js';
-import { AverageWriteLatency, type WriteLatency } from './disk-pace.js';
-import { DiskHangDetector } from './disk-watch.js';
 import { type FileCallback, fillWithZeros, writeAll } from './file-writing.js';
 import { GradualRemoval } from './gradual-removal.js';
+import { DiskHangDetector } from './hang-detector.js';
 import { makeFolder } from './make-directory.js';
-import { PerPathQueue } from './path-order.js';
-import { retryTransient } from './patience.js';
+import { PerPathQueue } from './per-path-queue.js';
+import { retryTransient } from './retry.js';
 import { toDiskError } from './to-disk-error.js';
+import { AverageWriteLatency, type WriteLatency } from './write-latency.js';
 
 /** Maximum number of open files. Above this limit, the oldest idle file is closed. */
 const OPEN_FILES_MAX = 32;

@@ -9,7 +9,7 @@ import { copyFile, open, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ForeignLockFiles } from '../ownership/takeover.js';
 import { operatingSystem } from '../system/operating-system.js';
-import { listRevokedLockFiles, REVOKED_SUFFIX, removeLockFile } from './directory-claim.js';
+import { listRevokedLockFiles, REVOKED_SUFFIX, removeLockFile } from './lock-file.js';
 
 const LOG_FOLDER = 'wal';
 const LOG_FILE = /^\d+\.log$/;

@@ -11,7 +11,7 @@
  * flipBit(), loseSector() and loseFile() go beyond these faults: they damage data that was already durable. The disk throws if the caller
  * modifies a chunk before `done` is called.
  */
-import { PerPathQueue } from '../disk/path-order.js';
+import { PerPathQueue } from '../disk/per-path-queue.js';
 import { type Disk, type DiskDone, DiskError, type DiskErrorCode } from '../interfaces/disk.js';
 import type { RandomStream } from '../interfaces/random.js';
 import { type Allocate, chunksEqual, join } from './chunks.js';

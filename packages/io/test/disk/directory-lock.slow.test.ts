@@ -11,10 +11,10 @@ import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { Worker } from 'node:worker_threads';
 import { waitUntil } from '@quorate/testkit/common/waiting';
-import { checkLockOwner, describeThisProcess } from '../../src/disk/directory-claim.js';
 import { lockDirectory } from '../../src/disk/directory-lock.js';
 import { FileDisk } from '../../src/disk/file-disk.js';
 import { FormerHolders } from '../../src/disk/former-holder.js';
+import { checkLockOwner, describeThisProcess } from '../../src/disk/lock-file.js';
 import { DiskError } from '../../src/interfaces/disk.js';
 
 const LOCK_MODULE = new URL('../../src/disk/directory-lock.js', import.meta.url).href;

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { crc32 } from 'node:zlib';
-import { WITHOUT_NAMELESS_FILES, WITHOUT_SYNCED_WRITES } from '@quorate/testkit/common/abilities';
+import { WITHOUT_NAMELESS_FILES, WITHOUT_SYNCED_WRITES } from '@quorate/testkit/common/capabilities';
 import { waitUntil } from '@quorate/testkit/common/waiting';
 import { diskContract } from '@quorate/testkit/contracts/disk';
 import {
@@ -17,9 +17,9 @@ import {
   writeIdentity,
 } from '@quorate/wal';
 import { entries, hardState, makeBatch, ORIGIN, seededRandom, show } from '@quorate/wal/test-support';
-import { AverageWriteLatency } from '../../src/disk/disk-pace.js';
 import { FileDisk } from '../../src/disk/file-disk.js';
 import { toDiskError } from '../../src/disk/to-disk-error.js';
+import { AverageWriteLatency } from '../../src/disk/write-latency.js';
 import type { DiskDone, DiskError } from '../../src/interfaces/disk.js';
 import { nodePlatform } from '../../src/system/platform.js';
 import { MemoryDisk } from '../../src/virtual/memory-disk.js';

@@ -7,7 +7,7 @@ import { connect, createServer, type Socket } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { connect as connectSecurely } from 'node:tls';
 import { TestCa } from '@quorate/testkit';
-import { LogRateLimiter } from '../../src/system/rare-reports.js';
+import { LogRateLimiter } from '../../src/system/log-rate-limiter.js';
 import { TlsAcceptor } from '../../src/tls/acceptor.js';
 import { TlsCredentials } from '../../src/tls/credentials.js';
 

@@ -6,8 +6,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type BackupStatus, type OpenOptions, QuorateError } from '@quorate/replica';
 import { deferredErrorHandler } from '@quorate/replica/serving';
 import { memberSettings, open as openMember, unusableDirectoryError } from '@quorate/replica/starting';
-import { TrustedEndpoint } from '@quorate/server/etcd/transport/owner-endpoint';
-import type { TrustedHttpServer } from '@quorate/server/ui/owner-http';
+import { TrustedEndpoint } from '@quorate/server/etcd/transport/trusted-endpoint';
+import type { TrustedHttpServer } from '@quorate/server/ui/trusted-http';
 import { HELLO } from './guest.js';
 import { greetingOf } from './options.js';
 import type { SocketFile } from './socket-file.js';
@@ -142,7 +142,7 @@ export class Host {
 
   async #serveHttp(socket: Socket): Promise<void> {
     try {
-      this.#http ??= import('@quorate/server/ui/owner-http').then(
+      this.#http ??= import('@quorate/server/ui/trusted-http').then(
         ({ TrustedHttpServer: OwnerHttp }) => new OwnerHttp(this.#member, this.#onFault),
       );
       const http = await this.#http;

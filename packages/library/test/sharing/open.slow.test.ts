@@ -5,7 +5,7 @@ import path from 'node:path';
 import { test } from 'node:test';
 import { op } from '@quorate/api';
 import { waitUntil } from '@quorate/testkit';
-import { WITHOUT_PROC } from '@quorate/testkit/common/abilities';
+import { WITHOUT_PROC } from '@quorate/testkit/common/capabilities';
 import { open } from '../../src/sharing/open.js';
 import { SocketFile } from '../../src/sharing/socket-file.js';
 import { Scene, textAt } from './support.js';

@@ -48,14 +48,14 @@ import { machineMemory, quotaOptions } from '../member/arguments/memory-quota.js
 import { type Consistency, type Limits, QuorateError } from '../member/interface/api.js';
 import { toError } from '../member/interface/member-errors.js';
 import { expectResponse, storeError, toKey } from '../member/key-value.js';
-import { uncheckedStoreOf } from '../member/owner-door.js';
+import { uncheckedStoreOf } from '../member/privileged-door.js';
 import type { ServedDoor } from '../member/user-door.js';
+import type { CallRetrier } from './call-retrier.js';
 import { hasCreated, withoutPrevious } from './created.js';
-import { EventLoopYielder } from './fair-share.js';
+import { EventLoopYielder } from './event-loop-yielder.js';
 import { leaseCallsOf } from './leases.js';
 import { type CheckSlice, longResultOf, readRangeInSlices } from './long-results.js';
 import { randomLeaseId, sharedLeaseIds, updateOf } from './put-updates.js';
-import type { CallRetrier } from './repeated-calls.js';
 import { keyOf, keyValueOf, rangeEndOf, rangeOperation, resultOf, txnOperation } from './requests.js';
 import { watchOf } from './watch.js';
 

@@ -6,8 +6,8 @@ import { Leases, systemClock, Writes } from '@quorate/api';
 import type { Kv, MemberDoor } from '../member/interface/api.js';
 import type { ServedDoor } from '../member/user-door.js';
 import { MemberBackend } from './backend.js';
+import type { CallRetrier } from './call-retrier.js';
 import { MemberKv } from './kv.js';
-import type { CallRetrier } from './repeated-calls.js';
 
 /**
  * Returns the same API as `member.kv`, but sends every command and every read through the given callback interface (`door`). If

@@ -2,7 +2,7 @@
 import { type CallOptions, type LeaseCalls, StoreError, type TimeToLive } from '@quorate/api';
 import type { Command, Response } from '@quorate/store';
 import type { MemberDoor } from '../member/interface/api.js';
-import type { WriteCall } from './repeated-calls.js';
+import type { WriteCall } from './call-retrier.js';
 
 export interface LeaseDependencies {
   /** Executes an operation. Rejects if the store refuses it. */

@@ -11,10 +11,10 @@ import { checks, invalidArgument } from '../member/arguments/kinds.js';
 import { type BareMember, type Kv, QuorateError } from '../member/interface/api.js';
 import { promiseCallback } from '../member/interface/member-errors.js';
 import { boundsOf, expectResponse, toKey } from '../member/key-value.js';
-import { privilegedDoor, servedDoor } from '../member/owner-door.js';
+import { privilegedDoor, servedDoor } from '../member/privileged-door.js';
 import { UserDoor } from '../member/user-door.js';
+import type { CallRetrier } from './call-retrier.js';
 import { kvOver } from './kv-through.js';
-import type { CallRetrier } from './repeated-calls.js';
 
 const TOKEN_KEY_BYTES = 32;
 

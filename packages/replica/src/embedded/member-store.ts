@@ -9,15 +9,15 @@ import { memberSettings } from '../member/arguments/options.js';
 import type { BareMember, Cluster, Member, MemberDoor, MemberMetrics } from '../member/interface/api.js';
 import { abortable } from '../member/interface/cancellation.js';
 import { openError } from '../member/interface/member-errors.js';
-import { openReopeningMember } from '../member/lasting/lasting-member.js';
-import { privilegedDoor, servedDoor } from '../member/owner-door.js';
+import { privilegedDoor, servedDoor } from '../member/privileged-door.js';
+import { openReopeningMember } from '../member/reopening/reopening-member.js';
 import { openStandalone as openStandaloneMember, type StandaloneOptions } from '../member/standalone.js';
 import { type ClusterOptions, memberOptions } from './addresses.js';
 import { MemberBackend, type MemberBackendOptions } from './backend.js';
+import { CallRetrier } from './call-retrier.js';
 import { checkRanges, declareAuth } from './declared-auth.js';
 import { MemberKv } from './kv.js';
 import { MemberAuth } from './member-auth.js';
-import { CallRetrier } from './repeated-calls.js';
 
 /** A store backed by a member running in this process, alone or as part of a cluster. */
 export class MemberStore extends Store implements Member {

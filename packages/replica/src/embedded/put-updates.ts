@@ -3,7 +3,7 @@ import type { MessageInit, PutRequest } from '@quorate/proto';
 import { parseBounds } from '@quorate/proto/counter-bounds';
 import { COMPUTATIONS, parseDecimal } from '@quorate/proto/updates';
 import { type LeaseId, NO_LEASE, type PutOperation } from '@quorate/store';
-import { leaseIdWithCount } from '@quorate/store/write/take-slot';
+import { leaseIdWithCount } from '@quorate/store/write/sliding-window';
 
 /** Random numbers for lease ids. One call to the generator costs as much for 256 of them as for one. */
 const randomPool = new BigUint64Array(256);

@@ -33,7 +33,7 @@ import {
   type MemberStatus,
   QuorateError,
 } from './interface/api.js';
-import { privilegedDoor } from './owner-door.js';
+import { privilegedDoor } from './privileged-door.js';
 import { Journal } from './reports/journal.js';
 import { Reports } from './reports/reports.js';
 import type { ServedDoor } from './user-door.js';

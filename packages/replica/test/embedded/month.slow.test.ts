@@ -7,7 +7,7 @@ import { type Settings, VirtualCluster, type VirtualMember } from '@quorate/core
 import { openShop, type Shop, type ShopOptions } from '@quorate/testkit/common/shop';
 import { MemberBackend } from '../../src/embedded/backend.js';
 import { ReplicaDoor } from '../../src/member/door.js';
-import { privilegedDoor } from '../../src/member/owner-door.js';
+import { privilegedDoor } from '../../src/member/privileged-door.js';
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;

@@ -5,7 +5,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
-import { WITHOUT_SYNCED_WRITES } from '@quorate/testkit/common/abilities';
+import { WITHOUT_SYNCED_WRITES } from '@quorate/testkit/common/capabilities';
 import { waitUntil } from '@quorate/testkit/common/waiting';
 import { type Member, type OpenOptions, open, openStandalone, QuorateError } from '../../src/index.js';
 

@@ -1,8 +1,8 @@
 /** Accounts for and limits the memory, requests and connections that clients use, over all protocols (docs/internals/decisions/0038). */
 import { machineMemory } from '@quorate/replica/starting';
-import { type BudgetPools, Reservation, type ReservationOptions } from './claim.js';
+import { ConnectionSlot, type OverflowQueue } from './connection-slot.js';
 import { type CallerIdentity, Pool } from './pool.js';
-import { ConnectionSlot, type OverflowQueue } from './seat.js';
+import { type BudgetPools, Reservation, type ReservationOptions } from './reservation.js';
 import { UnreadResponses } from './unread.js';
 
 /** The address and credentials of a request. */

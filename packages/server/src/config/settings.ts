@@ -88,7 +88,7 @@ export interface Config
   readonly requestsMax: number;
   readonly connectionsMax: number;
   readonly origins: readonly string[];
-  /** Host names under which clients reach the server. For the default, see listen/own-hosts.ts. */
+  /** Host names under which clients reach the server. For the default, see http/own-hosts.ts. */
   readonly hosts: readonly string[] | undefined;
   /** Duration above which a request is logged as slow. 0 turns it off, as for `slowApplyMs`. */
   readonly slowRequestMs?: number;

@@ -3,8 +3,8 @@
  * (QUORATE_JOIN_TOKEN).
  */
 import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
-import * as responses from '../listen/responses.js';
-import type { HttpRequest, HttpResponse } from '../listen/types.js';
+import * as responses from '../http/responses.js';
+import type { HttpRequest, HttpResponse } from '../http/types.js';
 
 export const JOIN_TOKEN_HEADER = 'quorate-join-token';
 

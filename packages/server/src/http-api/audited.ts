@@ -11,10 +11,10 @@ import type { Audit } from '../auth/audit.js';
 import { describeBriefly, describeInFull, fieldsOf, TEXT_MAX } from '../auth/audit-about.js';
 import { auditIdentityOf, auditTrail } from '../auth/audit-trail.js';
 import type { Callers, Requester } from '../auth/callers.js';
-import type { ForeignListener } from '../listen/early-responses.js';
-import { Peer } from '../listen/peer.js';
-import { deferred } from '../listen/responses.js';
-import type { HttpResponse } from '../listen/types.js';
+import type { ForeignListener } from '../http/early-responses.js';
+import { Peer } from '../http/peer.js';
+import { deferred } from '../http/responses.js';
+import type { HttpResponse } from '../http/types.js';
 import { decodeKeySegment } from './key-path.js';
 
 const KEYS = '/key/';

@@ -13,8 +13,8 @@ import {
 } from '../auth/admit.js';
 import { HandlersByCaller } from '../auth/by-caller.js';
 import type { Callers } from '../auth/callers.js';
-import * as responses from '../listen/responses.js';
-import type { HttpRequest, HttpResponse } from '../listen/types.js';
+import * as responses from '../http/responses.js';
+import type { HttpRequest, HttpResponse } from '../http/types.js';
 import type { Admission } from './admission.js';
 import { type AuditedRequest, beginAudit, type ChangeRecorder } from './audited.js';
 import { acceptsJson, type ClusterRoutes } from './cluster-calls.js';

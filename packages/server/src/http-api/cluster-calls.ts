@@ -10,8 +10,8 @@ import { excessOf } from '@quorate/proto';
 import type { Cluster, JoinRequest, Kv, Member, MemberInfo, MemberStatus, ServedDoor } from '@quorate/replica';
 import { redactLocation } from '../common/backup-problems.js';
 import { findMember, memberIdText } from '../common/member-id.js';
-import * as responses from '../listen/responses.js';
-import type { HttpRequest, HttpResponse } from '../listen/types.js';
+import * as responses from '../http/responses.js';
+import type { HttpRequest, HttpResponse } from '../http/types.js';
 import { BODY_LIMITS, bodyLimitMessage, decodeStringFields } from './json-body.js';
 import { readOptions } from './key-calls.js';
 

@@ -11,8 +11,8 @@
 import { messageOf } from '@quorate/api/common';
 import type { Member, ReadOptions } from '@quorate/replica';
 import type { DiskHang } from '@quorate/replica/serving';
-import { text, textError } from '../listen/responses.js';
-import { type HttpResponse, JSON_TYPE } from '../listen/types.js';
+import { text, textError } from '../http/responses.js';
+import { type HttpResponse, JSON_TYPE } from '../http/types.js';
 
 /** A health check. Resolves with the failure reason, or with undefined if the check passes. */
 type Check = (member: Member) => Promise<string | undefined>;

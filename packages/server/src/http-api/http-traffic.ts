@@ -1,6 +1,6 @@
 /** Describes the ended requests of the HTTP API for the log of slow requests and for `quorate top`. Probes and metrics are left out. */
-import type { ExchangeListener } from '../listen/server.js';
-import type { HttpRequest } from '../listen/types.js';
+import type { ExchangeListener } from '../http/server.js';
+import type { HttpRequest } from '../http/types.js';
 import { NAME_BYTES_MAX, type Traffic } from '../traffic/traffic.js';
 import { authorizationOf } from './caller-gate.js';
 import { decodeStringFields } from './json-body.js';

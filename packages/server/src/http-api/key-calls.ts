@@ -22,9 +22,9 @@ import {
 import { storeError } from '@quorate/replica/serving';
 import { fromStoredName } from '../auth/callers.js';
 import { escapedPieces, PIECE_CHARS } from '../common/json-pieces.js';
-import { revisionAtTime } from '../common/moments.js';
-import * as responses from '../listen/responses.js';
-import { type HttpResponse, JSON_TYPE } from '../listen/types.js';
+import { revisionAtTime } from '../common/revision-at-time.js';
+import * as responses from '../http/responses.js';
+import { type HttpResponse, JSON_TYPE } from '../http/types.js';
 import { bodyLimitMessage, decodeStringFields } from './json-body.js';
 import { decodeKeySegment, isLongerThan, queryParameter } from './key-path.js';
 import { entityTagOf, type Preconditions } from './preconditions.js';

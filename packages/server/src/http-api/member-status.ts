@@ -6,7 +6,7 @@ import { type ClientRequest, send } from './client.js';
 export interface RemoteMemberStatus extends MemberStatus {
   /**
    * The cluster's bootstrap members, as raw JSON that the caller must validate. Present only while the cluster has no leader (see
-   * run/bootstrap-list.ts).
+   * startup/bootstrap-list.ts).
    */
   readonly founders?: unknown;
 }

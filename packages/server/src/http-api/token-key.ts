@@ -2,8 +2,8 @@
 import type { Result, ServedDoor, StoreResponse } from '@quorate/replica';
 import { QuorateError } from '@quorate/replica';
 import { newTokenKey } from '../auth/signed-tokens.js';
-import * as responses from '../listen/responses.js';
-import type { HttpResponse } from '../listen/types.js';
+import * as responses from '../http/responses.js';
+import type { HttpResponse } from '../http/types.js';
 
 /** `door` acts on behalf of the caller. */
 export async function rotateTokenKey(door: ServedDoor): Promise<HttpResponse> {

@@ -1,6 +1,6 @@
 /** Serves `GET /cluster/top`, which responds when its measurement is over. */
-import * as responses from '../listen/responses.js';
-import type { HttpResponse } from '../listen/types.js';
+import * as responses from '../http/responses.js';
+import type { HttpResponse } from '../http/types.js';
 import { type LoadSource, measureCluster } from '../traffic/cluster-load.js';
 import { MEASUREMENT_MS_MAX, MEASUREMENTS_MAX } from '../traffic/measurements.js';
 

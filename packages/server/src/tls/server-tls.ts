@@ -12,7 +12,7 @@ import {
   verifyServer,
   watchExpiry,
 } from '@quorate/io/tls';
-import type { HttpTlsOptions, ListenerOptions } from '../listen/server.js';
+import type { HttpTlsOptions, ListenerOptions } from '../http/server.js';
 import { type CallSecurity, secureCalls } from './call-security.js';
 import { type ClientPort, type TlsPlan, USERS_CA } from './plan.js';
 import { selfSigned } from './self-signed.js';

@@ -8,7 +8,7 @@ import type { PageSession } from '@quorate/ui/protocol/session';
 import { CALLER_DEFAULTS, Callers } from '../auth/callers.js';
 import { SOCKET_ENDPOINT } from '../common/shared-socket.js';
 import { formatAddress, isLoopback } from '../config/address.js';
-import { hostOf, OwnHosts } from '../listen/own-hosts.js';
+import { hostOf, OwnHosts } from '../http/own-hosts.js';
 import { CallError } from './common/errors.js';
 import { PageHandler, type Responder } from './http/handler.js';
 import { type AccessDecision, MemberCalls } from './member-calls.js';

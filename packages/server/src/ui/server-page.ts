@@ -2,9 +2,9 @@
 import type { Member } from '@quorate/replica';
 import { isLoopback } from '../config/address.js';
 import type { Config } from '../config/settings.js';
+import { OwnHosts } from '../http/own-hosts.js';
+import type { RequestHandler } from '../http/types.js';
 import { auditForbiddenOrigins } from '../http-api/audited.js';
-import { OwnHosts } from '../listen/own-hosts.js';
-import type { RequestHandler } from '../listen/types.js';
 import { PageHandler } from './http/handler.js';
 import { MemberCalls, type MemberCallsOptions } from './member-calls.js';
 import { sampleCalls } from './sample-call.js';

@@ -8,8 +8,8 @@ import { QUORATE_VERSION } from '../common/version.js';
 import { checks } from './common/arguments.js';
 import { type PageCallContext, type PageCallTable, read } from './common/call.js';
 import { CallError, invalid } from './common/errors.js';
-import type { CallAuditor } from './guards/trail.js';
-import type { PageCaller } from './guards/visitor.js';
+import type { CallAuditor } from './guards/call-auditor.js';
+import type { PageCaller } from './guards/page-caller.js';
 
 export interface SessionContext extends PageCallContext {
   readonly pageCaller: PageCaller;

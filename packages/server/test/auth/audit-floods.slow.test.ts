@@ -7,7 +7,7 @@ import { type TestContext, test } from 'node:test';
 import { type MessageInit, SERVICES, type TxnRequest } from '@quorate/proto';
 import { SYSTEM } from '@quorate/store';
 import { waitUntil } from '@quorate/testkit';
-import { CHEAP_HASH, PASSWORD, setUpAuth } from '@quorate/testkit/servers/guarded-server';
+import { CHEAP_HASH, PASSWORD, setUpAuth } from '@quorate/testkit/servers/auth-server';
 import { bytes, call, doorWith, runEtcd, WatchCall } from '@quorate/testkit/servers/server';
 import { type AuditEntry, AuditLog } from '../../src/auth/audit.js';
 import { fieldsOf } from '../../src/auth/audit-about.js';

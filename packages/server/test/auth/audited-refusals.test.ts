@@ -8,8 +8,8 @@ import { FakeMember } from '@quorate/testkit/servers/fake-member';
 import type { AuditEntry } from '../../src/auth/audit.js';
 import { parseAddress } from '../../src/config/address.js';
 import { parseConfig } from '../../src/config/parse.js';
-import { createLog } from '../../src/run/log.js';
-import { startServer } from '../../src/run/serve.js';
+import { createLog } from '../../src/startup/log.js';
+import { startServer } from '../../src/startup/serve.js';
 
 const open = (): Promise<FakeMember> => Promise.resolve(new FakeMember());
 

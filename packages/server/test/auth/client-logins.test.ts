@@ -4,7 +4,7 @@ import { type TestContext, test } from 'node:test';
 import { Client, type ClientOptions, ClientStore, op, when } from '@quorate/client';
 import { connect as connectInBrowser } from '@quorate/client/browser';
 import { SERVICES } from '@quorate/proto';
-import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/guarded-server';
+import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/auth-server';
 import { LEASE } from '@quorate/testkit/servers/permission-table';
 import { type RunningEtcd, runEtcd } from '@quorate/testkit/servers/server';
 

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { Worker } from 'node:worker_threads';
 import { PasswordsBusyError } from '@quorate/io/passwords';
 import { NO_AUTH } from '@quorate/store';
-import { CHEAP_HASH, PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import { CHEAP_HASH, PASSWORD } from '@quorate/testkit/servers/auth-server';
 import { Callers, EMPTY_PERMISSIONS } from '../../src/auth/callers.js';
 
 test('failed logins with long names fit into a small heap', async () => {

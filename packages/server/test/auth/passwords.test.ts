@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { createHook } from 'node:async_hooks';
 import { test } from 'node:test';
 import { hashPassword, PasswordsBusyError, verifyPassword } from '@quorate/io/passwords';
-import { CHEAP_HASH, PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import { CHEAP_HASH, PASSWORD } from '@quorate/testkit/servers/auth-server';
 import { CALLER_DEFAULTS, Callers, EMPTY_PERMISSIONS } from '../../src/auth/callers.js';
 
 test('passwords are hashed one at a time, off the main thread', async (t) => {

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { type ClientHttp2Stream, connect } from 'node:http2';
 import { type TestContext, test } from 'node:test';
 import { PutRequest, RangeRequest, SERVICES } from '@quorate/proto';
-import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/guarded-server';
+import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/auth-server';
 import {
   base64,
   bytes,

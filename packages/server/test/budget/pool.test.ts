@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Budget, budgetForHeap } from '../../src/budget/budget.js';
-import { Reservation } from '../../src/budget/claim.js';
 import { type Allocation, type AllocationState, type CallerIdentity, Pool, STALLED_MS } from '../../src/budget/pool.js';
+import { Reservation } from '../../src/budget/reservation.js';
 import { UnreadResponses } from '../../src/budget/unread.js';
 
 /** Suffix of a name that asks for a watch. */

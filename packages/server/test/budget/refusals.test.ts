@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { Client, type ClientOptions } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
-import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/guarded-server';
+import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/auth-server';
 import { type RunningEtcd, runEtcd, until } from '@quorate/testkit/servers/server';
 import { budgetForHeap } from '../../src/budget/budget.js';
 

@@ -10,7 +10,7 @@ import { Client } from '@quorate/client';
 import { TlsAcceptor, TlsCredentials } from '@quorate/io/tls';
 import { SERVICES } from '@quorate/proto';
 import { TestCa } from '@quorate/testkit';
-import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/guarded-server';
+import { PASSWORD, setUpAuth } from '@quorate/testkit/servers/auth-server';
 import {
   doorWith,
   type RunningEtcd,
@@ -21,7 +21,7 @@ import {
 } from '@quorate/testkit/servers/server';
 import { COSTS } from '../../src/budget/budget.js';
 import { LoggedRenewals } from '../../src/etcd/common/logged-renewals.js';
-import { AuthorizedStream } from '../../src/etcd/guards/judged-stream.js';
+import { AuthorizedStream } from '../../src/etcd/guards/authorized-stream.js';
 
 setFlagsFromString('--expose-gc');
 const collect = runInNewContext('gc') as () => void;

@@ -4,13 +4,13 @@ import { type ClientHttp2Stream, connect } from 'node:http2';
 import { type TestContext, test } from 'node:test';
 import { quarantined } from '@quorate/core';
 import { METHODS_BY_HTTP_PATH, type Method, SERVICES } from '@quorate/proto';
-import { setUpAuth } from '@quorate/testkit/servers/guarded-server';
+import { setUpAuth } from '@quorate/testkit/servers/auth-server';
 import { bytes, call, doorWith, type RunningEtcd, runEtcd, until } from '@quorate/testkit/servers/server';
 import { RawConnection } from '@quorate/testkit/servers/sockets';
 import { Budget } from '../../src/budget/budget.js';
 import { SortMemoryLimiter } from '../../src/etcd/common/sorted-lists.js';
+import { HttpReservations } from '../../src/http/reservations.js';
 import { HealthChecks } from '../../src/http-api/health.js';
-import { HttpReservations } from '../../src/listen/claims.js';
 import { PageHandler } from '../../src/ui/http/handler.js';
 import { listen } from '../ui/support.js';
 

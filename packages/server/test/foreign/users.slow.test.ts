@@ -14,7 +14,7 @@ import { Client } from '@quorate/client';
 import { EtcdServers, QUORATE_ETCD } from '@quorate/testkit';
 import { newEtcdTool } from '@quorate/testkit/common/new-etcd';
 import { optionalTool } from '@quorate/testkit/common/tools';
-import { PASSWORD, startWithCertificates, startWithPasswords } from '@quorate/testkit/servers/guarded-server';
+import { PASSWORD, startWithCertificates, startWithPasswords } from '@quorate/testkit/servers/auth-server';
 import { type PermissionRow, ROWS } from '@quorate/testkit/servers/permission-table';
 import { Etcd3 } from 'etcd3';
 

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type FailureMode, FakeMember } from '@quorate/testkit/servers/fake-member';
 import * as fc from 'fast-check';
+import type { HttpResponse } from '../../src/http/types.js';
 import { HttpApi } from '../../src/http-api/api.js';
 import { ROUTES } from '../../src/http-api/routes.js';
-import type { HttpResponse } from '../../src/listen/types.js';
 
 const TEXT = 'text/plain; charset=utf-8';
 const LIMITS = { keyBytesMax: 100, valueBytesMax: 200, keysMax: 3 };

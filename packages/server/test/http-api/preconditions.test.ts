@@ -1,7 +1,7 @@
 /** Tests conditional requests at /key, at a real member. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { setUpAuth } from '@quorate/testkit/servers/guarded-server';
+import { setUpAuth } from '@quorate/testkit/servers/auth-server';
 import { runEtcd } from '@quorate/testkit/servers/server';
 
 test('If-Match and If-None-Match decide reads, puts and deletions', async (t) => {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Member } from '@quorate/replica';
-import { WITHOUT_PROC } from '@quorate/testkit/common/abilities';
+import { WITHOUT_PROC } from '@quorate/testkit/common/capabilities';
 import { FakeMember } from '@quorate/testkit/servers/fake-member';
 import { Budget } from '../../src/budget/budget.js';
 import { ETCD_DEFAULTS } from '../../src/etcd/common/settings.js';

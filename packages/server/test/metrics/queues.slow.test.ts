@@ -6,7 +6,7 @@ import path from 'node:path';
 import { test } from 'node:test';
 import { directDoor } from '@quorate/replica';
 import { httpCall, waitUntil } from '@quorate/testkit';
-import { PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import { PASSWORD } from '@quorate/testkit/servers/auth-server';
 import { runPage } from '@quorate/testkit/servers/page-calls';
 
 /** Returns the samples of queues. */

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { WITHOUT_PROC } from '@quorate/testkit/common/abilities';
+import { WITHOUT_PROC } from '@quorate/testkit/common/capabilities';
 import { connectionsWithin, handleLimit } from '../../src/runtime/handle-limit.js';
 
 const MODULE = fileURLToPath(new URL('../../src/runtime/handle-limit.js', import.meta.url));

@@ -8,8 +8,8 @@ import type { TlsOptions } from '@quorate/io';
 import { TlsAcceptor, type TlsAcceptorOptions, TlsCredentials } from '@quorate/io/tls';
 import { type IssuedFiles, TestCa } from '@quorate/testkit';
 import { formatAddress, parseAddress } from '../../src/config/address.js';
-import { HttpServer, type ListenerOptions } from '../../src/listen/server.js';
-import type { HttpRequest } from '../../src/listen/types.js';
+import { HttpServer, type ListenerOptions } from '../../src/http/server.js';
+import type { HttpRequest } from '../../src/http/types.js';
 
 const TEXT = { status: 200, contentType: 'text/plain', body: 'fine' };
 

@@ -7,8 +7,8 @@ import { PageClient } from '@quorate/testkit/servers/page-calls';
 import { doorWith } from '@quorate/testkit/servers/server';
 import { parseConfig } from '../../src/config/parse.js';
 import { top } from '../../src/http-api/top.js';
-import { createLog } from '../../src/run/log.js';
-import { startServer } from '../../src/run/serve.js';
+import { createLog } from '../../src/startup/log.js';
+import { startServer } from '../../src/startup/serve.js';
 import { MEASUREMENTS_MAX } from '../../src/traffic/measurements.js';
 
 test('a member that may have missed `auth enable` shows its status, but no names of keys and users', async (t) => {

@@ -8,7 +8,7 @@ import { type BackupStatus, directDoor, type MemberStatus, open, type ServedDoor
 import type { MemberReport, Reports, SlowRequest } from '@quorate/replica/serving';
 import { slowRequestsOf } from '../../src/ui/cluster/operations.js';
 import { overviewOf } from '../../src/ui/cluster/overview.js';
-import type { PollRound } from '../../src/ui/cluster/rounds.js';
+import type { PollRound } from '../../src/ui/cluster/report-poller.js';
 
 const COUNTERS = { uploadedIndex: 1, pendingMs: 0, uploads: 1, uploadedBytes: 1, errors: 0, gaps: 0 };
 const BACKUP: BackupStatus = { url: 's3://bucket/prefix', state: 'ok', ...COUNTERS };

@@ -17,7 +17,7 @@ import {
   type ReportSource,
   ROUND_MS,
   SILENT_ROUNDS,
-} from '../../src/ui/cluster/rounds.js';
+} from '../../src/ui/cluster/report-poller.js';
 import { streamOverview } from '../../src/ui/cluster/stream.js';
 
 type Three = [MemberStore, MemberStore, MemberStore];

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { connect } from '@quorate/client';
-import { PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import { PASSWORD } from '@quorate/testkit/servers/auth-server';
 import { type PageClient, runPage } from '@quorate/testkit/servers/page-calls';
 import type { StreamMessage } from '@quorate/ui/protocol/cluster';
 import { QUORATE_VERSION } from '../../src/common/version.js';

@@ -7,7 +7,7 @@ import { op, when } from '@quorate/api';
 import { failure } from '@quorate/core';
 import { directDoor, type ServedDoor } from '@quorate/replica';
 import { waitUntil } from '@quorate/testkit';
-import { PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import { PASSWORD } from '@quorate/testkit/servers/auth-server';
 import { addUsers, type PageClient, type PageStream } from '@quorate/testkit/servers/page-calls';
 import { doorWith } from '@quorate/testkit/servers/server';
 import { bytesArgument, checks } from '../../src/ui/common/arguments.js';

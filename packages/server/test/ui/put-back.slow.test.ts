@@ -10,7 +10,7 @@ import { freePorts } from '@quorate/testkit/processes/free-ports';
 import { PageClient, runPage } from '@quorate/testkit/servers/page-calls';
 import type { AnyJson } from '@quorate/testkit/servers/server';
 import { createLog, parseConfig } from '../../src/index.js';
-import { startServer } from '../../src/run/serve.js';
+import { startServer } from '../../src/startup/serve.js';
 
 /** Bytes of a value that needs a step of its own. */
 const LARGE = 600_000;

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { freePorts } from '@quorate/testkit';
-import { PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import { PASSWORD } from '@quorate/testkit/servers/auth-server';
 import { addUsers, PageClient, runPage } from '@quorate/testkit/servers/page-calls';
 import { type BaseCallContext, type PageCallContext, read, stream, write } from '../../src/ui/common/call.js';
 import { type PageServerOptions, startPageServer } from '../../src/ui/page-server.js';

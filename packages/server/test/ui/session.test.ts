@@ -1,7 +1,7 @@
 /** Logging in to the web page and out of it. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import { PASSWORD } from '@quorate/testkit/servers/auth-server';
 import { runPage } from '@quorate/testkit/servers/page-calls';
 import { QUORATE_VERSION } from '../../src/index.js';
 

@@ -25,7 +25,7 @@ export const checks: readonly Mutant[] = [
     ...found,
     name: 'snapshots-leave-unchecked',
     planted: 'checks: the leader sends its snapshot without being compared first',
-    edits: [inCore('checks/copy-gate', 'return !isHeld;', 'return true;')],
+    edits: [inCore('checks/snapshot-gate', 'return !isHeld;', 'return true;')],
     test: coreTest('checks/copies.slow'),
     outOfReach: 'no state is damaged in these runs',
   },

@@ -6,7 +6,7 @@ function mutant(name: string, planted: string, ...edits: readonly Edit[]): Mutan
 }
 
 const inSessions = (find: string, replace: string): Edit => inStore('write/sessions', find, replace);
-const inNumbering = (find: string, replace: string): Edit => inApi('store/numbering', find, replace);
+const inNumbering = (find: string, replace: string): Edit => inApi('store/request-ids', find, replace);
 const inRetries = (find: string, replace: string): Edit => inApi('store/retries', find, replace);
 
 export const sessions: readonly Mutant[] = [
@@ -48,12 +48,12 @@ export const sessions: readonly Mutant[] = [
   mutant(
     'errors-not-recorded',
     'sessions: an error is marked as final, and not kept',
-    inStore('write/numbered', 'this.cacheResult(', "if (response.kind !== 'error') this.cacheResult("),
+    inStore('write/deduplicator', 'this.cacheResult(', "if (response.kind !== 'error') this.cacheResult("),
   ),
   mutant(
     'repetition-has-no-time',
     'sessions: the timestamp of a repeated lease command does not advance cluster time',
-    inStore('write/numbered', 'this.#control.advanceTime(operation);', ';'),
+    inStore('write/deduplicator', 'this.#control.advanceTime(operation);', ';'),
   ),
   mutant(
     'sessions-survive-enabling',

@@ -6,11 +6,11 @@ import { Archive, BackupKey, ContinuousBackup, MemoryBucket, type UploadLimits }
 import type { EventLoop } from '@quorate/io';
 import { Violation } from '../checks/violation.js';
 import { runWithAsyncWorkload } from '../recipes/run.js';
-import type { AsyncWorkload } from '../swarm/clients/guests.js';
+import type { AsyncWorkload } from '../swarm/clients/async-workload.js';
 import type { RunOptions, RunResult } from '../swarm/run.js';
-import type { BackupTask } from '../world/life.js';
+import type { BackupTask } from '../world/incarnation.js';
+import type { StartedProcess } from '../world/interfaces.js';
 import { SeededRandom, type Stream } from '../world/random.js';
-import type { StartedProcess } from '../world/resident.js';
 import { drawScenario, type Scenario } from '../world/scenario.js';
 import type { World } from '../world/world.js';
 import { FaultyBucket } from './bucket.js';

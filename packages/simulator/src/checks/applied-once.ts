@@ -11,7 +11,7 @@ import { StateMachine } from '@quorate/core';
 import type { Entry } from '@quorate/raft';
 import type { Command, Platform, RequestId, Response } from '@quorate/store';
 import { comparable } from '@quorate/store/reference/model-format';
-import { describe, type RecordedRequest, stringify } from './questions.js';
+import { describe, type RecordedRequest, stringify } from './requests.js';
 import { require } from './violation.js';
 
 const RULE = 'applied once';

@@ -12,7 +12,7 @@
  *   equal hashes           no comparison of the members' states finds a difference
  *   monotonic              term, commit index, applied index and revision never decrease while a process runs
  *
- * claims.ts checks each member's view of itself and of its peers.
+ * member-rules.ts checks each member's view of itself and of its peers.
  */
 
 import { containsCommand, type RecoveredState, type Replica, type StateMachine } from '@quorate/core';
@@ -28,7 +28,7 @@ import {
   snapshotState,
 } from '@quorate/raft';
 import { decodeCommand, type Platform } from '@quorate/store';
-import { MemberRules, type ObservedMember } from './claims.js';
+import { MemberRules, type ObservedMember } from './member-rules.js';
 import { require, violated } from './violation.js';
 
 /** A committed entry, as recorded when it was first applied by any member. */

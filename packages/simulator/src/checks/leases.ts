@@ -7,11 +7,11 @@
  *   key time          the same holds from a put with a TTL on, if the outages that leaders report are added (outage-tracker.ts)
  *   lease standstill  when a paused leader resumes, it must not expire a lease whose renewal arrived in time during the pause [B71]
  *
- * The model (oracle.ts) checks that a lease ends in one revision together with its keys. swarm/clients/lease-finale.ts checks that every lease
+ * The model (oracle.ts) checks that a lease ends in one revision together with its keys. swarm/clients/lease-expiry.ts checks that every lease
  * eventually expires.
  */
 import type { Command, LeaseId } from '@quorate/store';
-import { describe, type RecordedRequest } from './questions.js';
+import { describe, type RecordedRequest } from './requests.js';
 import { require } from './violation.js';
 
 /** Rounding tolerance, since timestamps are whole milliseconds. */

@@ -28,7 +28,7 @@ import { StoreModel } from '@quorate/store/reference/store-model';
 import { AppliedOnceChecker } from './applied-once.js';
 import { byEndTime, byStartTime } from './history.js';
 import { LeaseRules, type LeaseRulesOptions } from './leases.js';
-import { describe, type RecordedRequest, RequestRegistry, stringify } from './questions.js';
+import { describe, type RecordedRequest, RequestRegistry, stringify } from './requests.js';
 import { require } from './violation.js';
 
 const RULE = 'model';

@@ -1,7 +1,7 @@
 /**
  * Thrown when a check fails. `rule` names the check and must stay stable, because regressions are identified by that name.
  *
- * Most rules are explained at the top of the file that checks them: start with cluster-rules.ts and claims.ts. The table lists the other
+ * Most rules are explained at the top of the file that checks them: start with cluster-rules.ts and member-rules.ts. The table lists the other
  * rules, each with what has gone wrong:
  *
  *   undecided           the linearizability search had too many possible orders

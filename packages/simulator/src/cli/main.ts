@@ -12,7 +12,7 @@ import { RECIPE_NAMES, type RecipeName, recipeScenarioOf, runRecipe } from '../r
 import { type RunOptions, type RunResult, run, scenarioOf, withoutFaultsOf } from '../swarm/run.js';
 import { type Shrunk, simplerRuns } from '../swarm/shrink.js';
 import { FAULT_NAMES, type Scenario } from '../world/scenario.js';
-import { contradictionIn, validateOverrides } from '../world/scenario-parts.js';
+import { contradictionIn, validateOverrides } from '../world/scenario-validation.js';
 import { tuneEngine } from './engine.js';
 import { describeBytes, describeDetails, describeSummary, Totals } from './totals.js';
 

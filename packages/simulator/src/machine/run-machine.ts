@@ -11,8 +11,8 @@ import { SeededRandom } from '../world/random.js';
 import { isEqual, MachineCluster, show } from './group.js';
 import type { Call, Machine, MachineUnderTest } from './machine.js';
 import { MachineClient } from './machine-client.js';
+import { MachineFaultInjector } from './machine-faults.js';
 import { drawMachineScenario, type MachineScenario } from './machine-scenario.js';
-import { MachineFaultInjector } from './machine-storm.js';
 
 export interface MachineRunOptions<M extends Machine = Machine> extends MachineUnderTest<M> {
   readonly seed: number;

@@ -18,7 +18,7 @@ import {
   type WatchOptions,
   type WatchSink,
 } from '@quorate/store';
-import { stringify } from '../checks/questions.js';
+import { stringify } from '../checks/requests.js';
 import type { SimulatedMember } from '../world/member.js';
 import type { Stream } from '../world/random.js';
 import type { World } from '../world/world.js';

@@ -1,8 +1,8 @@
 /** Workloads for the recipes that change and read data: counter, update, idempotent write, rate limit and cache. */
 import { op, type Store, StoreError } from '@quorate/api';
 import { require } from '../checks/violation.js';
-import type { ProgramEnvironment, RecipeWorkload } from './crew.js';
-import { entriesOf } from './judges.js';
+import { entriesOf } from './check-helpers.js';
+import type { ProgramEnvironment, RecipeWorkload } from './client-processes.js';
 
 /** Number of seats that each show sells. */
 const SEATS = 3;

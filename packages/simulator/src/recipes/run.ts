@@ -2,7 +2,7 @@
  * Runs client recipes, such as locks and queues, on simulated clusters with leader changes. Each run tests one recipe, in a scenario
  * generated from the seed.
  *
- * Several processes run the same program (crew.ts). After the faults have ended, every program must succeed once more.
+ * Several processes run the same program (client-processes.ts). After the faults have ended, every program must succeed once more.
  *
  * In a quarter of the runs, clocks may drift more than leases tolerate. A process may then act on a lock that it has already lost, and only
  * fencing stops its writes. These runs skip the checks that rely on timing.
@@ -17,9 +17,9 @@ import {
   type ProgramEnvironment,
   type RecipeWorkload,
   TOLERATED_CLOCK_DRIFT,
-} from './crew.js';
+} from './client-processes.js';
 import { cache, counter, once, rateLimit, update } from './data.js';
-import { barrier, election, lock, semaphore } from './holds.js';
+import { barrier, election, lock, semaphore } from './locks.js';
 import { queue } from './queue/fleet.js';
 import { QUEUE_FAULT_TIMING, queueScenario, withRandomPageSize } from './queue/scenario.js';
 import { schedule } from './schedule.js';

@@ -1,7 +1,7 @@
 /** The workload for schedule(). */
 import { require } from '../checks/violation.js';
-import type { ProgramEnvironment, RecipeWorkload } from './crew.js';
-import { HolderLimitChecker } from './judges.js';
+import { HolderLimitChecker } from './check-helpers.js';
+import type { ProgramEnvironment, RecipeWorkload } from './client-processes.js';
 
 const TTL_MS = 3_000;
 

@@ -11,8 +11,8 @@ import type { KeyValue, Store, Tx } from '@quorate/api';
 import { muteTransactionWarnings } from '@quorate/api/internal';
 import type { Store as StoreState } from '@quorate/store';
 import { require } from '../checks/violation.js';
-import type { ProgramEnvironment, RecipeWorkload } from './crew.js';
-import { entriesOf } from './judges.js';
+import { entriesOf } from './check-helpers.js';
+import type { ProgramEnvironment, RecipeWorkload } from './client-processes.js';
 
 const KEYS = 8;
 const SEPARATOR = ' | ';

@@ -7,15 +7,15 @@
 import type { Replica } from '@quorate/core';
 import { checkRevisions, describeOperation, type Operation } from '../checks/history.js';
 import { checkKey } from '../checks/linearizability.js';
-import { PastReads } from '../checks/past.js';
+import { PastReads } from '../checks/past-reads.js';
 import { require, Violation } from '../checks/violation.js';
 import type { SimulatedMember } from '../world/member.js';
 import { SeededRandom } from '../world/random.js';
 import { drawScenario, type Scenario, withSessionsByChance } from '../world/scenario.js';
 import type { Tamper } from '../world/tamper.js';
 import { World } from '../world/world.js';
+import type { AsyncWorkload } from './clients/async-workload.js';
 import { SimulatedClient } from './clients/client.js';
-import type { AsyncWorkload } from './clients/guests.js';
 import { Lister } from './clients/lister.js';
 import { StaleReadProber } from './clients/prober.js';
 import { SessionWorkload } from './clients/session-work.js';
@@ -57,7 +57,7 @@ const SNAPSHOTS_PER_MEMBER = 4;
 const COMPLETED_CALLS_MIN = 4;
 /** Maximum number of events per run, to catch infinite loops. */
 const EVENTS_MAX = 20_000_000;
-/** Time limit for async client programs (guests.ts) to finish after fault injection ends, in virtual milliseconds. */
+/** Time limit for async client programs (async-workload.ts) to finish after fault injection ends, in virtual milliseconds. */
 const ASYNC_WORKLOAD_TIMEOUT_MS = 600_000;
 
 /**
@@ -76,7 +76,7 @@ export function run(options: RunOptions): RunResult {
 }
 
 /**
- * Like run(), but yields whenever async client programs (guests.ts) have promise callbacks to run. The caller supplies the scenario, and
+ * Like run(), but yields whenever async client programs (async-workload.ts) have promise callbacks to run. The caller supplies the scenario, and
  * `options.change` overrides parts of it.
  */
 export function runInSteps(
@@ -324,7 +324,7 @@ class Run {
     yield* this.#awaitHealthy(() => undefined);
   }
 
-  /** Checks that all async client programs (guests.ts) finish in time. */
+  /** Checks that all async client programs (async-workload.ts) finish in time. */
   *#awaitAsyncWorkload(): RunPhase {
     const asyncWorkload = this.#asyncWorkload;
     if (asyncWorkload === undefined) return;

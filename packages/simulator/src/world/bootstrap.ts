@@ -3,9 +3,9 @@
  * production boot code (boot.ts of @quorate/core). This file simulates the operators and the status queries between members.
  */
 import type { BootOptions, BootStepResult, BootstrapList, BootstrapMode, InitialMember, PeerView } from '@quorate/core';
-import type { Incarnation } from './life.js';
+import type { Incarnation } from './incarnation.js';
+import type { BootstrapStrategy, MemberHandle, PeerQueryStep } from './interfaces.js';
 import type { SeededRandom, Stream } from './random.js';
-import type { BootstrapStrategy, MemberHandle, PeerQueryStep } from './resident.js';
 import type { EventQueue } from './schedule.js';
 
 /** Upper bound for randomly generated ids. */

@@ -31,19 +31,19 @@ import type { WalError } from '@quorate/wal';
 import { require, Violation } from '../checks/violation.js';
 import { CrashPoints, type TraceListener } from './devices/crash-points.js';
 import { type Damage, type DamageKind, damageDisk } from './devices/damage.js';
+import { faultyWallClock } from './devices/faulty-wall-clock.js';
 import { gatedNetwork } from './devices/gated-network.js';
 import { SharedDirectory } from './devices/shared-directory.js';
 import { SkewedClock } from './devices/skewed-clock.js';
 import { FileStall } from './devices/stall.js';
-import { faultyWallClock } from './devices/wrong-calendar.js';
 import { FrameInbox } from './inbox.js';
-import { Incarnation } from './life.js';
+import { Incarnation } from './incarnation.js';
+import type { CrashKind, MemberEnvironment, MemberHandle } from './interfaces.js';
 import { MemberLoop } from './member-loop.js';
 import { replicaOptions } from './member-options.js';
+import { schedulePeerDiscovery } from './peer-discovery.js';
 import type { SeededRandom, Stream } from './random.js';
-import type { CrashKind, MemberEnvironment, MemberHandle } from './resident.js';
 import { MemberStartup } from './start.js';
-import { schedulePeerDiscovery } from './whereabouts.js';
 
 /** Simulated process startup time in milliseconds. */
 const START_MS = 5;

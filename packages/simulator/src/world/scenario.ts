@@ -183,7 +183,7 @@ export interface Scenario {
   readonly powerLoss: number;
   /** Probability of a crash at each disk or network operation. */
   readonly crashPointChance: number;
-  /** Probability that a follower gets a failure hint that its leader's process has ended (swarm/faults/signs.ts). Default: 1. */
+  /** Probability that a follower gets a failure hint that its leader's process has ended (swarm/faults/failure-hints.ts). Default: 1. */
   readonly signChance?: number;
   /** Probability that a cut link causes a false hint that the leader has died. Default: 0. */
   readonly falseSignChance?: number;

@@ -15,9 +15,9 @@ import {
 } from '@quorate/core';
 import { WalError } from '@quorate/wal';
 import { BOOTSTRAP_TIMES } from './bootstrap.js';
-import type { Incarnation } from './life.js';
+import type { Incarnation } from './incarnation.js';
+import type { MemberEnvironment, MemberHandle } from './interfaces.js';
 import type { SeededRandom } from './random.js';
-import type { MemberEnvironment, MemberHandle } from './resident.js';
 
 /** Delay in ticks before a member retries an unanswered join request. */
 const JOIN_RETRY_TICKS = 20;

@@ -13,12 +13,12 @@ import { Oracle } from '../checks/oracle.js';
 import { ValueGenerator } from '../checks/values.js';
 import { require } from '../checks/violation.js';
 import { JointBootstrap, ListedBootstrap, SingleMemberBootstrap } from './bootstrap.js';
-import { ThrottledLinks } from './devices/narrow-links.js';
+import { ThrottledLinks } from './devices/throttled-links.js';
 import { EventLog } from './event-log.js';
+import type { BootstrapStrategy, CrashKind, MemberEnvironment, MemberHandle } from './interfaces.js';
 import { SimulatedMember } from './member.js';
 import { SeededRandom, type Stream } from './random.js';
 import { Releases } from './releases.js';
-import type { BootstrapStrategy, CrashKind, MemberEnvironment, MemberHandle } from './resident.js';
 import { restoreMembers } from './restoring.js';
 import type { FaultName, Scenario } from './scenario.js';
 import { EventQueue } from './schedule.js';
@@ -55,7 +55,7 @@ export class World implements MemberEnvironment {
   readonly members: SimulatedMember[] = [];
   readonly bootstrap: BootstrapStrategy;
   readonly releases: Releases;
-  /** The random stream for failure hints (swarm/faults/signs.ts). */
+  /** The random stream for failure hints (swarm/faults/failure-hints.ts). */
   readonly hintRandom: Stream;
   readonly #arena: Arena = new Arena();
   readonly #latency: Stream;

@@ -11,7 +11,7 @@ import { encodeCommand, putOf } from '@quorate/store';
 import { Violation } from '../../src/checks/violation.js';
 import { ProcessClock } from '../../src/recipes/process-clock.js';
 import { recipeScenarioOf, runWithAsyncWorkload } from '../../src/recipes/run.js';
-import type { AsyncWorkload } from '../../src/swarm/clients/guests.js';
+import type { AsyncWorkload } from '../../src/swarm/clients/async-workload.js';
 import type { RunOptions, RunResult } from '../../src/swarm/run.js';
 import type { SimulatedMember } from '../../src/world/member.js';
 import type { Stream } from '../../src/world/random.js';

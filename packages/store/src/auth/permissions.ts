@@ -4,9 +4,9 @@ import type { KeyRanges } from '../keyspace/key-ranges.js';
 import { type AuthChange, type AuthErrorCode, type Author, type AuthState, NO_AUTH } from '../model/auth-types.js';
 import type { Platform } from '../model/platform.js';
 import type { LeaseKeys } from '../model/types.js';
+import { type AccessRequest, Authorizer } from './authorizer.js';
 import { Authors } from './authors.js';
 import { applyAuthChange } from './changes.js';
-import { type AccessRequest, Authorizer } from './judge.js';
 
 export interface LoadedPermissions {
   readonly state: AuthState;

@@ -19,7 +19,7 @@
  */
 
 import { INT64_BYTES, VARINT_BYTES_MAX } from '@quorate/common/integers';
-import { isValidRequestId } from '@quorate/proto/tickets';
+import { isValidRequestId } from '@quorate/proto/request-ids';
 import { asCodecError, ByteWriter, FieldReader, StoreCodecError, StoreVersionError } from '../bytes/bytes.js';
 import { type AuthChange, type Author, type NamedAuthor, SYSTEM } from '../model/auth-types.js';
 import { LATEST_CLUSTER_VERSION, SINCE } from '../model/features.js';

@@ -3,7 +3,7 @@
  * for the previous key-value, a time to live and a request id. See codec/command.ts for the format.
  */
 import { INT64_BYTES, readInt64, readU64, readVarint, varintBytes } from '@quorate/common/integers';
-import { isValidRequestId } from '@quorate/proto/tickets';
+import { isValidRequestId } from '@quorate/proto/request-ids';
 import { type Author, type NamedAuthor, SYSTEM } from '../model/auth-types.js';
 import { SINCE } from '../model/features.js';
 import type { Platform } from '../model/platform.js';

@@ -11,12 +11,12 @@ import type { LeaseKeys } from '../model/types.js';
 import { type Key, type KeyRange, type KeyValue, type LeaseId, NO_LEASE } from '../model/types.js';
 import { KeyTable, PACKED_BYTES_MAX } from './key-table.js';
 import { LeaseTable } from './leases.js';
-import { ONCE_MARKER_PREFIX } from './marker-account.js';
+import { ONCE_MARKER_PREFIX } from './marker-usage.js';
 import { Pins } from './pins.js';
+import { SlotIndexes } from './rate-limit-slots.js';
 import { RECORD_HEADER_BYTES_MAX, RecordReader, writeRecord } from './record.js';
 import { DELETION_HEAP_BYTES, RevisionIndex } from './revision-index.js';
 import { Slabs } from './slabs.js';
-import { SlotIndexes } from './slots.js';
 import { rank, Tree } from './tree.js';
 import { isTombstone, NO_VERSION, ROW_BYTES, type Version, Versions } from './versions.js';
 

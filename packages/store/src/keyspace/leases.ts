@@ -27,7 +27,7 @@ import {
   NO_ROW,
   type Row,
 } from './lease-rows.js';
-import { type MarkerUsage, MarkerUsageTracker, ONCE_MARKER_PREFIX } from './marker-account.js';
+import { type MarkerUsage, MarkerUsageTracker, ONCE_MARKER_PREFIX } from './marker-usage.js';
 import { RowHeap } from './row-heap.js';
 import { SortedKeys } from './sorted-keys.js';
 

@@ -5,7 +5,7 @@
  * Keys are latin1 strings with one char per byte: compact, hashable, and `<` compares their bytes.
  */
 import type { CounterBounds } from '@quorate/proto/counter-bounds';
-import type { RequestId } from '@quorate/proto/tickets';
+import type { RequestId } from '@quorate/proto/request-ids';
 import type { Computation, UpdateRefusal } from '@quorate/proto/updates';
 import type { AuthErrorCode, AuthOperation, Author } from './auth-types.js';
 

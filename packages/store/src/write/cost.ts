@@ -15,8 +15,8 @@ import { tryDecodeCommand } from '../codec/command.js';
 import { barePutKeyBytes, barePutKeyStartsWith, PlainPutReader } from '../codec/plain-put.js';
 import { PACKED_BYTES_MAX } from '../keyspace/key-table.js';
 import { ATTACHMENT_OVERHEAD_BYTES, LEASE_OVERHEAD_BYTES } from '../keyspace/leases.js';
-import { type MarkerUsage, markerUsageOf, ONCE_MARKER_PREFIX } from '../keyspace/marker-account.js';
-import { isSlot, LIMITS_PREFIX, SLOT_BYTES } from '../keyspace/slots.js';
+import { type MarkerUsage, markerUsageOf, ONCE_MARKER_PREFIX } from '../keyspace/marker-usage.js';
+import { isSlot, LIMITS_PREFIX, SLOT_BYTES } from '../keyspace/rate-limit-slots.js';
 import { type NamedAuthor, SYSTEM } from '../model/auth-types.js';
 import { SINCE } from '../model/features.js';
 import type { Platform } from '../model/platform.js';
@@ -30,7 +30,7 @@ import {
   type PutOperation,
   usesReserve,
 } from '../model/types.js';
-import { BUCKET_BYTES_MAX } from './take-token.js';
+import { BUCKET_BYTES_MAX } from './token-bucket.js';
 
 /** Bytes charged to the quota for each put, on top of its key and value [E38]. */
 const PUT_OVERHEAD_BYTES = 256;

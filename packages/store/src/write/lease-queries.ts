@@ -4,7 +4,7 @@
  * Store inherits them instead of holding them in a field, because users call most of them on the store itself (StoreReader).
  */
 import { compareByDeadline } from '../keyspace/leases.js';
-import type { MarkerUsage } from '../keyspace/marker-account.js';
+import type { MarkerUsage } from '../keyspace/marker-usage.js';
 import type { Key, LeaseId, LeaseInfo } from '../model/types.js';
 import type { Control } from './control.js';
 

@@ -1,10 +1,10 @@
 /** Evaluates a rate limit check (sliding window or token bucket), both on apply and at the leader before the check is proposed. */
 import type { Keyspace } from '../keyspace/keyspace.js';
-import { INDEXING_WORK_BYTES } from '../keyspace/slots.js';
+import { INDEXING_WORK_BYTES } from '../keyspace/rate-limit-slots.js';
 import type { Alarm, Command, LeaseId, LeaseInfo, Operation, PutOperation, Response } from '../model/types.js';
 import type { Control } from './control.js';
-import { evaluateSlidingWindow, type RateLimitDecision } from './take-slot.js';
-import { evaluateTokenBucket } from './take-token.js';
+import { evaluateSlidingWindow, type RateLimitDecision } from './sliding-window.js';
+import { evaluateTokenBucket } from './token-bucket.js';
 import { TXN_OPERATIONS_MAX, validateOperation } from './txn.js';
 
 /** Maximum work that the leader spends on pre-checking a command. That work cannot pause, so a costlier command goes to the log. */

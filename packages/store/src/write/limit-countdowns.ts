@@ -5,13 +5,13 @@
 import { arePeriodsNear, continuesCountdown, isSecondLimit } from '@quorate/proto/countdowns';
 import { periodPrefix, periodPrefixIn, periodsRange } from '@quorate/proto/updates';
 import { Cursor } from '../keyspace/cursor.js';
-import { slotNumber } from '../keyspace/found-slots.js';
+import { slotNumber } from '../keyspace/initial-slots.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
-import { slotRange } from '../keyspace/slots.js';
+import { slotRange } from '../keyspace/rate-limit-slots.js';
 import { isTombstone, NO_VERSION } from '../keyspace/versions.js';
 import type { Key, LeaseId, LeaseInfo, PutUpdate } from '../model/types.js';
-import { leaseIdHasCount, leaseIdWithoutCount } from './take-slot.js';
-import { storedBucket } from './take-token.js';
+import { leaseIdHasCount, leaseIdWithoutCount } from './sliding-window.js';
+import { storedBucket } from './token-bucket.js';
 
 /** Maximum number of periods per rate limit, and of keys per sliding window, that countdown detection visits. */
 const VISITED_MAX = 16;

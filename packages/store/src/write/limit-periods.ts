@@ -11,9 +11,9 @@
  */
 import { areSeparateLimits, BUCKET_KEY, parseDecimal, periodPrefix, periodsRange } from '@quorate/proto/updates';
 import { Cursor } from '../keyspace/cursor.js';
-import { DIGITS_MAX } from '../keyspace/found-slots.js';
+import { DIGITS_MAX } from '../keyspace/initial-slots.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
-import { mayCacheIndex } from '../keyspace/slots.js';
+import { mayCacheIndex } from '../keyspace/rate-limit-slots.js';
 import { type Command, isRateLimitCheck, type Key, type PutOperation, type PutUpdate } from '../model/types.js';
 import {
   followsShorterLimit,
@@ -22,8 +22,8 @@ import {
   type RateLimitState,
   skipToLiveKey,
 } from './limit-countdowns.js';
-import { leaseIdWithCount, leaseIdWithoutCount } from './take-slot.js';
-import { bucketPeriod } from './take-token.js';
+import { leaseIdWithCount, leaseIdWithoutCount } from './sliding-window.js';
+import { bucketPeriod } from './token-bucket.js';
 
 /** Redirects each rate limit check in the command to the keys of its period. Returns the same object if nothing changes. */
 export function withPeriodKeys(state: RateLimitState, command: Command): Command {

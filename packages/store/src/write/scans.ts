@@ -3,7 +3,7 @@
  * a few kilobytes may name the same keys thousands of times.
  */
 import type { Keyspace } from '../keyspace/keyspace.js';
-import { mayCacheIndex, slotRange } from '../keyspace/slots.js';
+import { mayCacheIndex, slotRange } from '../keyspace/rate-limit-slots.js';
 import { SINCE } from '../model/features.js';
 import type { Key, KeyRange, Operation, TxnOperation } from '../model/types.js';
 import { countLatest } from '../read/read-view.js';

@@ -39,9 +39,9 @@ import { CommandReads, type LongResponse, postponedRangeResponse, type StartWalk
 import { checkRevision, isPointLookup, readRange } from '../read/range.js';
 import { countLatest, type ReadView } from '../read/read-view.js';
 import type { ApplyResult } from './applied.js';
+import type { CachedReads } from './cached-results.js';
 import type { Control } from './control.js';
 import { workOfPut } from './cost.js';
-import type { CachedReads } from './kept-results.js';
 import { checkLeaseGrant, updatedLease } from './key-ttl.js';
 import { type DeletedKeys, FURTHER_LAZY_DELETION_KEYS_MIN, filterLiveKeys, LazyDeletion } from './lazy-deletion.js';
 import { evaluateRateLimit } from './limit-check.js';

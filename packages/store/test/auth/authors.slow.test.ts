@@ -5,8 +5,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { load, platform, serialise } from '@quorate/testkit/common/store';
+import { Authorizer } from '../../src/auth/authorizer.js';
 import { Authors } from '../../src/auth/authors.js';
-import { Authorizer } from '../../src/auth/judge.js';
 import { StoreCodecError } from '../../src/bytes/bytes.js';
 import { type AuthChange, type Author, putOf, Store, SYSTEM } from '../../src/index.js';
 import { type AuthState, FIRST_AUTH_REVISION } from '../../src/model/auth-types.js';

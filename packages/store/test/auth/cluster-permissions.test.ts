@@ -1,9 +1,9 @@
 /** Tests the permissions `backup` and `monitor`. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { type AccessRequest, Authorizer } from '../../src/auth/authorizer.js';
 import { applyAuthChange } from '../../src/auth/changes.js';
 import { grantOf } from '../../src/auth/cluster-permissions.js';
-import { type AccessRequest, Authorizer } from '../../src/auth/judge.js';
 import { type AuthChange, type AuthState, NO_AUTH, type Permission } from '../../src/model/auth-types.js';
 
 const BACKUP: Permission = { type: 'readwrite', key: 'quorate:backup', rangeEnd: 'quorate:backup' };

@@ -1,7 +1,7 @@
 /** The permissions that the records of recipes inherit from the keys in their names. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Authorizer } from '../../src/auth/judge.js';
+import { Authorizer } from '../../src/auth/authorizer.js';
 import { type AccessRequest, type AuthState, NO_AUTH, putOf, rangeOf } from '../../src/index.js';
 
 const VALUE = new Uint8Array(1);

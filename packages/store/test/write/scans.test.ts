@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { apply, platform, put, txn } from '@quorate/testkit/common/store';
-import { LeaseCheckCache } from '../../src/auth/lease-verdicts.js';
+import { LeaseCheckCache } from '../../src/auth/lease-check-cache.js';
 import { everyOwningRange } from '../../src/auth/recipe-keys.js';
 import { type Operation, rangeOf, Store } from '../../src/index.js';
 import { KeyRanges } from '../../src/keyspace/key-ranges.js';

@@ -18,7 +18,7 @@ import {
   withAuthor,
   withRequestId,
 } from '../../src/index.js';
-import { CACHED_RESULT_BYTES_MAX, CACHED_RESULT_KEYS_MAX } from '../../src/write/kept-results.js';
+import { CACHED_RESULT_BYTES_MAX, CACHED_RESULT_KEYS_MAX } from '../../src/write/cached-results.js';
 import { SESSION_BYTES_MAX, SESSION_IDLE_TIMEOUT_MS, SESSIONS_BYTES_MAX } from '../../src/write/sessions.js';
 import { anyCommand, atTime } from '../arbitraries.js';
 

@@ -12,7 +12,7 @@ import {
   WITHOUT_SHELL,
   WITHOUT_SOCKET_FILES,
   WITHOUT_TREE_KILL,
-} from '@quorate/testkit/common/abilities';
+} from '@quorate/testkit/common/capabilities';
 import { NodeProcess } from '../processes/node-process.js';
 import { installApplication } from './application.js';
 

@@ -8,7 +8,7 @@ import path from 'node:path';
 import type { TestContext } from 'node:test';
 import type { MemberStatus } from '@quorate/replica';
 import { freePorts, STEADY_ENV, shortLived, waitUntil } from '@quorate/testkit';
-import { WITHOUT_SHELL } from '@quorate/testkit/common/abilities';
+import { WITHOUT_SHELL } from '@quorate/testkit/common/capabilities';
 import { type CliResult, quorate } from '@quorate/testkit/servers/command-line';
 
 export const NAMES = ['node1', 'node2', 'node3'] as const;

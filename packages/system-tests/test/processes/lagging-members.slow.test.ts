@@ -4,9 +4,9 @@ import { after, before, describe, it, type TestContext } from 'node:test';
 import { Client } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
 import { type ProcessCluster, type ProcessMember, waitUntil } from '@quorate/testkit';
-import { ProtocolClients } from '@quorate/testkit/servers/entrances';
-import { PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import { PASSWORD } from '@quorate/testkit/servers/auth-server';
 import { type PermissionRow, ROWS, type RouteCall } from '@quorate/testkit/servers/permission-table';
+import { ProtocolClients } from '@quorate/testkit/servers/protocol-clients';
 import { startCluster } from './support.js';
 
 const AUTH = SERVICES['etcdserverpb.Auth'];

@@ -10,8 +10,8 @@ import { makeCertificate } from '@quorate/io/tls';
 import type { MemberDoor } from '@quorate/replica';
 import { type HttpTlsOptions, ServerTls } from '@quorate/server/internal';
 import { EtcdServers, type EtcdServersOptions, QUORATE_ETCD } from '../index.js';
+import { CHEAP_HASH, PASSWORD } from './auth-server.js';
 import { type CliResult, quorate } from './command-line.js';
-import { CHEAP_HASH, PASSWORD } from './guarded-server.js';
 import { type RunningEtcd, runEtcd, type TestEtcdOptions } from './server.js';
 
 type Login = 'none' | 'password' | 'certificate';

@@ -10,7 +10,7 @@ import { createLog, parseConfig } from '@quorate/server';
 import { toStoredName } from '@quorate/server/internal';
 import { startServer } from '@quorate/server/running';
 import { sendRequest } from '../processes/http-call.js';
-import { CHEAP_HASH, PASSWORD } from './guarded-server.js';
+import { CHEAP_HASH, PASSWORD } from './auth-server.js';
 import type { AnyJson } from './server.js';
 
 export interface PageResponse {

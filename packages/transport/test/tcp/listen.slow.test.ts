@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect, createServer, type Server } from 'node:net';
 import { test } from 'node:test';
-import { withoutAddress } from '@quorate/testkit/common/abilities';
+import { withoutAddress } from '@quorate/testkit/common/capabilities';
 import { listenAtHost } from '../../src/tcp/listen.js';
 
 const create = (): Server => createServer((socket) => socket.destroy());

@@ -6,7 +6,7 @@ import { describe, it, type TestContext } from 'node:test';
 import { CHANNELS } from '@quorate/io';
 import { TlsCredentials } from '@quorate/io/tls';
 import { TestCa, waitUntil } from '@quorate/testkit';
-import { withoutAddress } from '@quorate/testkit/common/abilities';
+import { withoutAddress } from '@quorate/testkit/common/capabilities';
 import { JoinToken } from '../../src/tcp/join-token.js';
 import type { TcpNetworkOptions } from '../../src/tcp/network.js';
 import { lookupOf, plainTransport, type Transport } from '../../src/tcp/sockets.js';

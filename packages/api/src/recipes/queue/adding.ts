@@ -8,8 +8,8 @@ import { BasicStore } from '../../store/basic-store.js';
 import { op, when } from '../../store/operations.js';
 import type { Transaction } from '../../store/writes.js';
 import { firstKeyValueOf } from '../results.js';
+import { DedupKeys, isIdFree, retryLimiter } from './dedup-keys.js';
 import { type QueueKeys, type StoredJob, textOfJob, unparsedJobIn } from './keys.js';
-import { DedupKeys, isIdFree, retryLimiter } from './receipts.js';
 import { register } from './registry.js';
 
 /** A job that is ready to be written. */
@@ -19,7 +19,7 @@ export interface PreparedJob {
   readonly token: string | undefined;
   /** The operations that put the job into the queue. */
   readonly success: readonly Operation[];
-  /** True if the write must not check the job's deduplication key (receipts.ts). */
+  /** True if the write must not check the job's deduplication key (dedup-keys.ts). */
   readonly skipsDedupKey?: true;
   /** True if the job's caller may retry it apart from the others in its write. Otherwise the first job's deduplication key covers all. */
   readonly hasOwnCaller?: true;
@@ -70,7 +70,7 @@ function jobKeysOf(keys: QueueKeys, id: string): readonly string[] {
 }
 
 /**
- * Adds one job. A producer's user may have permissions only on the job's own keys, and none on deduplication keys (receipts.ts). The
+ * Adds one job. A producer's user may have permissions only on the job's own keys, and none on deduplication keys (dedup-keys.ts). The
  * fallback is `withExplicitId`: the job as if the caller had chosen its id, so that the worker remembers the id when the job is done.
  */
 export async function addJob(

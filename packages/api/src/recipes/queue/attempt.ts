@@ -9,7 +9,7 @@ import { octets } from '../../common/octets.js';
 import { type LinkedSignal, linkSignals } from '../../common/signals.js';
 import { JOB_TRACING } from '../../common/tracing.js';
 import { BasicStore } from '../../store/basic-store.js';
-import { messageWithCauses } from '../messages.js';
+import { messageWithCauses } from '../error-text.js';
 import { callHook } from '../retry.js';
 import {
   earlierAttemptsOf,

@@ -20,7 +20,7 @@ import {
   type StoredJob,
   textOfJob,
 } from './keys.js';
-import type { QueueWorker } from './presence.js';
+import type { QueueWorker } from './worker-lease.js';
 
 /** A job that is done is deleted, unless its queue has `keepDoneMs`. */
 export type JobState = 'running' | 'waiting' | 'delayed' | 'failed' | 'done';

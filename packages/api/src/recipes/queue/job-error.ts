@@ -1,6 +1,6 @@
 /** The error with which a handler decides what becomes of its job. */
 import type { OptionChecks } from '../../arguments/checks.js';
-import { checks } from '../../arguments/kinds.js';
+import { checks } from '../../arguments/store-checks.js';
 import { invalid } from '../../common/errors.js';
 
 export interface JobErrorOptions {

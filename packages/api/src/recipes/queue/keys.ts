@@ -15,12 +15,12 @@
  *     <queue>/.queue/postponed/<id>           the reason for which a handler last postponed the job
  *     <queue>/.queue/paused                   workers start no job
  *     <queue>/.queue/workers/<lease>          a worker's settings; ends with the worker's lease
- *     <queue>/.queue/added/<id>               a producer's deduplication key (receipts.ts)
+ *     <queue>/.queue/added/<id>               a producer's deduplication key (dedup-keys.ts)
  *     <queue>/.queue/remembered/<random>      expires, and its lease ends the `done` keys of one worker and period
  *     <queue>/.queue/behind/<id>              the job waits for an earlier job of its group (dispatch/groups.ts)
  *     <queue>/.queue/groups/<group>/<id>      that job's position key; the value orders the positions of one transaction
  *     <queue>/.queue/groups/<group>/          the group lock: the id of the group's one job that may run, or see retainedLockValue()
- *     <queue>/.queue/clearing/<id>            a process ends its jobs, to run this one alone (suspects.ts); ends with the worker's lease
+ *     <queue>/.queue/clearing/<id>            a process ends its jobs, to run this one alone (crashing-jobs.ts); ends with the worker's lease
  *     <queue>/.queue/permits/<perMs>/<n>      a recent start of a job, under a rate limit; expires (dispatch/permits.ts)
  *     <queue>/.queue/results/<id>             a finished job, with `keepDoneMs`; expires
  *

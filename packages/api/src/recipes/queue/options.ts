@@ -1,8 +1,8 @@
 /** The types and checks of what applications pass to a queue, and of what its handlers receive. */
 import { CALL_OPTION_CHECKS, type CallOptions } from '../../arguments/call-options.js';
 import type { OptionChecks } from '../../arguments/checks.js';
-import { checks } from '../../arguments/kinds.js';
-import type { SharedLeases } from '../../store/memory.js';
+import { checks } from '../../arguments/store-checks.js';
+import type { SharedLeases } from '../../store/shared-leases.js';
 import type { Codec, Schema } from '../codecs.js';
 import { standardSchema } from '../schemas.js';
 import type { Completion } from './completion.js';

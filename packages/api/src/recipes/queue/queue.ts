@@ -7,18 +7,18 @@
 
 import { CALL_OPTION_CHECKS, type CallOptions } from '../../arguments/call-options.js';
 import type { OptionChecks } from '../../arguments/checks.js';
-import { checks } from '../../arguments/kinds.js';
+import { checks } from '../../arguments/store-checks.js';
 import { describeValue, textOf } from '../../arguments/values.js';
 import { shareDeadline } from '../../common/bounds.js';
 import { errorAfterWrite, StoreError } from '../../common/errors.js';
 import { withFallback } from '../../common/fallback.js';
-import { mayBatch, WriteBatcher } from '../../common/gatherer.js';
 import { jsonOf } from '../../common/json.js';
 import { withIdleTimeout } from '../../common/progress.js';
 import { addCallerStacks } from '../../common/stacks.js';
+import { mayBatch, WriteBatcher } from '../../common/write-batcher.js';
 import type { Operation } from '../../store/backend.js';
 import { BasicStore } from '../../store/basic-store.js';
-import { withMarkerKey } from '../../store/markers.js';
+import { withMarkerKey } from '../../store/once-markers.js';
 import { op, when } from '../../store/operations.js';
 import { type Codec, schemaCodec } from '../codecs.js';
 import { commit } from '../reserve.js';
@@ -33,6 +33,7 @@ import {
 } from './adding.js';
 import { addInBatches } from './batches.js';
 import { delayOperations, doneLeasesOf } from './claims.js';
+import { DedupKeys } from './dedup-keys.js';
 import { Eviction } from './eviction.js';
 import {
   errorOf,
@@ -59,13 +60,12 @@ import {
   type QueueSettings,
   type WorkOptions,
 } from './options.js';
-import type { QueueWorker } from './presence.js';
 import { countsOf } from './readiness.js';
-import { DedupKeys } from './receipts.js';
 import { queueBelow, register, unregisterOperation } from './registry.js';
 import { removeJob } from './removal.js';
 import { waitUntilFinished } from './results.js';
 import { work } from './worker.js';
+import type { QueueWorker } from './worker-lease.js';
 
 /** A job that failed on every attempt. */
 export interface FailedJob<Type> {

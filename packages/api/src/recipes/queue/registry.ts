@@ -4,13 +4,13 @@
  */
 import { CALL_OPTION_CHECKS, type CallOptions } from '../../arguments/call-options.js';
 import type { OptionChecks } from '../../arguments/checks.js';
-import { checks } from '../../arguments/kinds.js';
+import { checks } from '../../arguments/store-checks.js';
 import { StoreError } from '../../common/errors.js';
 import { decodeStrictUtf8 } from '../../common/records.js';
 import type { Operation } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
-import { runOutsideTransactionScope } from '../../store/boundary.js';
 import { op, when } from '../../store/operations.js';
+import { runOutsideTransactionScope } from '../../store/transaction-scope.js';
 import { commit } from '../reserve.js';
 
 export const QUEUES_PREFIX = 'quorate/queues/';

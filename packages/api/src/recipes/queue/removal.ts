@@ -11,8 +11,8 @@ import { op, when } from '../../store/operations.js';
 import { commit } from '../reserve.js';
 import { firstKeyValueOf } from '../results.js';
 import { dequeueOperations } from './claims.js';
+import { freeIdOperation } from './dedup-keys.js';
 import { type QueueKeys, RESULTS, unparsedJobIn } from './keys.js';
-import { freeIdOperation } from './receipts.js';
 
 /** Returns false if no job has this id. `remaining` returns the options for the next request. */
 export async function removeJob(

@@ -8,8 +8,8 @@ import { cancelledError, linkSignals } from '../../common/signals.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { startDeadline } from '../deadline.js';
 import { isHistoryGap, isTransient, retryUntilAborted } from '../retry.js';
-import { waitForJobEnd } from './departures.js';
 import { jobOf, type QueuedJob } from './inspection.js';
+import { waitForJobEnd } from './job-end-watcher.js';
 import { type QueueKeys, type StoredJob, textOfJob, unparsedJobIn } from './keys.js';
 
 /** Maximum bytes of a record. A request of the default size then has room for the job's other keys, and for its completion. */

@@ -3,7 +3,7 @@
  * its next job claims it in the transaction that records the last one's result.
  */
 import type { DispatchResponse, JobOffer } from '@quorate/proto';
-import { checks } from '../../arguments/kinds.js';
+import { checks } from '../../arguments/store-checks.js';
 import { describeValue } from '../../arguments/values.js';
 import { StoreError } from '../../common/errors.js';
 import { type LinkedSignal, linkSignals, onAbort } from '../../common/signals.js';
@@ -13,14 +13,14 @@ import { startDeadline } from '../deadline.js';
 import { warn } from '../retry.js';
 import { Attempt, type WorkerContext } from './attempt.js';
 import { type ChosenJob, type Claim, Claims, type DoneJob } from './claims.js';
+import { CompletionBatcher, type NextClaimResult } from './completion-batcher.js';
+import { CrashingJobs } from './crashing-jobs.js';
 import { Isolation, type IsolationWorker } from './isolation.js';
 import { jobIn, type RunMode } from './keys.js';
 import { Offers, type OffersDependencies } from './offers.js';
 import { type JobHandler, type QueueSettings, WORK_CHECKS, type WorkOptions } from './options.js';
 import { OwnClaims } from './own-claims.js';
-import { WorkerLease } from './presence.js';
-import { CompletionBatcher, type NextClaimResult } from './steps.js';
-import { CrashingJobs } from './suspects.js';
+import { WorkerLease } from './worker-lease.js';
 
 export async function work<Type>(
   store: BasicStore,

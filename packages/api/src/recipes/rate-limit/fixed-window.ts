@@ -10,7 +10,7 @@ import type { CallOptions } from '../../arguments/call-options.js';
 import { textOf } from '../../arguments/values.js';
 import { type Bounds, shareDeadline } from '../../common/bounds.js';
 import { invalid, StoreError } from '../../common/errors.js';
-import { mayBatch, WriteBatcher } from '../../common/gatherer.js';
+import { mayBatch, WriteBatcher } from '../../common/write-batcher.js';
 import { BasicStore } from '../../store/basic-store.js';
 import { isOutOfBounds } from '../../store/bounded-increments.js';
 import { BATCH_CHECKS_MAX } from '../../store/limit-checks.js';

@@ -1,7 +1,7 @@
 /** The options and the result of rateLimit(). */
 import { CALL_OPTION_CHECKS, type CallOptions } from '../../arguments/call-options.js';
 import type { Check, OptionChecks } from '../../arguments/checks.js';
-import { checks } from '../../arguments/kinds.js';
+import { checks } from '../../arguments/store-checks.js';
 
 export interface RateLimitOptions extends CallOptions {
   /** Number of calls in `perMs` milliseconds, and the largest burst. */

@@ -2,14 +2,14 @@
  * Rate limits: `count` calls in `perMs` milliseconds, across all processes. A limit with `resetAt` shares nothing with these
  * (fixed-window.ts).
  *
- * A token bucket is one key, which the store updates, from cluster version 7 on (take-token.ts in @quorate/store). Elsewhere the sliding
+ * A token bucket is one key, which the store updates, from cluster version 7 on (token-bucket.ts in @quorate/store). Elsewhere the sliding
  * window replaces it: a client has no clock that it could trust, and the window allows no calls that a bucket would refuse.
  *
  * A sliding window has `count` slots. Each allowed call occupies a slot by writing a key, which the store deletes after `perMs`. The key's
  * value is its TTL in milliseconds. Because the store does the timing, the clocks of the processes do not matter. Unlike a fixed-window
  * limit, this one allows no burst at a window boundary.
  *
- * Quorate finds and takes a free slot in one request, from cluster version 5 on (take-slot.ts in @quorate/store). Elsewhere the client does
+ * Quorate finds and takes a free slot in one request, from cluster version 5 on (sliding-window.ts in @quorate/store). Elsewhere the client does
  * so (emulated-window.ts). Both ways use the same keys, so their callers can share a limit.
  *
  * Each `perMs` of a name has its own keys. Quorate's leader chooses them (limit-periods.ts in @quorate/store), and the client does so
@@ -17,7 +17,7 @@
  */
 import { BUCKET_KEY } from '@quorate/proto/updates';
 import type { CallOptions } from '../../arguments/call-options.js';
-import { checks } from '../../arguments/kinds.js';
+import { checks } from '../../arguments/store-checks.js';
 import { shareDeadline } from '../../common/bounds.js';
 import { invalid, StoreError } from '../../common/errors.js';
 import type { BasicStore } from '../../store/basic-store.js';

@@ -1,7 +1,7 @@
 /** The options of schedule(), and what its function receives. */
 import { CALL_OPTION_CHECKS } from '../../arguments/call-options.js';
 import type { OptionChecks } from '../../arguments/checks.js';
-import { checks } from '../../arguments/kinds.js';
+import { checks } from '../../arguments/store-checks.js';
 import type { Hold } from '../wait-queue.js';
 
 export interface ScheduleOptions {

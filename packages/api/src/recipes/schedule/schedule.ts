@@ -2,7 +2,7 @@
 
 import { CALL_OPTION_CHECKS, type CallOptions } from '../../arguments/call-options.js';
 import type { OptionChecks } from '../../arguments/checks.js';
-import { checks } from '../../arguments/kinds.js';
+import { checks } from '../../arguments/store-checks.js';
 import { textOf } from '../../arguments/values.js';
 import { shareDeadline } from '../../common/bounds.js';
 import { StoreError } from '../../common/errors.js';
@@ -175,5 +175,5 @@ async function timesAfter(
   { pattern, timeZone }: ScheduleProcess,
   datesMs: readonly number[],
 ): Promise<readonly (number | undefined)[] | string> {
-  return (await import('../times.js')).storedTimesAfter(pattern, timeZone, datesMs);
+  return (await import('../cron.js')).storedTimesAfter(pattern, timeZone, datesMs);
 }

@@ -6,7 +6,7 @@
  * was written since the read, so only one process succeeds.
  */
 import type { Cron } from 'croner';
-import { checks } from '../../arguments/kinds.js';
+import { checks } from '../../arguments/store-checks.js';
 import { pause } from '../../common/clock.js';
 import { StoreError } from '../../common/errors.js';
 import { linkSignals, onAbort } from '../../common/signals.js';
@@ -14,7 +14,7 @@ import type { BasicStore } from '../../store/basic-store.js';
 import { startDeadline } from '../deadline.js';
 import { follow } from '../follow.js';
 import { callHook, retryUntilAborted, warn } from '../retry.js';
-import { type MissedRun, MissedRunDetector } from './misses.js';
+import { type MissedRun, MissedRunDetector } from './missed-runs.js';
 import { checkSchedule } from './mistakes.js';
 import { type Run, SCHEDULE_CHECKS, type ScheduleOptions } from './options.js';
 import { SchedulePlan } from './plan.js';
@@ -43,7 +43,7 @@ export async function schedule(
     onError: hook = (error: unknown) => warn(`the schedule ${name}`, error),
   } = checks.optionsOf('schedule', options, SCHEDULE_CHECKS);
   // Import lazily: few programs need the cron library.
-  const { parseCron: timesOf } = await import('../times.js');
+  const { parseCron: timesOf } = await import('../cron.js');
   const times = timesOf(checks.text('pattern', pattern), timeZone);
   checks.callback()('work', work);
   const keys = keysOf(checks.name('name', name));

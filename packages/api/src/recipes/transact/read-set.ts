@@ -7,7 +7,7 @@ import { keyIdOf } from '../../common/octets.js';
 import type { Backend, Condition, KeyValue } from '../../store/backend.js';
 import { when } from '../../store/operations.js';
 import type { RangeData } from '../../store/revision-reads.js';
-import { ReadBatcher } from './shared-reads.js';
+import { ReadBatcher } from './read-batcher.js';
 
 export interface PageOptions {
   /** 0 for no limit. */

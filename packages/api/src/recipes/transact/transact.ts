@@ -2,7 +2,7 @@
  * Transactions as functions. The function reads at one revision, and its writes are collected. The commit is an ordinary transaction of the
  * store, whose conditions say that nothing read has changed since. It is then as if the whole function had run at the commit's revision.
  */
-import { checks } from '../../arguments/kinds.js';
+import { checks } from '../../arguments/store-checks.js';
 import { type Bounds, bounded, shareDeadline } from '../../common/bounds.js';
 import { CONFLICT, isOutOfTime, type OptimisticWrite } from '../../common/contention.js';
 import { invalid, isTooLarge, messageOf, StoreError, withDetail } from '../../common/errors.js';
@@ -13,9 +13,9 @@ import { op } from '../../store/operations.js';
 import { withRefusedKey } from '../../store/refused-keys.js';
 import { COMMIT_CHECKS, type CommitOptions } from '../../store/txn.js';
 import type { FirstWrite, GuardedResult, Guards, Transaction } from '../../store/writes.js';
-import { OutsideCallDetector } from './direct-calls.js';
+import { KeyUses } from './mistakes.js';
+import { OutsideCallDetector } from './outside-calls.js';
 import { ReadSet } from './read-set.js';
-import { KeyUses } from './slips.js';
 import { Tx } from './tx.js';
 import { WriteSet } from './write-set.js';
 

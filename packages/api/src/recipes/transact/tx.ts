@@ -1,7 +1,6 @@
 /** The argument of a transaction's function. Its reads combine the store's keys (read-set.ts) with the function's writes (write-set.ts). */
 import { type OptionChecks, toOwnedBytes } from '../../arguments/checks.js';
 import { contains, rangeAfter, spanOf, successorOf } from '../../arguments/key-order.js';
-import { checks } from '../../arguments/kinds.js';
 import {
   type KeyRange,
   readRangeOf,
@@ -9,6 +8,7 @@ import {
   type Selecting,
   type SelectionOptions,
 } from '../../arguments/selection.js';
+import { checks } from '../../arguments/store-checks.js';
 import { type Bytes, textOf } from '../../arguments/values.js';
 import { invalid, messageOf } from '../../common/errors.js';
 import { keyIdOf } from '../../common/octets.js';
@@ -17,8 +17,8 @@ import { RANGE_CHECKS, type RangeOptions } from '../../store/kv-options.js';
 import { checkLifetime, hasLifetime, PUT_CHECKS, type PutSettings } from '../../store/operations.js';
 import { checkedOperation } from '../../store/txn.js';
 import { Value, type ValueParts } from '../value.js';
+import type { KeyUses } from './mistakes.js';
 import type { PageOptions, ReadSet } from './read-set.js';
-import type { KeyUses } from './slips.js';
 import { keyValueOf, type WriteSet } from './write-set.js';
 
 export interface TxReadOptions {

@@ -6,7 +6,7 @@ import { invalid } from '../../common/errors.js';
 import { keyIdOf, octets } from '../../common/octets.js';
 import type { Condition, KeyValue, Operation } from '../../store/backend.js';
 import { isIncrement } from '../../store/bounded-increments.js';
-import { spansChangedBy } from '../../store/markers.js';
+import { spansChangedBy } from '../../store/once-markers.js';
 import { mergeIncrements, op, type PutSettings, putOf } from '../../store/operations.js';
 
 /** The last put or deletion of a key. A commit may write each key only once. */

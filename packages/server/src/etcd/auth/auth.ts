@@ -6,9 +6,9 @@ import { type AuthChange, type AuthState, type Permission, ROOT } from '@quorate
 import { grantOf } from '@quorate/store/auth/cluster-permissions';
 import { type Callers, fromStoredName, toStoredName } from '../../auth/callers.js';
 import { newTokenKey } from '../../auth/signed-tokens.js';
+import type { EtcdDependencies } from '../common/dependencies.js';
 import { etcdFailure, invalidArgument, memberFailure, storeFailure } from '../common/errors.js';
 import { loginFailure, passwordFailure } from '../common/login-failures.js';
-import type { EtcdDependencies } from '../common/owner.js';
 import { type CallContext, type Reply, type RpcFailure, type ServedMethod, unary } from '../common/service.js';
 import { keyBytes, keyOf, rangeEndOf } from '../common/translate.js';
 

@@ -14,8 +14,8 @@ import {
 } from '@quorate/proto';
 import { type MemberInfo, QuorateError } from '@quorate/replica';
 import { NO_PEER_PORT_MESSAGE } from '../../common/problems.js';
+import type { EtcdDependencies } from '../common/dependencies.js';
 import { errorFailure } from '../common/errors.js';
-import type { EtcdDependencies } from '../common/owner.js';
 import { type Reply, type ServedMethod, unary } from '../common/service.js';
 
 /** Membership changes have no revision, so their response headers carry 0, as in etcd. */

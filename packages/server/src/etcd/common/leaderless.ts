@@ -1,5 +1,5 @@
 /** Detects a lasting loss of the leader, so that a stream that requires one can send its client to another member. */
-import type { EtcdDependencies } from './owner.js';
+import type { EtcdDependencies } from './dependencies.js';
 
 /** A stream that requires a leader is closed after this many election timeouts without one [E24]. */
 const LEADERLESS_ELECTIONS = 3;

@@ -6,10 +6,10 @@
  */
 import type { Method, ResponseHeader } from '@quorate/proto';
 import { REFUSAL_TRAILER, type RefusalCode } from '@quorate/proto/refusals';
-import { FINAL_TRAILER, type WireRequestId } from '@quorate/proto/tickets';
+import { FINAL_TRAILER, type WireRequestId } from '@quorate/proto/request-ids';
 import type { LongResponse } from '@quorate/store';
 import type { Requester } from '../../auth/callers.js';
-import type { Reservation } from '../../budget/claim.js';
+import type { Reservation } from '../../budget/reservation.js';
 
 /** A gRPC status code and its message. The message must match etcd's exactly, because etcd's clients recognize errors by their text. */
 export interface RpcFailure {

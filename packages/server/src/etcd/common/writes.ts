@@ -2,12 +2,12 @@
 
 import type { LongListener } from '@quorate/core';
 import { GRPC_CODES } from '@quorate/proto';
-import { sessionLostMessage, type WireRequestId } from '@quorate/proto/tickets';
+import { sessionLostMessage, type WireRequestId } from '@quorate/proto/request-ids';
 import { uncheckedStoreOf } from '@quorate/replica/serving';
 import { type Command, type Response } from '@quorate/store';
 import { SINCE } from '@quorate/store/model/features';
+import type { EtcdDependencies } from './dependencies.js';
 import { storeFailure, writeFailure } from './errors.js';
-import type { EtcdDependencies } from './owner.js';
 import type { CallContext, Reply, RpcFailure } from './service.js';
 
 /** A server without request ids sends the same code, so the client handles both cases alike. */

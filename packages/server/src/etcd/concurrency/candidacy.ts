@@ -15,8 +15,8 @@
  *   the retry is cancelled.
  */
 import { type Key, type LeaseId, putOf, rangeOf, type TxnResponse } from '@quorate/store';
+import type { EtcdDependencies } from '../common/dependencies.js';
 import { etcdFailure } from '../common/errors.js';
-import type { EtcdDependencies } from '../common/owner.js';
 import type { CallContext, Reply, RpcFailure } from '../common/service.js';
 import { keyBytes } from '../common/translate.js';
 import {

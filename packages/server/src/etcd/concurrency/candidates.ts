@@ -22,8 +22,8 @@ import {
   rangeOf,
   type TxnResponse,
 } from '@quorate/store';
+import type { EtcdDependencies } from '../common/dependencies.js';
 import { etcdFailure, memberFailure, storeFailure } from '../common/errors.js';
-import type { EtcdDependencies } from '../common/owner.js';
 import type { Reply, RpcFailure } from '../common/service.js';
 import { ttlSecondsMin } from '../lease/lease.js';
 

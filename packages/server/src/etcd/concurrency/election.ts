@@ -11,8 +11,8 @@ import {
   SERVICES,
 } from '@quorate/proto';
 import { type Key, type LeaseId, putOf, type TxnResponse } from '@quorate/store';
+import type { EtcdDependencies } from '../common/dependencies.js';
 import { etcdFailure } from '../common/errors.js';
-import type { EtcdDependencies } from '../common/owner.js';
 import { type CallContext, type Reply, type ServedMethod, stream, unary } from '../common/service.js';
 import { keyBytes, keyOf, keyValueMessage, safeInteger } from '../common/translate.js';
 import { Candidacy } from './candidacy.js';

@@ -1,7 +1,7 @@
 /** Implements etcd's Lock service (v3lockpb). A lock is held until its key is deleted. */
 import { type LockRequest, type LockResponse, SERVICES, type UnlockRequest, type UnlockResponse } from '@quorate/proto';
+import type { EtcdDependencies } from '../common/dependencies.js';
 import { etcdFailure, memberFailure, storeFailure } from '../common/errors.js';
-import type { EtcdDependencies } from '../common/owner.js';
 import { type CallContext, type Reply, type ServedMethod, unary } from '../common/service.js';
 import { keyBytes, keyOf } from '../common/translate.js';
 import { Candidacy } from './candidacy.js';

@@ -5,8 +5,8 @@
 import type { LeaderRequest, LeaderResponse } from '@quorate/proto';
 import type { WatchEvent, Watcher, WatchOptions } from '@quorate/replica';
 import type { KeyValue } from '@quorate/store';
+import type { EtcdDependencies } from '../common/dependencies.js';
 import { etcdFailure } from '../common/errors.js';
-import type { EtcdDependencies } from '../common/owner.js';
 import type { CallContext, Duplex, RpcFailure } from '../common/service.js';
 import { keyOf, keyValueMessage } from '../common/translate.js';
 import { Candidates, candidatePrefix, candidateRangeEnd, oldestCandidateRange } from './candidates.js';

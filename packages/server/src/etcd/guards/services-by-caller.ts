@@ -22,14 +22,14 @@ import {
 import { HandlersByCaller } from '../../auth/by-caller.js';
 import type { Callers, PresentedCredentials } from '../../auth/callers.js';
 import { isLocalCaller } from '../../auth/local-caller.js';
+import type { EtcdDependencies } from '../common/dependencies.js';
 import { etcdFailure, INTERNAL, memberFailure, REMOVED, STARTING, storeFailure } from '../common/errors.js';
 import { LoggedRenewals } from '../common/logged-renewals.js';
 import { loginFailure, passwordFailure, RATE_LIMITED } from '../common/login-failures.js';
-import type { EtcdDependencies } from '../common/owner.js';
 import type { CallContext, DirectCall, Reply, RpcFailure, ServedMethod } from '../common/service.js';
 import { SortMemoryLimiter } from '../common/sorted-lists.js';
 import { type AuditedReply, auditedReply, auditedStream } from './audited.js';
-import { AuthorizedStream, copyOf, type StreamAuthorizer } from './judged-stream.js';
+import { AuthorizedStream, copyOf, type StreamAuthorizer } from './authorized-stream.js';
 import { type MethodPolicy, methodPolicyOf } from './permissions.js';
 
 const WATCH = '/etcdserverpb.Watch/Watch';

@@ -31,8 +31,8 @@ import {
   type TxnOperation,
 } from '@quorate/store';
 import { isPointLookup } from '@quorate/store/read/range';
+import type { EtcdDependencies } from '../common/dependencies.js';
 import { etcdFailure, memberFailure, storeFailure, writeFailure } from '../common/errors.js';
-import type { EtcdDependencies } from '../common/owner.js';
 import {
   type CallContext,
   type DirectCall,

@@ -17,9 +17,9 @@ import { randomLeaseId } from '@quorate/replica/serving';
 import type { LeaseId } from '@quorate/store';
 import { fromStoredName } from '../../auth/callers.js';
 import { COSTS } from '../../budget/budget.js';
-import type { Reservation } from '../../budget/claim.js';
+import type { Reservation } from '../../budget/reservation.js';
+import type { EtcdDependencies } from '../common/dependencies.js';
 import { etcdFailure, memberFailure, storeFailure } from '../common/errors.js';
-import type { EtcdDependencies } from '../common/owner.js';
 import {
   type CallContext,
   type Duplex,

@@ -17,8 +17,8 @@
 import type { Result } from '@quorate/core';
 import type { LeaseId, Response } from '@quorate/store';
 import { SINCE } from '@quorate/store/model/features';
+import type { EtcdDependencies } from '../common/dependencies.js';
 import { type ClockReadings, LoggedRenewals } from '../common/logged-renewals.js';
-import type { EtcdDependencies } from '../common/owner.js';
 
 type ResultCallback = (result: Result<Response>) => void;
 

@@ -24,8 +24,8 @@ import { type Alarm, type AlarmKind, type StoreHash } from '@quorate/store';
 import { SINCE } from '@quorate/store/model/features';
 import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../../common/version.js';
 import { memberIdOf } from '../cluster/cluster.js';
+import type { EtcdDependencies } from '../common/dependencies.js';
 import { errorFailure, etcdFailure, memberFailure, storeFailure } from '../common/errors.js';
-import type { EtcdDependencies } from '../common/owner.js';
 import { type CallContext, type Reply, type ServedMethod, stream, unary } from '../common/service.js';
 import { streamSnapshot } from './snapshot-stream.js';
 

@@ -1,9 +1,9 @@
 /** Implements Quorate's own Queue service. Each stream connects one worker with its queue's dispatcher. */
 import type { SendToDispatcher } from '@quorate/api/internal';
 import { type DispatchRequest, type DispatchResponse, GRPC_CODES, SERVICES } from '@quorate/proto';
+import type { EtcdDependencies } from '../common/dependencies.js';
 import { etcdFailure, invalidArgument } from '../common/errors.js';
 import { whenLeaderless } from '../common/leaderless.js';
-import type { EtcdDependencies } from '../common/owner.js';
 import { type CallContext, type Duplex, type RpcFailure, type ServedMethod, stream } from '../common/service.js';
 import { keyOf } from '../common/translate.js';
 import type { Dispatchers } from './dispatchers.js';

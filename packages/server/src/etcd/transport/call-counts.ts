@@ -2,7 +2,7 @@
 import { GRPC_CODES, type MethodKind } from '@quorate/proto';
 import type { Traffic } from '../../traffic/traffic.js';
 import { CallTimes } from '../common/call-times.js';
-import type { WatchTimes } from '../common/owner.js';
+import type { WatchTimes } from '../common/dependencies.js';
 import type { ServedMethod } from '../common/service.js';
 import { CallTraffic } from './call-traffic.js';
 

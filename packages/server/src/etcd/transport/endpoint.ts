@@ -18,17 +18,17 @@ import { servedDoor } from '@quorate/replica/serving';
 import { readDirectly } from '@quorate/transport/tcp';
 import { CALLER_DEFAULTS, Callers } from '../../auth/callers.js';
 import type { Budget } from '../../budget/budget.js';
-import { Peer } from '../../listen/peer.js';
+import { Peer } from '../../http/peer.js';
 import type { Traffic } from '../../traffic/traffic.js';
+import type { EtcdDependencies } from '../common/dependencies.js';
 import { Headers } from '../common/header.js';
-import type { EtcdDependencies } from '../common/owner.js';
 import type { ServedMethod } from '../common/service.js';
 import type { EtcdSettings } from '../common/settings.js';
 import { etcdServices, type ServicesOptions } from '../services.js';
 import { CallCounts, CLIENT_VERSION_HEADER, type CountedMethod } from './call-counts.js';
 import { Gateway, type GatewayOptions } from './gateway.js';
 import { grpcServer } from './grpc-binding.js';
-import { GrpcMemoryAccountant } from './grpc-claims.js';
+import { GrpcMemoryAccountant } from './grpc-memory-accountant.js';
 
 /**
  * The gRPC message size limit is this many bytes higher than etcd's request size limit. A request that is only slightly too large

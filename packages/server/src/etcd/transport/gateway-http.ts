@@ -9,14 +9,14 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { ETCD_ERRORS, GRPC_CODES, httpStatusOf } from '@quorate/proto';
 import { REFUSAL_TRAILER } from '@quorate/proto/refusals';
-import type { EvictionCause, Reservation } from '../../budget/claim.js';
+import type { EvictionCause, Reservation } from '../../budget/reservation.js';
 import onDemand from '../../common/on-demand.cjs';
-import { endAndChargeUnread, onEviction, reservationOf } from '../../listen/claims.js';
-import { onInputEnd } from '../../listen/input-end.js';
-import { Peer } from '../../listen/peer.js';
-import { discardBody } from '../../listen/request-body.js';
-import { StreamSocket } from '../../listen/stream-socket.js';
-import { JSON_TYPE } from '../../listen/types.js';
+import { onInputEnd } from '../../http/input-end.js';
+import { Peer } from '../../http/peer.js';
+import { discardBody } from '../../http/request-body.js';
+import { endAndChargeUnread, onEviction, reservationOf } from '../../http/reservations.js';
+import { StreamSocket } from '../../http/stream-socket.js';
+import { JSON_TYPE } from '../../http/types.js';
 import { authorizationOf, type CallContext, type RpcFailure, trailersOf } from '../common/service.js';
 
 const DEADLINE: RpcFailure = {

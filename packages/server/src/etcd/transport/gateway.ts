@@ -24,8 +24,8 @@ import {
 import { refusalOfInvalid } from '@quorate/proto/refusal-texts';
 import { slicedWork } from '@quorate/replica/serving';
 import { CHEAP_READ_STEPS_MAX, nextSlice, SLICE_STEPS } from '@quorate/store';
-import { reservationOf } from '../../listen/claims.js';
-import { readBody } from '../../listen/request-body.js';
+import { readBody } from '../../http/request-body.js';
+import { reservationOf } from '../../http/reservations.js';
 import { encodingFailed, STARTING } from '../common/errors.js';
 import type { ListResponse, Reply, RpcFailure, ServedMethod } from '../common/service.js';
 import { keyValueMessage } from '../common/translate.js';

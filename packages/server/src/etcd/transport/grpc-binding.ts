@@ -7,8 +7,8 @@ import {
   REQUEST_ID_PATHS,
   readRequestId,
   type WireRequestId,
-} from '@quorate/proto/tickets';
-import { Reservation } from '../../budget/claim.js';
+} from '@quorate/proto/request-ids';
+import { Reservation } from '../../budget/reservation.js';
 import { encodingFailed } from '../common/errors.js';
 import {
   authorizationOf,

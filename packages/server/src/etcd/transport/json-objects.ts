@@ -4,7 +4,7 @@
  * contain ASCII bytes.
  */
 
-import { GatheredBytes } from '../../listen/gathered-bytes.js';
+import { GatheredBytes } from '../../http/gathered-bytes.js';
 
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;

@@ -6,8 +6,8 @@
  */
 import type { ServerResponse } from 'node:http';
 import type { JsonPart } from '@quorate/proto';
-import type { Reservation } from '../../budget/claim.js';
-import { chargeUnread, reservationOf } from '../../listen/claims.js';
+import type { Reservation } from '../../budget/reservation.js';
+import { chargeUnread, reservationOf } from '../../http/reservations.js';
 
 /** Max bytes of a part in one write, so that a slow reader shows progress. Must be a multiple of three, so that the encoded chunks can be concatenated without padding. */
 const SLICE_BYTES = 49_152;

@@ -9,8 +9,8 @@
 import { type WatchRequest, WatchResponse, Writer } from '@quorate/proto';
 import type { WatchEvent, Watcher, WatchOptions, WatchSink } from '@quorate/replica';
 import type { AuthState, KeyRange } from '@quorate/store';
+import type { EtcdDependencies } from '../common/dependencies.js';
 import { encodingFailed } from '../common/errors.js';
-import type { EtcdDependencies } from '../common/owner.js';
 import type { Duplex, RpcFailure } from '../common/service.js';
 import {
   bytesOf,

@@ -13,8 +13,8 @@
  */
 import { GRPC_CODES, type WatchCreateRequest, type WatchRequest, WatchResponse } from '@quorate/proto';
 import { COSTS } from '../../budget/budget.js';
-import type { Reservation } from '../../budget/claim.js';
-import type { EtcdDependencies, WatchTimes } from '../common/owner.js';
+import type { Reservation } from '../../budget/reservation.js';
+import type { EtcdDependencies, WatchTimes } from '../common/dependencies.js';
 import type { CallContext, Duplex, RpcFailure } from '../common/service.js';
 import { keyOf, rangeEndOf, safeInteger } from '../common/translate.js';
 import { oldestSafeRevision, startProgressChecks, stopProgressChecks } from './progress-rounds.js';

@@ -1,8 +1,8 @@
 /** Implements etcd's Watch service ([E18] to [E24]). Each stream gets its own WatchStream. */
 import { SERVICES, type WatchRequest, type WatchResponse } from '@quorate/proto';
+import type { EtcdDependencies } from '../common/dependencies.js';
 import { etcdFailure } from '../common/errors.js';
 import { whenLeaderless } from '../common/leaderless.js';
-import type { EtcdDependencies } from '../common/owner.js';
 import { type CallContext, type Duplex, type RpcFailure, type ServedMethod, stream } from '../common/service.js';
 import { WatchStream } from './watch-stream.js';
 

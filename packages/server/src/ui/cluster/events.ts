@@ -1,7 +1,7 @@
 /** Formats the members' events as messages for the web page. */
 import type { JournalEventData } from '@quorate/replica/serving';
 import type { ClusterEvent } from '@quorate/ui/protocol/cluster';
-import type { MemberEvent, PollRound } from './rounds.js';
+import type { MemberEvent, PollRound } from './report-poller.js';
 
 type EventDescription = readonly [level: ClusterEvent['level'], text: string];
 

@@ -12,7 +12,7 @@ import {
   survivorAdvice,
 } from '../../common/problems.js';
 import { advisories, dataProblems } from './operations.js';
-import type { PollRound } from './rounds.js';
+import type { PollRound } from './report-poller.js';
 
 /** A member that lags by at least this many log entries causes a warning. */
 const LAG_WARNING = 10_000;

@@ -1,7 +1,7 @@
 /** Works out who leads and who has led from the reports of several members, which may disagree. */
 import type { Leadership } from '@quorate/ui/protocol/cluster';
 import { memberIdText } from '../../common/member-id.js';
-import type { PollRound } from './rounds.js';
+import type { PollRound } from './report-poller.js';
 
 /**
  * Returns the leader of the highest term that any member knows. A follower's report counts, because the leader may be of an older release,

@@ -7,7 +7,7 @@ import { backupProblems } from '../../common/backup-problems.js';
 import { checkProblems } from '../../common/check-problems.js';
 import { memberIdText } from '../../common/member-id.js';
 import { fileProblems, MEMBER_DIFFERS_PAGE } from '../../common/problems.js';
-import type { PollRound } from './rounds.js';
+import type { PollRound } from './report-poller.js';
 
 const SLOW_REQUESTS_MAX = 100;
 /** The overview warns at this many slow requests within SLOW_PERIOD_MS. */

@@ -6,7 +6,7 @@ import { lagOf } from '../../common/problems.js';
 import { assessHealth } from './health.js';
 import { leaderOf, leadershipsOf } from './leaderships.js';
 import { backupViewOf, checkViewOf } from './operations.js';
-import type { PolledMember, PollRound } from './rounds.js';
+import type { PolledMember, PollRound } from './report-poller.js';
 
 /** Returns a function that names a member. A member that has yet to start, or was removed, goes by its id. */
 export function memberNameLookup({ status }: PollRound): (id: number) => string {

@@ -6,7 +6,7 @@ import { CallError } from '../common/errors.js';
 import { eventsAfter } from './events.js';
 import { slowRequestsOf } from './operations.js';
 import { memberNameLookup, overviewOf } from './overview.js';
-import { type PollRound, ReportPoller } from './rounds.js';
+import { type PollRound, ReportPoller } from './report-poller.js';
 import { watchersOf } from './watchers.js';
 
 const MONITOR: AccessRequest = { kind: 'monitor' };

@@ -4,7 +4,7 @@ import { EVERY_KEY_FROM } from '@quorate/store';
 import type { WatcherView } from '@quorate/ui/protocol/cluster';
 import { memberIdText } from '../../common/member-id.js';
 import { jsonKey } from '../common/bytes.js';
-import type { PollRound } from './rounds.js';
+import type { PollRound } from './report-poller.js';
 
 /** Returns undefined if the round did not ask for watchers. */
 export function watchersOf({ members }: PollRound): readonly WatcherView[] | undefined {

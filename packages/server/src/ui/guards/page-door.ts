@@ -9,7 +9,7 @@ import { type ServedStore, storeError } from '@quorate/replica/serving';
 import type { AccessRequest, Command, Response, SYSTEM, Watcher, WatchOptions, WatchSink } from '@quorate/store';
 import type { Release } from '../../auth/audit.js';
 import { CallError } from '../common/errors.js';
-import type { CallAuditor } from './trail.js';
+import type { CallAuditor } from './call-auditor.js';
 
 export interface AccessRules {
   readonly mayWrite: boolean;

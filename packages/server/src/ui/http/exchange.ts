@@ -2,9 +2,9 @@
 
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http';
 import { onAbort } from '@quorate/api';
-import { chargeUnread, endAndChargeUnread, onEviction, reservationOf } from '../../listen/claims.js';
-import { onInputEnd } from '../../listen/input-end.js';
-import { readBody } from '../../listen/request-body.js';
+import { onInputEnd } from '../../http/input-end.js';
+import { readBody } from '../../http/request-body.js';
+import { chargeUnread, endAndChargeUnread, onEviction, reservationOf } from '../../http/reservations.js';
 import { CallError, callErrorOf } from '../common/errors.js';
 import { parsedJson } from '../common/json.js';
 import { encodeResult } from './result.js';

@@ -3,10 +3,10 @@
  * the playground all use this handler. They differ in the Responder that executes the calls.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { reservationOf } from '../../listen/claims.js';
-import type { ForeignListener } from '../../listen/early-responses.js';
-import { OwnHosts } from '../../listen/own-hosts.js';
-import { limitUnreadBody } from '../../listen/request-body.js';
+import type { ForeignListener } from '../../http/early-responses.js';
+import { OwnHosts } from '../../http/own-hosts.js';
+import { limitUnreadBody } from '../../http/request-body.js';
+import { reservationOf } from '../../http/reservations.js';
 import type { AnyCallTable, BaseCallContext, PageCall } from '../common/call.js';
 import { CallError } from '../common/errors.js';
 import { PageExchange, STALLED_MS, STOPPING } from './exchange.js';

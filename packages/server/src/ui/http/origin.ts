@@ -7,7 +7,7 @@
  * QUORATE_HTTP_ORIGINS opens the key API and etcd's API to other origins, but not these calls.
  */
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
-import { isBrowser, type OwnHosts } from '../../listen/own-hosts.js';
+import { isBrowser, type OwnHosts } from '../../http/own-hosts.js';
 
 /**
  * DNS rebinding makes another site's page same-origin, and shows only in the Host header. A page that was loaded over HTTPS cannot do

@@ -7,7 +7,7 @@ import {
   compareRevisions,
 } from '@quorate/store/browse/changes';
 import type { Change, KeysCalls } from '@quorate/ui/protocol/keys';
-import { revisionAtTime } from '../../common/moments.js';
+import { revisionAtTime } from '../../common/revision-at-time.js';
 import { checks } from '../common/arguments.js';
 import { jsonKey } from '../common/bytes.js';
 import { type PageCallTable, read } from '../common/call.js';

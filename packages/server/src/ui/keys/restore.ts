@@ -11,7 +11,7 @@ import { type Key, NO_LEASE, type Operation, putOf } from '@quorate/store';
 import { type Difference, type DifferenceVisitor, visitDifferences } from '@quorate/store/browse/changes';
 import { type BrowseView, type IncrementalTask, RESULT_KEY_BYTES_MAX } from '@quorate/store/browse/view';
 import type { KeysCalls } from '@quorate/ui/protocol/keys';
-import { hasRecipePrefix, reasonToSkip } from '../../common/put-back.js';
+import { hasRecipePrefix, reasonToSkip } from '../../common/undo-rules.js';
 import { checks } from '../common/arguments.js';
 import { type PageCallTable, read, write } from '../common/call.js';
 import { from, intervalsOf, LIMIT_DEFAULT, revision, SCOPE, type Scope, shape } from './arguments.js';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import { SERVICES } from '@quorate/proto';
 import type { StateSnapshot } from '@quorate/replica';
-import { PASSWORD, setUpAuth, type TokensByCaller } from '@quorate/testkit/servers/guarded-server';
+import { PASSWORD, setUpAuth, type TokensByCaller } from '@quorate/testkit/servers/auth-server';
 import { LEASE, LOCK_LEASE } from '@quorate/testkit/servers/permission-table';
 import {
   bytes,

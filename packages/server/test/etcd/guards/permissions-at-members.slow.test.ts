@@ -10,7 +10,6 @@ import { Client } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
 import { directDoor, type Member, type OpenOptions, open, restore } from '@quorate/replica';
 import { freePorts, waitUntil } from '@quorate/testkit';
-import { ProtocolClients } from '@quorate/testkit/servers/entrances';
 import {
   CHEAP_HASH,
   clientsOf,
@@ -18,10 +17,11 @@ import {
   PASSWORD,
   setUpAuth,
   type TokensByCaller,
-} from '@quorate/testkit/servers/guarded-server';
+} from '@quorate/testkit/servers/auth-server';
 import { PageClient } from '@quorate/testkit/servers/page-calls';
+import { ProtocolClients } from '@quorate/testkit/servers/protocol-clients';
 import { createLog, parseConfig, type RunningServer } from '../../../src/index.js';
-import { startServer } from '../../../src/run/serve.js';
+import { startServer } from '../../../src/startup/serve.js';
 import { CALLS } from '../../../src/ui/tables.js';
 import { admittedInError, wrongAnswers } from './verdicts.js';
 

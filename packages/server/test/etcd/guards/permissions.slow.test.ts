@@ -4,7 +4,7 @@ import { describe, it, test } from 'node:test';
 import { SERVICES } from '@quorate/proto';
 import { directDoor, type ServedDoor, UserDoor } from '@quorate/replica';
 import { QUORATE_ETCD } from '@quorate/testkit';
-import { clientsOf, PASSWORD, setUpAuth, startWithCertificates } from '@quorate/testkit/servers/guarded-server';
+import { clientsOf, PASSWORD, setUpAuth, startWithCertificates } from '@quorate/testkit/servers/auth-server';
 import { LEASE, ROWS, type TokenCaller } from '@quorate/testkit/servers/permission-table';
 import { assertEtcdError, bytes, call, DuplexCall, runEtcd, WatchCall } from '@quorate/testkit/servers/server';
 import { methodPolicyOf } from '../../../src/etcd/guards/permissions.js';

@@ -1,6 +1,6 @@
 /** Compares a server's responses with servers/permission-table.ts. */
 import { ETCD_ERRORS, GRPC_CODES } from '@quorate/proto';
-import type { ClientsByCaller } from '@quorate/testkit/servers/guarded-server';
+import type { ClientsByCaller } from '@quorate/testkit/servers/auth-server';
 import { ROWS, refusalOf } from '@quorate/testkit/servers/permission-table';
 
 const REFUSAL = /etcdserver: (user name is empty|permission denied|invalid auth token|revision of auth store is old)$/u;

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Result } from '@quorate/core';
 import { type Command, type LeaseId, type Response, renewalSlackMs } from '@quorate/store';
+import type { EtcdDependencies } from '../../../src/etcd/common/dependencies.js';
 import type { ClockReadings } from '../../../src/etcd/common/logged-renewals.js';
-import type { EtcdDependencies } from '../../../src/etcd/common/owner.js';
 import { Renewals } from '../../../src/etcd/lease/renewals.js';
 
 const LEASE: LeaseId = 7n;

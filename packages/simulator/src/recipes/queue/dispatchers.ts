@@ -6,7 +6,7 @@ import { Store } from '@quorate/api';
 import { onAbort } from '@quorate/api/common';
 import { type DispatchWorker, dispatchLocally } from '@quorate/api/internal';
 import type { TestStore } from '@quorate/replica/test-store';
-import type { ProgramEnvironment } from '../crew.js';
+import type { ProgramEnvironment } from '../client-processes.js';
 
 /** Mean milliseconds between two faults of the hosts and streams. */
 const FAULT_INTERVAL_MS = 400;

@@ -6,13 +6,13 @@ import { type Job, JobError, type JobHandler, type NewJob, op, type QueueOptions
 import { pause } from '@quorate/api/common';
 import { retryUntilAborted } from '@quorate/api/internal';
 import { require } from '../../checks/violation.js';
-import type { ProgramEnvironment, RecipeWorkload } from '../crew.js';
-import { HolderLimitChecker } from '../judges.js';
+import { HolderLimitChecker } from '../check-helpers.js';
+import type { ProgramEnvironment, RecipeWorkload } from '../client-processes.js';
 import { SimulatedDispatchers } from './dispatchers.js';
+import { Disruptions } from './disruptions.js';
 import { FairnessChecker } from './fairness.js';
 import { EFFECTS_PREFIX, JobLedger, KEYS } from './ledger.js';
 import { CRASHING_JOBS, NOISY_TENANT_JOBS, QUIET_TENANT_JOBS, type Task, UNEVEN_JOBS } from './tenants.js';
-import { Disruptions } from './troubles.js';
 
 const WORKERS = 16;
 const TENANTS_CHANCE = 0.25;

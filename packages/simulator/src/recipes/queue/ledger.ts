@@ -7,12 +7,12 @@
  *   one completion  a job is added once, and its completion commits once: with its deletion, for its latest claim [J4]
  *   group           only the oldest job of a group is claimed [J5]
  *   rate limit      no period has more claims than the limit allows [J6]
- *   attempt         an attempt counts only if its handler has failed, or its process was disrupted (troubles.ts) [J7]
+ *   attempt         an attempt counts only if its handler has failed, or its process was disrupted (disruptions.ts) [J7]
  */
 import { jobIn, QueueKeys, type StoredJob } from '@quorate/api/internal';
 import type { KeyValue, StoreEvent, Store as StoreState } from '@quorate/store';
 import { require } from '../../checks/violation.js';
-import { entriesOf } from '../judges.js';
+import { entriesOf } from '../check-helpers.js';
 
 export const KEYS: QueueKeys = new QueueKeys('work');
 /** Prefix of the keys that completions write. Each has a job's id in its name, and the revision of the claim as its value. */

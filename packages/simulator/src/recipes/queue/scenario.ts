@@ -2,7 +2,7 @@
 import { Backlog } from '@quorate/api/internal';
 import { SeededRandom, type Stream } from '../../world/random.js';
 import type { Scenario } from '../../world/scenario.js';
-import type { FaultTiming } from '../crew.js';
+import type { FaultTiming } from '../client-processes.js';
 
 const MiB = 1024 * 1024;
 

@@ -5,14 +5,14 @@
 import type { Result } from '@quorate/core';
 import { type Command, encodeCommand, type KeyValue, type Response, rangeOf } from '@quorate/store';
 import { describeOperation, type Operation, type OperationKind } from '../../checks/history.js';
-import type { PastReads } from '../../checks/past.js';
+import type { PastReads } from '../../checks/past-reads.js';
 import type { ValueGenerator } from '../../checks/values.js';
 import { Violation } from '../../checks/violation.js';
 import type { SimulatedMember } from '../../world/member.js';
 import type { Stream } from '../../world/random.js';
 import type { World } from '../../world/world.js';
 import type { RetryingCaller } from './caller.js';
-import { LocalReader } from './looker.js';
+import { LocalReader } from './local-reader.js';
 import { RequestTimeout } from './time-limit.js';
 
 /** Maximum one-way latency between client and member, in milliseconds. */

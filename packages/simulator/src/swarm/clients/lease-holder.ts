@@ -75,7 +75,7 @@ export class LeaseHolder {
   }
 
   /**
-   * Stops using a lease and lets it expire. Call this after a request with an unknown outcome. checks/questions.ts matches lease requests
+   * Stops using a lease and lets it expire. Call this after a request with an unknown outcome. checks/requests.ts matches lease requests
    * to log entries by their order, which an unknown outcome makes ambiguous.
    */
   abandon(lease: LeaseId): void {

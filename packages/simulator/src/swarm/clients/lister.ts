@@ -4,7 +4,7 @@
  */
 import { type KeyValue, type RangeOperation, type RangeWalk, rangeOf } from '@quorate/store';
 import { require } from '../../checks/violation.js';
-import type { Incarnation } from '../../world/life.js';
+import type { Incarnation } from '../../world/incarnation.js';
 import type { SimulatedMember } from '../../world/member.js';
 import type { Stream } from '../../world/random.js';
 import type { World } from '../../world/world.js';

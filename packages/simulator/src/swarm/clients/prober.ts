@@ -3,7 +3,7 @@
  * - members that have just learnt of a leader;
  * - members that are still in an old term when a newer leader commits.
  *
- * claims.ts checks that no response is stale. Refusing the read or not responding is allowed.
+ * member-rules.ts checks that no response is stale. Refusing the read or not responding is allowed.
  */
 import type { SimulatedMember } from '../../world/member.js';
 import type { World } from '../../world/world.js';

@@ -7,14 +7,14 @@ import type { Result } from '@quorate/core';
 import { encodeCommand, type Response } from '@quorate/store';
 import { comparable } from '@quorate/store/reference/model-format';
 import type { Oracle } from '../../checks/oracle.js';
-import { describe, type RecordedRequest } from '../../checks/questions.js';
+import { describe, type RecordedRequest } from '../../checks/requests.js';
 import type { SimulatedMember } from '../../world/member.js';
 import type { Stream } from '../../world/random.js';
 import { STORE_REQUEST_KINDS, type StoreRequestKind } from '../../world/scenario.js';
 import type { World } from '../../world/world.js';
 import type { RetryingCaller } from './caller.js';
 import { LeaseHolder } from './lease-holder.js';
-import { RequestGenerator } from './store-questions.js';
+import { RequestGenerator } from './request-generator.js';
 import { RequestTimeout } from './time-limit.js';
 
 /** Maximum one-way latency between client and member, in milliseconds. */

@@ -2,7 +2,7 @@
 import type { Operation } from '../../checks/history.js';
 import type { Oracle } from '../../checks/oracle.js';
 import type { World } from '../../world/world.js';
-import { LeaseExpiryCheck } from './lease-finale.js';
+import { LeaseExpiryCheck } from './lease-expiry.js';
 import type { SessionWorkload } from './session-work.js';
 import { StoreClient } from './store-client.js';
 import { WatchingClient } from './watcher.js';

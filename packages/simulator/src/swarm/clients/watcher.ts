@@ -5,11 +5,11 @@
 import type { StoreEvent, Watcher, WatchOptions } from '@quorate/store';
 import type { Oracle } from '../../checks/oracle.js';
 import { WatchChecker } from '../../checks/watches.js';
-import type { Incarnation } from '../../world/life.js';
+import type { Incarnation } from '../../world/incarnation.js';
 import type { SimulatedMember } from '../../world/member.js';
 import type { Stream } from '../../world/random.js';
 import type { World } from '../../world/world.js';
-import { RequestGenerator } from './store-questions.js';
+import { RequestGenerator } from './request-generator.js';
 
 /** Maximum distance between a watch's start revision and the current revision. */
 const START_DISTANCE_MAX = 20;

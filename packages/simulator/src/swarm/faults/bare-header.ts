@@ -8,7 +8,7 @@
  * 4. The plan crashes the member again, to see whether the hard state survived.
  */
 import type { SimulatedMember } from '../../world/member.js';
-import type { FaultPlan, PlanContext } from './stage.js';
+import type { FaultPlan, PlanContext } from './plan-context.js';
 
 export function* headerOnlySegment(context: PlanContext): FaultPlan {
   const before = yield* context.awaitLeader(2);

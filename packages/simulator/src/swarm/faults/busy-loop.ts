@@ -5,7 +5,7 @@
  */
 import type { SimulatedMember } from '../../world/member.js';
 import { linksBetween } from './cuts.js';
-import type { FaultPlan, PlanContext } from './stage.js';
+import type { FaultPlan, PlanContext } from './plan-context.js';
 
 /**
  * Probability that a random follower is told to start an election, each time the fault plan checks for a new leader. The election can

@@ -4,7 +4,7 @@
  */
 import type { SimulatedMember } from '../../world/member.js';
 import type { World } from '../../world/world.js';
-import { sendFailureHints } from './signs.js';
+import { sendFailureHints } from './failure-hints.js';
 
 /** A directed link between two members, identified by name. */
 export type CutLink = `${string}>${string}`;

@@ -15,7 +15,7 @@
  * The other members vote but receive no appends until step 4. Frames that `leader` received in step 1 are replayed in step 3.
  */
 import type { SimulatedMember } from '../../world/member.js';
-import type { FaultPlan, PlanContext } from './stage.js';
+import type { FaultPlan, PlanContext } from './plan-context.js';
 
 export function* figureEight(context: PlanContext): FaultPlan {
   const roles = yield* context.awaitLeader(4);

@@ -1,7 +1,7 @@
 /** Fault plan: a follower falls so far behind that it needs a snapshot. A further fault is injected around the snapshot's installation. */
 import type { SimulatedMember } from '../../world/member.js';
 import { linksBetween } from './cuts.js';
-import type { ClusterRoles, FaultPlan, PlanContext } from './stage.js';
+import type { ClusterRoles, FaultPlan, PlanContext } from './plan-context.js';
 
 type InstallFault = (context: PlanContext, roles: ClusterRoles, victim: SimulatedMember) => FaultPlan;
 

@@ -4,9 +4,9 @@ import type { Stream } from '../../world/random.js';
 import { FAULT_NAMES, type FaultName } from '../../world/scenario.js';
 import type { World } from '../../world/world.js';
 import { type CutLink, CutLinks, linkOf, linksBetween } from './cuts.js';
-import { PlanRunner } from './director.js';
+import { hintLeaderExit } from './failure-hints.js';
 import { MEMBERS_MAX, MembershipFaults } from './membership.js';
-import { hintLeaderExit } from './signs.js';
+import { PlanRunner } from './plan-runner.js';
 
 /** Probability that a partition isolates the leader. Deposed leaders are a likely source of bugs. */
 const ISOLATE_LEADER_CHANCE = 0.5;

@@ -8,8 +8,8 @@ import { require } from '../../checks/violation.js';
 import type { Stream } from '../../world/random.js';
 import { drawNetwork, drawUnscriptedScenario, type Scenario, withPlan } from '../../world/scenario.js';
 import { linkOf } from './cuts.js';
-import { isFaultFree } from './false-signs.js';
-import type { FaultPlan, PlanContext } from './stage.js';
+import { isFaultFree } from './false-hints.js';
+import type { FaultPlan, PlanContext } from './plan-context.js';
 
 /** Share of runs that are turned into the fault plan `one-way-removal`. */
 const ONE_WAY_CHANCE = 0.03;

@@ -1,7 +1,7 @@
 /** Fault plans in which operators start, move, wipe or isolate members, by mistake or in an emergency. */
 import type { SimulatedMember } from '../../world/member.js';
 import { MEMBERS_MAX } from './membership.js';
-import type { FaultPlan, PlanContext } from './stage.js';
+import type { FaultPlan, PlanContext } from './plan-context.js';
 
 /**
  * Fault plan: an operator restarts one member with `forceNewCluster`, although its peers are healthy. The peers must ignore that member and

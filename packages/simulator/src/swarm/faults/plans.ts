@@ -8,15 +8,15 @@ import type { PlanName } from '../../world/scenario.js';
 import { headerOnlySegment } from './bare-header.js';
 import { busyLoop } from './busy-loop.js';
 import { linkOf, linksBetween } from './cuts.js';
-import { falseFailureHints } from './false-signs.js';
+import { falseFailureHints } from './false-hints.js';
 import { figureEight } from './figure-eight.js';
 import { laggingFollower } from './laggard.js';
 import { MEMBERS_MAX } from './membership.js';
 import { oneWayRemoval } from './one-way-removal.js';
 import { changeAddresses, forcedMember, lostVolume, twoJoins } from './operators.js';
+import type { ClusterRoles, FaultPlan, PlanContext } from './plan-context.js';
 import { rollingUpgrade } from './rolling-upgrade.js';
 import { secondMachine } from './second-machine.js';
-import type { ClusterRoles, FaultPlan, PlanContext } from './stage.js';
 import { tornWrite } from './torn-write.js';
 
 export const PLANS: Readonly<Record<PlanName, (context: PlanContext) => FaultPlan>> = {

@@ -4,7 +4,7 @@
  */
 import { require } from '../../checks/violation.js';
 import { NEWEST_RELEASE } from '../../world/releases.js';
-import type { FaultPlan, PlanContext } from './stage.js';
+import type { FaultPlan, PlanContext } from './plan-context.js';
 
 const ROLLBACK_CHANCE = 0.3;
 

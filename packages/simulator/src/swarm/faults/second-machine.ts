@@ -3,7 +3,7 @@
  * the same member. If the second process acquires the directory, it takes over in the cluster. Later the first process resumes, with its
  * frames, writes and client requests still pending.
  */
-import type { FaultPlan, PlanContext } from './stage.js';
+import type { FaultPlan, PlanContext } from './plan-context.js';
 
 const PAUSE_CHANCE = 0.8;
 

@@ -13,7 +13,7 @@ import { nodePlatform } from '@quorate/io/node';
 import { encodeCommand, putOf } from '@quorate/store';
 import type { SimulatedMember } from '../../world/member.js';
 import { linksBetween } from './cuts.js';
-import type { FaultPlan, PlanContext } from './stage.js';
+import type { FaultPlan, PlanContext } from './plan-context.js';
 
 const VOTERS = 5;
 const FRAME_BYTES = 256 * 1024;

@@ -3,9 +3,9 @@
 import type { TraceEventName, Tracer } from '@quorate/io';
 import type { MemoryDisk } from '@quorate/io/virtual';
 import { Violation } from '../../checks/violation.js';
-import type { Incarnation } from '../life.js';
+import type { Incarnation } from '../incarnation.js';
+import type { CrashKind, MemberEnvironment } from '../interfaces.js';
 import type { Stream } from '../random.js';
-import type { CrashKind, MemberEnvironment } from '../resident.js';
 import { GatedDisk } from './gated-disk.js';
 import type { FileStall } from './stall.js';
 

@@ -2,7 +2,7 @@
 
 import type { Network } from '@quorate/io';
 import type { MemoryEndpoint } from '@quorate/transport/virtual';
-import type { Incarnation } from '../life.js';
+import type { Incarnation } from '../incarnation.js';
 
 /** `crashes` is called before each send. If it returns true, the process has ended and the frame is dropped. */
 export function gatedNetwork(incarnation: Incarnation, endpoint: MemoryEndpoint, crashes: () => boolean): Network {

@@ -25,7 +25,7 @@ import {
 } from '@quorate/store';
 import { comparable } from '@quorate/store/reference/model-format';
 import { StoreModel } from '@quorate/store/reference/store-model';
-import { stringify } from '../../../src/checks/questions.js';
+import { stringify } from '../../../src/checks/requests.js';
 import { require } from '../../../src/checks/violation.js';
 
 export const RIGHTS = 'rights';

@@ -10,7 +10,7 @@ import { encodeCommand, putOf } from '@quorate/store';
 import { require } from '../../../src/checks/violation.js';
 import { Nemesis } from '../../../src/swarm/faults/nemesis.js';
 import { failureOf, type RunResult } from '../../../src/swarm/run.js';
-import type { Incarnation } from '../../../src/world/life.js';
+import type { Incarnation } from '../../../src/world/incarnation.js';
 import type { SimulatedMember } from '../../../src/world/member.js';
 import { SeededRandom, type Stream } from '../../../src/world/random.js';
 import { drawUnscriptedScenario, type FaultName, type Scenario } from '../../../src/world/scenario.js';

@@ -190,7 +190,7 @@ export class Pod {
     } else next();
   }
 
-  /** One round of requests to the join addresses, like run/join.ts of the server. */
+  /** One round of requests to the join addresses, like startup/join.ts of the server. */
   #join(
     process: Process,
     request: JoiningMember,
@@ -266,7 +266,7 @@ export class Pod {
     this.#watch(process);
   }
 
-  /** Looks for a second cluster, like run/second-cluster-watch.ts of the server. */
+  /** Looks for a second cluster, like startup/split-brain-detector.ts of the server. */
   #watch(process: Process): void {
     const own = this.#report() as ClusterReport;
     const others = this.#deployment.reachedBy(this).flatMap((pod) => (pod && pod.#report()) ?? []);
@@ -301,7 +301,7 @@ export class Pod {
     this.#restartLater();
   }
 
-  /** Leaves only the former identity in the data directory, like run/rejoin.ts of the server. */
+  /** Leaves only the former identity in the data directory, like startup/rejoin.ts of the server. */
   #setAside(): void {
     const identity = this.disk.read(IDENTITY_FILE, 0, this.disk.size(IDENTITY_FILE));
     const disk = this.#newDisk();

@@ -5,7 +5,7 @@
 import type { Result } from '@quorate/core';
 import { encodeCommand, putOf } from '@quorate/store';
 import { require } from '../../../src/checks/violation.js';
-import { hintLeaderExit } from '../../../src/swarm/faults/signs.js';
+import { hintLeaderExit } from '../../../src/swarm/faults/failure-hints.js';
 import { failureOf, type RunResult } from '../../../src/swarm/run.js';
 import type { SimulatedMember } from '../../../src/world/member.js';
 import { SeededRandom, type Stream } from '../../../src/world/random.js';

@@ -19,8 +19,8 @@ import {
 } from '../../kit/index.js';
 import type { Role, User } from '../../protocol/users.js';
 import { emptyStateOf, Filter, namesRequest, pagerOf } from '../work/parts.js';
+import { PermissionChecker } from './permission-checker.js';
 import { PermissionList, PermissionSummary } from './permissions.js';
-import { PermissionChecker } from './question.js';
 
 /** Poll slowly, because users change rarely. */
 const SLOW_POLLING = { everyMs: 5000, keepsPrevious: true } as const;

@@ -14,9 +14,9 @@ import { commit } from '../../reserve.js';
 import { isHistoryGap, isRetryable, retryUntilAborted } from '../../retry.js';
 import { type KeyState, QueueKeys } from '../keys.js';
 import { Backlog, type BacklogChanges } from './backlog.js';
-import { JobAssigner } from './dealer.js';
 import { Groups } from './groups.js';
-import type { WorkerState } from './offer-book.js';
+import { JobAssigner } from './job-assigner.js';
+import type { WorkerState } from './offer-table.js';
 
 /** Number of stale marker keys that one transaction deletes. etcd allows 128 operations. */
 const DELETIONS_MAX = 100;

@@ -1,7 +1,7 @@
 /**
  * Lets the jobs of each group run one at a time, in order. A job with a group is added with a `behind` key, which blocks it like a delay,
  * and a *position key* in its group. When the group has no *lock key*, one transaction writes that key and unblocks the first job. The job
- * is then like any other, and its end deletes the lock key, or passes it to the group's next job (dealer.ts). keys.ts lists the keys.
+ * is then like any other, and its end deletes the lock key, or passes it to the group's next job (job-assigner.ts). keys.ts lists the keys.
  *
  * New jobs join at the back of their group. A dispatcher that lags is therefore late, but never wrong about which job is first.
  */

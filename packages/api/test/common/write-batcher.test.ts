@@ -1,0 +1,16 @@
+/** Tests when gathered writes are sent while an earlier one has no response. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { WriteBatcher } from '../../src/common/write-batcher.js';
+
+test('writes wait for each other until a key repeats, the transaction is full, or the store begins to close', () => {
+  const sent: string[] = [];
+  const draining = new AbortController();
+  const send = (items: readonly string[]): Promise<never> => new Promise(() => sent.push(items.join('')));
+  const gatherer = new WriteBatcher<string, never>(send, 3, draining.signal);
+  for (const item of 'abcbdefg') void gatherer.add(item);
+  assert.deepEqual(sent.splice(0), ['a', 'bc', 'bde']);
+  draining.abort();
+  void gatherer.add('h');
+  assert.deepEqual(sent, ['fg', 'h']);
+});

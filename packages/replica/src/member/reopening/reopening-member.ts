@@ -1,0 +1,106 @@
+/**
+ * Keeps a program's member object usable across a repair. When the member behind it halts because it differs from the majority, this object
+ * opens the data directory again, which repairs it (repair/repair.ts), and switches to the new member.
+ */
+
+import { CheckedCluster } from '../arguments/cluster.js';
+import { ValidatingMember } from '../arguments/member.js';
+import { memberSettings, type OpenOptions } from '../arguments/options.js';
+import { deferredErrorHandler } from '../door.js';
+import { type BareMember, type Cluster, type MemberMetrics, QuorateError } from '../interface/api.js';
+import { open } from '../member.js';
+import { privilegedDoor, servedDoor } from '../privileged-door.js';
+import { ReopeningDoor } from './reopening-door.js';
+
+/** Like open(), but the result outlasts the member's repairs. */
+export async function openReopeningMember(options: OpenOptions): Promise<BareMember> {
+  const { peer, repair, stopsForRepair, requestTimeoutMs, onFault } = memberSettings(options);
+  const first = await open(options);
+  if (peer === undefined || !repair || stopsForRepair) return first;
+  const door = new ReopeningDoor(servedDoor(first.door), { requestTimeoutMs, faulted: deferredErrorHandler(onFault) });
+  const member = new ReopeningMember(first, door, (signal) => open({ ...options, signal }));
+  return new ValidatingMember(member, privilegedDoor(door));
+}
+
+class ReopeningMember implements BareMember {
+  readonly cluster: Cluster;
+  readonly door: ReopeningDoor;
+  readonly stopped: Promise<Error | undefined>;
+  readonly #reopen: (signal: AbortSignal) => Promise<BareMember>;
+  readonly #closing = new AbortController();
+  #member: BareMember;
+  /** Resolves once the present member has stopped: with true if another has taken its place. */
+  #replaced: Promise<boolean> = Promise.resolve(false);
+  #error: Error | undefined;
+
+  constructor(first: BareMember, door: ReopeningDoor, reopen: (signal: AbortSignal) => Promise<BareMember>) {
+    this.#member = first;
+    this.#reopen = reopen;
+    this.door = door;
+    this.cluster = forwardingProxy(() => CheckedCluster.direct(this.#member.cluster));
+    this.stopped = this.#run();
+  }
+
+  metrics(): MemberMetrics {
+    return this.#member.metrics();
+  }
+
+  async ready(): Promise<void> {
+    for (;;) {
+      const replaced = this.#replaced;
+      try {
+        await this.#member.ready();
+        return;
+      } catch (error) {
+        if (servedDoor(this.#member.door).awaitsRepair !== true && replaced === this.#replaced) throw error;
+        if (!(await replaced)) throw this.#error ?? error;
+      }
+    }
+  }
+
+  async close(options?: { readonly timeoutMs?: number }): Promise<void> {
+    this.#closing.abort(new QuorateError('stopped', 'rejected', 'this member was closed'));
+    await this.#member.close(options);
+    await this.stopped;
+  }
+
+  async #run(): Promise<Error | undefined> {
+    do this.#replaced = this.#replace();
+    while (await this.#replaced);
+    this.door.stop();
+    return this.#error;
+  }
+
+  async #replace(): Promise<boolean> {
+    const { signal } = this.#closing;
+    this.#error = await this.#member.stopped;
+    if (servedDoor(this.#member.door).awaitsRepair !== true) return false;
+    try {
+      signal.throwIfAborted();
+      this.#member = await this.#reopen(signal);
+    } catch (error) {
+      this.#error = signal.aborted ? undefined : (error as Error);
+      return false;
+    }
+    this.door.switchTo(servedDoor(this.#member.door));
+    if (signal.aborted) void this.#member.close();
+    // The next call of this method handles a member that stops before it is ready.
+    this.#member.ready().then(
+      () => this.door.resume(),
+      () => {},
+    );
+    return true;
+  }
+}
+
+/** Returns an object whose properties are those of `present()` at the time of each use. */
+function forwardingProxy<Target extends object>(present: () => Target): Target {
+  return new Proxy({} as Target, {
+    has: (_, name) => name in present(),
+    get: (_, name) => {
+      const target = present();
+      const value: unknown = Reflect.get(target, name);
+      return typeof value === 'function' ? (value.bind(target) as unknown) : value;
+    },
+  });
+}

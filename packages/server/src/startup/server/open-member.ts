@@ -1,0 +1,152 @@
+/** Opens a server's member: turns the settings into the member's options, and says how it joins a cluster. */
+
+import type { BootstrapPeer } from '@quorate/core';
+import type { JoinRequest, JoinResult, Member, NewCluster, OpenOptions, PeerOptions } from '@quorate/replica';
+import { backupReader } from '@quorate/replica/starting';
+import { type Address, formatAddress } from '../../config/address.js';
+import { type Config, memberOptions, runsAlone } from '../../config/settings.js';
+import type { HttpApi } from '../../http-api/api.js';
+import type { LiveSettings } from '../../reload/live-settings.js';
+import { beforeBootstrap, rescueAdvice } from '../before-bootstrap.js';
+import { writeBootstrapList } from '../bootstrap-list.js';
+import type { EtcdOptions } from '../etcd-options.js';
+import { joinCluster } from '../join.js';
+import type { Log } from '../log.js';
+import { locateMembers } from '../moved-members.js';
+import type { PortSecurity } from '../open-tls.js';
+
+type GivenOption =
+  | 'name'
+  | 'clientAddress'
+  | 'heartbeatMs'
+  | 'electionMs'
+  | 'snapshotLogBytesMin'
+  | 'segmentBytes'
+  | 'awaitDisk'
+  | 'requestTimeoutMs'
+  | 'onFault'
+  | 'signal';
+
+/** The member's options, plus whether it may create a new cluster. */
+export interface OpenMemberOptions
+  extends Omit<OpenOptions, 'join' | GivenOption>,
+    Required<Pick<OpenOptions, GivenOption>> {
+  /** Both addresses are empty if the member runs alone, and must open no peer port. */
+  readonly peer: PeerOptions & { readonly advertise: string };
+  /** Whether a member with an empty data directory may create a cluster. If `join` is set, that callback decides instead. */
+  readonly found: boolean;
+  /** Called to join a cluster if the data directory is empty. Undefined if no join addresses are configured. */
+  readonly join: ((request: JoinRequest) => Promise<JoinResult | NewCluster>) | undefined;
+  readonly log: Log;
+  /**
+   * @deprecated A duplicate of the quota and of the options derived from etcd's flags. Kept only for callers that still merge this field
+   * into their own options.
+   */
+  readonly place?: Partial<OpenOptions>;
+}
+
+export type OpenMember = (options: OpenMemberOptions) => Promise<Member>;
+/** Opens a member without Raft and without a directory, for SERVICE_DEBUG. */
+export type OpenStandalone = (
+  options: { readonly name: string; readonly clientAddress: string } & Pick<OpenMemberOptions, 'onFault'>,
+) => Promise<Member>;
+
+export interface ServerModules {
+  /** Opens the member. It gets more options than `open()` takes. */
+  readonly openMember: OpenMember;
+  /** Opens the member of SERVICE_DEBUG. */
+  readonly openStandalone: OpenStandalone;
+  /** The server's log, from createLog(). */
+  readonly log: Log;
+  /** Aborts startup: startServer() then rejects with the signal's reason. */
+  readonly signal?: AbortSignal;
+  /** Whether the web page offers sample data. Only `quorate dev` does, which also bootstraps at once. @internal */
+  readonly offersSample?: boolean;
+  /** The source of changed settings. @internal */
+  readonly live?: LiveSettings;
+}
+
+const RESCUED_BACKUP_WARNING =
+  'a rescued backup lies beside the data directory: if this member joins a cluster that has the data, delete that backup';
+
+export function mayBootstrapAlone(config: Config): boolean {
+  return config.raftLeader === true || config.expect === 1 || runsAlone(config);
+}
+
+export async function openMember(
+  config: Config,
+  modules: ServerModules & Required<Pick<OpenMemberOptions, 'onFault' | 'trace'>>,
+  boundAddress: Address,
+  api: HttpApi,
+  etcdOptions: EtcdOptions | undefined,
+  tls: PortSecurity,
+): Promise<Member> {
+  const { log, onFault } = modules;
+  const signal = modules.signal ?? new AbortController().signal;
+  signal.throwIfAborted();
+  const clientAddress = config.advertiseAddress === '' ? formatAddress(boundAddress) : config.advertiseAddress;
+  if (config.debug) {
+    log.warn('SERVICE_DEBUG: running without Raft; all data is lost when this process ends');
+    return modules.openStandalone({ name: config.raftNodeId ?? 'debug', clientAddress, onFault });
+  }
+  const { raftStoreDir, raftNodeId, raftAddress = '', raftAdvertiseAddress, raftJoinAddresses: addresses } = config;
+  if (raftStoreDir === undefined || raftNodeId === undefined) {
+    throw new Error('a configuration without Raft needs SERVICE_DEBUG');
+  }
+  const { expect, raftTimeoutMs: timeoutMs, joinToken: token } = config;
+  const { calls: security } = tls;
+  const found = mayBootstrapAlone(config);
+  const onBootstrap = (members: readonly BootstrapPeer[]): void => writeBootstrapList(raftStoreDir, members);
+  const join = async (request: JoinRequest): Promise<JoinResult | NewCluster> => {
+    const advice = config.restore === 'never' ? await rescueAdvice(config) : undefined;
+    // A former member does not report itself as empty, or the others would count it towards a new cluster.
+    const announce = (isCandidate: boolean): void => {
+      if (request.formerId === undefined && advice === undefined) api.enterNoCluster({ ...request, isCandidate });
+    };
+    announce(found);
+    if (advice !== undefined) log.warn({ advice }, RESCUED_BACKUP_WARNING);
+    const readBackup = backupReader({ ...memberOptions(config), signal, trace: modules.trace }, modules.trace);
+    const plan = { found, expect, onBootstrap, readBackup, advice, onWithdrawal: () => announce(false) };
+    return await joinCluster(request, { ...plan, addresses, timeoutMs, log, signal, security, token });
+  };
+  const options = { ...memberOptions(config), ...etcdOptions?.member } as Required<Pick<OpenOptions, GivenOption>>;
+  const member = await modules.openMember({
+    ...options,
+    dir: raftStoreDir,
+    name: raftNodeId,
+    peer: {
+      listen: raftAddress,
+      advertise: raftAdvertiseAddress ?? raftAddress,
+      ...(token !== undefined && { token, tokenProof: config.joinTokenProof }),
+      ...(etcdOptions && { alsoListen: etcdOptions.peerAddresses, followsSchemes: true }),
+    },
+    clientAddress,
+    found,
+    stopsForRepair: true,
+    join: addresses.length > 0 ? join : undefined,
+    beforeBootstrap:
+      modules.offersSample === true
+        ? async () => {}
+        : beforeBootstrap(config, { api, log, signal, hasEtcdFlags: etcdOptions !== undefined }),
+    locate: (clusterId) => locateMembers(addresses, clusterId, { security, token }),
+    ...(tls.members && { tls: tls.members.options }),
+    // Advertise https URLs only if TLS is mandatory. Where TLS is optional, some clients may not support it, and https URLs in the member
+    // list would be useless to them.
+    ...(tls.isRequired && { clientUrls: etcdOptions?.member.clientUrls ?? [`https://${clientAddress}`] }),
+    log,
+    trace: modules.trace,
+    onFault,
+    signal,
+    place: { ...(config.quotaBytes !== undefined && { quotaBytes: config.quotaBytes }), ...etcdOptions?.member },
+  });
+  if (runsAlone(config)) await requireSoleMember(member);
+  return member;
+}
+
+/** A member of a larger cluster that has no peer port would wait for a leader for ever. */
+async function requireSoleMember(member: Member): Promise<void> {
+  const { length } = member.cluster.status().members;
+  if (length <= 1) return;
+  await member.close();
+  throw new Error(`the data directory belongs to a cluster of ${length} members: give --peer-listen and --join`);
+}

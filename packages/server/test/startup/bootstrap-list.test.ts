@@ -1,0 +1,13 @@
+/** Tests how a bootstrap list from another member is read. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { readBootstrapList } from '../../src/startup/bootstrap-list.js';
+
+const one = { name: 'one', peerAddress: '10.0.0.1:7000', instance: 'a' };
+
+test('the response of another member about bootstrap members is a list of them, or nothing', () => {
+  assert.deepEqual(readBootstrapList([one, { ...one, more: 1 }]), [one, one]);
+  for (const wrong of [undefined, null, 'x', {}, [null], [{ ...one, instance: 5 }]]) {
+    assert.equal(readBootstrapList(wrong), undefined);
+  }
+});

@@ -1,0 +1,189 @@
+/** Tests which responses from a join address keep a new member from bootstrapping. The other addresses are fake servers. */
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { createServer, type RequestListener } from 'node:http';
+import { createServer as createSecureServer } from 'node:https';
+import { type AddressInfo, createServer as createTcpServer, type Server } from 'node:net';
+import { type TestContext, test } from 'node:test';
+import { TestCa } from '@quorate/testkit';
+import { freePorts } from '@quorate/testkit/processes/free-ports';
+import { HTTPS_ONLY_TEXT } from '../../src/common/https-only.js';
+import { type JoinOptions, joinCluster } from '../../src/startup/join.js';
+import { createLog } from '../../src/startup/log.js';
+import { secureCalls } from '../../src/tls/call-security.js';
+
+const log = createLog({ level: 'silent', format: 'json' });
+const SELF = { name: 'one', peerAddress: '127.0.0.1:1', clientAddress: '127.0.0.1:2', instance: 'i1' };
+const NO_CLUSTER = { error: 'no-cluster', message: 'empty', name: 'two', peerAddress: '127.0.0.1:3', instance: 'i2' };
+const NO_LEADER = JSON.stringify({ error: 'no-leader', message: 'no leader' });
+/** A member that has not bootstrapped when this round begins counts as waiting. */
+const LAST_ROUND = 3;
+
+async function listen(t: TestContext, server: Server): Promise<string> {
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  t.after(() => void server.close());
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+function responding(status: number, body: string): RequestListener {
+  return (_, response) => response.writeHead(status).end(body);
+}
+
+/** A server that stops listening after its first response, like a member that restarts. */
+function memberThatStops(): Server {
+  const server: Server = createServer((request, response) => {
+    server.close();
+    responding(503, NO_LEADER)(request, response);
+  });
+  return server;
+}
+
+function serverOf(issuer: TestCa): (listener: RequestListener) => Server {
+  const { certFile, keyFile } = issuer.issue('node', 'server');
+  return (listener) => createSecureServer({ cert: readFileSync(certFile), key: readFileSync(keyFile) }, listener);
+}
+
+/** Starts a member whose join addresses lead to an empty member and to `last`. Without `last`, that address refuses connections. */
+async function outcome(
+  t: TestContext,
+  last: Server | undefined,
+  options: Partial<JoinOptions> = { expect: 2 },
+  serve: (listener: RequestListener) => Server = createServer,
+): Promise<'bootstraps' | 'waits'> {
+  const stop = new AbortController();
+  let round = 0;
+  const empty = serve((request, response) => {
+    round += 1;
+    if (round === LAST_ROUND) stop.abort();
+    responding(503, JSON.stringify(NO_CLUSTER))(request, response);
+  });
+  const itself = serve(responding(503, JSON.stringify({ ...NO_CLUSTER, ...SELF })));
+  const addresses = await Promise.all([itself, empty].map((server) => listen(t, server)));
+  addresses.push(last === undefined ? `127.0.0.1:${(await freePorts(1))[0]}` : await listen(t, last));
+  try {
+    await joinCluster(SELF, { addresses, found: false, timeoutMs: 60_000, log, signal: stop.signal, ...options });
+    return 'bootstraps';
+  } catch (error) {
+    if (error !== stop.signal.reason) throw error;
+    return 'waits';
+  }
+}
+
+test('[M9] a member that has answered once still counts while it restarts', async (t) => {
+  assert.equal(await outcome(t, memberThatStops()), 'waits');
+  assert.equal(await outcome(t, memberThatStops(), { found: true }), 'waits');
+});
+
+test('[M9] a refusal in plain text may hide a cluster', async (t) => {
+  for (const status of [401, 403, 429]) {
+    assert.equal(await outcome(t, createServer(responding(status, 'no'))), 'waits', String(status));
+  }
+  assert.equal(await outcome(t, createServer(responding(400, HTTPS_ONLY_TEXT))), 'waits');
+});
+
+test('[M9] a live member counts although its join request fails', async (t) => {
+  const failures: readonly RequestListener[] = [responding(504, 'timed out'), ({ socket }) => socket.destroy()];
+  for (const fail of failures) {
+    const live = createServer((request, response) =>
+      (request.url === '/livez' ? responding(200, 'ok\n') : fail)(request, response),
+    );
+    assert.equal(await outcome(t, live), 'waits');
+  }
+});
+
+test('a bootstrap member finds its list at a member that holds the join request for lack of a leader', async (t) => {
+  const founders = [SELF, NO_CLUSTER].map(({ name, peerAddress, instance }) => ({ name, peerAddress, instance }));
+  const leaderless = createServer((request, response) => {
+    const isJoin = request.url === '/register-follower';
+    responding(isJoin ? 504 : 200, JSON.stringify({ members: [], founders }))(request, response);
+  });
+  assert.equal(await outcome(t, leaderless), 'bootstraps');
+});
+
+const findsBackup: JoinOptions['readBackup'] = () => Promise.resolve({ kind: 'present' });
+
+/** Returns a log that keeps its warnings. */
+function keeping(warnings: string[]): typeof log {
+  return Object.assign(Object.create(log) as typeof log, { warn: (_: unknown, text: string) => warnings.push(text) });
+}
+
+test('a member with SERVICE_RAFT_LEADER does not restore while another member is down', async (t) => {
+  const warnings: string[] = [];
+  const withBucket = (kind: 'present' | 'again' | 'empty', more: Partial<JoinOptions> = {}): Promise<string> => {
+    const readBackup = () => Promise.resolve({ kind });
+    return outcome(t, undefined, { found: true, readBackup, log: keeping(warnings), ...more });
+  };
+  assert.deepEqual([await withBucket('present'), await withBucket('again')], ['waits', 'waits']);
+  assert.deepEqual(
+    [await withBucket('empty'), await withBucket('present', { expect: 1 })],
+    ['bootstraps', 'bootstraps'],
+  );
+  assert.equal(warnings.length, 1);
+  assert.match(warnings.join(), /needs all members.*--bootstrap-expect 1/);
+  const empty = createServer(responding(503, JSON.stringify(NO_CLUSTER)));
+  assert.equal(await outcome(t, empty, { found: true, readBackup: findsBackup }), 'bootstraps');
+});
+
+test('a member that may have restored says what to do about members without a leader', async (t) => {
+  const warnings: string[] = [];
+  const options = { expect: 3, readBackup: findsBackup, waitForOthersMs: 0, log: keeping(warnings) };
+  assert.equal(await outcome(t, createServer(responding(503, NO_LEADER)), options), 'waits');
+  assert.equal(warnings.length, 1);
+  assert.match(warnings.join(), /move their data directories aside/);
+});
+
+test('a load balancer without members does not hold up a bootstrap', async (t) => {
+  for (const status of [404, 502, 503]) {
+    assert.equal(await outcome(t, createServer(responding(status, 'no server'))), 'bootstraps', String(status));
+  }
+  const closing = createTcpServer((socket) => socket.destroy());
+  assert.equal(await outcome(t, closing), 'bootstraps');
+});
+
+test('[M9] a server with which TLS fails may hide a cluster, unless it only closes the connection', async (t) => {
+  const ca = new TestCa(t);
+  const security = secureCalls(() => ({ ca: ca.pair.cert, checkServerIdentity: () => undefined }));
+  const beside = (last: Server): Promise<string> => outcome(t, last, { expect: 2, security }, serverOf(ca));
+  assert.equal(await beside(createTcpServer((socket) => socket.destroy())), 'bootstraps');
+  assert.equal(await beside(serverOf(new TestCa(t, 'another CA'))(responding(503, NO_LEADER))), 'waits');
+  assert.equal(await beside(createServer(responding(503, NO_LEADER))), 'waits');
+});
+
+test('with QUORATE_RESTORE, a member outwaits its timeout while another member may be restoring', async (t) => {
+  const joined = { clusterId: 7, memberId: 8, members: [] };
+  const joinAfter = async (refusal: object, restores: boolean): Promise<unknown> => {
+    const readBackup = restores ? findsBackup : undefined;
+    let round = 0;
+    const restorer = createServer((request, response) => {
+      const [status, body] = ++round < LAST_ROUND ? [503, refusal] : [200, joined];
+      responding(status, JSON.stringify(body))(request, response);
+    });
+    // Every round ends after the deadline that it began with.
+    let nowMs = 0;
+    const clock = t.mock.method(performance, 'now', () => nowMs);
+    restorer.on('request', () => (nowMs += 61_000));
+    const addresses = [await listen(t, restorer)];
+    const joining = joinCluster(SELF, { addresses, found: false, timeoutMs: 60_000, log, readBackup });
+    return await joining.finally(() => clock.mock.restore());
+  };
+  const starting = { error: 'starting', message: 'this member is starting' };
+  for (const refusal of [starting, NO_CLUSTER]) assert.deepEqual(await joinAfter(refusal, true), joined);
+  await assert.rejects(joinAfter(starting, false), /could not join within/);
+  await assert.rejects(joinAfter(JSON.parse(NO_LEADER) as object, true), /could not join within/);
+});
+
+const candidate = (name: string): Server =>
+  createServer(responding(503, JSON.stringify({ ...NO_CLUSTER, name, instance: 'i3', isCandidate: true })));
+
+test('[M9] no member bootstraps beside a candidate, and the candidate with the later name withdraws', async (t) => {
+  for (const [name, withdraws] of [
+    ['a', true],
+    ['one', false],
+    ['z', false],
+  ] as const) {
+    const onWithdrawal = t.mock.fn();
+    assert.equal(await outcome(t, candidate(name), { found: true, onWithdrawal }), 'waits');
+    assert.equal(onWithdrawal.mock.callCount() > 0, withdraws, name);
+  }
+  assert.equal(await outcome(t, candidate('z'), { expect: 2 }), 'waits');
+});

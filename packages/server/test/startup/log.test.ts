@@ -1,0 +1,64 @@
+/** Tests both log formats: JSON for machines and text for people. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { createLog } from '../../src/startup/log.js';
+import { traceToLog } from '../../src/startup/trace-log.js';
+
+function lines(
+  format: 'json' | 'text',
+  level: 'info' | 'debug' = 'info',
+): { log: ReturnType<typeof createLog>; written: string[] } {
+  const written: string[] = [];
+  const log = createLog({ level, format, bindings: { member: 'node1' }, write: (line) => written.push(line) });
+  return { log, written };
+}
+
+test('a JSON line has time, level by name, message and fields', () => {
+  const { log, written } = lines('json');
+  log.info({ port: 1 }, 'listening');
+  const { time, ...rest } = JSON.parse(written[0] ?? '') as Record<string, unknown>;
+  assert.ok(!Number.isNaN(Date.parse(String(time))));
+  assert.deepEqual(rest, { level: 'info', member: 'node1', port: 1, msg: 'listening' });
+});
+
+test('ids are hexadecimal, as in commands and metrics', () => {
+  const { log, written } = lines('json');
+  log.info({ id: 1720785456898623, leaderId: 0, index: 255 }, 'ready');
+  const { id, leaderId, index } = JSON.parse(written[0] ?? '') as Record<string, unknown>;
+  assert.deepEqual([id, leaderId, index], ['61d0b95e4a23f', '0', 255]);
+});
+
+test('a text line is short; errors come below with their stack', () => {
+  const { log, written } = lines('text');
+  log.warn({ reason: 'no route', port: 1, nothing: '' }, 'refused');
+  log.error({ err: new Error('broken') }, 'fault');
+  assert.match(
+    written[0] ?? '',
+    /^\d\d:\d\d:\d\d\.\d{3} WARN {2}refused member=node1 reason="no route" port=1 nothing=""\n$/,
+  );
+  assert.match(written[1] ?? '', /^\S+ ERROR fault member=node1\n {4}Error: broken\n {4}at /);
+});
+
+test('names from outside cannot break out of a text line', () => {
+  const { log, written } = lines('text');
+  log.warn({ name: '\x1b[31mred', peer: 'a\nb' }, 'x\ny');
+  assert.match(written[0] ?? '', /WARN {2}x\\ny member=node1 name="?\\+(?:u001b|x1b)\[31mred"? peer="a\\+nb"\n$/);
+});
+
+test('lines below the level are not written', () => {
+  const { log, written } = lines('json');
+  log.debug('quiet');
+  assert.deepEqual(written, []);
+});
+
+test("a member's trace is debug, except for what an operator wants to know", () => {
+  const { log, written } = lines('text');
+  const trace = traceToLog(log);
+  trace.event('configuration', { index: 1 });
+  trace.event('something-new', {});
+  trace.event('role', { role: 'leader', term: 2 });
+  trace.event('log-torn-tail', { bytes: 3 });
+  assert.equal(written.length, 2);
+  assert.match(written[0] ?? '', /INFO {2}role member=node1 role=leader term=2/);
+  assert.match(written[1] ?? '', /WARN {2}log-torn-tail/);
+});
