@@ -13,6 +13,7 @@ const SHARED: Readonly<Record<string, string>> = {
   'api store': 'KeyRange Store WatchEvent',
   'api ui': 'Job JobState Lock Run Schedule',
   'backup core': 'Branch Timeline',
+  'client core': 'MemberList',
   'client grpc':
     'CallDependencies Connection ConnectionDependencies Metadata Receiver ReceiverDependencies RequestHead Sender',
   'client io': 'TlsOptions',
@@ -20,6 +21,7 @@ const SHARED: Readonly<Record<string, string>> = {
   'client transport': 'FrameError',
   'client server': 'Renewals',
   'client store ui': 'Permission',
+  'grpc server': 'Evictable',
   'integrations integrations': 'SessionStore',
   'core ui': 'CheckResult',
   'replica ui': 'Histogram Leadership',

@@ -7,7 +7,7 @@ import type { WorkListener } from './state/work-meter.js';
 
 export interface ReplicaIo {
   readonly clock: Clock;
-  readonly calendar: WallClock;
+  readonly wallClock: WallClock;
   readonly disk: Disk;
   readonly network: Network;
   readonly random: Random;

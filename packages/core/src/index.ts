@@ -15,7 +15,7 @@ export {
   type ReadBackupResult,
   StartRefused,
 } from './boot/boot-steps.js';
-export { bootstrapBatch, type InitialMember, initialiseDirectory, initialMemberRecord } from './boot/bootstrap.js';
+export { bootstrapBatch, type FoundingMember, initialiseDirectory, initialMemberRecord } from './boot/bootstrap.js';
 export {
   type BootstrapPeer,
   type BootstrapPlan,

@@ -34,7 +34,7 @@ export interface StoreTasksDependencies {
   readonly raft: Raft;
   readonly requests: Requests;
   readonly clock: Clock;
-  readonly calendar: WallClock;
+  readonly wallClock: WallClock;
   readonly time: ClusterTime;
   readonly platform: Platform;
   readonly trace: Tracer;

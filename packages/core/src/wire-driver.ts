@@ -16,7 +16,7 @@ export interface DriverHost extends DriverDependencies {
   receiveReport?(from: MemberId, kind: ReportFrameKind, frame: Uint8Array): void;
 }
 
-/** Creates a driver, and the input with which the caller must start `seams.network`. */
+/** Creates a driver, and the input with which the caller must start `io.network`. */
 export function wireDriver(
   options: ReplicaOptions,
   io: DriverIo,

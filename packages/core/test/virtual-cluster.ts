@@ -312,7 +312,7 @@ export class VirtualMember {
     this.#endpoint = endpoint;
     const seams = {
       clock: this.clock,
-      calendar: {
+      wallClock: {
         dateMs: () => START_DATE_MS + cluster.nowMs + this.dateErrorMs,
         uptimeMs: () => cluster.nowMs + this.suspendedMs,
       },

@@ -17,7 +17,7 @@ import {
 } from '@quorate/store';
 import { type BoltReader, corruptionError } from './bolt-reader.js';
 import { type OutputBucket, type OutputRow, rowOf } from './bolt-writer.js';
-import { encodeFields, FieldReader } from './fields.js';
+import { encodeFields, ProtobufFieldReader } from './fields.js';
 
 const TYPES: readonly PermissionType[] = ['read', 'write', 'readwrite'];
 
@@ -47,11 +47,11 @@ export function readAuth(bolt: BoltReader, lockedHash: string): Omit<AuthState, 
 function decodeUser(name: string, message: Buffer, passwordRevision: number, lockedHash: string): User {
   const roles = new Set<string>();
   let [passwordHash, hasPassword] = ['', true];
-  for (const fields = new FieldReader(message); fields.next(); ) {
+  for (const fields = new ProtobufFieldReader(message); fields.next(); ) {
     if (fields.field === 2) passwordHash = fields.text;
     if (fields.field === 3) roles.add(fields.text);
     if (fields.field !== 4) continue;
-    for (const options = new FieldReader(fields.bytes); options.next(); ) {
+    for (const options = new ProtobufFieldReader(fields.bytes); options.next(); ) {
       if (options.field === 1) hasPassword = options.number === 0;
     }
   }
@@ -62,7 +62,7 @@ function decodeUser(name: string, message: Buffer, passwordRevision: number, loc
 
 function decodeRole(name: string, message: Buffer, position: number): Role {
   const all: Permission[] = [];
-  for (const fields = new FieldReader(message); fields.next(); ) {
+  for (const fields = new ProtobufFieldReader(message); fields.next(); ) {
     if (fields.field === 2) all.push(decodePermission(fields.bytes, position));
   }
   const permissions: Permission[] = [];
@@ -77,7 +77,7 @@ function decodeRole(name: string, message: Buffer, position: number): Role {
 
 function decodePermission(message: Buffer, position: number): Permission {
   let [code, key, rangeEnd] = [0, '', ''];
-  for (const fields = new FieldReader(message); fields.next(); ) {
+  for (const fields = new ProtobufFieldReader(message); fields.next(); ) {
     if (fields.field === 1) code = fields.number;
     else if (fields.field === 2) key = fields.text;
     else if (fields.field === 3) rangeEnd = fields.text;

@@ -10,7 +10,7 @@
 import { closeSync, fstatSync, openSync, readdirSync } from 'node:fs';
 import path from 'node:path';
 import { EtcdFileError } from './bolt-format.js';
-import { FieldReader } from './fields.js';
+import { ProtobufFieldReader } from './fields.js';
 import { FileWindow } from './file-window.js';
 
 const RECORD = { entry: 2, checksum: 4, snapshot: 5 } as const;
@@ -86,7 +86,7 @@ function logAheadError({ index }: AppliedState, last: number | bigint): EtcdFile
 
 function recordEffect(effects: EntryEffect[], entry: Buffer, appliedIndex: number): void {
   let [type, index, request]: [number, number, Buffer] = [0, 0, Buffer.alloc(0)];
-  for (const fields = new FieldReader(entry); fields.next(); ) {
+  for (const fields = new ProtobufFieldReader(entry); fields.next(); ) {
     if (fields.field === 1) type = fields.number;
     else if (fields.field === 3) index = fields.number;
     else if (fields.field === 4) request = fields.bytes;
@@ -99,7 +99,7 @@ function recordEffect(effects: EntryEffect[], entry: Buffer, appliedIndex: numbe
 }
 
 function effectOf(request: Buffer): EntryEffect {
-  for (const fields = new FieldReader(request); fields.next(); ) {
+  for (const fields = new ProtobufFieldReader(request); fields.next(); ) {
     const { field } = fields;
     // Field 2 is a request of the v2 API, or the method of one that is not wrapped. Members publish their addresses with v2 requests.
     if (field === 2) break;
@@ -116,7 +116,8 @@ function effectOf(request: Buffer): EntryEffect {
 }
 
 function readIntegerField(message: Buffer, field: number): bigint {
-  for (const fields = new FieldReader(message); fields.next(); ) if (fields.field === field) return fields.int64;
+  for (const fields = new ProtobufFieldReader(message); fields.next(); )
+    if (fields.field === field) return fields.int64;
   return 0n;
 }
 
@@ -130,7 +131,7 @@ function* recordsOf(name: string): Generator<{ readonly type: number; readonly d
       const [length, last] = [head.readUIntLE(0, 6), head[7] as number];
       if (length === 0 && position > 0) return;
       let [type, expected, data]: [number, number, Buffer] = [0, -1, Buffer.alloc(0)];
-      for (const fields = new FieldReader(file.read(position + 8, length, READ_AHEAD_BYTES)); fields.next(); ) {
+      for (const fields = new ProtobufFieldReader(file.read(position + 8, length, READ_AHEAD_BYTES)); fields.next(); ) {
         if (fields.field === 1) type = fields.number;
         else if (fields.field === 2) expected = fields.number;
         else if (fields.field === 3) data = fields.bytes;

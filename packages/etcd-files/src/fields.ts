@@ -6,7 +6,7 @@ const VARINT_BYTES_MAX = 10;
 const NO_BYTES = Buffer.alloc(0);
 
 /** Steps through the fields of a message. */
-export class FieldReader {
+export class ProtobufFieldReader {
   /** The number of the current field. */
   field = 0;
   /** The value of an integer field, which is exact up to 2^53. */

@@ -8,7 +8,7 @@ import { varintBytes, writeVarint } from '@quorate/common/integers';
 import { NO_LEASE, type OrderedVersions, REVISION_MAX, type WrittenVersion } from '@quorate/store';
 import { corruptionError } from './bolt-reader.js';
 import type { OutputRow } from './bolt-writer.js';
-import { FieldReader, int64Bytes } from './fields.js';
+import { int64Bytes, ProtobufFieldReader } from './fields.js';
 
 const REVISION_BYTES = 17;
 const NO_VALUE = Buffer.alloc(0);
@@ -44,7 +44,7 @@ export interface EtcdKeyRow extends Omit<WrittenVersion, 'order'> {
 export function decodeKeyRow(row: Buffer): EtcdKeyRow {
   let [key, value, lease]: [Buffer, Buffer, bigint] = [NO_VALUE, NO_VALUE, NO_LEASE];
   let [createRevision, modRevision, version] = [0, 0, 0];
-  for (const fields = new FieldReader(row); fields.next(); ) {
+  for (const fields = new ProtobufFieldReader(row); fields.next(); ) {
     if (fields.field === 1) key = fields.bytes;
     else if (fields.field === 2) createRevision = fields.number;
     else if (fields.field === 3) modRevision = fields.number;

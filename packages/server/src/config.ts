@@ -38,8 +38,8 @@ export {
   TextFileError,
 } from './config/text-file.js';
 export { checkTlsRelations } from './config/tls-relations.js';
-export { bindProblem, type ListedMember, parseInitialCluster, parseUrls, type Url } from './config/urls.js';
+export { bindProblem, type InitialClusterEntry, parseInitialCluster, parseUrls, type Url } from './config/urls.js';
 export { VARIABLES } from './config/variables.js';
 export { ETCD_DEFAULTS, type EtcdSettings, TXN_OPERATIONS_CEILING } from './etcd/common/settings.js';
 export type { EtcdOptions } from './startup/etcd-options.js';
-export { type AddressProtocols, TLS_DIR_FILES, type TlsPlan, tlsPlan, USERS_CA } from './tls/plan.js';
+export { type AddressOffer, TLS_DIR_FILES, type TlsPlan, tlsPlan, USERS_CA } from './tls/plan.js';

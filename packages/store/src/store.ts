@@ -220,7 +220,7 @@ export class Store extends LeaseQueries {
     return this.#control.timeMs;
   }
 
-  /** The offset of wall-clock time from cluster time (see WallClockSync), or 0 if unknown. */
+  /** The offset of wall-clock time from cluster time (see DateMark), or 0 if unknown. */
   get epochMs(): number {
     return this.#control.date.epochMs;
   }

@@ -32,7 +32,7 @@ export interface SelectionOptions {
 type Field = keyof SelectionOptions;
 
 /** Maps each key selection field to the fields that cannot be combined with it. */
-interface ConflictingFields {
+interface Excluded {
   readonly key: 'prefix' | 'from' | 'to';
   readonly prefix: 'key' | 'from' | 'to';
   readonly from: 'key' | 'prefix';
@@ -40,15 +40,15 @@ interface ConflictingFields {
 }
 
 /** The property names of a type. Evaluates to `never` if the type is `any` or has an index signature. */
-export type KnownKeys<Given> = string extends keyof Given ? never : keyof Given;
+export type Known<Given> = string extends keyof Given ? never : keyof Given;
 
 /**
  * The key selection fields (`key`, `prefix`, `from`, `to`) that the given type declares as required. Optional fields are left out, because
  * they are checked at run time.
  */
-type RequiredFields<Given> = {
-  [Name in KnownKeys<Given> & Field]-?: object extends Pick<Given, Name> ? never : Name;
-}[KnownKeys<Given> & Field];
+type Present<Given> = {
+  [Name in Known<Given> & Field]-?: object extends Pick<Given, Name> ? never : Name;
+}[Known<Given> & Field];
 
 /**
  * A type constraint for options that select keys. Usage: `<Given extends Selecting<Given, Options>>`.
@@ -58,9 +58,9 @@ type RequiredFields<Given> = {
  * - two fields that exclude each other, such as `key` and `prefix`;
  * - a selection field that may be undefined, even if exactOptionalPropertyTypes is off.
  */
-export type Selecting<Given, Options> = Options & { readonly [Name in RequiredFields<Given>]: Bytes } & {
-  readonly [Name in ConflictingFields[RequiredFields<Given>]]?: undefined;
-} & { readonly [Name in Exclude<KnownKeys<Given>, keyof Options>]: never };
+export type Selecting<Given, Options> = Options & { readonly [Name in Present<Given>]: Bytes } & {
+  readonly [Name in Excluded[Present<Given>]]?: undefined;
+} & { readonly [Name in Exclude<Known<Given>, keyof Options>]: never };
 
 /** The type of an argument that is either one key or a key selection, such as a prefix or a range. */
 export type SelectingKeys<Given> = Bytes | Selecting<Given, KeySelection>;

@@ -8,7 +8,7 @@
 import { type Bounds, bounded } from './bounds.js';
 import { type Clock, pause } from './clock.js';
 import { StoreError } from './errors.js';
-import { LocalLocks, type LocalWaitQueue, type LockWaiter } from './local-locks.js';
+import { LocalLocks, type LocalLockWaiter, type LocalWaitQueue } from './local-locks.js';
 import { cancelledError } from './signals.js';
 
 export const CONFLICT: unique symbol = Symbol('conflict');
@@ -79,7 +79,7 @@ export class ConflictRetrier {
   /** Waits for the local locks, and makes attempts while holding them. Returns CONFLICT if too little time remains. */
   async #retryUnderLock<Result>(
     write: OptimisticWrite<Result>,
-    queue: LocalWaitQueue<LockWaiter>,
+    queue: LocalWaitQueue<LocalLockWaiter>,
     names: readonly string[],
   ): Promise<Result | typeof CONFLICT> {
     const clock = this.#clock;

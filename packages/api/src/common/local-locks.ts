@@ -102,7 +102,7 @@ export interface LocalLock {
   readonly release: () => void;
 }
 
-export interface LockWaiter {
+export interface LocalLockWaiter {
   readonly names: readonly string[];
   readonly requestLocks: () => void;
   /** The number of later callers that got the lock before this one. */
@@ -111,8 +111,8 @@ export interface LockWaiter {
 
 export class LocalLocks {
   /** The non-empty wait queues, by lock name. */
-  readonly #withDeadline = new Map<string | undefined, LocalWaitQueue<LockWaiter>>();
-  readonly #withoutDeadline = new Map<string | undefined, LocalWaitQueue<LockWaiter>>();
+  readonly #withDeadline = new Map<string | undefined, LocalWaitQueue<LocalLockWaiter>>();
+  readonly #withoutDeadline = new Map<string | undefined, LocalWaitQueue<LocalLockWaiter>>();
   /** For each name, a promise that resolves when all its current callers with a deadline have finished. */
   readonly #completions = new Map<string, Promise<void>>();
   /** For each locked name, a promise that resolves when its latest requester releases it. */
@@ -129,7 +129,7 @@ export class LocalLocks {
   }
 
   /** Returns the wait queue of the busiest name. */
-  queueFor(names: readonly string[], timeoutMs: number): LocalWaitQueue<LockWaiter> {
+  queueFor(names: readonly string[], timeoutMs: number): LocalWaitQueue<LocalLockWaiter> {
     const loadOf = (name: string): number =>
       (this.#withDeadline.get(name)?.callers.size ?? 0) +
       (this.#withoutDeadline.get(name)?.callers.size ?? 0) +
@@ -139,11 +139,11 @@ export class LocalLocks {
     return this.#queuesFor(timeoutMs).get(busiest) ?? new LocalWaitQueue(busiest);
   }
 
-  #queuesFor(timeoutMs: number): Map<string | undefined, LocalWaitQueue<LockWaiter>> {
+  #queuesFor(timeoutMs: number): Map<string | undefined, LocalWaitQueue<LocalLockWaiter>> {
     return timeoutMs === Infinity ? this.#withoutDeadline : this.#withDeadline;
   }
 
-  join(queue: LocalWaitQueue<LockWaiter>, names: readonly string[], timeoutMs: number): LocalLock {
+  join(queue: LocalWaitQueue<LocalLockWaiter>, names: readonly string[], timeoutMs: number): LocalLock {
     const queues = this.#queuesFor(timeoutMs);
     let lock: LocalLock | undefined;
     let requestLocks!: () => void;
@@ -180,8 +180,8 @@ export class LocalLocks {
   }
 
   /** Prefers a caller whose other locks are free. Otherwise this queue's lock would be idle while the first caller waits for another. */
-  #pickNextWaiter(queue: LocalWaitQueue<LockWaiter>): LockWaiter | undefined {
-    const blocked: LockWaiter[] = [];
+  #pickNextWaiter(queue: LocalWaitQueue<LocalLockWaiter>): LocalLockWaiter | undefined {
+    const blocked: LocalLockWaiter[] = [];
     for (const caller of queue.callers) {
       if (caller.names.every((name) => name === queue.name || !this.isLocked(name))) {
         for (const earlier of blocked) earlier.overtakes += 1;

@@ -19,7 +19,7 @@ import { isRetryable, retryUntilAborted } from './retry.js';
 import { acquire, HOLD_CHECKS, type Hold, type HoldOptions, queueOf } from './wait-queue.js';
 
 /** The held leadership of an election. */
-type Leadership = Hold;
+type Turn = Hold;
 
 export interface LeadOptions extends Omit<HoldOptions, 'waitMs'> {
   /** Name by which others see this process. Default: its host and process ID. */
@@ -36,7 +36,7 @@ export interface LeaderOptions {
 }
 
 /** Callback that runs while this process is the leader. It must return soon after `leadership.signal` is aborted. */
-export type LeaderWork = (leadership: Leadership) => unknown;
+export type LeaderWork = (leadership: Turn) => unknown;
 
 /** The process that leads. */
 export interface Leader {

@@ -31,19 +31,30 @@ function txnEventOf({ success = [], failure = [] }: MessageInit<TxnRequest>): Ca
     : eventOf('delete', write.requestDeleteRange.key);
 }
 
-export function instrumentBackend(backend: Backend): Backend {
-  const { clock, name, closed, leases, callTimeoutMs, dispatch } = backend;
-  const [get, remove] = [backend.get?.bind(backend), backend.delete?.bind(backend)];
-  const [put, putIf] = [backend.put?.bind(backend), backend.putIf?.bind(backend)];
-  /** Traces a request and maps its cancellation error. `event` is false while tracing has no subscriber. */
-  const run = <Result>(event: CallEvent | false, call: CallOptions, send: () => Promise<Result>): Promise<Result> => {
-    const mapped = (): Promise<Result> =>
+/** `event` is false while tracing has no subscriber. */
+type TracedSender = <Result>(
+  event: CallEvent | false,
+  call: CallOptions,
+  send: () => Promise<Result>,
+) => Promise<Result>;
+
+/** Returns a function that traces a request, and rejects with STORE_CLOSED if closing the store has cancelled the request. */
+function tracedSender(closed: AbortSignal): TracedSender {
+  return (event, call, send) => {
+    const mapped = (): ReturnType<typeof send> =>
       send().catch((error: unknown) => {
         const isCancelled = error instanceof StoreError && error.kind === 'cancelled';
         throw isCancelled && closed.aborted && call.signal?.aborted !== true ? STORE_CLOSED : error;
       });
     return event === false ? mapped() : CALL_TRACING.run(event, mapped);
   };
+}
+
+export function instrumentBackend(backend: Backend): Backend {
+  const { clock, name, closed, leases, callTimeoutMs, dispatch } = backend;
+  const [get, remove] = [backend.get?.bind(backend), backend.delete?.bind(backend)];
+  const [put, putIf] = [backend.put?.bind(backend), backend.putIf?.bind(backend)];
+  const run = tracedSender(closed);
   /** Like run(), and reports the request to the enclosing transactions. `request` is false outside a transaction's function. */
   const runObserved = <Result extends AnyResult>(
     request: MessageInit<TxnRequest> | false,
@@ -53,11 +64,8 @@ export function instrumentBackend(backend: Backend): Backend {
   ): Promise<Result> =>
     request ? sendObserved(backend, request, () => run(event, call, send)) : run(event, call, send);
   /** The fast path of a put may decline, so its trace begins just after the put does. */
-  const traceFastPut = <Result>(
-    key: Bytes,
-    call: CallOptions,
-    sent: Promise<Result> | undefined,
-  ): Promise<Result> | undefined => sent && run(CALL_TRACING.isOn && eventOf('put', key), call, () => sent);
+  const traceFastPut = <Result>(key: Bytes, call: CallOptions, sent?: Promise<Result>): Promise<Result> | undefined =>
+    sent && run(CALL_TRACING.isOn && eventOf('put', key), call, () => sent);
   return {
     clock,
     name,
@@ -97,7 +105,7 @@ export function instrumentBackend(backend: Backend): Backend {
           () => remove(range, call),
         ),
     }),
-    // Only an embedded member has get(), and its close() cancels no call.
+    // Only an embedded member has get(), and its close() cancels no call, so no error needs the mapping of run().
     ...(get && {
       get: (key, call) => {
         if (isInTransactionScope()) for (const observer of observersOf(backend)) observer({ success: [op.get(key)] });

@@ -2,7 +2,7 @@
 import type { MessageInit, PutRequest } from '@quorate/proto';
 import type { OptionChecks } from '../arguments/checks.js';
 import {
-  type KnownKeys,
+  type Known,
   rangeOfKeys,
   readRangeOf,
   SELECTION_CHECKS,
@@ -89,12 +89,12 @@ export const PUT_CHECKS: OptionChecks<PutSettings> = {
  * Turns unknown or conflicting put options into a compile error. A conflict between fields that the caller's type declares as optional is
  * caught only at run time.
  */
-type ValidPutSettings<Given> = [Given] extends [
+type Putting<Given> = [Given] extends [
   | { readonly lease: bigint; readonly keepLease: true }
   | ({ readonly ttlMs: number } & ({ readonly lease: bigint } | { readonly keepLease: true })),
 ]
   ? { readonly lease?: 0n; readonly ttlMs?: undefined }
-  : { readonly [Name in Exclude<KnownKeys<Given>, keyof PutSettings>]: never };
+  : { readonly [Name in Exclude<Known<Given>, keyof PutSettings>]: never };
 
 export interface UpdateSettings {
   /**
@@ -152,11 +152,7 @@ export interface Operations {
   /** Reads a range. If none of `key`, `prefix`, `from` and `to` is set, reads every key. */
   readonly range: <Given extends Selecting<Given, RangeSettings>>(settings?: Given) => Operation;
   /** Writes a value. */
-  readonly put: <Given extends PutSettings>(
-    key: Bytes,
-    value: Bytes,
-    settings?: Given & ValidPutSettings<Given>,
-  ) => Operation;
+  readonly put: <Given extends PutSettings>(key: Bytes, value: Bytes, settings?: Given & Putting<Given>) => Operation;
   /** Adds `by`, default 1, to a number that is stored as text. A missing key counts as 0. `by` may be one of the settings, as in `kv.increment()`. */
   readonly increment: {
     (key: Bytes, settings: IncrementSettings & { readonly by?: number }): Operation;

@@ -19,7 +19,7 @@ const BROTLI_QUALITY = 1;
 /** Extra space for the output of an input that does not shrink. With it, zlib fills one buffer and need not join several. */
 const SLACK_BYTES = 1024;
 
-export class Codec {
+export class BackupCodec {
   /** The size up to which synchronous compression costs less than a trip to the thread pool. */
   readonly #inlineBytesMax: number;
 
@@ -85,6 +85,6 @@ export class Codec {
   }
 }
 
-export const THREAD_POOL_CODEC: Codec = new Codec(64 * 1024);
+export const THREAD_POOL_CODEC: BackupCodec = new BackupCodec(64 * 1024);
 /** Uses neither threads nor timers, so that a simulation is deterministic. */
-export const INLINE_CODEC: Codec = new Codec(Infinity);
+export const INLINE_CODEC: BackupCodec = new BackupCodec(Infinity);

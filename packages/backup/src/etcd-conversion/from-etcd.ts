@@ -6,7 +6,7 @@ import { readAuth } from '@quorate/etcd-files/auth-rows';
 import { EtcdFileError } from '@quorate/etcd-files/bolt-format';
 import { BoltReader, corruptionError } from '@quorate/etcd-files/bolt-reader';
 import type { AppliedState } from '@quorate/etcd-files/etcd-log';
-import { FieldReader } from '@quorate/etcd-files/fields';
+import { ProtobufFieldReader } from '@quorate/etcd-files/fields';
 import type { FileWindow } from '@quorate/etcd-files/file-window';
 import { KeyHistory } from '@quorate/etcd-files/key-history';
 import { decodeRevision } from '@quorate/etcd-files/key-rows';
@@ -169,7 +169,7 @@ function readLeases(bolt: BoltReader): ReadonlyMap<bigint, number> {
   const leases = new Map<bigint, number>();
   for (const row of bolt.rows('lease')) {
     let [lease, ttl] = [0n, 0n];
-    for (const fields = new FieldReader(bolt.valueOf(row)); fields.next(); ) {
+    for (const fields = new ProtobufFieldReader(bolt.valueOf(row)); fields.next(); ) {
       if (fields.field === 1) lease = fields.int64;
       else if (fields.field === 2) ttl = fields.int64;
     }

@@ -1,6 +1,6 @@
 /** The container format of backup files: compression, and either encryption or a checksum (docs/internals/backup-format.md). */
 import { createHash } from 'node:crypto';
-import { type Codec, GCM_TAG_BYTES } from '../common/codec.js';
+import { type BackupCodec, GCM_TAG_BYTES } from '../common/codec.js';
 import { damagedFileError, fileError } from '../common/errors.js';
 import { type BackupKey, KEY_ID_BYTES } from './keys.js';
 
@@ -25,7 +25,7 @@ export const ENVELOPE_BYTES: number = HEADER_BYTES + GCM_TAG_BYTES;
 export interface SealOptions {
   /** The first key encrypts new files. Without keys, nothing is encrypted. */
   readonly keys: readonly BackupKey[];
-  readonly codec: Codec;
+  readonly codec: BackupCodec;
   readonly randomBytes: (count: number) => Uint8Array;
 }
 

@@ -2,7 +2,7 @@
 import { assert } from '@quorate/common/assert';
 import { ByteReader } from '@quorate/common/byte-reader';
 import { varintBytes, writeVarint } from '@quorate/common/integers';
-import { type Codec, SLICE_BYTES } from '../common/codec.js';
+import { type BackupCodec, SLICE_BYTES } from '../common/codec.js';
 import { damagedFileError } from '../common/errors.js';
 import { type Moment, TIME_MS_MAX } from '../common/moment.js';
 import { type LogFileRef, logName, parseLogName } from './names.js';
@@ -60,7 +60,7 @@ function encodeHeader({ clusterVersion, previous, marks }: LogContent): Uint8Arr
   return head;
 }
 
-export async function encodeLog(codec: Codec, ref: LogFileRef, log: LogContent): Promise<Uint8Array> {
+export async function encodeLog(codec: BackupCodec, ref: LogFileRef, log: LogContent): Promise<Uint8Array> {
   const { entries, previous } = log;
   const problem = validateTimeMarks(log.marks, ref);
   assert(problem === undefined, problem ?? '');
@@ -101,7 +101,7 @@ function decodeLink(reader: ByteReader, ref: LogFileRef): LogLink | undefined {
 }
 
 /** The entries' data are views of `bytes`. */
-export async function decodeLog(codec: Codec, ref: LogFileRef, bytes: Uint8Array): Promise<LogContent> {
+export async function decodeLog(codec: BackupCodec, ref: LogFileRef, bytes: Uint8Array): Promise<LogContent> {
   const malformed = (problem: string): Error => damagedFileError(logName(ref), problem);
   const reader = new ByteReader({ malformed, truncated: () => malformed('its content ends early') }, bytes);
   const count = ref.last - ref.first + 1;

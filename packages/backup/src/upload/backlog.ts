@@ -27,7 +27,7 @@ type ReplicaView = Pick<Replica, 'state' | 'counters' | 'window'>;
 
 interface Clocks {
   readonly clock: Clock;
-  readonly calendar: WallClock;
+  readonly wallClock: WallClock;
 }
 
 export class UploadBacklog {
@@ -63,7 +63,7 @@ export class UploadBacklog {
     const { appliedIndex: index, store } = this.#replica.state;
     if (index === this.#lastTimeMark.index) return this.#lastTimeMark;
     this.#detectWrites();
-    const dateMs = Math.floor(this.#clocks.calendar.dateMs());
+    const dateMs = Math.floor(this.#clocks.wallClock.dateMs());
     const secondMs = store.dates.latestMs ?? dateMs;
     const timeMs = Math.max(this.#lastTimeMark.timeMs, secondMs + 1, Math.min(dateMs, secondMs + SECOND_MS));
     this.#lastTimeMark = { index, revision: store.revision, timeMs };

@@ -105,12 +105,12 @@ export class BucketCheck {
 
   /** Lists the timeline's recent files, and works out which index a restore would reach with them. */
   async #listTimeline(): Promise<{ readonly timeline: Timeline; readonly verdict: RestoreCheckResult }> {
-    const { archive, requests, calendar, limits } = this.#context;
+    const { archive, requests, wallClock, limits } = this.#context;
     const { id } = this.#chain.timeline;
     const logEndMs = this.#chain.state.log?.end.timeMs ?? 0;
     // A new leader has no previous listing, but its predecessor made one at most one interval before its last upload.
     const previous = this.#previousListing ?? { sinceMs: logEndMs - limits.bucketCheckMs };
-    const sinceMs = calendar.dateMs();
+    const sinceMs = wallClock.dateMs();
     return await requests.retry(async (signal) => {
       const catalog = await readCatalog(archive, signal, { timeline: id, ...previous });
       const timeline = catalog.timelines[0] as Timeline;
@@ -120,11 +120,11 @@ export class BucketCheck {
   }
 
   #updateStatus(timeline: Timeline): void {
-    const { report, calendar } = this.#context;
+    const { report, wallClock } = this.#context;
     const { state } = this.#chain;
     warnAboutOwnTimeline(this.#context, timeline, state.log?.end.timeMs ?? 0);
     const verifiedMs = timeline.verification?.timeMs;
-    report.dates.verifiedMs = isInFuture(verifiedMs ?? 0, calendar.dateMs()) ? undefined : verifiedMs;
+    report.dates.verifiedMs = isInFuture(verifiedMs ?? 0, wallClock.dateMs()) ? undefined : verifiedMs;
     // This leader may have finished the first full backup since the listing.
     const ownFullBackupMs = state.kind === 'restorable' ? state.full.timeMs : undefined;
     report.dates.earliestMs = this.#consumers.retention.planFor(timeline).earliest?.timeMs ?? ownFullBackupMs;

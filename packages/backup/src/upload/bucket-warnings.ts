@@ -15,8 +15,8 @@ const AMBIGUITY_WARNING =
 const CHILD_WARNING = "continues this cluster's backup: a restored or copied cluster uses the same prefix";
 
 /** `logEndMs` is the timestamp of the last uploaded entry. */
-export function warnAboutOwnTimeline({ report, calendar }: LeaderContext, timeline: Timeline, logEndMs: number): void {
-  report.warn('clock', futureTimestampWarning(logEndMs, calendar.dateMs()));
+export function warnAboutOwnTimeline({ report, wallClock }: LeaderContext, timeline: Timeline, logEndMs: number): void {
+  report.warn('clock', futureTimestampWarning(logEndMs, wallClock.dateMs()));
   report.warn('conflict', mismatchWarning(timeline.fulls.filter(hasUnresolvedMismatch), CLUSTER_DATA));
   report.warn('damage', recordedDamage(timeline).at(-1)?.message);
   report.warn('key', missingKeyWarning(timeline.fulls));

@@ -182,7 +182,7 @@ export class BackupChain {
   }
 
   get #isFullBackupDue(): boolean {
-    const { replica, calendar, clock, limits, leadership } = this.#context;
+    const { replica, wallClock, clock, limits, leadership } = this.#context;
     const state = this.#state;
     if (!this.#mayTakeFullBackup) return false;
     if (state.kind !== 'restorable') return state.kind === 'needs-full';
@@ -193,17 +193,17 @@ export class BackupChain {
     const { store, appliedIndex } = replica.state;
     const isLogLarge = log.bytes - logBytes > Math.max(limits.fullLogBytesMin, store.streamBytes);
     const isOld =
-      Math.max(calendar.dateMs() - full.timeMs, clock.nowMs() - this.#lastFullBackupAtMs) >=
+      Math.max(wallClock.dateMs() - full.timeMs, clock.nowMs() - this.#lastFullBackupAtMs) >=
       limits.fullBackupIntervalMs;
     return appliedIndex > full.index && (isLogLarge || isOld || store.clusterVersion !== full.clusterVersion);
   }
 
   async #uploadFullBackup(): Promise<void> {
-    const { backlog, calendar, clock, trace, report } = this.#context;
+    const { backlog, wallClock, clock, trace, report } = this.#context;
     const { id } = this.timeline;
     const mark = backlog.addTimeMark();
     // The full backup gets the current time, because `mark` has that of the last write, which may be long ago.
-    const moment = { ...mark, timeMs: Math.max(Math.floor(calendar.dateMs()), mark.timeMs, this.#lastTimeMs) };
+    const moment = { ...mark, timeMs: Math.max(Math.floor(wallClock.dateMs()), mark.timeMs, this.#lastTimeMs) };
     const log = this.#state.log ?? new LogUpload(this.#context, id, moment);
     if (this.#state.log === undefined) this.requestFullBackup(log);
     const logBytes = log.bytes;

@@ -19,7 +19,7 @@ export interface UploadIo {
   readonly archive: Archive;
   readonly lastSeen?: Pick<ProgressFile, 'seen' | 'write'>;
   readonly clock: Clock;
-  readonly calendar: WallClock;
+  readonly wallClock: WallClock;
   readonly loop: EventLoop;
   readonly network: Pick<Network, 'send'>;
   readonly platform: Platform;

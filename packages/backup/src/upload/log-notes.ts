@@ -97,7 +97,7 @@ export class LogNoteWriter {
   }
 
   get #unrecordedClockSkew(): ClockSkewNote | undefined {
-    const nowMs = this.#context.calendar.dateMs();
+    const nowMs = this.#context.wallClock.dateMs();
     // A time range shared with the parent timeline is recorded only once it is past. Until then, the parent's clock may be the wrong one.
     if (this.#parentTimeOverlap !== undefined && this.#parentTimeOverlap.untilMs < nowMs)
       return this.#parentTimeOverlap;

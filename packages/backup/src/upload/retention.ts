@@ -51,10 +51,10 @@ export class RetentionJob {
   }
 
   planFor({ fulls, notes }: Listing): RetentionPlan {
-    const { calendar, limits, leadership } = this.#context;
+    const { wallClock, limits, leadership } = this.#context;
     const keepMs = clusterKeepMs(this.#context, notes.ends);
     const stepMsMax = limits.fullBackupIntervalMs + limits.bucketCheckMs;
-    return planRetention(fulls, { nowMs: calendar.dateMs(), keepMs, stepMsMax, writer: leadership.writers[0] });
+    return planRetention(fulls, { nowMs: wallClock.dateMs(), keepMs, stepMsMax, writer: leadership.writers[0] });
   }
 
   #start(list: () => Promise<Listing | undefined>): void {

@@ -76,7 +76,7 @@ export async function hasFilesOfClone(context: LeaderContext, { id, runs, fulls 
   });
 }
 
-function localHistory({ replica, calendar }: LeaderContext): LocalHistory {
+function localHistory({ replica, wallClock }: LeaderContext): LocalHistory {
   const entryAt = (index: number): Entry | undefined =>
     isInMemory(replica, index) ? replica.raft.core.log.entry(index) : undefined;
   return {
@@ -88,7 +88,7 @@ function localHistory({ replica, calendar }: LeaderContext): LocalHistory {
       const second = entry?.type === 'normal' ? decodeDateEntry(entry.data) : undefined;
       return second === undefined ? undefined : second * 1000;
     },
-    nowMs: () => calendar.dateMs(),
+    nowMs: () => wallClock.dateMs(),
   };
 }
 

@@ -54,7 +54,7 @@ export async function ensureTimelineRecord(context: LeaderContext, signal: Abort
   if (stored !== undefined) return { kind: 'recorded', record };
   if (fromManifest === undefined && (report.uploadedIndex > 0 || id === start.timeline)) {
     // The timeline is not new, yet is missing from the bucket. So nothing can show whether the cluster was rolled back before now.
-    start.foundMissingAtMs ??= Math.floor(context.calendar.dateMs());
+    start.foundMissingAtMs ??= Math.floor(context.wallClock.dateMs());
     await recordUnprovenOrigin(archive, id, appliedIndex - 1, signal);
   }
   return { kind: 'recorded', record: await archive.ensureTimeline(record, signal) };
@@ -87,9 +87,9 @@ async function timelineStartMs(
   branch: Branch | undefined,
   signal: AbortSignal,
 ): Promise<number> {
-  const { replica, archive, calendar, ids } = context;
+  const { replica, archive, wallClock, ids } = context;
   const parent = branch && (await catchArchiveError(archive.readTimeline(branch.id, signal)));
-  const nowMs = Math.floor(calendar.dateMs());
+  const nowMs = Math.floor(wallClock.dateMs());
   if (parent === undefined || parent instanceof ArchiveError || parent.clusterId === ids.clusterId) return nowMs;
   const { compactRevision, dates } = replica.state.store;
   const isRaised = compactRevision >= parent.revision + REVISION_GAP;

@@ -207,7 +207,7 @@ export class Uploader {
         await requests.retry((signal) => archive.put(file, signal));
         member.counts.uploads += 1;
         member.counts.uploadedBytes += file.bytes.length;
-        this.#report.dates.lastUploadMs = Math.floor(member.calendar.dateMs());
+        this.#report.dates.lastUploadMs = Math.floor(member.wallClock.dateMs());
       },
       flagSuspectBackups: (timeline, entries) => this.#suspectFlagger.flagFromEntries(timeline, entries),
       requestBucketCheck: () => this.#uploading?.check.request(),

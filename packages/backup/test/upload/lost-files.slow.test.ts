@@ -110,7 +110,7 @@ test('the earliest moment follows a bucket that is emptied while retention runs'
     return new Promise(() => {});
   };
   while (deleting.length === 0) await backed.write(1, 2_100);
-  const emptiedMs = backed.leader.seams?.calendar.dateMs() ?? Infinity;
+  const emptiedMs = backed.leader.seams?.wallClock.dateMs() ?? Infinity;
   backed.bucket.files.clear();
   await backed.write(2, 1_500);
   assert.ok((backed.status().earliestMs ?? 0) >= emptiedMs);

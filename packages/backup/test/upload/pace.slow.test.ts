@@ -154,7 +154,7 @@ test('a second means the same state in the backup as in the history, also if a f
   await backed.write(1, 1_000);
   const [follower] = backed.cluster.followers;
   follower?.pause();
-  const firstMs = 1_000 * Math.ceil((backed.leader.seams?.calendar.dateMs() ?? 0) / 1_000);
+  const firstMs = 1_000 * Math.ceil((backed.leader.seams?.wallClock.dateMs() ?? 0) / 1_000);
   await backed.write(12, 330);
   follower?.release();
   backed.cluster.catchUp();
@@ -173,7 +173,7 @@ test('writes that wait for their upload keep their seconds through a restart', a
   const { bucket, leader } = backed;
   const working = bucket.intercept;
   bucket.intercept = () => Promise.reject(new BucketError('unavailable', 'the bucket is down'));
-  const firstMs = 1_000 * Math.ceil((leader.seams?.calendar.dateMs() ?? 0) / 1_000);
+  const firstMs = 1_000 * Math.ceil((leader.seams?.wallClock.dateMs() ?? 0) / 1_000);
   await backed.write(8, 700);
   leader.kill();
   bucket.intercept = working;

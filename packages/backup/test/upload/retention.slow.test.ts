@@ -16,7 +16,7 @@ test('pruning deletes old files, and every moment of the window can still be res
   const [oldest = ''] = backed.names('/done');
   for (const lease of [1n, 2n]) backed.leader.grant(lease, 600);
   backed.leader.put('leased', '', 2n);
-  const dateMs = (): number => backed.leader.seams?.calendar.dateMs() ?? 0;
+  const dateMs = (): number => backed.leader.seams?.wallClock.dateMs() ?? 0;
   const moments: { readonly timeMs: number; readonly revision: number }[] = [];
   for (let at = 0; at < 15; at += 1) {
     await backed.write(1, 2_100);

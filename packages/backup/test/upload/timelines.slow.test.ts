@@ -205,7 +205,7 @@ test('a rehearsal only warns of the fulls from before encryption was turned on',
 
 test('a time that a clock has skipped is refused, also once the wrong date has come', async () => {
   const backed = await BackedUpCluster.started();
-  const dateMs = (): number => backed.leader.seams?.calendar.dateMs() ?? 0;
+  const dateMs = (): number => backed.leader.seams?.wallClock.dateMs() ?? 0;
   await backed.write(1, 2_000);
   const before = { kind: 'time', timeMs: dateMs() } as const;
   await backed.write(1, 2_000);
@@ -238,7 +238,7 @@ test('the timeline of a restored cluster begins with its first write, however la
   leader.start();
   backed.leader.store.raiseRevision(REVISION_GAP);
   await backed.write(1, 2_000);
-  const timeMs = leader.seams?.calendar.dateMs() ?? 0;
+  const timeMs = leader.seams?.wallClock.dateMs() ?? 0;
   await backed.write(1, 2_000);
   backed.bucket.intercept = async (_operation, _name, perform) => perform();
   await backed.uploaded();
@@ -343,7 +343,7 @@ test('pruning deletes no timeline that only another key restores', async () => {
   await backed.uploaded();
   const pruned = async (...keys: BackupKey[]): Promise<string[]> => {
     const archive = new Archive({ bucket, keys });
-    const nowMs = (leader.seams?.calendar.dateMs() ?? 0) + 30 * 86_400_000;
+    const nowMs = (leader.seams?.wallClock.dateMs() ?? 0) + 30 * 86_400_000;
     return planPrune(archive, await readCatalog(archive), { nowMs, keepMs: 1_000 });
   };
   await assert.rejects(pruned(keyOf(2)), { kind: 'wrong-key' });

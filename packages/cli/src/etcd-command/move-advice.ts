@@ -5,7 +5,7 @@
 import { closeSync, existsSync, fstatSync, openSync, realpathSync } from 'node:fs';
 import { BoltReader } from '@quorate/etcd-files/bolt-reader';
 import { FileWindow } from '@quorate/etcd-files/file-window';
-import type { ListedMember } from '@quorate/server/config';
+import type { InitialClusterEntry } from '@quorate/server/config';
 
 export interface MigratingMember {
   readonly dir: string;
@@ -14,7 +14,7 @@ export interface MigratingMember {
   readonly name: string;
   readonly token: string;
   /** The members in --initial-cluster. */
-  readonly listed: readonly ListedMember[];
+  readonly listed: readonly InitialClusterEntry[];
 }
 
 const SNAPSHOT_FILE = 'etcd-snapshot.db';
@@ -61,7 +61,7 @@ export function moveAdvice({ dir: given, database, name, token, listed }: Migrat
 }
 
 /** Reads etcd's list of members, sorted by name. Returns none if the database is unreadable; the restore then names the cause. */
-function storedMembers(database: string): readonly ListedMember[] {
+function storedMembers(database: string): readonly InitialClusterEntry[] {
   let descriptor: number | undefined;
   try {
     descriptor = openSync(database, 'r');

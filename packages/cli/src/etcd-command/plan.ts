@@ -9,8 +9,8 @@ import {
   ETCD_DEFAULTS,
   type EtcdOptions,
   formatDurationMs,
+  type InitialClusterEntry,
   KEY_BYTES_CEILING,
-  type ListedMember,
   type LogLevel,
   parseAddress,
   parseDurationMs,
@@ -317,7 +317,7 @@ function readCluster(
       `invalid value ${JSON.stringify(state)} for flag -initial-cluster-state: new or existing is allowed`,
     );
   }
-  const own: ListedMember = { name, peerUrls: advertised.map(({ text }) => text) };
+  const own: InitialClusterEntry = { name, peerUrls: advertised.map(({ text }) => text) };
   const list = reader.text('initial-cluster');
   const members = list === '' ? [own] : parseInitialCluster(list);
   if (typeof members === 'string') {
@@ -333,8 +333,8 @@ function readCluster(
 
 /** Runs the checks that etcd performs before bootstrapping or joining a cluster. */
 function membershipProblem(
-  members: readonly ListedMember[],
-  own: ListedMember,
+  members: readonly InitialClusterEntry[],
+  own: InitialClusterEntry,
   reader: EtcdFlagReader,
 ): string | undefined {
   const self = members.find(({ name }) => name === own.name);

@@ -1,6 +1,6 @@
 /** etcd's flags for TLS. */
 import type { TlsOptions } from '@quorate/replica';
-import type { AddressProtocols, TlsPlan, Url } from '@quorate/server/config';
+import type { AddressOffer, TlsPlan, Url } from '@quorate/server/config';
 import type { EtcdFlagReader } from './reader.js';
 
 const DAYS_PER_YEAR = 365;
@@ -67,8 +67,8 @@ export function readTls(reader: EtcdFlagReader, { clients, metrics, peers }: Lis
   };
 }
 
-function protocolsByAddress(urls: readonly Url[]): ReadonlyMap<string, AddressProtocols> {
-  const offers = new Map<string, AddressProtocols>();
+function protocolsByAddress(urls: readonly Url[]): ReadonlyMap<string, AddressOffer> {
+  const offers = new Map<string, AddressOffer>();
   for (const { address, isSecure } of urls) {
     const { tls = false, plain = false } = offers.get(address) ?? {};
     offers.set(address, { tls: tls || isSecure, plain: plain || !isSecure });

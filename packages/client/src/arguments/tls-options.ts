@@ -15,7 +15,7 @@ import { invalidRequest } from '../common/errors.js';
 import { checks } from './checks.js';
 
 /** The node:tls options for certificates and ciphers. */
-type SecureContextOptionName =
+type Trust =
   | 'ca'
   | 'cert'
   | 'key'
@@ -28,9 +28,7 @@ type SecureContextOptionName =
   | 'minVersion'
   | 'maxVersion';
 
-export interface TlsOptions
-  extends Pick<SecureContextOptions, SecureContextOptionName>,
-    Pick<ConnectionOptions, 'checkServerIdentity'> {
+export interface TlsOptions extends Pick<SecureContextOptions, Trust>, Pick<ConnectionOptions, 'checkServerIdentity'> {
   /** Path of a PEM file with trusted CAs, instead of `ca`. This file, `certFile` and `keyFile` are reread for each new connection. */
   readonly caFile?: string;
   /** PEM file with the client's certificate, in place of `cert`. */

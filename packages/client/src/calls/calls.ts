@@ -36,7 +36,7 @@ import { isRead, type LocalRead, localReadOf, needsVoter } from './reads.js';
 import { ClientStream } from './stream.js';
 import { type Token, TokenCache } from './tokens.js';
 import { tracedError } from './traced-error.js';
-import { AttemptFailure, sendUnary } from './unary.js';
+import { sendUnary, UnaryAttemptFailure } from './unary.js';
 import { WatchedRanges } from './watched-ranges.js';
 import { WriteRouter } from './write-router.js';
 
@@ -156,14 +156,8 @@ export class Calls {
           onSend?.(isOutcomeUnknown);
           if (!isOutcomeUnknown) clusterId = this.highWater.highest?.clusterId ?? 0n;
           const hasRequestId = requestId !== undefined;
-          const head = {
-            path: method.path,
-            metadata,
-            token: this.#tokens.current,
-            limits: call,
-            onUnresponsive,
-            hasRequestId,
-          };
+          const token = this.#tokens.current;
+          const head = { path: method.path, metadata, token, limits: call, onUnresponsive, hasRequestId };
           const message = hasRequestId ? withRequestId(frame, requestId, isOutcomeUnknown ? clusterId : 0n) : frame;
           const send = (to: Connection): Promise<Response> => sendUnary(to, head, message, method.response);
           let response: Response | undefined;
@@ -360,7 +354,7 @@ export class Calls {
       const response = await sent;
       if (read.revision > 0 || !isBehind(headerOf(response), highest)) return response;
     } catch (error) {
-      const isFuture = error instanceof AttemptFailure && refusalOf(error.failure) === 'FutureRevision';
+      const isFuture = error instanceof UnaryAttemptFailure && refusalOf(error.failure) === 'FutureRevision';
       if (!isFuture || read.revision > highest.revision) throw error;
     }
     if (!connection.isOpen) throw notOpenFailure(connection);
@@ -376,7 +370,7 @@ export class Calls {
 
   /** Resolves when the call may make its next attempt. Throws the call's error if the call must not be retried. */
   #prepareRetry(call: PendingCall, options: CallOptions, error: unknown, facts: RetryContext): Promise<void> {
-    if (!(error instanceof AttemptFailure)) throw error;
+    if (!(error instanceof UnaryAttemptFailure)) throw error;
     const { connection } = error;
     const message = (connection === undefined && this.outageReason?.()) || error.failure.message;
     const failure = { ...error.failure, message, expectsVoter: this.#expectsVoter(options) };
@@ -417,7 +411,7 @@ export class Calls {
     const { endpoint } = options;
     const opening = endpoint === undefined ? this.#endpoints.any() : this.#endpoints.one(endpoint);
     const connection = await call.waitFor(opening).catch((error: unknown) => {
-      throw new AttemptFailure(unsentFailure(GRPC_CODES.UNAVAILABLE, messageOf(error), error), undefined);
+      throw new UnaryAttemptFailure(unsentFailure(GRPC_CODES.UNAVAILABLE, messageOf(error), error), undefined);
     });
     if (connection === undefined) throw interruptionFailure(call);
     if (this.#tokens.isUsable) return connection;
@@ -425,10 +419,10 @@ export class Calls {
     try {
       await call.waitFor(this.#tokens.fetch(connection));
     } catch (error) {
-      if (!(error instanceof AttemptFailure)) throw error;
+      if (!(error instanceof UnaryAttemptFailure)) throw error;
       const { failure } = error;
       // The token request failed, so the call that needed the token was never sent and cannot have been applied.
-      throw new AttemptFailure(
+      throw new UnaryAttemptFailure(
         { ...failure, stage: failure.stage === 'answered' ? 'answered' : 'unsent' },
         error.connection,
       );
@@ -442,7 +436,7 @@ export class Calls {
 
   #statusForRoute(connection: Connection): Promise<StatusResponse | undefined> {
     return this.#status(connection).catch((error: unknown) => {
-      if (error instanceof AttemptFailure)
+      if (error instanceof UnaryAttemptFailure)
         this.#tokens.refresh(refusalOf(error.failure), () => this.#readyConnection(NO_OPTIONS));
       return undefined;
     });
@@ -455,7 +449,7 @@ export class Calls {
       return true;
     } catch (error) {
       // A member that only rejects the auth token, or denies permission, is healthy.
-      const failure = error instanceof AttemptFailure ? error.failure : undefined;
+      const failure = error instanceof UnaryAttemptFailure ? error.failure : undefined;
       return failure?.stage === 'answered' && !shouldTryOtherMember(failure, this.#retryContextOf(NO_OPTIONS, true));
     }
   }
@@ -512,15 +506,18 @@ function maySend(call: PendingCall, connection: Connection): boolean {
   throw notOpenFailure(connection);
 }
 
-function notOpenFailure(connection: Connection): AttemptFailure {
-  return new AttemptFailure(unsentFailure(GRPC_CODES.UNAVAILABLE, 'the connection is not open'), connection);
+function notOpenFailure(connection: Connection): UnaryAttemptFailure {
+  return new UnaryAttemptFailure(unsentFailure(GRPC_CODES.UNAVAILABLE, 'the connection is not open'), connection);
 }
 
 /** Returns the failure of a call that was interrupted before it was sent. */
-function interruptionFailure(call: PendingCall): AttemptFailure {
+function interruptionFailure(call: PendingCall): UnaryAttemptFailure {
   const failure = call.interruption as CallFailure;
   const isLate = failure.grpcCode === GRPC_CODES.DEADLINE_EXCEEDED;
-  return new AttemptFailure(isLate ? { ...failure, message: 'no connection before the deadline' } : failure, undefined);
+  return new UnaryAttemptFailure(
+    isLate ? { ...failure, message: 'no connection before the deadline' } : failure,
+    undefined,
+  );
 }
 
 function unsentFailure(grpcCode: number, message: string, cause?: unknown): CallFailure {

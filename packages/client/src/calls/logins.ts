@@ -11,7 +11,7 @@ import { GRPC_CODES } from '@quorate/proto';
 import { refusalOf } from '@quorate/proto/refusal-texts';
 import { type PasswordSource, passwordOf } from '../common/password.js';
 import type { Token } from './tokens.js';
-import { AttemptFailure } from './unary.js';
+import { UnaryAttemptFailure } from './unary.js';
 
 /** Pause between a failed login and the next, which doubles up to PAUSE_MS_MAX. Without it, each call would cost the server a login. */
 const PAUSE_MS = 50;
@@ -42,7 +42,7 @@ export class Logins {
         password: await passwordOf(this.#credentials, this.#limits),
       }));
     } catch (error) {
-      const refusal = error instanceof AttemptFailure ? refusalOf(error.failure) : undefined;
+      const refusal = error instanceof UnaryAttemptFailure ? refusalOf(error.failure) : undefined;
       if (refusal === undefined || refusal === 'AuthFailed') throw this.#recordFailure(error);
       if (refusal !== 'AuthNotEnabled') throw error;
     }
@@ -59,6 +59,6 @@ export class Logins {
     const message = `the user ${JSON.stringify(this.#credentials.user)} waits for a valid password: ${messageOf(cause)}`;
     // Emit a warning, because a program that only watches has no failing call to report the bad password.
     if (this.#failures === 1) process.emitWarning(message, { code: 'QUORATE_BACKGROUND' });
-    return new AttemptFailure({ grpcCode: GRPC_CODES.UNAVAILABLE, message, stage: 'unsent' }, undefined);
+    return new UnaryAttemptFailure({ grpcCode: GRPC_CODES.UNAVAILABLE, message, stage: 'unsent' }, undefined);
   }
 }

@@ -6,7 +6,7 @@ import type { Connection } from '../transport/connection.js';
 import type { CallDependencies, GrpcCall, GrpcRequest } from '../transport/grpc-call.js';
 
 /** The failure of one attempt to send a call. */
-export class AttemptFailure extends Error {
+export class UnaryAttemptFailure extends Error {
   readonly failure: CallFailure;
   readonly connection: Connection | undefined;
   constructor(failure: CallFailure, connection: Connection | undefined) {
@@ -16,7 +16,7 @@ export class AttemptFailure extends Error {
   }
 }
 
-/** Sends `frame` on an open connection, and resolves with the decoded response. Rejects with an AttemptFailure. */
+/** Sends `frame` on an open connection, and resolves with the decoded response. Rejects with an UnaryAttemptFailure. */
 export function sendUnary<Response>(
   connection: Connection,
   request: GrpcRequest,
@@ -37,7 +37,7 @@ class UnaryAttempt<Response> implements CallDependencies {
   readonly #connection: Connection;
   readonly #codec: Codec<Response>;
   readonly #resolve: (response: Response) => void;
-  readonly #reject: (failure: AttemptFailure) => void;
+  readonly #reject: (failure: UnaryAttemptFailure) => void;
   #response: Uint8Array | undefined;
 
   constructor(
@@ -45,7 +45,7 @@ class UnaryAttempt<Response> implements CallDependencies {
     request: GrpcRequest,
     codec: Codec<Response>,
     resolve: (response: Response) => void,
-    reject: (failure: AttemptFailure) => void,
+    reject: (failure: UnaryAttemptFailure) => void,
   ) {
     this.#connection = connection;
     this.#codec = codec;
@@ -60,7 +60,7 @@ class UnaryAttempt<Response> implements CallDependencies {
   }
 
   end(failure: CallFailure | undefined): void {
-    if (failure !== undefined) return this.#reject(new AttemptFailure(failure, this.#connection));
+    if (failure !== undefined) return this.#reject(new UnaryAttemptFailure(failure, this.#connection));
     if (this.#response === undefined) return this.end(badResponseFailure('the response has no message'));
     try {
       this.#resolve(this.#codec.decode(this.#response));

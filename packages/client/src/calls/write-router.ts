@@ -11,7 +11,7 @@ import { Connection, type ConnectionDependencies } from '../transport/connection
 import { headerOf } from './high-water.js';
 import { findLeader, type LeaderSearchDependencies } from './leader-search.js';
 import type { PendingCall } from './pending.js';
-import { AttemptFailure } from './unary.js';
+import { UnaryAttemptFailure } from './unary.js';
 
 /**
  * Milliseconds for which the last write's revision is trusted. Behind a proxy, a cluster can restart empty while the connection stays open.
@@ -145,7 +145,7 @@ function observeResponse(preferred: PreferredEndpoint, link: Connection, header:
  * health. Returns true if the leader refused the write, so that it can be retried at once.
  */
 function dropLeaderOnError({ route }: PreferredEndpoint, error: unknown): boolean {
-  if (!(error instanceof AttemptFailure)) return false;
+  if (!(error instanceof UnaryAttemptFailure)) return false;
   const { failure, connection } = error;
   const refusal = refusalOf(failure);
   if (failure.isFinal === true || refusal === 'PermissionDenied' || failure.grpcCode === GRPC_CODES.CANCELED)

@@ -4,7 +4,7 @@ import type { Identity, WalBatch } from '@quorate/wal';
 import { type Failure, failure } from '../common/failure.js';
 import type { PeerView } from '../members/peer-view.js';
 import type { StateMachine } from '../state/state-machine.js';
-import type { InitialMember } from './bootstrap.js';
+import type { FoundingMember } from './bootstrap.js';
 
 export type BootStep =
   /** Yields to the event loop. This step has no result. */
@@ -76,7 +76,7 @@ export interface JoinedCluster {
 export interface BootstrapList {
   readonly clusterId: number;
   /** The listed members. One of them has this member's name. */
-  readonly members: readonly InitialMember[];
+  readonly members: readonly FoundingMember[];
   /**
    * `new` if the listed members create the cluster together; `existing` if a running cluster has already added this member's
    * peer URLs.

@@ -48,7 +48,7 @@ export function bootstrapBatch(memberId: MemberId, initialMember: InitialMemberD
 }
 
 /** One of the bootstrap members of a static cluster. */
-export interface InitialMember {
+export interface FoundingMember {
   readonly id: MemberId;
   readonly name: string;
   /** Peer URLs in sorted order. */
@@ -56,7 +56,7 @@ export interface InitialMember {
 }
 
 /** Builds a bootstrap member's initial record in the member list. The member publishes its own details later. */
-export function initialMemberRecord({ id, name, peerUrls }: InitialMember): RecordedMember {
+export function initialMemberRecord({ id, name, peerUrls }: FoundingMember): RecordedMember {
   const peerAddress = dialAddress(peerUrls[0] ?? '') ?? '';
   return {
     id,
@@ -74,7 +74,7 @@ export function initialMemberRecord({ id, name, peerUrls }: InitialMember): Reco
  * Builds the first log entries of a static cluster: one committed configuration entry per member, in term 1, ordered by member id. The
  * bytes must never change between releases, because a member that bootstraps much later, on a newer release, must write the same entries.
  */
-export function staticBootstrapBatch(members: readonly InitialMember[]): WalBatch {
+export function staticBootstrapBatch(members: readonly FoundingMember[]): WalBatch {
   const entries = members
     .toSorted((a, b) => a.id - b.id)
     .map((member, position) => {

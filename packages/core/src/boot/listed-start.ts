@@ -19,7 +19,7 @@ import {
   type PeerQueryResult,
   StartRefused,
 } from './boot-steps.js';
-import { type InitialMember, initialMemberRecord, staticBootstrapBatch } from './bootstrap.js';
+import { type FoundingMember, initialMemberRecord, staticBootstrapBatch } from './bootstrap.js';
 import { mayBootstrap } from './may-bootstrap.js';
 import { type BootstrapVerdict, decideJoin, type JoiningPlan, type JoinTarget } from './static-bootstrap.js';
 
@@ -79,7 +79,7 @@ interface BootstrapAttempt extends Omit<BootstrapContext, 'times'> {
   readonly times: BootstrapTimes;
   readonly identity: Identity;
   readonly list: BootstrapList;
-  readonly self: InitialMember;
+  readonly self: FoundingMember;
   readonly query: BootPeerQuery;
 }
 
@@ -188,7 +188,7 @@ function unlessOutdated(
   return isOutdated ? { kind: 'go', value: 'outdated' } : verdict;
 }
 
-function joiningPlan(self: InitialMember, { members }: BootstrapList): JoiningPlan {
+function joiningPlan(self: FoundingMember, { members }: BootstrapList): JoiningPlan {
   return { peerUrls: self.peerUrls, listed: members.map(({ peerUrls }) => peerUrls) };
 }
 
@@ -245,6 +245,6 @@ function nextPause(pauseMs: number, times: BootstrapTimes): number {
 }
 
 /** The address at which to dial a member, taken from its first peer URL. */
-function toPeer({ id, peerUrls }: Pick<InitialMember, 'id' | 'peerUrls'>): PeerAddress {
+function toPeer({ id, peerUrls }: Pick<FoundingMember, 'id' | 'peerUrls'>): PeerAddress {
   return { id, address: dialAddress(peerUrls[0] ?? '') ?? '' };
 }

@@ -268,7 +268,7 @@ export class MemberChecks {
     const state = this.#deps.state();
     if (!isAlone(state)) return (state.directory.check?.index ?? 0) > index ? this.status : undefined;
     const { memberId: id, name } = this.#options;
-    return singleMemberCheck({ id, name }, state.appliedIndex, state.store.revision, this.#deps.calendar.dateMs());
+    return singleMemberCheck({ id, name }, state.appliedIndex, state.store.revision, this.#deps.wallClock.dateMs());
   }
 }
 

@@ -31,7 +31,7 @@ export interface CoordinatorDependencies {
   readonly raft: Raft;
   readonly peers: Peers;
   readonly clock: Clock;
-  readonly calendar: WallClock;
+  readonly wallClock: WallClock;
   readonly platform: Platform;
   state(): StateMachine;
   /** Also delivers messages to this member itself. */
@@ -121,11 +121,11 @@ export class Coordinator {
   }
 
   #isDue({ directory, store }: StateMachine): boolean {
-    const { clock, calendar } = this.#deps;
+    const { clock, wallClock } = this.#deps;
     if ((this.#hasUnverifiedSnapshot || this.#isRepairPostponed) && this.#areAllMembersReady) return true;
     return isCheckDue(directory.check, {
       intervalMs: this.#options.checkIntervalMs ?? CHECK_INTERVAL_MS,
-      dateMs: calendar.dateMs(),
+      dateMs: wallClock.dateMs(),
       runningMs: clock.nowMs() - this.#startedMs,
       clusterVersion: store.clusterVersion,
       isMember: (id) => directory.get(id) !== undefined,
@@ -155,7 +155,7 @@ export class Coordinator {
       term: proposed.term,
       index: proposed.index,
       attempt,
-      dateMs: Math.max(0, Math.floor(this.#deps.calendar.dateMs())),
+      dateMs: Math.max(0, Math.floor(this.#deps.wallClock.dateMs())),
       beganTick: this.#nowTick,
       askedTick: this.#nowTick,
       responses: new Map(),

@@ -169,7 +169,9 @@ function withKnownId(marks: Iterable<OptionalDirectoryId>): readonly DirectoryId
 
 /** Whether the lists differ at most in the index at which their members were listed. */
 function areAlike(one: readonly DirectoryId[], other: readonly DirectoryId[]): boolean {
-  const text = (marks: readonly DirectoryId[]): string =>
-    marks.map(({ id, mark, listedAt }) => `${id} ${mark} ${listedAt === undefined}`).join(',');
-  return text(one) === text(other);
+  return comparableText(one) === comparableText(other);
+}
+
+function comparableText(marks: readonly DirectoryId[]): string {
+  return marks.map(({ id, mark, listedAt }) => `${id} ${mark} ${listedAt === undefined}`).join(',');
 }

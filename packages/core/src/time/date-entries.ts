@@ -17,7 +17,7 @@ export const CLOCK_AHEAD_MS_MAX = 60_000;
 
 export interface DateEntriesDependencies {
   readonly raft: Raft;
-  readonly calendar: WallClock;
+  readonly wallClock: WallClock;
   store(): Pick<Store, 'clusterVersion' | 'dates'>;
 }
 
@@ -37,10 +37,10 @@ export class DateEntries {
    * proposed. Leader only.
    */
   propose(): ProposeResult | undefined {
-    const { raft, calendar } = this.#deps;
+    const { raft, wallClock } = this.#deps;
     if (raft.term !== this.#term) this.#refresh();
     if (!this.#isAllowed) return undefined;
-    const second = Math.max(0, Math.floor(calendar.dateMs() / 1000));
+    const second = Math.max(0, Math.floor(wallClock.dateMs() / 1000));
     if (second === this.#second) return undefined;
     const result = raft.propose(encodeDateEntry(second));
     if (!result.accepted) return result;
@@ -53,8 +53,8 @@ export class DateEntries {
    * Call it at each tick.
    */
   checkClock(): void {
-    const { raft, calendar } = this.#deps;
-    const dateMs = calendar.dateMs() + (raft.role === 'leader' ? 0 : CLOCK_AHEAD_MS_MAX);
+    const { raft, wallClock } = this.#deps;
+    const dateMs = wallClock.dateMs() + (raft.role === 'leader' ? 0 : CLOCK_AHEAD_MS_MAX);
     this.#deps.store().dates.clockShows(Math.max(0, Math.floor(dateMs / 1000)));
   }
 

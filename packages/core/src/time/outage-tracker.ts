@@ -3,7 +3,7 @@
  * (docs/internals/decisions/0009-cluster-time.md).
  *
  * The epoch is the wall-clock time minus the cluster time. It stays constant while a leader runs, and grows by the length of each outage. A
- * leader records its epoch in a WallClockSync before it stamps anything that concerns a key with a TTL. Its first sync also reports how
+ * leader records its epoch in a DateMark before it stamps anything that concerns a key with a TTL. Its first sync also reports how
  * much the epoch has grown since the previous leader's sync, and the store subtracts that time from every key's TTL.
  *
  * No single clock is trusted. The leader asks the voters for their wall-clock times, and takes two epochs from the responses:
@@ -21,7 +21,7 @@
 
 import type { Clock, WallClock } from '@quorate/io';
 import type { ConfigState, MemberId } from '@quorate/raft';
-import { type Store, type WallClockSync } from '@quorate/store';
+import { type DateMark, type Store } from '@quorate/store';
 import { SINCE } from '@quorate/store/model/features';
 import type { DateMessage } from '@quorate/transport/wire';
 import { TIME_CHECKPOINT_MS } from '../common/limits.js';
@@ -37,13 +37,13 @@ const UPTIME_ROUNDING_MS = 1_000;
 export interface OutageTrackerDependencies {
   readonly self: MemberId;
   readonly clock: Clock;
-  readonly calendar: WallClock;
+  readonly wallClock: WallClock;
   readonly time: ClusterTime;
   store(): Pick<Store, 'clusterVersion' | 'epochMs'>;
   config(): ConfigState;
   send(to: MemberId, message: DateMessage): void;
   /** Returns false if the proposal is not accepted. */
-  propose(date: WallClockSync): boolean;
+  propose(date: DateMark): boolean;
 }
 
 /** Bounds on a member's wall-clock time minus this member's monotonic time. */
@@ -52,7 +52,7 @@ interface ClockOffset {
   readonly mostMs: number;
 }
 
-/** This leader's latest WallClockSync, with the offsets of its wall clock and uptime from its monotonic clock at that moment. */
+/** This leader's latest DateMark, with the offsets of its wall clock and uptime from its monotonic clock at that moment. */
 interface LastSync {
   readonly term: number;
   readonly epochMs: number;
@@ -101,10 +101,10 @@ export class OutageTracker {
   }
 
   receive(from: MemberId, message: DateMessage): void {
-    const { clock, calendar } = this.#deps;
+    const { clock, wallClock } = this.#deps;
     const { requestId } = message;
     if (message.kind === 'date-request') {
-      this.#deps.send(from, { kind: 'date', requestId, dateMs: Math.max(0, Math.floor(calendar.dateMs())) });
+      this.#deps.send(from, { kind: 'date', requestId, dateMs: Math.max(0, Math.floor(wallClock.dateMs())) });
     } else if (requestId === this.#queriedMs) {
       this.#offsets.set(from, { leastMs: message.dateMs - clock.nowMs(), mostMs: message.dateMs - requestId });
       this.#hasNewOffsets = true;
@@ -112,23 +112,23 @@ export class OutageTracker {
   }
 
   /**
-   * Proposes a WallClockSync if this term has none, or if the epoch has changed. Returns false if one is due but was not accepted. Only a
+   * Proposes a DateMark if this term has none, or if the epoch has changed. Returns false if one is due but was not accepted. Only a
    * leader that has applied an entry of its own `term` may call this.
    */
   syncIfDue(term: number): boolean {
-    const { clock, calendar, time } = this.#deps;
+    const { clock, wallClock, time } = this.#deps;
     const store = this.#deps.store();
     if (store.clusterVersion < SINCE.dateMarks) return true;
     const lastSync = this.#lastSync?.term === term ? this.#lastSync : undefined;
     const beforeMs = clock.nowMs();
-    const dateMs = calendar.dateMs();
+    const dateMs = wallClock.dateMs();
     const jumpMs = lastSync === undefined ? 0 : dateMs - beforeMs - lastSync.dateOffsetMs;
     const hasJumped = Math.abs(jumpMs) > JUMP_MS;
     if (lastSync !== undefined && !hasJumped && !this.#hasNewOffsets) return true;
     if (hasJumped) this.forgetClocks();
     this.queryClocks();
     const timeMs = time.nowMs;
-    const uptimeMs = calendar.uptimeMs();
+    const uptimeMs = wallClock.uptimeMs();
     const afterMs = clock.nowMs();
     const own = { leastMs: dateMs - afterMs, mostMs: dateMs - beforeMs };
     const majority = this.#majorityOffset(own);

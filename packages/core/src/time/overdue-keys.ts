@@ -65,7 +65,7 @@ export class OverdueKeys {
     return true;
   }
 
-  /** Unblocks requests if no overdue key is left. Call this only after this term's WallClockSync has been proposed. */
+  /** Unblocks requests if no overdue key is left. Call this only after this term's DateMark has been proposed. */
   unblockIfDone(): void {
     const { raft } = this.#deps;
     const store = this.#deps.store();

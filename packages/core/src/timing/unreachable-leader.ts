@@ -7,7 +7,7 @@ import { noLeader } from '../common/failure.js';
 import type { Reads } from '../requests/reads.js';
 import type { Requests } from '../requests/requests.js';
 
-/** Election timeouts for which requests wait for a broken connection to the leader. */
+/** Number of election timeouts for which requests wait for a broken connection to the leader to recover. */
 const WAIT_ELECTION_TIMEOUTS = 4;
 
 export class UnreachableLeaderDetector {

@@ -157,7 +157,7 @@ export class CallRetrier {
       door.put(requestId === undefined ? Buffer.from(bytes) : withRequestId(nodePlatform, bytes, requestId), {
         put: (revision) => onResult({ ok: true, value: { kind: 'put', revision, previous: undefined } }),
         done: onResult,
-        long: long && ((answer, resultsMax) => end(() => long(answer, resultsMax))),
+        long: long && ((response, resultsMax) => end(() => long(response, resultsMax))),
       });
     };
     begin();

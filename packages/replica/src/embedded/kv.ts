@@ -40,7 +40,7 @@ export type MemberPutOptions = PutOptions & {
 };
 
 const PUT_METHODS: ReadonlySet<string> = new Set(['put', 'create', 'compareAndSet']);
-const INCOMPATIBLE_WITH_LIMITS = ['fence', 'once', 'ttlMs', 'lease', 'keepLease', 'previous'] as const;
+const INCOMPATIBLE_WITH_WRITE_LIMITS = ['fence', 'once', 'ttlMs', 'lease', 'keepLease', 'previous'] as const;
 
 /** A negative timeout is valid and ends in `timeout`, because callers pass what is left of their time. */
 const deadlineMs = checks.kind<number>(
@@ -121,6 +121,8 @@ function refusalOf(key: Bytes, options: MemberPutOptions | undefined): Promise<n
   if (isEmpty) return Promise.reject(storeError({ kind: 'error', code: 'key-empty' }));
   // These options may need further keys or requests, to which the limits would not apply.
   const other =
-    options?.limits === undefined ? undefined : INCOMPATIBLE_WITH_LIMITS.find((name) => options[name] !== undefined);
+    options?.limits === undefined
+      ? undefined
+      : INCOMPATIBLE_WITH_WRITE_LIMITS.find((name) => options[name] !== undefined);
   return other === undefined ? undefined : Promise.reject(invalidArgument(`a put has either limits, or ${other}`));
 }

@@ -125,7 +125,7 @@ export class RunningMember implements BareMember {
     });
     const io = {
       clock: systemClock,
-      calendar: systemWallClock,
+      wallClock: systemWallClock,
       disk: directory.disk,
       ownership: directory.ownership,
       loop: nodeLoop,

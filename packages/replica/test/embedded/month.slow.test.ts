@@ -50,7 +50,7 @@ class Program {
     assert.ok(replica && seams);
     const clock: Clock = {
       nowMs: () => cluster.nowMs,
-      dateMs: () => seams.calendar.dateMs(),
+      dateMs: () => seams.wallClock.dateMs(),
       after: (delayMs, callback) => {
         let isCancelled = false;
         cluster.after(delayMs, () => isCancelled || this.#member.replica !== replica || callback());

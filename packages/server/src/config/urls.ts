@@ -37,13 +37,13 @@ export function bindProblem({ text, address }: Url): string | undefined {
   return isIp || host === 'localhost' ? undefined : `expected IP in URL for binding (${text})`;
 }
 
-export interface ListedMember {
+export interface InitialClusterEntry {
   readonly name: string;
   readonly peerUrls: readonly string[];
 }
 
 /** Parses a list of `name=URL` pairs. A name with several URLs is repeated. Example: `a=http://x:1,b=http://y:1,b=http://z:1`. */
-export function parseInitialCluster(list: string): readonly ListedMember[] | string {
+export function parseInitialCluster(list: string): readonly InitialClusterEntry[] | string {
   const byName = new Map<string, string[]>();
   for (const part of list.replace(/(?<=[^,\s]),\s*$/, '').split(',')) {
     const [, name = '', url = ''] = /^\s*([^=]+)=(.+)$/.exec(part) ?? [];

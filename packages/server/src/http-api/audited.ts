@@ -100,10 +100,10 @@ export function beginAudit(
     change = noted;
     return make();
   };
-  const finish: AuditedRequest['finish'] = async (answer) => {
+  const finish: AuditedRequest['finish'] = async (pendingResponse) => {
     let response: HttpResponse | undefined;
     try {
-      response = await answer;
+      response = await pendingResponse;
     } finally {
       record(response?.status ?? 500);
     }

@@ -11,7 +11,7 @@ export interface ClientPort extends Omit<TlsOptions, 'plain'> {
 }
 
 /** Whether a listen address accepts TLS, plaintext or both. */
-export interface AddressProtocols {
+export interface AddressOffer {
   readonly tls: boolean;
   readonly plain: boolean;
 }
@@ -22,7 +22,7 @@ export interface TlsPlan {
   /** TLS configuration of the peer port, or undefined for plaintext. */
   readonly members: TlsOptions | undefined;
   /** Protocols accepted on each client host:port. By default, `clients.plain` applies to all addresses. */
-  readonly offers?: ReadonlyMap<string, AddressProtocols>;
+  readonly offers?: ReadonlyMap<string, AddressOffer>;
   /** The ports that use a self-signed certificate, and the certificate's validity in days. */
   readonly selfSigned?: { readonly clients: boolean; readonly members: boolean; readonly days: number };
 }

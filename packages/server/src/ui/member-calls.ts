@@ -20,7 +20,7 @@ import { CallAuditor } from './guards/call-auditor.js';
 import { contextOf } from './guards/context.js';
 import { PageCaller } from './guards/page-caller.js';
 import { type AccessRules, PageDoor } from './guards/page-door.js';
-import { ConcurrencyLimiter, FairQueue } from './guards/slots.js';
+import { FairQueue, PageCallLimiter } from './guards/slots.js';
 import type { BodyParser, PageExchange } from './http/exchange.js';
 import { BODY_BYTES_MAX, execute } from './http/handler.js';
 import { catchUp, type SessionContext } from './session.js';
@@ -61,10 +61,10 @@ interface ActiveCall {
 export class MemberCalls {
   readonly #options: MemberCallsOptions;
   readonly #calls: typeof CALLS;
-  readonly #limiters: Readonly<Record<PageCall['kind'], ConcurrencyLimiter>> = {
-    read: new ConcurrencyLimiter('reads', 32, 128),
-    write: new ConcurrencyLimiter('writes', 8, 16),
-    stream: new ConcurrencyLimiter('streams', 16, 64),
+  readonly #limiters: Readonly<Record<PageCall['kind'], PageCallLimiter>> = {
+    read: new PageCallLimiter('reads', 32, 128),
+    write: new PageCallLimiter('writes', 8, 16),
+    stream: new PageCallLimiter('streams', 16, 64),
   };
   readonly #waitQueues = { slow: new FairQueue(), read: new FairQueue(), write: new FairQueue() };
 

@@ -12,8 +12,8 @@ test('failed logins with long names fit into a small heap', async () => {
     import(${JSON.stringify(new URL('../../src/auth/failed-logins.js', import.meta.url))}).then(({ FailedLogins }) => {
       const failures = new FailedLogins();
       const nameOf = (number) => Buffer.alloc(500_000 + number, 'x').toString('latin1');
-      for (let number = 0; number < 100; number += 1) failures.failed(nameOf(number), 'host');
-      for (let repeat = 0; repeat < 4; repeat += 1) failures.failed(nameOf(0), 'host');
+      for (let number = 0; number < 100; number += 1) failures.recordFailure(nameOf(number), 'host');
+      for (let repeat = 0; repeat < 4; repeat += 1) failures.recordFailure(nameOf(0), 'host');
       require('node:worker_threads').parentPort.postMessage([0, 1].map((number) => failures.waitMs(nameOf(number), 'host') > 0));
     });`;
   const worker = new Worker(code, { eval: true, resourceLimits: { maxOldGenerationSizeMb: 24 } });

@@ -268,7 +268,7 @@ test('[G4] a stream that loses its permission stays charged until its handler ha
     return () => void (pins -= 1);
   };
   const duplex = { onMessage: () => {}, onHalfClose: () => {}, end: () => {} };
-  const stream = new AuthorizedStream(duplex as never, { claim: { pin } } as never, undefined as never);
+  const stream = new AuthorizedStream(duplex as never, { reservation: { pin } } as never, undefined as never);
   stream.begin(() => {}, undefined);
   stream.refuse({ code: 7, refusal: 'PermissionDenied', message: 'denied' });
   assert.equal(pins, 1);

@@ -25,7 +25,7 @@ export const queues: readonly Mutant[] = [
     ...liveness,
     name: 'offer-never-lapses',
     planted: 'queue: a job stays on offer to a dead worker',
-    edits: [inQueue('dispatch/dealer', 'offer.sinceMs > dueMs', 'true')],
+    edits: [inQueue('dispatch/job-assigner', 'offer.sinceMs > dueMs', 'true')],
   },
   {
     ...liveness,
@@ -99,6 +99,6 @@ export const queues: readonly Mutant[] = [
     ...liveness,
     name: 'spare-stays-with-busy-worker',
     planted: 'queue: an idle worker does not get the spare of a busy one',
-    edits: [inQueue('dispatch/dealer', 'prefetch.worker !== worker', 'false')],
+    edits: [inQueue('dispatch/job-assigner', 'prefetch.worker !== worker', 'false')],
   },
 ];

@@ -2,7 +2,14 @@
  * Ways to bootstrap a cluster: one member creates it and the others join, or all listed members create it together. Members run the
  * production boot code (boot.ts of @quorate/core). This file simulates the operators and the status queries between members.
  */
-import type { BootOptions, BootStepResult, BootstrapList, BootstrapMode, InitialMember, PeerView } from '@quorate/core';
+import type {
+  BootOptions,
+  BootStepResult,
+  BootstrapList,
+  BootstrapMode,
+  FoundingMember,
+  PeerView,
+} from '@quorate/core';
 import type { Incarnation } from './incarnation.js';
 import type { BootstrapStrategy, MemberHandle, PeerQueryStep } from './interfaces.js';
 import type { SeededRandom, Stream } from './random.js';
@@ -70,7 +77,7 @@ export class JointBootstrap implements BootstrapStrategy {
   protected readonly world: BootstrapWorld;
   protected readonly list: BootstrapList;
   readonly #random: Stream;
-  readonly #initialMembers = new Map<MemberHandle, InitialMember>();
+  readonly #initialMembers = new Map<MemberHandle, FoundingMember>();
   /**
    * Maps each member process that is querying its peers during startup to two values: the status that the process reports to others, and
    * the time at which it began.

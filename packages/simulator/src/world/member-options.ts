@@ -26,12 +26,12 @@ const MEMBER_OPTIONS: Pick<ReplicaOptions, FixedOptionName> = {
   historyRetentionRevisions: 0,
 };
 
-export interface PeerOptions extends Pick<ReplicaOptions, 'initialPeers' | 'peerAddress' | 'versions'> {
+export interface SimulatedPeerOptions extends Pick<ReplicaOptions, 'initialPeers' | 'peerAddress' | 'versions'> {
   /** True if the member's id comes from the initial member list. Such an id is older than the member's data directory. */
   readonly isIdGiven: boolean;
 }
 
-export function replicaOptions(scenario: Scenario, identity: Identity, peering: PeerOptions): ReplicaOptions {
+export function replicaOptions(scenario: Scenario, identity: Identity, peering: SimulatedPeerOptions): ReplicaOptions {
   const { isIdGiven, ...addresses } = peering;
   // No storage quota by default: only the scenarios of test/runs/swarm/memory-run.ts set one.
   return {

@@ -447,7 +447,7 @@ export class SimulatedMember implements MemberHandle {
       scenario.tickMs * this.#random.stream('clock').between(1 - scenario.clockSkew, 1 + scenario.clockSkew);
     return {
       clock: new SkewedClock(schedule, scenario.tickMs, tickMs),
-      calendar: faultyWallClock(
+      wallClock: faultyWallClock(
         this.#world,
         this.name,
         () => incarnation.driver?.replica.raft.config.voters.length ?? 0,

@@ -241,7 +241,7 @@ export interface Scenario {
   readonly storeKeys: number;
   readonly storeThinkMs: number;
   /** Relative weights of the store clients' request kinds. */
-  readonly storeMix: Readonly<Record<StoreRequestKind, number>>;
+  readonly storeMix: Readonly<Record<StoreAsk, number>>;
   /** Longest lease in seconds; leases last whole seconds. */
   readonly leaseSecondsMax: number;
   readonly watchers: number;
@@ -250,10 +250,7 @@ export interface Scenario {
   /** Probability, at each periodic check, that a watcher switches to another member. */
   readonly watchMoves: number;
 
-  /**
-   * Fraction of the clients that give their writes request ids and retry them (swarm/clients/caller.ts). If 0, the default, the next five
-   * settings have no effect.
-   */
+  /** Fraction of the clients that retry their writes with request ids. If 0, the default, the next five settings have no effect. */
   readonly numbering?: number;
   /** Probability that a client's connection breaks during an attempt at a write. */
   readonly lostResponses?: number;
@@ -270,7 +267,7 @@ export interface Scenario {
 }
 
 export const STORE_REQUEST_KINDS = ['put', 'delete', 'txn', 'range', 'lease', 'compact'] as const;
-export type StoreRequestKind = (typeof STORE_REQUEST_KINDS)[number];
+export type StoreAsk = (typeof STORE_REQUEST_KINDS)[number];
 
 /** Share of runs in which all members bootstrap the cluster together. */
 const JOINT_BOOTSTRAP_CHANCE = 0.25;
@@ -306,10 +303,7 @@ const RESTORED_CHANCE = 0.04;
 const FALSE_HINTS_CHANCE = 0.06;
 /** Share of runs in which clients have sessions. */
 const SESSIONS_CHANCE = 0.3;
-/**
- * Probabilities for runs with sessions and no fault plan: of an upgrade to the first version with request ids, and of a session flood,
- * which is slow to simulate.
- */
+/** In runs with sessions and no fault plan: the probabilities of an upgrade to request ids, and of a session flood (slow to simulate). */
 const REQUEST_IDS_UPGRADE_CHANCE = 0.3;
 const FLOOD_CHANCE = 0.15;
 

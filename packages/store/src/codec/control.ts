@@ -15,15 +15,7 @@
 import { INT64_BYTES, VARINT_BYTES_MAX, writeU64 } from '@quorate/common/integers';
 import { type ByteWriter, codeOf, type FieldReader, StoreCodecError, unreachable } from '../bytes/bytes.js';
 import { LATEST_CLUSTER_VERSION, SINCE } from '../model/features.js';
-import type {
-  Alarm,
-  AlarmKind,
-  AlarmOperation,
-  Command,
-  LeaseId,
-  LeaseOperation,
-  WallClockSync,
-} from '../model/types.js';
+import type { Alarm, AlarmKind, AlarmOperation, Command, DateMark, LeaseId, LeaseOperation } from '../model/types.js';
 
 export type ControlOperation = LeaseOperation | AlarmOperation;
 
@@ -36,7 +28,7 @@ const KIND_LEASE_REVOKE = 9;
 const KIND_ALARM = 10;
 const KIND_EXPIRE_WITH_WALL_CLOCK = 13;
 
-/** Flag in a command: write limits are present. */
+/** Flag in a command: the command carries WriteLimits, which bound the sizes and the number of keys. */
 export const LIMITS = 1;
 /** Flag in a command of version 3 or later: a cluster timestamp is present, because one of the command's puts has a TTL. */
 export const TIMED = 8;
@@ -205,12 +197,12 @@ export function readTime(reader: FieldReader): number {
 
 export const WALL_CLOCK_SYNC_BYTES_MAX: number = 1 + 2 * VARINT_BYTES_MAX;
 
-export function writeWallClockSync(writer: ByteWriter, { epochMs, skippedMs }: WallClockSync): void {
+export function writeWallClockSync(writer: ByteWriter, { epochMs, skippedMs }: DateMark): void {
   writer.signed(epochMs);
   writer.varint(skippedMs);
 }
 
-export function readWallClockSync(reader: FieldReader): WallClockSync {
+export function readWallClockSync(reader: FieldReader): DateMark {
   return { epochMs: reader.signed(), skippedMs: reader.varint() };
 }
 

@@ -34,7 +34,7 @@ export const SINCE = {
 
   /** The peer frame that updates the list of data directory ids, and the field `listedAt` in its entries. */
   directoryMarkUpdates: 5,
-  /** Wall-clock time in the log (WallClockSync), so that a key's TTL also runs while the cluster is down. */
+  /** Wall-clock time in the log (DateMark), so that a key's TTL also runs while the cluster is down. */
   dateMarks: 5,
   /** Puts that check a sliding-window rate limit. */
   slidingWindows: 5,

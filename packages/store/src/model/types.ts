@@ -236,11 +236,11 @@ export interface LeaseExpireOperation {
   readonly leases: readonly LeaseId[];
   readonly timeMs: number;
   /** A wall-clock update, which takes effect before the leases expire. Only the leader sets this field, from cluster version 5 on. */
-  readonly date?: WallClockSync | undefined;
+  readonly date?: DateMark | undefined;
 }
 
 /** Relates cluster time to wall-clock time, so that the TTLs of keys also run while cluster time is stopped. */
-export interface WallClockSync {
+export interface DateMark {
   /** Wall-clock time in milliseconds since 1970, minus the cluster time at that moment. 0 if unknown. */
   readonly epochMs: number;
   /** Milliseconds that have passed while cluster time was stopped, as in an outage. Every key with a TTL loses that much time. */

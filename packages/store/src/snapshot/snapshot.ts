@@ -38,7 +38,7 @@ import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
 import { type AuthState, NO_AUTH } from '../model/auth-types.js';
 import { INITIAL_CLUSTER_VERSION, SINCE } from '../model/features.js';
 import type { Platform } from '../model/platform.js';
-import type { Alarm, ErrorResponse, LeaseInfo, RangeOperation, RangeResponse, WallClockSync } from '../model/types.js';
+import type { Alarm, DateMark, ErrorResponse, LeaseInfo, RangeOperation, RangeResponse } from '../model/types.js';
 import { readRange } from '../read/range.js';
 import { type ControlState } from '../write/control.js';
 import { type DateColumns, encodeDates } from '../write/revision-dates.js';
@@ -76,7 +76,7 @@ const HASH_SLICE_BYTES = 256 * 1024;
  * Maximum number of keys and versions to visit in one step of writing or hashing a snapshot. Skipped keys and versions count too. A step
  * then takes one to two milliseconds.
  */
-const SLICE_STEPS_MAX = 8192;
+const SLICE_ITEMS_MAX = 8192;
 
 export interface SnapshotState extends FrozenStoreState {
   readonly control: ControlState;
@@ -117,7 +117,7 @@ class EntryStream {
   /** Writes items starting at `offset` until the buffer is full or the work budget runs out. Returns the offset after the last item. */
   fill(into: Uint8Array, offset: number): number {
     let position = offset;
-    for (let steps = 0; steps < SLICE_STEPS_MAX && !this.isDone; steps++) {
+    for (let steps = 0; steps < SLICE_ITEMS_MAX && !this.isDone; steps++) {
       const version = this.#version;
       if (version === NO_VERSION) {
         this.#search();
@@ -197,7 +197,7 @@ export interface StateHeader {
   readonly clusterVersion: number;
   readonly timeMs: number;
   /** See ControlState.date. */
-  readonly date: WallClockSync;
+  readonly date: DateMark;
   readonly alarms: readonly Alarm[];
   readonly revision: number;
   readonly compactRevision: number;

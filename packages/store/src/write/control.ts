@@ -4,7 +4,7 @@
  * Cluster time is a replicated, monotonic clock in milliseconds. It advances only through the timestamps of commands (even rejected ones),
  * so it stops while the whole cluster is down. The leader stamps commands with its estimate of the current time (stampTime).
  *
- * Key time is cluster time plus the outages that leaders have reported (WallClockSync). It measures the leases that puts with a TTL create, so a
+ * Key time is cluster time plus the outages that leaders have reported (DateMark). It measures the leases that puts with a TTL create, so a
  * key's TTL also runs while the cluster is down. Granted leases never depend on the wall clock. Callers see all deadlines in cluster time.
  *
  * A lease's deadline is the time of its last grant or renewal plus its TTL. The lease expires only when a `lease-expire` command for it is
@@ -30,6 +30,7 @@ import {
   type AlarmKind,
   type AlarmOperation,
   type Command,
+  type DateMark,
   type LeaseGrantOperation,
   type LeaseId,
   type LeaseInfo,
@@ -37,7 +38,6 @@ import {
   type Operation,
   type StoreErrorCode,
   usesReserve,
-  type WallClockSync,
 } from '../model/types.js';
 import { type DateColumns, RevisionDates } from './revision-dates.js';
 import { Sessions } from './sessions.js';
@@ -48,8 +48,8 @@ export const ALARMS_MAX = 1024;
 /** A renewal extends a lease by slightly more than its TTL. This is the maximum extra time, in milliseconds. */
 export const RENEWAL_SLACK_MS_MAX = 1_000;
 
-/** The initial value, before the store has applied any WallClockSync. */
-export const NO_WALL_CLOCK_SYNC: WallClockSync = { epochMs: 0, skippedMs: 0 };
+/** The initial value, before the store has applied any DateMark. */
+export const NO_WALL_CLOCK_SYNC: DateMark = { epochMs: 0, skippedMs: 0 };
 
 /** Extra milliseconds that a renewal grants on top of the TTL: 10% of the TTL, capped at RENEWAL_SLACK_MS_MAX. */
 export function renewalSlackMs(ttlSeconds: number): number {
@@ -62,7 +62,7 @@ export interface ControlState {
   readonly clusterVersion: number;
   readonly timeMs: number;
   /** The latest offset of wall-clock time from cluster time, and the total time for which cluster time was stopped. */
-  readonly date: WallClockSync;
+  readonly date: DateMark;
   /** Sorted by member, then by kind. */
   readonly alarms: readonly Alarm[];
   /** Leases in the order in which they were granted. */
@@ -83,7 +83,7 @@ export class Control {
   /** Cluster time, in milliseconds. */
   timeMs: number;
   /** See ControlState.date. */
-  date: WallClockSync;
+  date: DateMark;
   /** The active alarms. The array is replaced rather than modified, because read-only views of the store share it. */
   alarms: readonly Alarm[];
   readonly authStore: AuthStore;
@@ -140,7 +140,7 @@ export class Control {
   }
 
   /** Does nothing below cluster version 5, whose snapshots cannot store the wall-clock time. */
-  syncWallClock({ epochMs, skippedMs }: WallClockSync): void {
+  syncWallClock({ epochMs, skippedMs }: DateMark): void {
     if (this.clusterVersion < SINCE.dateMarks) return;
     this.date = { epochMs, skippedMs: Math.min(SKIPPED_MS_MAX, this.date.skippedMs + skippedMs) };
   }

@@ -77,7 +77,7 @@ export class RevisionDates {
     const latest = seconds.at(-1) ?? -1;
     if (second === latest || second > SECOND_MAX) return;
     if (second < latest) {
-      // Accept the earlier time once a compaction has passed the last entry. Otherwise a clock that was once far ahead would determine all
+      // Accept the earlier time once a compaction has passed the last recorded one. Otherwise a clock that was far ahead would determine all
       // times forever.
       this.clockShows(second);
       if ((revisions.at(-1) as number) >= compactRevision) return;

@@ -44,7 +44,7 @@ const DEFAULTS = { clients: 4, keys: 40, thinkMs: 4, requestTimeoutMs: 2000, val
 const OPERATIONS_MAX = 2_000_000;
 /** Milliseconds that a client waits before its next request if the last one was not acknowledged. */
 const REFUSED_PAUSE_MS = 10;
-const SWITCH_CHANCE = 0.05;
+const SWITCH_MEMBER_CHANCE = 0.05;
 const READ_CHANCE = 0.4;
 const DELETE_CHANCE = 0.1;
 const CREATE_CHANCE = 0.3;
@@ -160,7 +160,7 @@ export class Workload {
     while (!this.#isStopping) {
       if (this.#operations.length >= OPERATIONS_MAX) throw new Error(`a workload of ${OPERATIONS_MAX} operations`);
       const addresses = this.#options.addresses();
-      if (Math.random() < SWITCH_CHANCE)
+      if (Math.random() < SWITCH_MEMBER_CHANCE)
         addressIndex += 1 + Math.floor(Math.random() * Math.max(1, addresses.length - 1));
       const address = addresses[addressIndex % addresses.length];
       if (address === undefined) {

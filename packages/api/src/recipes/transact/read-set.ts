@@ -9,7 +9,7 @@ import { when } from '../../store/operations.js';
 import type { RangeData } from '../../store/revision-reads.js';
 import { ReadBatcher } from './read-batcher.js';
 
-export interface PageOptions {
+export interface RangePageOptions {
   /** 0 for no limit. */
   readonly limit: number;
   readonly descending: boolean;
@@ -58,7 +58,7 @@ export class ReadSet {
   }
 
   /** Reads a range. The caller passes the part that it uses to guardRange(). */
-  async range(range: KeyRange, { limit, descending, keysOnly }: PageOptions): Promise<RangeData> {
+  async range(range: KeyRange, { limit, descending, keysOnly }: RangePageOptions): Promise<RangeData> {
     this.#prefetch();
     const request = { ...range, limit, keysOnly, sortOrder: descending ? 'DESCEND' : 'NONE' } as const;
     return (await this.#reads.read([request]))[0] as RangeData;

@@ -18,7 +18,7 @@ import { checkLifetime, hasLifetime, PUT_CHECKS, type PutSettings } from '../../
 import { checkedOperation } from '../../store/txn.js';
 import { Value, type ValueParts } from '../value.js';
 import type { KeyUses } from './mistakes.js';
-import type { PageOptions, ReadSet } from './read-set.js';
+import type { RangePageOptions, ReadSet } from './read-set.js';
 import { keyValueOf, type WriteSet } from './write-set.js';
 
 export interface TxReadOptions {
@@ -253,7 +253,7 @@ export class Tx {
     return results;
   }
 
-  async #readPage(range: KeyRange, page: PageOptions, isGuarded: boolean): Promise<readonly KeyValue[]> {
+  async #readPage(range: KeyRange, page: RangePageOptions, isGuarded: boolean): Promise<readonly KeyValue[]> {
     const { limit, descending, keysOnly } = page;
     const writes = this.#writes.seenBy(range);
     const deletions = writes.filter(({ value }) => value === undefined).length;

@@ -1,14 +1,14 @@
 /** Derives cluster and member ids from the member list, so that every member computes the same ids, as in etcd. */
 import { createHash } from 'node:crypto';
-import type { InitialMember } from '@quorate/core';
+import type { FoundingMember } from '@quorate/core';
 
 export interface StaticIds {
   readonly clusterId: number;
-  readonly members: readonly InitialMember[];
+  readonly members: readonly FoundingMember[];
 }
 
 /** Derives the cluster and member ids. Clusters with the same members get different ids if their tokens differ. */
-export function idsOf(token: string, members: readonly Omit<InitialMember, 'id'>[]): StaticIds {
+export function idsOf(token: string, members: readonly Omit<FoundingMember, 'id'>[]): StaticIds {
   const sorted = members
     .map((member) => ({ ...member, id: hash53(['member', token, ...member.peerUrls]) }))
     .toSorted((a, b) => a.id - b.id);

@@ -82,7 +82,7 @@ const restoreOptions = checks.record<RestoreOptions>({
 });
 
 /** The restore options, validated and with defaults filled in. */
-export interface RestorePlan {
+export interface RestoredClusterPlan {
   readonly source: SavedState;
   readonly dir: string;
   readonly name: string;
@@ -98,7 +98,7 @@ export interface RestorePlan {
  * Validates the options of restore() and fills in the defaults. Throws a QuorateError `invalid-argument` if an option or the member list is
  * invalid.
  */
-export function planRestore(given: RestoreOptions): RestorePlan {
+export function planRestore(given: RestoreOptions): RestoredClusterPlan {
   const options = restoreOptions('', given);
   const { source, dir, name = 'default', bumpRevision = 0, segmentBytes = SEGMENT_BYTES_DEFAULT } = options;
   const { members = [{ name, peerAddress: '' }], requireDigest = false } = options;

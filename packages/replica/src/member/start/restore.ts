@@ -30,8 +30,8 @@ import { REVISION_MAX, StateCopy, StateSummary } from '@quorate/store';
 import { IDENTITY_FILE, SNAPSHOT_DIRECTORY, type SnapshotHeader, TEMPORARY_SUFFIX, WAL_DIRECTORY } from '@quorate/wal';
 import {
   planRestore,
+  type RestoredClusterPlan,
   type RestoreOptions,
-  type RestorePlan,
   type SavedState,
   savedState,
 } from '../arguments/restore-options.js';
@@ -105,7 +105,10 @@ export async function restoreConverted(options: RestoreOptions, conversion: Conv
 
 type SourceReader = SavedStateReader | ConvertedStateReader;
 
-async function copyState(plan: RestorePlan, readerFor: (sink: StateCopy) => SourceReader): Promise<RestoreResult> {
+async function copyState(
+  plan: RestoredClusterPlan,
+  readerFor: (sink: StateCopy) => SourceReader,
+): Promise<RestoreResult> {
   const output = new ChunkBuffer();
   const copy = new RestoredCopy(plan, () => reader, output);
   const reader: SourceReader = readerFor(copy);
@@ -171,11 +174,11 @@ export function checkRestore(options: RestoreOptions): void {
 
 /** A StateCopy that also validates the restore options against the snapshot, as soon as the snapshot's header has been read. */
 class RestoredCopy extends StateCopy {
-  readonly #plan: RestorePlan;
+  readonly #plan: RestoredClusterPlan;
   readonly #source: () => SourceReader;
   readonly #output: ChunkBuffer;
 
-  constructor(plan: RestorePlan, saved: () => SourceReader, output: ChunkBuffer) {
+  constructor(plan: RestoredClusterPlan, saved: () => SourceReader, output: ChunkBuffer) {
     super(nodePlatform, plan.bumpRevision, (piece) => output.add(piece));
     this.#plan = plan;
     this.#source = saved;
@@ -238,7 +241,7 @@ interface OpenTarget {
 
 /** The data directory being restored. It is created on the first write, and deleted if the backup turns out to be corrupt. */
 class RestoreTarget {
-  readonly #plan: RestorePlan;
+  readonly #plan: RestoredClusterPlan;
   readonly #source: () => SnapshotHeader | undefined;
   #open: OpenTarget | undefined;
   #isNew = false;
@@ -247,7 +250,7 @@ class RestoreTarget {
   /** The error of the first write that failed. */
   failure: unknown;
 
-  constructor(plan: RestorePlan, saved: () => SnapshotHeader | undefined) {
+  constructor(plan: RestoredClusterPlan, saved: () => SnapshotHeader | undefined) {
     this.#plan = plan;
     this.#source = saved;
   }
@@ -348,7 +351,7 @@ async function chownToOwner(dir: string, isNew: boolean): Promise<void> {
 }
 
 /** Names the restored state. Backups that different members took at the same log position hold the same state, and get the same name. */
-function digestOf(saved: SnapshotHeader | undefined, { bumpRevision }: RestorePlan): string {
+function digestOf(saved: SnapshotHeader | undefined, { bumpRevision }: RestoredClusterPlan): string {
   assert(saved !== undefined, 'the header precedes the state');
   const position = [saved.ids.clusterId, saved.metadata.index, saved.metadata.term, bumpRevision];
   return createHash('sha256').update(position.join(' ')).digest('hex').slice(0, DIGEST_DIGITS);

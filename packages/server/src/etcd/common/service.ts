@@ -45,7 +45,7 @@ export interface CallContext extends Requester {
    */
   readonly ticket?: WireRequestId | undefined;
   /** The call's reservation in the memory budget. Undefined for trusted local callers, which the budget does not limit. */
-  readonly claim?: Reservation | undefined;
+  readonly reservation?: Reservation | undefined;
   /** Whether the client has stopped waiting for the response. */
   readonly isCancelled: boolean;
   /** Calls `listener` if the call ends without a response. The listener runs at most once. */

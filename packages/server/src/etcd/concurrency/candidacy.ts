@@ -82,7 +82,7 @@ export class Candidacy {
   /** Joins the queue. Calls `done` when the key reaches the front or the attempt fails, and never calls it twice. */
   static begin(deps: EtcdDependencies, options: CandidacyOptions, done: ResultCallback<CandidateKey>): void {
     const { call, name, value } = options;
-    const message = call.claim?.add(NAME_COPIES * name.length + VALUE_COPIES * value.length);
+    const message = call.reservation?.add(NAME_COPIES * name.length + VALUE_COPIES * value.length);
     if (message !== undefined)
       return done({ ok: false, failure: { ...etcdFailure('TooManyRequests'), refusal: 'NoRoom', message } });
     const candidacy = new Candidacy(deps, options, done);
@@ -187,7 +187,7 @@ export class Candidacy {
     if (this.#isEnded) return;
     this.#isEnded = true;
     // Keep the call's memory reservation during the retries. The response would otherwise release it.
-    const unpin = this.#options.call.claim?.pin();
+    const unpin = this.#options.call.reservation?.pin();
     this.#release(candidate, 1, (attempt, isLast) => {
       if (attempt === 1) this.#done({ ok: false, failure });
       if (isLast) unpin?.();

@@ -39,8 +39,8 @@ export class Observation {
     });
     leaders.onDrain(() => this.#onDrain());
     leaders.onMessage((request) => {
-      call.claim?.markForWatch();
-      const message = call.claim?.add(NAME_COPIES * request.name.length);
+      call.reservation?.markForWatch();
+      const message = call.reservation?.add(NAME_COPIES * request.name.length);
       if (message !== undefined) return this.#fail({ ...etcdFailure('TooManyRequests'), refusal: 'NoRoom', message });
       this.#name = keyOf(request.name);
       this.#lookUpLeader();

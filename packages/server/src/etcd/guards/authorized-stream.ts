@@ -57,7 +57,7 @@ export class AuthorizedStream implements Duplex<unknown, unknown>, CallContext {
     this.#bufferedRequests = undefined;
     this.#authorizer = authorizer;
     if (this.isCancelled) return this.end();
-    this.#unpin = this.claim?.pin();
+    this.#unpin = this.reservation?.pin();
     handler(this, this);
     for (const request of early) this.#deliver(request);
     if (this.#isHalfClosed && !this.#isRefused) this.#onHalfClose();
@@ -147,8 +147,8 @@ export class AuthorizedStream implements Duplex<unknown, unknown>, CallContext {
     return this.#call.requestBytes;
   }
 
-  get claim(): CallContext['claim'] {
-    return this.#call.claim;
+  get reservation(): CallContext['reservation'] {
+    return this.#call.reservation;
   }
 
   get isCancelled(): boolean {

@@ -25,7 +25,7 @@ export function withSmallReadCheck(
     if (one.kind !== 'unary' || (path !== Range.path && path !== Txn.path)) return one;
     const { direct } = one;
     const handler: UnaryMethodHandler<unknown, unknown> = (request, call, reply) => {
-      const { claim: reservation } = call;
+      const { reservation } = call;
       const reads = reservation && readsOf(path, request);
       if (reservation !== undefined && reads !== undefined) reservation.isSmall = () => isSmall(door.store(), reads);
       one.handler(request, call, reply);

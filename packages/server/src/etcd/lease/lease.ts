@@ -195,8 +195,8 @@ class KeepAlive {
     this.#deps = deps;
     this.#renewals = renewals;
     this.#stream = stream;
-    this.#reservation = call.claim;
-    this.#unpin = call.claim?.pin();
+    this.#reservation = call.reservation;
+    this.#unpin = call.reservation?.pin();
     this.#removeStopListener = deps.onStop(() => this.#end(etcdFailure('Stopped')));
     call.onCancel(() => {
       this.#close();

@@ -56,7 +56,7 @@ export class QueueService {
         (error: unknown) => end({ code: GRPC_CODES.FAILED_PRECONDITION, refusal: 'Failed', message: String(error) }),
       );
     };
-    call.claim?.markForWatch();
+    call.reservation?.markForWatch();
     cleanUps.push(whenLeaderless(deps, () => end(etcdFailure('NoLeader'))));
     cleanUps.push(deps.onStop(() => end(etcdFailure('Stopped'))));
     duplex.onMessage((request) => onRequest(request));

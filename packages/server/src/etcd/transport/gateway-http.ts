@@ -36,7 +36,7 @@ export class HttpCallContext implements CallContext {
   requestBytes = 0;
   /** Whether the call has been passed to its handler. */
   isServed = false;
-  readonly claim: Reservation | undefined;
+  readonly reservation: Reservation | undefined;
   readonly #incoming: IncomingMessage;
   readonly #outgoing: ServerResponse;
   readonly #timer: NodeJS.Timeout | undefined;
@@ -52,7 +52,7 @@ export class HttpCallContext implements CallContext {
   constructor(incoming: IncomingMessage, outgoing: ServerResponse, expired: (failure: RpcFailure) => void) {
     this.#incoming = incoming;
     this.#outgoing = outgoing;
-    this.claim = reservationOf(incoming);
+    this.reservation = reservationOf(incoming);
     const abort = (failure: RpcFailure): void => {
       if (this.isDone) return;
       this.#isCancelled = true;
@@ -105,7 +105,7 @@ export class HttpCallContext implements CallContext {
     if (this.#isCancelled) listener();
     else this.#onCancel = listener;
     // Mark the reservation as long-lived: a fully received call with a cancel listener, such as Lock, may wait indefinitely.
-    if (this.#incoming.readableEnded) this.claim?.enter('standing');
+    if (this.#incoming.readableEnded) this.reservation?.enter('standing');
     if (this.#isHalfClosed) this.#onHalfClose(this.#incoming.socket);
   }
 

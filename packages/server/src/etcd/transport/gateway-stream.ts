@@ -89,7 +89,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
       this.#inboxChars += text.length;
     });
     this.call = new HttpCallContext(incoming, outgoing, (failure) => this.#finish(failure));
-    this.#unpin = this.call.claim?.pin();
+    this.#unpin = this.call.reservation?.pin();
     const startedMs = performance.now();
     options.count.begin(this.call.metadata(CLIENT_VERSION_HEADER));
     this.#startedMs = startedMs;
@@ -143,7 +143,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
   deliver(message: unknown): void {
     this.#options.count.traffic?.recordStreamMessage(this.call, 1, this.call.requestBytes);
     this.#hasReceived = true;
-    this.call.claim?.enter('standing');
+    this.call.reservation?.enter('standing');
     this.#run(() => this.#receive(message));
     this.#run(this.#onHalfClose);
   }
@@ -233,7 +233,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
 
   #read(chunk: Buffer): void {
     if (this.#isDone) return;
-    this.call.claim?.progress(chunk.length);
+    this.call.reservation?.progress(chunk.length);
     const wasBetween = this.#objects.isEmpty;
     const result = this.#objects.push(chunk);
     const isNew = wasBetween || this.#inbox.length > 0;
@@ -244,7 +244,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
 
   /** Reserves memory for a duplex stream's buffered input. With `isNew`, restarts the deadline for a partly received message. */
   #reserveInputMemory(isNew: boolean): void {
-    const { claim: reservation } = this.call;
+    const { reservation } = this.call;
     if (reservation === undefined || !this.#isDuplex || this.#isDone) return;
     const { heldBytes } = this.#objects;
     if (isNew) reservation.enter(heldBytes > 0 && !this.#isPaused && !this.#awaitsDrain ? 'waiting' : 'standing');

@@ -140,7 +140,7 @@ export class Gateway {
     }
     const limits = { bytesMax: REFUSED_BODY_BYTES_MAX, timeoutMs: this.#options.receiveTimeoutMs };
     readBody(incoming, outgoing, limits, (body) => {
-      call.claim?.enter('working');
+      call.reservation?.enter('working');
       if (call.isDone) return;
       sendFailure(outgoing, failure, this.#isStopping || typeof body === 'string');
       call.finish();
@@ -203,7 +203,7 @@ export class Gateway {
   ): void {
     const limits = { bytesMax: this.bodyBytesMax, timeoutMs: this.#options.receiveTimeoutMs };
     readBody(outgoing.req, outgoing, limits, (body) => {
-      call.claim?.enter('working');
+      call.reservation?.enter('working');
       if (call.isDone) return;
       if (body === 'too-slow') {
         reply.fail(SLOW_BODY);
@@ -215,7 +215,7 @@ export class Gateway {
         return;
       }
       // Keep the memory reserved: the queue of throttled requests references the body even if the client disconnects.
-      const unpin = call.claim?.pin();
+      const unpin = call.reservation?.pin();
       const serve = (): void => {
         try {
           const message = call.isDone ? undefined : this.#decodeWithinLimits(codec, body, call, reply);
@@ -252,7 +252,7 @@ export class Gateway {
       reply.fail(weight);
       return undefined;
     }
-    return weight > 0 && call.claim?.keep(body.length + weight) === false ? undefined : message;
+    return weight > 0 && call.reservation?.keep(body.length + weight) === false ? undefined : message;
   }
 
   #fault(error: unknown, reply: Pick<Reply<never>, 'fail'>): void {
@@ -359,7 +359,7 @@ class HttpReply<Response> implements Reply<Response>, RequestDetails {
 
   /** Runs the handler, or its next step. The request's memory stays reserved until the handler finishes, even if the client disconnects. */
   run(step: () => void): void {
-    this.#unpin = this.#call.claim?.pin();
+    this.#unpin = this.#call.reservation?.pin();
     try {
       step();
     } catch (error) {
@@ -442,7 +442,7 @@ class HttpReply<Response> implements Reply<Response>, RequestDetails {
   }
 
   whenCapacity(then: () => void): void {
-    const { claim: reservation } = this.#call;
+    const { reservation } = this.#call;
     if (!this.#isEnded && reservation?.hasRoom !== false) return then();
     // No need to pin the reservation here: the memory budget drops the callback if the call ends during the wait.
     this.#unpin?.();

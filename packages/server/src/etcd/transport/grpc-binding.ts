@@ -154,7 +154,7 @@ class GrpcContext implements CallContext {
     return this.#call.peer;
   }
 
-  get claim(): Reservation | undefined {
+  get reservation(): Reservation | undefined {
     return reservationOf(this.#call);
   }
 
@@ -338,7 +338,7 @@ class GrpcDuplex<Request, Response> implements Duplex<Request, Response> {
   ) {
     this.#call = call;
     this.#context = context;
-    this.#unpin = context.claim?.pin();
+    this.#unpin = context.reservation?.pin();
     this.#request = request;
     this.#parts = parts;
     this.#response = response;

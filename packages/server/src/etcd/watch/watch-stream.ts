@@ -155,7 +155,7 @@ export class WatchStream implements WatchDependencies {
   /** Reserves memory for a new watch. Returns the watch's id, or the reason for the refusal. */
   #reserveWatch(wantedId: number, keyBytes: number): number | string {
     let id = wantedId;
-    const reservation = this.#call?.claim?.reserveChild(COSTS.watch + keyBytes, {
+    const reservation = this.#call?.reservation?.reserveChild(COSTS.watch + keyBytes, {
       evict: (reason) => this.#evict(id, reason),
     });
     if (typeof reservation === 'string') return reservation;
@@ -222,7 +222,8 @@ export class WatchStream implements WatchDependencies {
   #reserveForCompactedIds(): void {
     if (this.#compactedIds.size === 0 || this.#isClosed) return this.#releaseCompactedIds();
     const reservation =
-      this.#compactedIdsReservation ?? this.#call?.claim?.reserveChild(0, { evict: () => this.#releaseCompactedIds() });
+      this.#compactedIdsReservation ??
+      this.#call?.reservation?.reserveChild(0, { evict: () => this.#releaseCompactedIds() });
     if (typeof reservation === 'string') return this.#releaseCompactedIds();
     this.#compactedIdsReservation = reservation;
     reservation?.keep(this.#compactedIds.size * COMPACTED_ID_BYTES);
@@ -240,7 +241,7 @@ export class WatchStream implements WatchDependencies {
   }
 
   markLive(): void {
-    const reservation = this.#call?.claim;
+    const reservation = this.#call?.reservation;
     if (reservation !== undefined) reservation.isLive = true;
   }
 
@@ -248,7 +249,7 @@ export class WatchStream implements WatchDependencies {
     const hasDrained = this.#hasDrained;
     this.#hasDrained = false;
     // The memory budget wakes all waiting streams at once, so earlier ones may have used up the free space.
-    return hasDrained && this.#call?.claim?.hasRoom !== false;
+    return hasDrained && this.#call?.reservation?.hasRoom !== false;
   }
 
   awaitDrain(watch: SingleWatch): void {

@@ -48,7 +48,8 @@ export function assemble(
   { log, offersSample, live }: ServerModules,
   etcdOptions: EtcdOptions | undefined,
 ): AssembledServer {
-  const metrics = new Metrics(() => memberRef.member);
+  const member = (): typeof memberRef.member => memberRef.member;
+  const metrics = new Metrics(member);
   const onFault = (error: unknown): void => log.error({ err: error }, 'internal error while answering a request');
   metrics.addQueues(new QueueSampler(() => memberRef.member?.door, onFault));
   metrics.addCertificates(tls);
@@ -87,15 +88,7 @@ export function assemble(
   });
   metrics.addCalls(etcd);
   const addresses = [config.serverAddress, ...(etcdOptions?.clientAddresses ?? [])];
-  const page = new PageRoute({
-    config,
-    users,
-    member: () => memberRef.member,
-    addresses,
-    api,
-    offersSample,
-    onFault,
-  });
+  const page = new PageRoute({ config, users, member, addresses, api, offersSample, onFault });
   const http = new HttpServer(api, {
     ...httpSettings(config),
     budget,

@@ -4,7 +4,7 @@ import { onAbort } from '@quorate/api';
 import { CallError } from '../common/errors.js';
 
 /** Refuses a call beyond the limit. One caller gets only a share, so that others can still use the page. */
-export class ConcurrencyLimiter {
+export class PageCallLimiter {
   readonly #label: string;
   readonly #perCaller: number;
   readonly #total: number;

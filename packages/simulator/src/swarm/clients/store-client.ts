@@ -10,7 +10,7 @@ import type { Oracle } from '../../checks/oracle.js';
 import { describe, type RecordedRequest } from '../../checks/requests.js';
 import type { SimulatedMember } from '../../world/member.js';
 import type { Stream } from '../../world/random.js';
-import { STORE_REQUEST_KINDS, type StoreRequestKind } from '../../world/scenario.js';
+import { STORE_REQUEST_KINDS, type StoreAsk } from '../../world/scenario.js';
 import type { World } from '../../world/world.js';
 import type { RetryingCaller } from './caller.js';
 import { LeaseHolder } from './lease-holder.js';
@@ -103,7 +103,7 @@ export class StoreClient {
     else this.#execute(this.#operation(kind));
   }
 
-  #drawKind(): StoreRequestKind {
+  #drawKind(): StoreAsk {
     const { storeMix } = this.#world.scenario;
     let draw = this.#random.between(
       0,
@@ -112,7 +112,7 @@ export class StoreClient {
     return STORE_REQUEST_KINDS.find((kind) => (draw -= storeMix[kind]) < 0) ?? 'put';
   }
 
-  #operation(kind: Exclude<StoreRequestKind, 'range'>): RecordedRequest['operation'] {
+  #operation(kind: Exclude<StoreAsk, 'range'>): RecordedRequest['operation'] {
     const { nowMs } = this.#world.schedule;
     switch (kind) {
       case 'put':

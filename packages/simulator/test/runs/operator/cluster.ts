@@ -193,7 +193,7 @@ export class OperatedMember {
       trace: noTrace,
       random: site.random,
       clock: { nowMs: () => site.schedule.nowMs },
-      calendar: { dateMs: () => site.dateMs, uptimeMs: () => 0 },
+      wallClock: { dateMs: () => site.dateMs, uptimeMs: () => 0 },
     };
   }
 

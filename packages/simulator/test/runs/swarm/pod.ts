@@ -254,8 +254,8 @@ export class Pod {
     const loop = new MemberLoop(schedule, { runInProcess: enter, wake: enter, drawTurnDelayMs: () => 0 }, 1);
     const peering = { peerAddress: this.address, initialPeers: peers, isIdGiven: isListed };
     const options = replicaOptions(scenario, identity, peering);
-    const calendar = { dateMs: () => seams.clock.nowMs(), uptimeMs: () => 0 };
-    const { driver, input } = wireDriver(options, { ...seams, calendar, loop, network: endpoint }, recovered, {
+    const wallClock = { dateMs: () => seams.clock.nowMs(), uptimeMs: () => 0 };
+    const { driver, input } = wireDriver(options, { ...seams, wallClock, loop, network: endpoint }, recovered, {
       halted: (reason) => schedule.after(0, () => enter(() => this.#halted(reason))),
       faulted: (error) => {
         throw error;

@@ -53,11 +53,8 @@ export function SaveDialog({ name, base, current, value, onSettled, onClose }: P
   const key = toArgument(name);
   const save = async (): Promise<void> => {
     try {
-      const { revision } = await call('keys/put', {
-        key,
-        value: toArgument(value),
-        ifRevision: theirs?.modRevision ?? 0,
-      });
+      const ifRevision = theirs?.modRevision ?? 0;
+      const { revision } = await call('keys/put', { key, value: toArgument(value), ifRevision });
       toastWithUndo(`Saved as ${atRevision(revision)}.`, { keys: [key] }, revision);
       onSettled();
     } catch (error) {
