@@ -82,7 +82,7 @@ const restoreOptions = checks.record<RestoreOptions>({
 });
 
 /** The restore options, validated and with defaults filled in. */
-export interface RestoredClusterPlan {
+export interface CheckedRestore {
   readonly source: SavedState;
   readonly dir: string;
   readonly name: string;
@@ -98,7 +98,7 @@ export interface RestoredClusterPlan {
  * Validates the options of restore() and fills in the defaults. Throws a QuorateError `invalid-argument` if an option or the member list is
  * invalid.
  */
-export function planRestore(given: RestoreOptions): RestoredClusterPlan {
+export function planRestore(given: RestoreOptions): CheckedRestore {
   const options = restoreOptions('', given);
   const { source, dir, name = 'default', bumpRevision = 0, segmentBytes = SEGMENT_BYTES_DEFAULT } = options;
   const { members = [{ name, peerAddress: '' }], requireDigest = false } = options;

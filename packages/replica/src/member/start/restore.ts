@@ -29,8 +29,8 @@ import {
 import { REVISION_MAX, StateCopy, StateSummary } from '@quorate/store';
 import { IDENTITY_FILE, SNAPSHOT_DIRECTORY, type SnapshotHeader, TEMPORARY_SUFFIX, WAL_DIRECTORY } from '@quorate/wal';
 import {
+  type CheckedRestore,
   planRestore,
-  type RestoredClusterPlan,
   type RestoreOptions,
   type SavedState,
   savedState,
@@ -105,10 +105,7 @@ export async function restoreConverted(options: RestoreOptions, conversion: Conv
 
 type SourceReader = SavedStateReader | ConvertedStateReader;
 
-async function copyState(
-  plan: RestoredClusterPlan,
-  readerFor: (sink: StateCopy) => SourceReader,
-): Promise<RestoreResult> {
+async function copyState(plan: CheckedRestore, readerFor: (sink: StateCopy) => SourceReader): Promise<RestoreResult> {
   const output = new ChunkBuffer();
   const copy = new RestoredCopy(plan, () => reader, output);
   const reader: SourceReader = readerFor(copy);
@@ -174,11 +171,11 @@ export function checkRestore(options: RestoreOptions): void {
 
 /** A StateCopy that also validates the restore options against the snapshot, as soon as the snapshot's header has been read. */
 class RestoredCopy extends StateCopy {
-  readonly #plan: RestoredClusterPlan;
+  readonly #plan: CheckedRestore;
   readonly #source: () => SourceReader;
   readonly #output: ChunkBuffer;
 
-  constructor(plan: RestoredClusterPlan, saved: () => SourceReader, output: ChunkBuffer) {
+  constructor(plan: CheckedRestore, saved: () => SourceReader, output: ChunkBuffer) {
     super(nodePlatform, plan.bumpRevision, (piece) => output.add(piece));
     this.#plan = plan;
     this.#source = saved;
@@ -241,7 +238,7 @@ interface OpenTarget {
 
 /** The data directory being restored. It is created on the first write, and deleted if the backup turns out to be corrupt. */
 class RestoreTarget {
-  readonly #plan: RestoredClusterPlan;
+  readonly #plan: CheckedRestore;
   readonly #source: () => SnapshotHeader | undefined;
   #open: OpenTarget | undefined;
   #isNew = false;
@@ -250,7 +247,7 @@ class RestoreTarget {
   /** The error of the first write that failed. */
   failure: unknown;
 
-  constructor(plan: RestoredClusterPlan, saved: () => SnapshotHeader | undefined) {
+  constructor(plan: CheckedRestore, saved: () => SnapshotHeader | undefined) {
     this.#plan = plan;
     this.#source = saved;
   }
@@ -351,7 +348,7 @@ async function chownToOwner(dir: string, isNew: boolean): Promise<void> {
 }
 
 /** Names the restored state. Backups that different members took at the same log position hold the same state, and get the same name. */
-function digestOf(saved: SnapshotHeader | undefined, { bumpRevision }: RestoredClusterPlan): string {
+function digestOf(saved: SnapshotHeader | undefined, { bumpRevision }: CheckedRestore): string {
   assert(saved !== undefined, 'the header precedes the state');
   const position = [saved.ids.clusterId, saved.metadata.index, saved.metadata.term, bumpRevision];
   return createHash('sha256').update(position.join(' ')).digest('hex').slice(0, DIGEST_DIGITS);
