@@ -95,7 +95,7 @@ export class UnreadResponses {
   }
 
   set(name: string, reader: ResponseReader, bytes: number): void {
-    const account = this.#accounts.get(name) ?? {
+    const account: Account = this.#accounts.get(name) ?? {
       bytes: 0,
       smallBacklogBytes: 0,
       backlogs: new Map(),
@@ -112,7 +112,7 @@ export class UnreadResponses {
       }
     }
     account.smallBacklogBytes += bytesIfSmall(bytes) - bytesIfSmall(backlog.bytes);
-    if (more <= 0) backlog.movedMs = performance.now();
+    if (more <= 0) backlog.lastProgressMs = performance.now();
     backlog.bytes = bytes;
     account.bytes += more;
     this.used += more;
