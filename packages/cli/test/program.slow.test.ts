@@ -1,11 +1,16 @@
 /** Tests the CLI's stdout, stderr and exit codes against fake members on real sockets. */
 import assert from 'node:assert/strict';
-import { type SpawnSyncReturns, spawnSync } from 'node:child_process';
+import { type SpawnSyncReturns, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { directDoor, type ServedDoor } from '@quorate/replica';
 import { formatAddress, settingKeys, settings } from '@quorate/server/config';
 import { Callers, HttpApi, HttpServer } from '@quorate/server/internal';
+import { waitUntil } from '@quorate/testkit';
 import { quorate, unusedAddress } from '@quorate/testkit/servers/command-line';
 import { FakeMember, info } from '@quorate/testkit/servers/fake-member';
 import { type Mode, testModes } from '@quorate/testkit/servers/modes';
@@ -298,8 +303,8 @@ function moduleUrl(code: string): string {
   return `data:text/javascript,${encodeURIComponent(code)}`;
 }
 
-/** Runs the bundled program, and fails it if `unwanted` matches an imported module's name, or a source file that is bundled in it. */
-function startWithout(unwanted: RegExp, ...argv: readonly string[]): SpawnSyncReturns<string> {
+/** Returns flags of Node.js that fail a program if `unwanted` matches an imported module's name, or a source file that is bundled in it. */
+function flagsToRefuse(unwanted: RegExp): string[] {
   const hooks = `import { existsSync, readFileSync } from 'node:fs';
   export const resolve = async (name, context, next) => {
     const resolved = await next(name, context);
@@ -310,8 +315,11 @@ function startWithout(unwanted: RegExp, ...argv: readonly string[]): SpawnSyncRe
   };`;
   const register = `import { register } from 'node:module'; register(${JSON.stringify(moduleUrl(hooks))});`;
   // Node.js 26 deprecates register(), and 20 lacks its successor.
-  const flags = ['--disable-warning=DEP0205', '--import', moduleUrl(register)];
-  return spawnSync(process.execPath, [...flags, BIN, ...argv], { encoding: 'utf8' });
+  return ['--disable-warning=DEP0205', '--import', moduleUrl(register)];
+}
+
+function startWithout(unwanted: RegExp, ...argv: readonly string[]): SpawnSyncReturns<string> {
+  return spawnSync(process.execPath, [...flagsToRefuse(unwanted), BIN, ...argv], { encoding: 'utf8' });
 }
 
 test('--help loads no client', () => {
@@ -321,7 +329,7 @@ test('--help loads no client', () => {
 
 test('get loads nothing of a member', async () => {
   const { status: code, stderr } = startWithout(
-    /packages\/(replica\/src\/(?!adapters\/)|store\/|raft\/|grpc\/src\/http2\/connection)|^node:v8$/,
+    /packages\/(replica\/|core\/|wal\/|backup\/|transport\/src\/wire\/|store\/|raft\/|grpc\/src\/http2\/connection)|^node:v8$/,
     'get',
     'a',
     '-e',
@@ -382,4 +390,24 @@ test('without a command it says what Quorate is, and what to type', async () => 
   assert.deepEqual([code, out], [2, '']);
   assert.match(err, /^Quorate \d.* key-value store/);
   for (const command of ['quorate dev', 'quorate serve', 'quorate --help']) assert.ok(err.includes(command), command);
+});
+
+test('a start without TLS and a backup loads the code of neither', async () => {
+  const folder = mkdtempSync(path.join(tmpdir(), 'quorate-loading-'));
+  const unwanted = /packages\/(backup\/src\/(?!common\/options)|io\/src\/tls\/(?!revocations|der))/;
+  const address = await unusedAddress();
+  const argv = ['serve', '--name', 'a', '--data-dir', folder, '--listen', address];
+  const child = spawn(process.execPath, [...flagsToRefuse(unwanted), BIN, ...argv]);
+  const ended = once(child, 'close');
+  let output = '';
+  for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (output += String(text)));
+  try {
+    const isReady = async () => (await fetch(`http://${address}/readyz`).catch(() => undefined))?.ok === true;
+    await waitUntil(async () => child.exitCode !== null || (await isReady()));
+    assert.equal(child.exitCode, null, output);
+  } finally {
+    child.kill('SIGKILL');
+    await ended;
+    rmSync(folder, { recursive: true });
+  }
 });

@@ -14,6 +14,7 @@ export {
   type PeerRefusal,
 } from './interfaces/network.js';
 export type { Random, RandomStream } from './interfaces/random.js';
+export { CIPHER_SUITES } from './interfaces/tls-ciphers.js';
 export type { TlsOptions } from './interfaces/tls-options.js';
 export { noTrace, type Trace, type TraceEventName, type TraceEvents, type Tracer } from './interfaces/trace.js';
 export { LockRenewer, type Ownership } from './ownership/ownership.js';

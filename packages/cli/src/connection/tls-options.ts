@@ -9,7 +9,7 @@ import type * as nodeTls from 'node:tls';
 import { unreadableFileMessage } from '@quorate/api/common';
 import { checkKeyPair, describeWrongPurpose, parseTrustAnchors, type TlsFile } from '@quorate/api/tls-files';
 import type { TlsOptions } from '@quorate/client';
-import { readRevocations, revocationIdOf } from '@quorate/io/tls';
+import { readRevocations, revocationIdOf } from '@quorate/io/revocations';
 import { stripQuotesAndComment, TLS_DIR_FILES } from '@quorate/server/config';
 import type { CallSecurity } from '@quorate/server/tls/call-security';
 import { type Command, Option } from 'commander';

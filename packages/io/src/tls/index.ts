@@ -1,7 +1,6 @@
 /** Certificates and revocation lists. Import this entry point lazily, because loading node:tls slows a start. */
 
 export { TlsAcceptor, type TlsAcceptorOptions } from './acceptor.js';
-export { CIPHER_SUITES } from './ciphers.js';
 export { TlsCredentials, type TlsListener } from './credentials.js';
 export { tlsReason } from './errors.js';
 export { type Expiry, watchExpiry } from './expiry.js';

@@ -12,9 +12,9 @@ import {
   type TlsFile,
   trustAnchorOf,
 } from '@quorate/api/tls-files';
+import { opensslCiphers } from '../interfaces/tls-ciphers.js';
 import type { TlsOptions } from '../interfaces/tls-options.js';
 import { chainTo } from './chain.js';
-import { opensslCiphers } from './ciphers.js';
 import { mergeRevocations, type Revocations, readRevocations } from './revocations.js';
 
 /** The content of each file that exists, by path. */

@@ -4,7 +4,7 @@ import type { Check, FieldChecks } from '@quorate/api/arguments';
 import type { BackupOptions } from '@quorate/backup/options';
 import { CHECK_INTERVAL_MS, LEARNERS_MAX, type QuotaOptions, SNAPSHOT_LOG_BYTES_MIN } from '@quorate/core';
 import type { TlsOptions, Trace } from '@quorate/io';
-import { CIPHER_SUITES } from '@quorate/io/tls';
+import { CIPHER_SUITES } from '@quorate/io';
 import { parseAddress } from '@quorate/transport/tcp';
 import { ADDRESS_CHARS_MAX, VERSIONS } from '@quorate/transport/wire';
 import { SEGMENT_BYTES_DEFAULT } from '@quorate/wal';
