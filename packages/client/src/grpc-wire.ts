@@ -27,7 +27,7 @@ const LEASE_LOST_MESSAGES = {
 } as const;
 
 /** The abort reason of a lost lease. It has the same `code` as in an embedded store, and etcd's gRPC status. */
-class LeaseLostError extends ClientError {
+class LeaseLoss extends ClientError {
   override readonly code = 'lock-lost';
 }
 
@@ -51,8 +51,7 @@ export class GrpcWire implements Wire {
       // pause too.
       isElsewhere: () => config.origins.some((origin) => socketPathOf(origin) === undefined),
       idle: () => this.#renewals.end(),
-      lossOf: (loss, options) =>
-        new LeaseLostError(GRPC_CODES.NOT_FOUND, 'rejected', LEASE_LOST_MESSAGES[loss], options),
+      lossOf: (loss, options) => new LeaseLoss(GRPC_CODES.NOT_FOUND, 'rejected', LEASE_LOST_MESSAGES[loss], options),
     });
     this.calls = new Calls(config, this.leases);
     this.#renewals = new Renewals(this.calls);

@@ -4,8 +4,7 @@
  * - An entry whose index is already in the log replaces the old entry and all later entries. Truncated entries therefore never come back
  *   [B32].
  * - An entry is committed once a recorded commit index covers it. takeCommitted() returns only those entries, because the others may still
- *   be
- *   replaced.
+ *   be replaced.
  * - Replay fails if a record contradicts earlier records [B31] [B38] [B44] [B50].
  */
 import type { Entry, HardState } from '@quorate/raft';

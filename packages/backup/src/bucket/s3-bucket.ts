@@ -32,6 +32,7 @@ interface S3Request {
   /** The path and query after the bucket's address. */
   readonly path: string;
   readonly body?: Uint8Array;
+  /** Maximum size of the response. */
   readonly bytesMax?: number;
   readonly signal: AbortSignal | undefined;
 }

@@ -98,7 +98,7 @@ export class DestinationMonitor {
   }
 }
 
-/** Returns a warning if the member has found the backup stale, or has found it missing and the older files have not come back. */
+/** Returns a warning if the bucket lacks entries that were reported as uploaded, or was found empty and still lacks the older files. */
 export function destinationWarning({ start, replica, ids }: MemberContext, earliestMs?: number): string | undefined {
   const { foundMissingAtMs, hasFoundStaleBackup } = start;
   const name = replica.state.directory.get(ids.memberId)?.name ?? 'this member';

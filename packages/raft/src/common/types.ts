@@ -213,11 +213,9 @@ export interface ReadState {
  *
  * 1. Send `messages` at once. Send `install-snapshot` before applying any of `committedEntries`.
  * 2. Write `snapshot`, `hardState` and `entries` to the log, in this order and as one write. When this and all earlier writes are durable,
- *    send
- *    `messagesAfterPersist`, then call persisted(id). Several Readys may be in flight, and become durable in the order of their ids.
+ *    send `messagesAfterPersist`, then call persisted(id). Several Readys may be in flight, and become durable in the order of their ids.
  * 3. Restore the state machine from `snapshot`, or apply `committedEntries` in order; a Ready never contains both. Call applyConfigChange()
- *    for
- *    `config` entries, and applied(index) at the end.
+ *    for `config` entries, and applied(index) at the end.
  * 4. Serve `readStates` once the state machine has applied their index.
  *
  * Step 3 need not wait for step 2: committed entries may be applied before they are durable here.
