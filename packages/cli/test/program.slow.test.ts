@@ -394,7 +394,8 @@ test('without a command it says what Quorate is, and what to type', async () => 
 
 test('a start without TLS and a backup loads the code of neither', async () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-loading-'));
-  const unwanted = /packages\/(backup\/src\/(?!common\/options)|io\/src\/tls\/(?!revocations|der))/;
+  // The conversion serves etcd's Snapshot call, which needs no backup settings.
+  const unwanted = /packages\/(backup\/src\/(?!common\/options|etcd-conversion)|io\/src\/tls\/(?!revocations|der))/;
   const address = await unusedAddress();
   const argv = ['serve', '--name', 'a', '--data-dir', folder, '--listen', address];
   const child = spawn(process.execPath, [...flagsToRefuse(unwanted), BIN, ...argv]);

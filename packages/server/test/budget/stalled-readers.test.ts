@@ -12,7 +12,7 @@ for (const [bytesPerStep, isDropped] of [
     const clock = t.mock.method(performance, 'now', () => nowMs);
     const unread = new UnreadResponses(1_000_000);
     const reasons: string[] = [];
-    const reader = { drop: (reason: string) => void reasons.push(reason) };
+    const reader = { drop: (reason: string) => void reasons.push(reason), nextResponseKind: () => 'any' as const };
     let bytes = 4_000_000;
     unread.set('caller', reader, bytes);
     for (; nowMs < 10_000; nowMs += 100) {
