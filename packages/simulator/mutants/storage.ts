@@ -4,6 +4,9 @@ import { coreTest, inCore, inIo, inRaft, inWal, ioTest, type Mutant, raftTest, w
 /** The simulator cannot detect bugs in directory locking, because each simulated member has its own disk. */
 const LOCKS = 'who uses a directory is known to the operating system alone';
 
+/** Turns off the comparison of histories [M9], which would keep the two clusters apart and so hide the defect. */
+const WITHOUT_HISTORY_CHECK = inCore('wire-driver', 'history: () => driver().replica.directoryIds,', '');
+
 export const storage: readonly Mutant[] = [
   {
     bug: 'own',
@@ -93,7 +96,7 @@ export const storage: readonly Mutant[] = [
     planted:
       'bootstrap: whoever answers a member with an empty directory goes by what it has applied, and not by what stands in its log',
     kind: 'safety',
-    edits: [inCore('members/peer-view', 'return found;', 'return [];')],
+    edits: [inCore('members/peer-view', 'return found;', 'return [];'), WITHOUT_HISTORY_CHECK],
     test: coreTest('members/peer-view'),
   },
   {
@@ -108,6 +111,7 @@ export const storage: readonly Mutant[] = [
         'if (this.#halted || isUnknownPeer(from, this.#options.memberId, this.#state))',
         'if (this.#halted)',
       ),
+      WITHOUT_HISTORY_CHECK,
     ],
     test: coreTest('stop-conditions'),
   },
@@ -117,7 +121,10 @@ export const storage: readonly Mutant[] = [
     planted:
       'stop conditions: whoever has bootstrapped a cluster alone, and again with an empty directory, goes on beside those added since',
     kind: 'liveness',
-    edits: [inCore('stop-conditions', 'if (!isUnknownPeer(id, self, state))', 'if (id !== self)')],
+    edits: [
+      inCore('stop-conditions', 'if (!isUnknownPeer(id, self, state))', 'if (id !== self)'),
+      WITHOUT_HISTORY_CHECK,
+    ],
     test: coreTest('stop-conditions'),
   },
   {
