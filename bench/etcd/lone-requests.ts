@@ -2,7 +2,8 @@
  * Measures requests that arrive alone, in etcd, in Quorate, and in three bare Node.js processes (bare-member.ts). The bare processes show
  * the least time and memory that any store in Node.js needs on this machine.
  *
- * All three clusters are new and run at the same time. They take turns, so that each gets one put and one linearizable read a second.
+ * All three clusters are new and run at the same time. They take turns, so that each gets one put and one linearizable read a second. Each
+ * cluster then serves WARM_UP_REQUESTS at full speed, and is measured again.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -17,10 +18,11 @@ import { spreadKey, VALUE } from '../load/fill.js';
 import { framed } from '../load/h2load.js';
 import { headerBlock, LoadConnection } from '../load/load-connection.js';
 import { withCluster } from './cluster.js';
-import { median } from './statistics.js';
+import { median, shown } from './statistics.js';
 import { residentBytes, type System, type SystemMember } from './systems.js';
 
 const BARE_MEMBER = fileURLToPath(new URL('bare-member.js', import.meta.url));
+const WARM_UP_REQUESTS = 3_000;
 const KINDS = ['put', 'read'] as const;
 type Kind = (typeof KINDS)[number];
 
@@ -101,6 +103,15 @@ async function inTurns(sides: readonly Side[], seconds: number): Promise<LoneFig
   }));
 }
 
+async function coldAndWarm(sides: readonly Side[], seconds: number): Promise<LoneFigures[]> {
+  const cold = await inTurns(sides, seconds);
+  for (const side of sides) {
+    for (let sent = 0; sent < WARM_UP_REQUESTS; sent += KINDS.length) for (const kind of KINDS) await side.call(kind);
+  }
+  const warmed = sides.map((side) => ({ ...side, name: `${side.name}, after ${shown(WARM_UP_REQUESTS)} requests` }));
+  return [...cold, ...(await inTurns(warmed, seconds))];
+}
+
 export async function measureLoneRequests(seconds: number, timeoutMs: number): Promise<LoneFigures[]> {
   const cleanUps: (() => void)[] = [];
   const cleanUp = (): void => {
@@ -110,7 +121,7 @@ export async function measureLoneRequests(seconds: number, timeoutMs: number): P
   try {
     return await withCluster('etcd', { timeoutMs }, (etcd, etcdLeader) =>
       withCluster('quorate', { timeoutMs }, async (quorate, leader) =>
-        inTurns(
+        coldAndWarm(
           [await connectTo(etcd, etcdLeader), await connectTo(quorate, leader), await startBare(cleanUps)],
           seconds,
         ),
