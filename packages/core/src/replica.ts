@@ -230,6 +230,7 @@ export class Replica implements NetworkInput {
       state: () => this.#state,
       priorities: () => this.#priorities,
       checks: () => this.checks,
+      quarantine: () => this.quarantine,
       nowTick: () => this.#nowTick,
       deadlineTick: () => this.#deadline(),
       refusal: () => this.#refusal(),

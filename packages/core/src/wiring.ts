@@ -48,6 +48,7 @@ export interface ReplicaComponents {
   readonly state: () => StateMachine;
   readonly priorities: () => Priorities;
   readonly checks: () => MemberChecks;
+  readonly quarantine: () => Quarantine;
   readonly nowTick: () => number;
   readonly deadlineTick: () => number;
   readonly refusal: () => Failure | undefined;
@@ -66,6 +67,7 @@ export function makeSnapshots(parts: ReplicaComponents, newest: SnapshotFile | u
     window: parts.window,
     state,
     isOtherHistory: (other) => directories.contradicts(other),
+    isStateSuspect: () => parts.quarantine().isStateSuspect,
     maySendSnapshotTo: (to) => parts.checks().maySendSnapshotTo(to),
     sendPeer: (to, message) => outbox.sendPeer(to, message),
     failed: parts.halt,

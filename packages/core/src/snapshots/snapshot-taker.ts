@@ -6,6 +6,8 @@
  * - A restart replays at most about one snapshot's worth of log.
  * - Snapshots write no more bytes to disk than that log has, or up to twice as many while the state is growing.
  *
+ * An early snapshot does not wait for the log's minimum size. It must halve the bytes that a restart reads (snapshots.ts).
+ *
  * The state is frozen in O(1) and written in slices, with a byte limit per tick, while the member keeps serving writes. The file is
  * finalised only when the local log is durable up to the snapshot's index. Otherwise a crash could leave a snapshot ahead of its log. The
  * entries that the snapshot covers are deleted only after the file is durable [B36] [B41] [B65].

@@ -8,7 +8,7 @@ import type { Clock, Disk, DiskError, Platform, Random, Tracer } from '@quorate/
 import type { InstallSnapshotMessage, MemberId, Message, Raft } from '@quorate/raft';
 import type { PeerMessage, SnapshotAck, SnapshotBegin, SnapshotChunk } from '@quorate/transport/wire';
 import type { SnapshotFile, Wal } from '@quorate/wal';
-import { REPLICA_LIMITS } from '../common/limits.js';
+import { REPLICA_LIMITS, SNAPSHOT_LOG_BYTES_MIN } from '../common/limits.js';
 import type { ReplicaOptions } from '../common/options.js';
 import type { LogWindow } from '../compaction/log-window.js';
 import type { StateMachine } from '../state/state-machine.js';
@@ -28,6 +28,11 @@ const TRANSFER_ID_BOUND = 2 ** 52;
  * voter uses 8/8 of the base threshold, the second 9/8, and the third 10/8.
  */
 const SNAPSHOT_STAGGER = 8;
+/** Pause before an early snapshot, for each MiB of the state. The pause keeps early snapshots at a few percent of the CPU time. */
+const EARLY_PAUSE_MS_PER_MIB = 1_000;
+const EARLY_PAUSE_MS_MIN = 2_000;
+/** Bytes that an early snapshot must spare a restart, as a share of the regular threshold: 4 MiB, or more if that was raised. */
+const EARLY_SAVED_SHARE = 1 / 8;
 
 export interface SnapshotsDependencies {
   readonly disk: Disk;
@@ -43,6 +48,8 @@ export interface SnapshotsDependencies {
   readonly isOtherHistory: (state: StateMachine) => boolean;
   /** Whether this member may begin to send its state to `to`. */
   readonly maySendSnapshotTo: (to: MemberId) => boolean;
+  /** Whether a comparison of the members suggests that this member's state may be wrong. */
+  readonly isStateSuspect: () => boolean;
   sendPeer(to: MemberId, message: PeerMessage): void;
   /** The disk failed: this member must stop. */
   failed(error: DiskError): void;
@@ -72,8 +79,14 @@ export class Snapshots {
   #aborted = false;
   /** True if the next tick starts a snapshot, however short the log is. */
   #isRequested = false;
-  /** True if the snapshot that is being taken was requested by takeSoon(), not triggered by the log's size. */
+  /** True if the snapshot that is being taken is an early one or was requested by takeSoon(). Its failure does not halt the member. */
   #isOnDemand = false;
+  /** Ticks since the member started, or began its last snapshot. */
+  #ticksSinceBegun = 0;
+  /** Keyspace.likelyStreamBytes when the last snapshot began. */
+  #estimatedBytes = 0;
+  /** Bytes by which the last snapshot exceeded that estimate, which omits users and sessions. Undefined if that snapshot has not succeeded. */
+  #uncountedBytes: number | undefined = 0;
   takenTotal = 0;
   /** Whether the data directory holds a state that was saved because a received snapshot contradicted it. */
   hasFormerState: boolean;
@@ -125,6 +138,7 @@ export class Snapshots {
     });
     const taken = (snapshot: SnapshotFile): void => {
       this.takenTotal += 1;
+      this.#uncountedBytes = Math.max(0, snapshot.bytes - this.#estimatedBytes);
       this.#supersede(snapshot);
     };
     // Only log these two failures. A requested snapshot replaces a damaged file, and `not-found` means that another program removes files.
@@ -215,6 +229,7 @@ export class Snapshots {
     this.#sender.tick();
     this.#receiver.tick(this.#deps.raft);
     this.#taker.tick();
+    this.#ticksSinceBegun += 1;
     this.#maybeTake();
   }
 
@@ -332,15 +347,48 @@ export class Snapshots {
   }
 
   #maybeTake(): void {
-    if (this.#taker.active || this.#receiver.active || !(this.#isRequested || this.#isDue())) return;
+    if (this.#taker.active || this.#receiver.active) return;
+    if (!(this.#isRequested || this.#isDue() || (this.#wouldHalveRestart() && this.#mayDropLogEarly()))) return;
     this.#isRequested = false;
     this.#isOnDemand = !this.#isDue();
+    this.#ticksSinceBegun = 0;
+    this.#estimatedBytes = this.#deps.state().store.keyspace.likelyStreamBytes;
+    this.#uncountedBytes = undefined;
     this.#coveredWorkBytes = this.#deps.state().workBytes;
     this.#taker.start(this.#deps.state().freeze(this.#options.memberId));
   }
 
+  /** Bytes of log that a restart would replay, with the work of their entries. */
+  get #replayBytes(): number {
+    return this.#deps.wal.bytesAfter(this.index) + this.#deps.state().workBytes - this.#coveredWorkBytes;
+  }
+
+  /** Whether an early snapshot pays: a restart would read twice the state's size, as after a queue's jobs are done or compacted. */
+  #wouldHalveRestart(): boolean {
+    const { store, appliedIndex } = this.#deps.state();
+    if (appliedIndex <= this.index || this.#uncountedBytes === undefined) return false;
+    const { tickMs, snapshotLogBytesMin } = this.#options;
+    const stateBytes = store.keyspace.likelyStreamBytes + this.#uncountedBytes;
+    const pauseMs = Math.max(EARLY_PAUSE_MS_MIN, (stateBytes / 2 ** 20) * EARLY_PAUSE_MS_PER_MIB);
+    if (this.#ticksSinceBegun * tickMs < pauseMs) return false;
+    const savedBytes = (this.#newest?.bytes ?? 0) + this.#replayBytes - stateBytes;
+    const savedBytesMin = Math.max(snapshotLogBytesMin, SNAPSHOT_LOG_BYTES_MIN) * EARLY_SAVED_SHARE;
+    return savedBytes >= Math.max(savedBytesMin, stateBytes) * this.#staggerFactor();
+  }
+
+  #mayDropLogEarly(): boolean {
+    // A restart undoes a flipped bit in memory, unless a snapshot has stored it.
+    if (this.#deps.isStateSuspect()) return false;
+    const { directory, appliedIndex } = this.#deps.state();
+    if (directory.timeline === undefined) return true;
+    // After a restart, the backup can upload only the entries that follow the snapshot. A member that runs without its backup settings for
+    // a while, as in a maintenance script, has uploaded nothing.
+    const { neededFrom } = this.#deps.window;
+    return Number.isFinite(neededFrom) && neededFrom >= appliedIndex;
+  }
+
   #isDue(): boolean {
-    const { store, workBytes, appliedIndex } = this.#deps.state();
+    const { store, appliedIndex } = this.#deps.state();
     if (appliedIndex <= this.index) return false;
     // Take a snapshot when the log outgrows the serialised state or the last snapshot, whichever is smaller. Without the second limit, a
     // growing state could postpone snapshots forever.
@@ -348,7 +396,7 @@ export class Snapshots {
     // The state's size in memory would be a poor threshold: it can be three times the serialised size, so restarts would replay more log.
     const bytes = Math.min(store.streamBytes, this.#newest?.bytes ?? 0);
     const dueBytes = Math.max(this.#options.snapshotLogBytesMin, bytes) * this.#staggerFactor();
-    return this.#deps.wal.bytesAfter(this.index) + workBytes - this.#coveredWorkBytes >= dueBytes;
+    return this.#replayBytes >= dueBytes;
   }
 
   /**

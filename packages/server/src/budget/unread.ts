@@ -137,9 +137,9 @@ export class UnreadResponses {
   /** Drops stalled responses of the callers that are above their share. */
   dropStalled(nowMs: number): void {
     for (const account of this.#accounts.values()) {
-      for (const [reader, { lastProgressMs: movedMs }] of account.backlogs) {
+      for (const [reader, { lastProgressMs }] of account.backlogs) {
         if (account.bytes <= this.#share) break;
-        if (nowMs - movedMs >= STALLED_MS) this.#drop(reader);
+        if (nowMs - lastProgressMs >= STALLED_MS) this.#drop(reader);
       }
     }
     this.#wakeWaiters();

@@ -239,7 +239,7 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   snapshotLogBytesMin: setting(
     'QUORATE_SNAPSHOT_LOG_BYTES',
     size(1, 1024 * 1024 * MEBIBYTE),
-    'size that the log must have before a snapshot is taken',
+    'size that the log must have before a regular snapshot is taken',
     { default: 32 * MEBIBYTE, option: 'snapshotLogBytesMin', etcd: '--snapshot-count' },
   ),
   segmentBytes: setting('QUORATE_SEGMENT_BYTES', size(64 * 1024, 1024 * MEBIBYTE), 'size of a log file', {

@@ -318,6 +318,15 @@ export class Keyspace {
     return keyBytes + this.versions.count + this.slots.reservedBytes + this.changes.deletions * DELETION_HEAP_BYTES;
   }
 
+  /** Like streamBytes, but also leaves out the memory overhead of history, so the estimate may err in both directions. */
+  get likelyStreamBytes(): number {
+    const { liveCount } = this.tree;
+    const deletedKeys = this.keys.count - liveCount;
+    const oldVersions = this.versions.count - liveCount;
+    const overheadBytes = deletedKeys * KEY_OVERHEAD_BYTES + oldVersions * VERSION_OVERHEAD_BYTES;
+    return Math.max(0, this.streamBytes - overheadBytes);
+  }
+
   /** See Store.streamBytes. */
   get streamBytes(): number {
     const bytes = Math.max(this.slabs.liveBytes, this.bytes - this.tree.liveCount * MEMORY_ONLY_BYTES_PER_KEY);

@@ -107,7 +107,10 @@ export interface Tuning extends RepairTuning {
   readonly historyRetentionRevisions: number;
   /** Memory limit for history in bytes, whatever the `historyMode`. Default: 64 MiB or a quarter of `quotaBytes`, whichever is smaller. */
   readonly historyBytesMax: number;
-  /** Minimum growth of the log between snapshots, in bytes. Default 32 MiB. */
+  /**
+   * Minimum growth of the log between regular snapshots, in bytes. Default 32 MiB. A snapshot may come earlier if it spares a restart
+   * an eighth of this, and at least 4 MiB.
+   */
   readonly snapshotLogBytesMin: number;
   /** Rate limit for sending snapshots to other members, in bytes per second. Default 256 MiB. */
   readonly snapshotBytesPerSecondMax: number;
