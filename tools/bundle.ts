@@ -18,6 +18,7 @@ import { copyFileSync, mkdirSync, readdirSync, rmSync, statSync } from 'node:fs'
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { InputOptions, Plugin, SourceDescription } from 'rolldown';
+import { mergingChunks } from './chunks.js';
 import { isDependency, packagesWith } from './files.js';
 import { LIBRARIES } from './libraries.js';
 import { buildPage, PAGE_INPUTS, PAGE_LICENSES, PAGE_MODULE } from './page.js';
@@ -58,7 +59,7 @@ function isUpToDate(): boolean {
   const tools = [
     SELF,
     PAGE_MODULE,
-    ...['plain-members.js', 'source-maps.js'].map((name) => path.join(path.dirname(SELF), name)),
+    ...['chunks.js', 'plain-members.js', 'source-maps.js'].map((name) => path.join(path.dirname(SELF), name)),
   ].map(modifiedMs);
   const names = Object.keys({ ...PROGRAM_ENTRIES, ...LIBRARY_ENTRIES });
   const outputs = names.map((name) => modifiedMs(path.join(PROGRAMS, `${name}.js`)));
@@ -95,18 +96,21 @@ const ASCII_ONLY: Plugin = {
 };
 
 /** Writes one bundle, and returns the names of its files. */
-async function write(options: InputOptions): Promise<readonly string[]> {
+async function write(options: InputOptions, mergesChunks = false): Promise<readonly string[]> {
   // Import late: rolldown takes a quarter of a second to load.
   const { rolldown } = await import('rolldown');
   const copied = new Set<string>();
   const build = await rolldown({
     ...options,
     platform: 'node',
+    // The merging requires this mode. It adds no export, which public-api.slow.test.ts checks.
+    ...(mergesChunks && { preserveEntrySignatures: 'allow-extension' }),
     external: isDependency,
     makeAbsoluteExternalsRelative: false,
     plugins: [SOURCE_MAPS, options.plugins, keepingCommonJs(copied), ASCII_ONLY],
   });
-  const { output } = await build.write({ dir: PROGRAMS, format: 'esm', comments: false, ...MAP_OPTIONS });
+  const merging = mergesChunks ? mergingChunks(await build.generate()) : {};
+  const { output } = await build.write({ dir: PROGRAMS, format: 'esm', comments: false, ...merging, ...MAP_OPTIONS });
   await build.close();
   return [...output.map(({ fileName }) => fileName), ...copied];
 }
@@ -123,7 +127,7 @@ async function bundle(): Promise<void> {
     optimization: { inlineConst: { mode: 'all', pass: 3 } },
     plugins: [{ name: 'plain-members', transform: { filter: { code: 'this.#' }, handler } }],
   });
-  const written = new Set([LICENSES, ...programs, ...(await write({ input: LIBRARY_ENTRIES }))]);
+  const written = new Set([LICENSES, ...programs, ...(await write({ input: LIBRARY_ENTRIES }, true))]);
   copyFileSync(PAGE_LICENSES, path.join(PROGRAMS, LICENSES));
   for (const name of readdirSync(PROGRAMS)) if (!written.has(name)) rmSync(path.join(PROGRAMS, name));
 }

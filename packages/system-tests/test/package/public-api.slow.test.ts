@@ -40,6 +40,20 @@ describe('every released name still exists', () => {
   }
 });
 
+describe('the bundler adds no export', () => {
+  for (const section of RELEASED.keys()) {
+    if (!section.endsWith('.js')) continue;
+    it(section, async () => {
+      const bundle = (await import(new URL(`packages/server/dist/programs/${section}`, ROOT).href)) as object;
+      const known = reported(section.replace(/js$/, 'txt'));
+      assert.deepEqual(
+        Object.keys(bundle).filter((name) => !known.has(name)),
+        [],
+      );
+    });
+  }
+});
+
 describe('a running cluster', () => {
   let cluster: ProcessCluster;
   let url: string;

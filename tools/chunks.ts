@@ -1,0 +1,30 @@
+/**
+ * Merges the chunks that the same entry points load at their start.
+ *
+ * The bundler also splits by the modules that are loaded on demand, such as each command of the command line. `import 'quorate'` would
+ * then read a hundred small files, and each costs most of a millisecond.
+ */
+import type { OutputChunk, OutputOptions, RolldownOutput } from 'rolldown';
+
+/**
+ * Returns the options for a second pass, given the output of the first. The merged chunks form no cycle, because an entry point that loads
+ * a chunk also loads that chunk's imports.
+ */
+export function mergingChunks({ output }: RolldownOutput): OutputOptions {
+  const chunks = output.filter((file): file is OutputChunk => file.type === 'chunk');
+  const byFile = new Map(chunks.map((chunk) => [chunk.fileName, chunk]));
+  /** For each module, one bit for each entry point that loads the module. */
+  const loadedBy = new Map<string, number>();
+  const entries = chunks.filter(({ isEntry }) => isEntry);
+  for (const [at, entry] of entries.entries()) {
+    const loaded = new Set([entry]);
+    for (const { imports, moduleIds } of loaded) {
+      for (const imported of imports.flatMap((file) => byFile.get(file) ?? [])) loaded.add(imported);
+      for (const id of moduleIds) loadedBy.set(id, (loadedBy.get(id) ?? 0) | (1 << at));
+    }
+  }
+  // An entry point keeps its own file.
+  for (const { facadeModuleId } of entries) loadedBy.delete(facadeModuleId ?? '');
+  const name = (id: string): string | null => (loadedBy.has(id) ? `shared-${loadedBy.get(id)}` : null);
+  return { codeSplitting: { includeDependenciesRecursively: false, groups: [{ name, debugName: 'shared' }] } };
+}
