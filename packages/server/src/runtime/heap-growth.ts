@@ -14,9 +14,9 @@
  * - A lower priority for the collector's threads: pauses of 50 to 80 ms.
  * - SharedArrayBuffer for values: V8 does not count these buffers, so unreachable ones fill the memory before they are collected.
  */
-import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { getHeapStatistics } from 'node:v8';
 import { machineMemory } from '@quorate/replica/starting';
-import { isFlagGiven } from './v8-flags.js';
+import { isFlagGiven, setFlag } from './v8-flags.js';
 
 export const GROWTH_BYTES: number = 96 * 1024 * 1024;
 /** The allowed heap growth (GROWTH_BYTES) is limited to this fraction of the machine's or container's memory. */
@@ -62,7 +62,7 @@ export function letSmallHeapGrow(): void {
   const engine: Engine = {
     flags: process.execArgv,
     usedBytes: () => getHeapStatistics().used_heap_size,
-    setFlag: setFlagsFromString,
+    setFlag,
   };
   const growth = new HeapGrowth(engine, machineMemory().totalBytes);
   growth.adjust();
