@@ -60,7 +60,7 @@ test('postponed reads see the earlier writes of their transaction, and nothing l
       const expected = eager.apply(command).response;
       const { response, walks = new Map() } = lazy.apply(command, Number.POSITIVE_INFINITY, true);
       postponed += Math.max(0, walks.size - 1);
-      for (const walk of walks.values()) walk.keep(true);
+      for (const walk of walks.values()) walk.retain(true);
       for (const store of stores) {
         for (const later of after) store.apply(later);
         apply(store, del('\0', '\0'));
