@@ -195,7 +195,7 @@ describe('a write whose response is lost', () => {
     test(`is applied once by a client whose date is off by ${days} day`, async (t) => {
       const { relay, store, kv } = await relayed(t, servers, { auth: APP });
       const clock = { nowMs: () => systemClock.nowMs(), dateMs: () => Date.now() + days * DAY_MS };
-      Object.assign(wireOf(store.client).calls, { numbering: new RequestIdIssuer(clock) });
+      Object.assign(wireOf(store.client).calls, { requestIds: new RequestIdIssuer(clock) });
       // The member refuses the first session, and names a date that works.
       assert.deepEqual([await kv.increment(`app/date${days}`), relay.writes], [1, 2]);
       relay.loseNext();
