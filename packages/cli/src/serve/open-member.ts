@@ -1,29 +1,16 @@
-/** Loads the member's code for the programs, and tunes V8 for it. */
-import type { Member } from '@quorate/replica';
+/** Loads the member's code for the programs. */
 import type { ServeModules } from '@quorate/server/running';
 
 /** Imports the member implementation on demand, so that commands that do not run a server start quickly. */
 export async function loadMemberModules(): Promise<ServeModules> {
-  const [{ MEMBER_MODULES }, { optimizeEarly, optimizeRareCalls }, { letSmallHeapGrow }] = await Promise.all([
+  const [{ MEMBER_MODULES }, { optimizeEarly }, { letSmallHeapGrow }] = await Promise.all([
     import('@quorate/server/startup/defaults'),
     import('@quorate/server/runtime/early-optimization'),
     import('@quorate/server/runtime/heap-growth'),
   ]);
-  let isTuned = false;
-  // After a change of V8's flags, Node.js has to recompile every built-in module that it loads. So the flags wait until the member opens,
-  // when the server has loaded its modules.
-  const openTuned = async (open: () => Promise<Member>): Promise<Member> => {
-    if (!isTuned) {
-      isTuned = true;
-      optimizeEarly();
-      letSmallHeapGrow();
-    }
-    const member = await open();
-    member.ready().then(optimizeRareCalls, () => {});
-    return member;
-  };
-  return {
-    openMember: (options) => openTuned(() => MEMBER_MODULES.openMember(options)),
-    openStandalone: (options) => openTuned(() => MEMBER_MODULES.openStandalone(options)),
-  };
+  // Keep the next two calls after the imports. They change V8 flags, and after such a change Node.js has to recompile every built-in module
+  // that it loads.
+  optimizeEarly();
+  letSmallHeapGrow();
+  return MEMBER_MODULES;
 }

@@ -10,6 +10,8 @@
  * - Even less inlining, or none: less compiling, but up to a third more CPU time afterwards.
  * - No optimizing compiler: the first thousand puts are 25% faster, but later ones take twice the CPU time.
  * - Optimizing large functions first, --always-sparkplug, --no-lazy-feedback-allocation: no gain.
+ * - Maglev after 10 calls, on Node.js 24: a start takes a fifth more CPU time. If the flags wait until after the start, the first 30 lone
+ *   puts take a third longer, and later ones a tenth to a sixth less.
  * - Other settings for inlining and code flushing, tried in the simulator: no gain.
  */
 import { isFlagGiven, setFlag } from './v8-flags.js';
@@ -26,18 +28,6 @@ const BYTECODE_BUDGET_FLAGS: readonly string[] = [
 /** In Node.js 22 and later, sets how often a function must be called before TurboFan compiles it. V8's default is 3,000 calls. */
 const CALL_COUNT_FLAGS: readonly string[] = ['--invocation-count-for-turbofan=1000'];
 const V8_THAT_COUNTS_CALLS = 12;
-/** Flags for Maglev, the quick optimizing compiler. With V8's defaults, code that runs once a second waits for it for over ten minutes. */
-const FOR_RARE_CALLS: readonly string[] = [
-  '--invocation-count-for-maglev=10',
-  '--minimum-invocations-after-ic-update=5',
-  '--invocation-count-for-feedback-allocation=1',
-  // Inlining into so many functions would cost about 15 MB.
-  '--no-maglev-inlining',
-];
-/** Node.js 22 has Maglev turned off. */
-const V8_WITH_MAGLEV = 13;
-/** Time for the last steps of a start, such as the first readiness probe. */
-const SETTLE_MS = 1_000;
 
 /** Returns the flags to set for this V8 version. Omits flags that the user has already given. */
 export function earlyOptimization(v8Version: string, given: readonly string[]): readonly string[] {
@@ -48,17 +38,4 @@ export function earlyOptimization(v8Version: string, given: readonly string[]): 
 /** Sets the compiler's flags for the lifetime of the process. */
 export function optimizeEarly(): void {
   for (const flag of earlyOptimization(process.versions.v8, process.execArgv)) setFlag(flag);
-}
-
-/** Like earlyOptimization(), for the flags that wait until the member is ready. */
-export function rareCallOptimization(v8Version: string, given: readonly string[]): readonly string[] {
-  if (Number.parseInt(v8Version, 10) < V8_WITH_MAGLEV) return [];
-  return FOR_RARE_CALLS.filter((flag) => !isFlagGiven(flag, given));
-}
-
-/** Call this after the start, which would otherwise spend a fifth more CPU time on optimizing code that never runs again. */
-export function optimizeRareCalls(): void {
-  setTimeout(() => {
-    for (const flag of rareCallOptimization(process.versions.v8, process.execArgv)) setFlag(flag);
-  }, SETTLE_MS).unref();
 }

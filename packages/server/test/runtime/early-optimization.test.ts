@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { test } from 'node:test';
-import { earlyOptimization, rareCallOptimization } from '../../src/runtime/early-optimization.js';
+import { earlyOptimization } from '../../src/runtime/early-optimization.js';
 
 const NODE_20 = '11.3.244.8-node.30';
 
@@ -23,16 +23,9 @@ test('a flag given at the start of the process wins, however it is spelled', () 
 });
 
 test('the running V8 knows the options', () => {
-  const flags = [earlyOptimization, rareCallOptimization].flatMap((flagsFor) => flagsFor(process.versions.v8, []));
+  const flags = earlyOptimization(process.versions.v8, []);
   const { status, stderr } = spawnSync(process.execPath, [...flags, '--eval', ''], { encoding: 'utf8' });
   assert.deepEqual({ status, stderr }, { status: 0, stderr: '' });
-});
-
-test('rare calls are optimized from Node.js 24 on, and a given flag wins', () => {
-  assert.deepEqual(rareCallOptimization('12.4.254.21-node.57', []), []);
-  const flags = rareCallOptimization('13.6.233.17-node.54', ['--maglev-inlining']);
-  assert.ok(flags.includes('--invocation-count-for-maglev=10'));
-  assert.ok(!flags.includes('--no-maglev-inlining'));
 });
 
 test('a future V8 gets only the flags that it lists, and prints nothing', () => {
