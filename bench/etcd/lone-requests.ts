@@ -2,8 +2,8 @@
  * Measures requests that arrive alone, in etcd, in Quorate, and in three bare Node.js processes (bare-member.ts). The bare processes show
  * the least time and memory that any store in Node.js needs on this machine.
  *
- * All three clusters are new and run at the same time. They take turns, so that each gets one put and one linearizable read a second. Each
- * cluster then serves WARM_UP_REQUESTS at full speed, and is measured again.
+ * All three clusters are new and run at the same time. They take turns, so that each gets one put and one linearizable read a second. etcd
+ * and Quorate then serve WARM_UP_REQUESTS at full speed, and are measured again.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -103,8 +103,9 @@ async function inTurns(sides: readonly Side[], seconds: number): Promise<LoneFig
   }));
 }
 
-async function coldAndWarm(sides: readonly Side[], seconds: number): Promise<LoneFigures[]> {
-  const cold = await inTurns(sides, seconds);
+async function coldAndWarm(sides: readonly Side[], bare: Side, seconds: number): Promise<LoneFigures[]> {
+  const cold = await inTurns([...sides, bare], seconds);
+  // The bare processes get no warm-up: their messages have no framing, so they need a pause between calls.
   for (const side of sides) {
     for (let sent = 0; sent < WARM_UP_REQUESTS; sent += KINDS.length) for (const kind of KINDS) await side.call(kind);
   }
@@ -122,7 +123,8 @@ export async function measureLoneRequests(seconds: number, timeoutMs: number): P
     return await withCluster('etcd', { timeoutMs }, (etcd, etcdLeader) =>
       withCluster('quorate', { timeoutMs }, async (quorate, leader) =>
         coldAndWarm(
-          [await connectTo(etcd, etcdLeader), await connectTo(quorate, leader), await startBare(cleanUps)],
+          [await connectTo(etcd, etcdLeader), await connectTo(quorate, leader)],
+          await startBare(cleanUps),
           seconds,
         ),
       ),
