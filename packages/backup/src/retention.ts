@@ -110,11 +110,11 @@ export async function verifyRetentionPlan(
   const remaining = { url: archive.bucket.url, timelines: [{ ...timeline, fulls }], highestRevision };
   const oldest = fulls.filter((one) => isUsable(one) && one.index === plan.earliest?.index);
   if (timeline.fulls.some((one) => hasUnresolvedMismatch(one) && one.index <= (plan.earliest?.index ?? 0)))
-    throw new ArchiveError('ambiguous', 'a full has come into dispute');
-  if (oldest.length === 0) throw new ArchiveError('missing', 'the oldest full that was to stay has vanished');
+    throw new ArchiveError('ambiguous', 'a full backup has come into dispute');
+  if (oldest.length === 0) throw new ArchiveError('missing', 'the oldest full backup that was to stay has vanished');
   // The plan may have missed that a clone of the cluster could have written this backup, because only the whole log shows that.
   const full = oldest.find((one) => !isSuspect(one))?.name;
-  if (full === undefined) throw new ArchiveError('ambiguous', 'the oldest full that was to stay is in doubt');
+  if (full === undefined) throw new ArchiveError('ambiguous', 'the oldest full backup that was to stay is in doubt');
   await requireRestorable(archive, remaining, { depth: 'listed', signal });
   await requireRestorable(archive, remaining, { depth: 'read', full, isFullBackupOnly: true, checkState, signal });
 }

@@ -125,7 +125,7 @@ describe('lost and damaged files', () => {
         kind,
         file: name,
         lastGood: momentAt(5),
-        message: new RegExp(`older full ${fulls[0]}`),
+        message: new RegExp(`older full backup ${fulls[0]}`),
       });
       assert.deepEqual((await restore(archive, LATEST, { full: fulls[0] })).span, [5, 50]);
     }

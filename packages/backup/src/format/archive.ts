@@ -97,7 +97,7 @@ export class Archive {
 
   /** Compresses and encrypts one part of a full backup. Do not change `bytes` before the promise settles. */
   sealPart(full: FullBackupRef, part: number, bytes: Uint8Array): Promise<SealedFile> {
-    assert(bytes.length <= PART_BYTES_MAX, 'a part of a full is too large');
+    assert(bytes.length <= PART_BYTES_MAX, 'a part of a full backup is too large');
     return seal(this.#sealOptions, partName(full, part), bytes);
   }
 
@@ -166,7 +166,7 @@ export class Archive {
     const { content, keyId } = await unseal(this.#sealOptions, name, bytes, MANIFEST_BYTES_MAX);
     const record = decodeManifest(name, content);
     if (record.timeline.id !== full.timeline || record.writer !== full.writer || record.index !== full.index)
-      throw fileError('foreign', name, 'describes another full');
+      throw fileError('foreign', name, 'describes another full backup');
     return { ...record, keyId };
   }
 
@@ -200,7 +200,8 @@ export class Archive {
 
   async openPart(name: string, expected: PartRecord, bytes: Uint8Array): Promise<Uint8Array> {
     const { content, sha256 } = await unseal(this.#sealOptions, name, bytes, expected.contentBytes);
-    if (sha256 !== expected.sha256) throw fileError('foreign', name, 'does not have the hash that its full records');
+    if (sha256 !== expected.sha256)
+      throw fileError('foreign', name, 'does not have the hash that its full backup records');
     return content;
   }
 

@@ -114,7 +114,7 @@ function timelineFor(catalog: Catalog, target: RestoreTarget, options: ArchiveRe
 /** Extends the error of an unusable full backup with advice to start from `spare`. */
 export function withFallbackAdvice(problem: ArchiveError, spare: UsableFullBackup | undefined): ArchiveError {
   if (spare === undefined) return problem.withLastGood(undefined);
-  const advice = `${problem.message}; a restore that starts from the ${isSuspect(spare) ? 'doubted' : 'older'} full ${spare.name} does not need this file`;
+  const advice = `${problem.message}; a restore that starts from the ${isSuspect(spare) ? 'doubted' : 'older'} full backup ${spare.name} does not need this file`;
   return new ArchiveError(problem.kind, advice, { file: problem.file, lastGood: momentOf(spare.record) });
 }
 
@@ -196,7 +196,7 @@ function collectLogEndEvidence(
   fulls: readonly FullBackup[],
   resolution: ForkResolution,
 ): LogEndEvidence[] {
-  const proofs = fulls.filter(isFinished).map(({ index, name }) => ({ index, source: `the full ${name}` }));
+  const proofs = fulls.filter(isFinished).map(({ index, name }) => ({ index, source: `the full backup ${name}` }));
   // Listings may be eventually consistent, so the plan's listing may lack files that the catalog's had.
   const listed = timeline.runs.reduce(
     (most, { writer, last }) => Math.max(most, Math.min(last, resolution.lastUsableIndex(writer))),

@@ -73,8 +73,11 @@ export class RetentionJob {
     const plan = this.planFor(listing);
     const kept = listing.fulls.filter((full) => isUsable(full) && !plan.fulls.includes(full));
     const deletesFull = plan.fulls.some(isFinished);
-    invariant(!deletesFull || kept.length >= 2, '[U5] retention would leave fewer than two fulls');
-    invariant(plan.logsThrough <= (kept[0]?.index ?? 0), '[U5] retention would delete the log after a full that stays');
+    invariant(!deletesFull || kept.length >= 2, '[U5] retention would leave fewer than two full backups');
+    invariant(
+      plan.logsThrough <= (kept[0]?.index ?? 0),
+      '[U5] retention would delete the log after a full backup that stays',
+    );
     if (deletesFull) report.dates.earliestMs = plan.earliest?.timeMs;
     try {
       if (deletesFull && (plan.earliest?.index !== this.#verifiedBackupIndex || listing.notes.bad.length > 0)) {

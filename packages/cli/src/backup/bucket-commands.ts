@@ -97,10 +97,10 @@ function timelineText(timeline: TimelineSummary, withFullBackups: boolean): stri
     ['latest', momentText(timeline.latest)],
     ['index', String(timeline.latest?.index ?? 'none')],
     ['size', formatAmount(timeline.bytes, 'bytes')],
-    ['fulls', String(fulls.length)],
+    ['full backups', String(fulls.length)],
     ['verified', verifiedMs === undefined ? 'never' : formatLocalTime(verifiedMs, 'seconds')],
     ...(withFullBackups
-      ? fulls.map((full) => ['full', `${full.name}: ${momentText(full)}, ${formatAmount(full.bytes, 'bytes')}`])
+      ? fulls.map((full) => ['full backup', `${full.name}: ${momentText(full)}, ${formatAmount(full.bytes, 'bytes')}`])
       : []),
     ...timeline.gaps.map((gap) => ['gap', gapText(gap)]),
     ...timeline.forks.map(({ index, writers }) => [
@@ -127,7 +127,7 @@ export async function verifyBackup(io: CliIo, flags: VerifyFlags): Promise<void>
     ['from', momentText(verified.from)],
     ['to', momentText(verified.to)],
     [
-      'fulls',
+      'full backups',
       verified.fulls === 1 ? '1, so no replay could be compared with another' : `${verified.fulls} with the right hash`,
     ],
     ['keys', String(verified.keys)],

@@ -16,7 +16,7 @@ export function addBucketCommands(program: Command, io: CliIo): void {
     .description('List, restore, verify and prune the continuous backup in a bucket. No member needs to run.');
   addExamples(
     bucketCommand(backup, 'list', 'Show the times and revisions that can be restored.')
-      .option('--fulls', 'also show each full snapshot')
+      .option('--fulls', 'also show each full backup')
       .action(async (flags: ListFlags) => (await import('./bucket-commands.js')).list(io, flags)),
     'quorate backup list --env-file node1.env',
   );
@@ -25,7 +25,7 @@ export function addBucketCommands(program: Command, io: CliIo): void {
     bucketCommand(backup, 'verify', "Test a restore in memory, and compare the state's hashes.")
       .option(
         '--all',
-        'replay from the oldest full snapshot, also in earlier timelines (default: from the second newest)',
+        'replay from the oldest full backup, also in earlier timelines (default: from the second newest)',
       )
       .option('--timeline <id>', TIMELINE_HELP)
       .action(async (flags: VerifyFlags) => (await import('./bucket-commands.js')).verifyBackup(io, flags)),
@@ -52,7 +52,7 @@ function addRestore(backup: Command, io: CliIo): void {
     .option('--peer-address <host:port>', "the member's address for other members (default: from its settings)")
     .option('--timeline <id>', TIMELINE_HELP)
     .option('--writer <id...>', 'the writer to follow where the timeline has a fork')
-    .option('--full <name>', 'start from this full snapshot, if a newer one is damaged')
+    .option('--full <name>', 'start from this full backup, if a newer one is damaged')
     .addHelpText('after', TIME_HELP)
     .action(async (flags: BucketRestoreFlags) => (await import('./bucket-restore.js')).restoreBackup(io, flags));
   addExamples(
