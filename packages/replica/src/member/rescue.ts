@@ -3,6 +3,13 @@
  * cleanup may reach all machines. A server's before-bootstrap.ts recognizes the backup by its name.
  *
  * The work blocks the thread on purpose: a program may exit at its first failed call, and would take the only copy of the data with it.
+ *
+ * The backup begins within two seconds of the removal, so a process that ends earlier saves none. A clean stop also ends here after 20 s
+ * without progress in replacing lost files. A directory that has lost only its lock file is still complete. A directory that was moved to
+ * another disk is a copy, and may lack the last writes, which the backup has.
+ *
+ * In a shared directory, every process gets the error as the warning QUORATE_BACKGROUND. Calls wait until their deadline for the directory
+ * to return. If a restarted process creates an empty store there, the others warn, and use that store.
  */
 import { createHash } from 'node:crypto';
 import { closeSync, fsyncSync, openSync, rmSync, writeFileSync } from 'node:fs';

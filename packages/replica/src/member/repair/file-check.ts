@@ -3,7 +3,9 @@
  * show when the files are needed, perhaps at several members at once.
  *
  * A probe each second and at a clean stop finds the work of other programs, such as a cleanup of `*.log` files. A full verification, daily
- * by default, finds the faults of a disk.
+ * by default, finds the faults of a disk. A bad sector shows only once the system has evicted the cached page.
+ *
+ * A replacement needs other members only if the log ends with writes that a majority has yet to confirm.
  */
 
 import { readdir } from 'node:fs';
