@@ -3,6 +3,12 @@
  * last page. Every request is idempotent, because a file name always has the same bytes.
  *
  * Only `unavailable` is retried. Any other error is permanent, and goes to the caller at once.
+ *
+ * - Unavailable means no connection, status 5xx or 429, or a response that is cut off. The pauses grow from 250 ms to 4 s.
+ * - If the service has never responded, the address is probably wrong, so every caller but a running member gives up after 2 s.
+ * - A refused write succeeds if the bucket has the same bytes.
+ * - A write, deletion or check without a response is sent again after 2 s, and fails after 30 s, each plus a second for 64 kB.
+ * - A read or listing without a response is reported after 30 s plus a second for 64 kB, and fails after 10 minutes.
  */
 import { backoffMs } from '@quorate/api/common';
 import { BucketError } from '../common/errors.js';

@@ -1,6 +1,14 @@
 /**
  * A new leader's first steps: it finds the timeline's last files in the bucket, checks that its own cluster wrote them, and resumes after
  * them.
+ *
+ * - If the timeline or its ancestor is encrypted, a leader without a key is `refused`, because its next full backup would be plain text.
+ * - If the leader has only other keys, it warns, uploads the last entries again, and takes a full backup. A reader with both keys then sees
+ *   whether the logs agree.
+ * - If a timeline that is not new has left no trace, the disk may not be mounted. The leader begins the timeline anew, and warns until it
+ *   restarts or the older files are back.
+ * - If the bucket has less than a member knows to be uploaded, the URL leads to an older directory or another S3 server. The leader goes on
+ *   from there, and warns until it restarts.
  */
 
 import { decodeDateEntry } from '@quorate/core';

@@ -1,6 +1,9 @@
 /**
  * Finds the leader among a client's endpoints. Members' advertised addresses are not dialed: on the client's network they may lead
  * elsewhere.
+ *
+ * The client asks its preferred endpoint for the leader's id, then the others for theirs. It keeps one connection, if cluster and term
+ * match and the response has taken at most 1.5 times the first one's plus 10 ms. Within a term, searches are 1 to 60 s apart.
  */
 import type { FoundLeader } from '@quorate/api/internal';
 import type { StatusResponse } from '@quorate/proto';

@@ -1,7 +1,16 @@
 /**
- * Distinguishes an unresponsive member from a slow request, by sending a ping. Decision 0040 explains the timeouts.
+ * Distinguishes an unresponsive member from a slow request, by sending a ping. Decision 0040 explains what happens then.
  *
  * Time is counted in ticks of the connection's timer, so a pause of this process counts as one tick (see timers.ts).
+ *
+ * The ping's timeout grows by twice the slowest recent round trip. An overloaded member thus gets more time after each wrong suspicion,
+ * which ends a chain of moves. The timeout also allows for the largest pending request, because the ping travels after it. On a slower
+ * link, such a request moves only once, and never to the same member. A download needs no allowance, because any received byte ends a
+ * silence.
+ *
+ * etcd and Quorate count a strike for a ping that follows another within 5 s, and close the connection at the third. A response makes the
+ * next ping free. If a request still waits a second after that ping, the client risks one strike and asks for the status, whose response
+ * clears the strike. This works whatever interval the server is set to.
  */
 
 export const TICK_MS = 50;

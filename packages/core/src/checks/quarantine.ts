@@ -8,6 +8,13 @@
  *
  * The member keeps voting and storing entries, because the quorum may need it. The member that the verdict names as stopped also halts, now
  * and after every start, until a repair has given it a new id.
+ *
+ * Requests fail with `no-leader`, also reads that were already waiting. Streams end with `server stopped`, which makes etcd's clients
+ * resume at another member. An embedded store refuses new watches, and its open ones go on without a gap after the repair. A client's
+ * backup is refused, also halfway, except during CORRUPT. No full backup is uploaded, as at any member that the latest check calls
+ * `different`.
+ *
+ * The member still campaigns, four election timeouts late, because it may have the only complete log.
  */
 
 import type { Platform } from '@quorate/io';

@@ -6,7 +6,7 @@
  *
  * A memory budget also limits the history in every mode, even in `off`. The history may grow to four times that budget (WATCH_BUDGET_FACTOR) to
  * keep revisions that a watch needs. Without this allowance, a burst of writes could cancel the watch of a client that pauses for a moment.
- * The allowance ends at half of the quota that live data leaves free, and when the heap quota is nearly used up, so that a
+ * The allowance ends at half of the quota that live data leaves free, and when three quarters of the heap quota are in use, so that a
  * watch never stops writes.
  *
  * The leader finds the revision to compact at from samples. Each sample records which revision was current at a given time or history size.

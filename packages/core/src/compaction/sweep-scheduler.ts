@@ -4,6 +4,9 @@
  * Writes raise the store's backlog of sweep work (packages/store/src/history/debt.ts), and each turn works off a slice. Each tick adds a
  * slice, so that an idle member finishes too. A store that is nearly full is swept in every turn, because its garbage counts towards the
  * quota.
+ *
+ * Nearly full means above three quarters of the quota. Below that, rewriting about a sixteenth of the store pays for one pass over all
+ * keys.
  */
 
 import type { Store } from '@quorate/store';

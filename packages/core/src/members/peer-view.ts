@@ -1,6 +1,8 @@
 /**
  * The response to a membership query (transport/src/tcp/query.ts), sent by a running or bootstrapping member. Encoded as JSON so that later releases can
  * add fields.
+ *
+ * Release 0.2.0 reads a view of at most 64 KiB.
  */
 import { type MemberId, type Raft } from '@quorate/raft';
 import { isPublication } from '../common/log-entries.js';

@@ -7,6 +7,8 @@
  *
  * Quorate 0.1.0 uses the same file names and understands the first three JSON fields. A 0.1.0 process therefore respects the lock file of a
  * newer Quorate version, provided that both processes run in the same container.
+ *
+ * From another container, a 0.1.0 process takes the directory, and the newer process stops.
  */
 import { existsSync, readdirSync, readFileSync, statfsSync, unlinkSync } from 'node:fs';
 import { hostname } from 'node:os';

@@ -1,5 +1,8 @@
 /**
  * The memory that one request, stream or watch reserves in the budget. The transport reports the usage, and ends the request on eviction.
+ *
+ * The transport pins the reservation until the handler has settled, so a handler need not know what it waits for. A unary call settles with
+ * its response, a stream with the handler's end(), and an HTTP route or page call with its promise.
  */
 import { assert } from '@quorate/common/assert';
 import type { Allocation, AllocationHolder, AllocationState, CallerIdentity, Pool } from './pool.js';

@@ -1,6 +1,9 @@
 /**
  * Serves the requests of an HTTP/2 connection that are not gRPC. Each becomes an HTTP/1.1 request on an in-memory connection of its own to
  * the node:http server. Every route, check, limit and timeout therefore exists once, and applies to both protocols.
+ *
+ * A request for which the budget has no capacity gets status 503, and a response that is cut off resets its stream. A whole response that
+ * the client has not read no longer counts as an open request. It waits in the gRPC server's queues, under their limits on memory and time.
  */
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';

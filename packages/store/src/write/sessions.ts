@@ -6,6 +6,9 @@
  *
  *     date | forgotten | users, each: name | forgotten | sessions, longest idle first, each: id | since | used | lowest | results, each:
  *     number | result
+ *
+ * A put reports whether it has created its key. The responding member reads that from the key's create revision, so the cached result needs
+ * no old value for it.
  */
 import { VARINT_BYTES_MAX } from '@quorate/common/integers';
 import { ByteWriter, FieldReader, StoreCodecError } from '../bytes/bytes.js';

@@ -1,6 +1,10 @@
 /**
  * The workload for queues: two producers, and a fleet of workers that are deployed, killed and frozen. Some runs instead have two workers,
  * for which tenants compete (tenants.ts). ledger.ts and fairness.ts have the rules.
+ *
+ * The seed decides on groups, a rate limit, kept results, the size of pages, and whether a few workers have their own dispatchers. A
+ * handler obeys its signal or outlasts close(). Fairness is checked from eight seconds after the last fault or crash, when a quiet tenant
+ * adds its jobs.
  */
 import { type Job, JobError, type JobHandler, type NewJob, op, type QueueOptions, type Store } from '@quorate/api';
 import { pause } from '@quorate/api/common';

@@ -4,6 +4,8 @@
  * its deadline. Afterwards the majority must serve a write and a read, so that refusing every call is not enough.
  *
  * run.ts cannot check this, because it heals every fault, and its new requests fill the log.
+ *
+ * A pending call gets ten election timeouts. A member that has seen no leader since its start may wait 5 s longer.
  */
 import type { AdminOperation, Result } from '@quorate/core';
 import { encodeCommand, putOf } from '@quorate/store';

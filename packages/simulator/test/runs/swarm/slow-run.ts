@@ -1,6 +1,13 @@
 /**
  * Checks that a cluster with the default timeouts keeps working while its disks or links are slow, and that this patience does not delay
  * the replacement of a dead leader. The other runs demand progress only after their faults have ended.
+ *
+ * - With syncs of 0.3 to 3 s at all members or at some, no call may fail once a leader has settled, that leader must stay, and a killed one
+ *   must be replaced.
+ * - Over a link of 0.16 to 8 Mbit/s, a member that catches up may be sent 1.3 times what it lacks.
+ * - A new leader is due within 3 s when the leader's disk alone hangs, and after a minute of lost messages or stalled disks.
+ *
+ * A link's channels share its bandwidth fairly. A router's queue that delays heartbeats is not simulated.
  */
 import type { Result } from '@quorate/core';
 import { encodeCommand, putOf } from '@quorate/store';
