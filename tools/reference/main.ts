@@ -13,6 +13,7 @@ import { fillBlocks } from './blocks.js';
 import { commandLineBlock, flagsReport } from './command-line.js';
 import { readCommands } from './commands.js';
 import { etcdFlagBlocks } from './etcd-flags.js';
+import { fillLimits, LIMITS_PAGE } from './limits.js';
 import { metricsBlock, metricsReport } from './metrics.js';
 import { pageCallsBlock } from './page-calls.js';
 import { routesReport } from './routes.js';
@@ -36,6 +37,7 @@ const blocks = new Map([
 ]);
 const files = new Map([
   ...fillBlocks(new Map(filesOf('docs', '.md').map((page) => [page, textOf(page)])), blocks),
+  [LIMITS_PAGE, fillLimits(textOf(LIMITS_PAGE))],
   ...entries.map((entry) => [`api-report/${entry.name}.txt`, exportsReport(entry)] as const),
   ['api-report/unexported.txt', unexportedReport(entries)],
   ['api-report/flags.txt', flagsReport(commands)],

@@ -2,6 +2,8 @@
  * The leader's limits on the JSON merges of one command. Every member applies them in one turn, in which it sends no heartbeat.
  *
  * The state machine does not enforce the limits, because existing logs must replay with the same results.
+ *
+ * A merge above 250 kB waits for earlier writes of its key, and later writes wait for the merge.
  */
 import type { Key, PutOperation, Store } from '@quorate/store';
 import { type Failure, failure } from '../common/failure.js';

@@ -4,6 +4,9 @@
  * everybody else.
  *
  * The state machine does not enforce the rules, because existing logs must replay with the same results.
+ *
+ * A marker needs a lease that the same user was granted for at most TTL_SECONDS_MAX, and has no `ttlMs`. A permission on all of
+ * `quorate/once/` lifts that rule.
  */
 import { type ErrorResponse, type LeaseId, putOf, ROOT, type Store } from '@quorate/store';
 import { type MarkerUsage, ONCE_MARKER_PREFIX } from '@quorate/store/keyspace/marker-usage';

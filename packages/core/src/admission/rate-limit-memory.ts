@@ -4,6 +4,8 @@
  *
  * A check may add a key while all limits together take less than a share of the space that other data leaves. The share depends on the
  * algorithm and the user, so that callers who exhaust one share leave space for the others.
+ *
+ * The size of all limits is estimated from the new key's length, so an unusually long name is refused sooner.
  */
 import type { Author, PutOperation, Store } from '@quorate/store';
 import { keyRangeOf, prefixInterval } from '@quorate/store/keyspace/key-ranges';

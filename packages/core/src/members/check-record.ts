@@ -31,7 +31,7 @@ export interface CheckStatus {
   readonly members: readonly CheckedMember[];
   /**
    * Number of independent witnesses for the hash that has the most. Members whose states are copies of one source, or of an unknown one,
-   * are one witness together. Absent if the leader ran release 0.6.0, or had nobody to compare with.
+   * are one witness together. Absent if the leader was too old to count them, or had nobody to compare with.
    */
   readonly witnesses?: number | undefined;
   /** Ids of the present members that a majority has found to differ. These members refuse reads and writes. */

@@ -4,6 +4,9 @@
  *
  * A postponed read leaves its list of key-values empty, and gets a RangeWalk instead. The walk reads a frozen tree, so it sees the
  * transaction's earlier writes but not its later ones. Postponing changes no state, so each member decides for itself.
+ *
+ * A response that is not postponed is limited by the heap, where each 256 bytes of a key count as one more result. Its reads may pass a
+ * million keys and versions beside those of the longest.
  */
 
 import type { Operation, RangeOperation, RangeResponse, Response } from '../model/types.js';

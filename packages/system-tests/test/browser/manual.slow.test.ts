@@ -27,6 +27,8 @@ const TERMS = {
   'dead letter': 'guide/queue-failures',
   'at least once': 'guide/queues',
   'graceful shutdown': 'guide/production',
+  pagination: 'guide/keys',
+  'high availability': 'concepts',
   RBAC: 'operating/users',
   mTLS: 'operating/security',
   'disaster recovery': 'operating/emergencies/README',

@@ -3,6 +3,8 @@
  *
  * A group has a prefix, with a position key for each waiting job. The key that equals the prefix names the job that may run. Revisions
  * order the position keys, and values order those of one revision. A copy gets new revisions, so it must write them in their old order.
+ *
+ * A copy does not keep the order of ungrouped or failed jobs. Jobs that come back follow those that their group still has.
  */
 
 const GROUPS = '/.queue/groups/';

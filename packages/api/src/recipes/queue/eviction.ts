@@ -4,6 +4,8 @@
  * The history is compacted first, and results are evicted only if live data fills the store. Two old results are evicted for each new one,
  * because etcd counts a deleted result until a compaction, so its size does not show when enough have gone. A store that has filled up
  * anyway takes no job and so gets no result: there, a timer goes on deleting.
+ *
+ * Nothing is evicted for the heap limit, or at an etcd that reports no quota.
  */
 import { BasicStore } from '../../store/basic-store.js';
 import { op, when } from '../../store/operations.js';

@@ -1,6 +1,16 @@
 /**
  * Finds the jobs that could start now, for counts(), the metrics and the web page. The store has no index of ready jobs, so the cost is
  * bounded by reading a *sample*: the first jobs in the order of their ids.
+ *
+ * In a queue that is longer than the sample, the result is inexact in these cases:
+ * - Grouped jobs that were added with a delay, and have not had their turn, may lower `ready` by their number. It is 0, without an age, if
+ *   they outnumber the ready jobs and no job of the sample is ready.
+ * - Without a worker, groups in which no job has had its turn count only within the first 4,000 jobs by group, but at least eight do.
+ * - If the sample has no ready job, the age comes from a search for one, and is absent if about 20 steps find none. etcd sorts the jobs for
+ *   each step, which can take a second at 50,000 jobs.
+ *
+ * In any queue, the age is absent and `ready` may equal `waiting` if the user may not read all of `<queue>/.queue/`, the member is busy, or
+ * the reads take over half of the call's deadline.
  */
 import type { CallOptions } from '../../arguments/call-options.js';
 import { type KeyRange, prefixRange } from '../../arguments/selection.js';

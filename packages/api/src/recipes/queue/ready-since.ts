@@ -1,6 +1,14 @@
 /**
  * Finds out since when a job has been ready. The end of a delay or of a claim leaves nothing in the present keys, so a binary search of the
  * store's history finds the revision, which is then given a time.
+ *
+ * The age is inexact in these cases:
+ * - The job became ready before the history begins. The age may include its last delay, and counts from add() if no later job gives a time.
+ * - A group's first job was added while no worker ran. Its age starts again when the group gets its turn.
+ * - A stopping worker has returned the job. The age may include that attempt.
+ * - The store reports no dates of revisions: etcd, members up to release 0.9.0, and a shared directory's other processes. After a group's
+ *   turn, a crash or retry(), the age counts from the next job that was added, and is 0 without one. After promote(), it counts from the
+ *   time at which the job was due.
  */
 import type { MessageInit, RangeRequest } from '@quorate/proto';
 import { textOf } from '../../arguments/values.js';

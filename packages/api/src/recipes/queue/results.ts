@@ -1,4 +1,9 @@
-/** The records of finished jobs, for queues with `keepDoneMs`, and the wait for them. */
+/**
+ * The records of finished jobs, for queues with `keepDoneMs`, and the wait for them.
+ *
+ * A job that nearly fills one write leaves no room for more: if it fails, it is stored without its error. Likewise, a worker keeps no
+ * result if the completion fills the request.
+ */
 import type { CallOptions } from '../../arguments/call-options.js';
 import { describeValue } from '../../arguments/values.js';
 import { messageOf, STORE_CLOSED, StoreError } from '../../common/errors.js';

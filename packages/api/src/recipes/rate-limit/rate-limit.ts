@@ -14,6 +14,10 @@
  *
  * Each `perMs` of a name has its own keys. Quorate's leader chooses them (limit-periods.ts in @quorate/store), and the client does so
  * elsewhere.
+ *
+ * After a change of `count`, a bucket refills at its old rate until it allows the next call, and a lowered sliding window may report too
+ * short a `retryAfterMs` at first. After a change of `algorithm`, the limit starts afresh, except on etcd, where a bucket is a sliding
+ * window.
  */
 import { BUCKET_KEY } from '@quorate/proto/updates';
 import type { CallOptions } from '../../arguments/call-options.js';

@@ -35,7 +35,7 @@ const SCHEDULES_CHECKS: OptionChecks<SchedulesOptions> = { ...CALL_OPTION_CHECKS
 /** A schedule at one revision. Times are milliseconds since 1970. */
 export interface ScheduleStatus {
   readonly name: string;
-  /** Pattern of the newest process. Absent if only processes of release 0.3.0 have taken part. */
+  /** Pattern of the newest process. Absent if no process has reported one. */
   readonly pattern?: string;
   readonly timeZone?: string;
   readonly paused: boolean;
@@ -45,7 +45,7 @@ export interface ScheduleStatus {
   readonly missedAt?: number;
   /** Time of a call to trigger() whose run has not begun. */
   readonly triggeredAt?: number;
-  /** The run in progress. A process of release 0.3.0 reports only its name. */
+  /** The run in progress. A process of an older release may report only its name. */
   readonly running?: Pick<StartedRun, 'process'> & Partial<StartedRun>;
   /** A run that has lost its process, and waits to be repeated. */
   readonly interrupted?: StartedRun;

@@ -227,7 +227,7 @@ export interface MemberStatus {
   readonly commitIndex: number;
   readonly appliedIndex: number;
   readonly lastIndex: number;
-  /** Term of the log entry at `lastIndex`. Releases before 0.4.0 do not send this field. */
+  /** Term of the log entry at `lastIndex`. Older releases may omit this field. */
   readonly lastTerm?: number;
   readonly firstIndex: number;
   readonly persistedIndex: number;
@@ -246,7 +246,7 @@ export interface MemberStatus {
   readonly logBytes: number;
   readonly snapshotIndex: number;
   readonly members: readonly MemberInfo[];
-  /** The cluster version: log entries may use commands up to this version. Release 0.1.0 does not send this field. */
+  /** The cluster version: log entries may use commands up to this version. Older releases may omit this field. */
   readonly clusterVersion?: number;
   /** The latest comparison of the members' states. Absent before the first one. */
   readonly check?: CheckStatus;
