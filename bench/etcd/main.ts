@@ -27,11 +27,11 @@ import { measureThroughput, rowsOf } from './throughput.js';
 
 const RESULTS = path.join(ROOT, 'bench', 'results', 'etcd.json');
 const PAGES = ['docs/reference/benchmarks.md', 'README.md'];
-const LONE_SECONDS = 30;
+const LONE_SECONDS = 120;
 const LISTED_KEYS = 1_000_000;
 const LISTS = 3;
 /** Time limits for one system's part of a measurement, in seconds. They only end a measurement that is stuck. */
-const TIMEOUTS = { throughput: 90, failover: 60, lone: 150, list: 180 } as const;
+const TIMEOUTS = { throughput: 90, failover: 60, lone: 360, list: 180 } as const;
 
 const { values } = parseArgs({
   options: {

@@ -1,4 +1,5 @@
-/** Loads the member's code for the programs. */
+/** Loads the member's code for the programs, and tunes V8 for it. */
+import type { Member } from '@quorate/replica';
 import type { ServeModules } from '@quorate/server/running';
 
 /** Imports the member implementation on demand, so that commands that do not run a server start quickly. */
@@ -8,9 +9,19 @@ export async function loadMemberModules(): Promise<ServeModules> {
     import('@quorate/server/runtime/early-optimization'),
     import('@quorate/server/runtime/heap-growth'),
   ]);
-  // Keep the next two calls after the imports. They change V8 flags, and after such a change Node.js has to recompile every built-in module
-  // that it loads.
-  optimizeEarly();
-  letSmallHeapGrow();
-  return MEMBER_MODULES;
+  let isTuned = false;
+  // V8's flags wait until the member opens, when the server has loaded its modules. After a change of flags, Node.js has to recompile every
+  // built-in module that it loads, and V8 would optimize loading code that never runs again.
+  const openTuned = (open: () => Promise<Member>): Promise<Member> => {
+    if (!isTuned) {
+      isTuned = true;
+      optimizeEarly();
+      letSmallHeapGrow();
+    }
+    return open();
+  };
+  return {
+    openMember: (options) => openTuned(() => MEMBER_MODULES.openMember(options)),
+    openStandalone: (options) => openTuned(() => MEMBER_MODULES.openStandalone(options)),
+  };
 }

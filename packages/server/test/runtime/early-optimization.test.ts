@@ -9,7 +9,7 @@ const NODE_20 = '11.3.244.8-node.30';
 test('each version of V8 gets the options that it knows', () => {
   assert.ok(earlyOptimization(NODE_20, []).includes('--interrupt-budget=8192'));
   assert.deepEqual(earlyOptimization('12.4.254.21-node.57', []), ['--invocation-count-for-turbofan=1000']);
-  assert.deepEqual(earlyOptimization('13.6.233.17-node.54', ['--interrupt-budget=5']), [
+  assert.deepEqual(earlyOptimization('12.4.254.21-node.57', ['--interrupt-budget=5']), [
     '--invocation-count-for-turbofan=1000',
   ]);
 });
@@ -17,7 +17,7 @@ test('each version of V8 gets the options that it knows', () => {
 test('a flag given at the start of the process wins, however it is spelled', () => {
   const given = ['--interrupt_budget=5', '--max_inlined_bytecode_size_cumulative=5'];
   assert.deepEqual(earlyOptimization(NODE_20, given), ['--no-turbo-loop-peeling']);
-  assert.deepEqual(earlyOptimization('13.6.233.17-node.54', ['--invocation-count-for-turbofan=5']), []);
+  assert.deepEqual(earlyOptimization('12.4.254.21-node.57', ['--invocation-count-for-turbofan=5']), []);
   const rare = ['-interrupt-budget=5', '--noturbo-loop-peeling', '--max-inlined-bytecode-size-cumulative=5'];
   assert.deepEqual(earlyOptimization(NODE_20, rare), []);
 });
@@ -26,6 +26,12 @@ test('the running V8 knows the options', () => {
   const flags = earlyOptimization(process.versions.v8, []);
   const { status, stderr } = spawnSync(process.execPath, [...flags, '--eval', ''], { encoding: 'utf8' });
   assert.deepEqual({ status, stderr }, { status: 0, stderr: '' });
+});
+
+test('rare calls are optimized from Node.js 24 on', () => {
+  const flag = '--invocation-count-for-maglev=10';
+  assert.ok(earlyOptimization('13.6.233.17-node.54', []).includes(flag));
+  assert.ok(!earlyOptimization('12.4.254.21-node.57', []).includes(flag));
 });
 
 test('a future V8 gets only the flags that it lists, and prints nothing', () => {
