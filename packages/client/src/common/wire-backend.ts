@@ -125,8 +125,7 @@ export class WireBackend implements Backend {
   async txn(request: MessageInit<TxnRequest>, options: CallOptions): Promise<TxnResult> {
     if (hasOperations(request)) return txnResultOf(await this.#wire.call(KV.Txn, request, options));
     // A member evaluates a transaction without operations on its local state, which may be stale. Add a linearizable range to force a
-    // quorum read. Without a condition, no readable key is known, so add a nested transaction, which needs no permission and goes through
-    // the log.
+    // quorum read. Without a condition, no readable key is known, so add a nested transaction, which needs no permission [E14].
     const key = request.compare?.[0]?.key;
     const failure = [key === undefined ? { requestTxn: {} } : { requestRange: { key, countOnly: true } }];
     return { ...txnResultOf(await this.#wire.call(KV.Txn, { ...request, failure }, options)), results: [] };

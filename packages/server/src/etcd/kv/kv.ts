@@ -18,7 +18,7 @@ import {
   type TxnRequest,
   type TxnResponse,
 } from '@quorate/proto';
-import { isSerializable as isSerializableTxn } from '@quorate/proto/txn-parts';
+import { hasOperations, isSerializable as isSerializableTxn } from '@quorate/proto/txn-parts';
 import type { ServedStore } from '@quorate/replica';
 import { hasCreated, uncheckedStoreOf, withoutPrevious } from '@quorate/replica/serving';
 import {
@@ -215,7 +215,7 @@ export class KvService {
   #txn(request: TxnRequest, call: CallContext, reply: Reply<TxnResponse>): void {
     const operation = txnOperation(request, this.#deps.settings.txnOperationsMax);
     const isCostly = scannedKeys(this.#deps.door, operation) > CHEAP_KEYS_MAX;
-    if (isReadOnly(request)) {
+    if (isReadOnly(request) || isReadBarrier(request)) {
       this.#readTransaction(request, operation, reply, isCostly);
       return;
     }
@@ -345,6 +345,12 @@ function withCopiedOperands(operation: TxnOperation): TxnOperation {
 
 function isReadOnly(request: TxnRequest): boolean {
   return request.success.every(isRange) && request.failure.every(isRange);
+}
+
+/** Whether the request is an empty transaction as Quorate's client sends it, with an empty nested one that asks for a quorum [E14]. */
+function isReadBarrier({ compare, success, failure }: TxnRequest): boolean {
+  if (compare.length + success.length > 0) return false;
+  return failure.every(({ requestTxn }) => requestTxn?.compare.length === 0 && !hasOperations(requestTxn));
 }
 
 function isRange({ requestRange }: RequestOp): boolean {
