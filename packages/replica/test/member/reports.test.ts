@@ -18,6 +18,14 @@ test('the journal keeps a fixed number of events and leaders', () => {
   assert.deepEqual(journal.eventsAfter(999), [{ number: 1000, name: 'role', data: { term: 1000 }, agoMs: 0 }]);
 });
 
+test('frequent snapshots push no other event out of the journal', () => {
+  const journal = new Journal(clockAt({ ms: 0 }), noTrace);
+  journal.event('role', { role: 'leader', term: 2, leader: 1 });
+  for (let index = 1; index <= EVENTS_MAX; index += 1) journal.event('snapshot-end', { index, bytes: 1 });
+  const kept = journal.eventsAfter(0).map(({ number, name }) => `${number} ${name}`);
+  assert.deepEqual(kept, ['1 role', `${EVENTS_MAX + 1} snapshot-end`]);
+});
+
 test('the journal keeps no path and no address, and passes every event on', () => {
   const passed: string[] = [];
   const journal = new Journal(clockAt({ ms: 0 }), { event: (name) => void passed.push(name) });

@@ -52,7 +52,7 @@ interface LeadershipSpan {
 export class Journal implements Tracer {
   readonly #clock: Clock;
   readonly #next: Tracer;
-  readonly #events: RecordedEvent[] = [];
+  #events: RecordedEvent[] = [];
   readonly #spans: LeadershipSpan[] = [];
   #count = 0;
   #slowTurnMs = Number.NEGATIVE_INFINITY;
@@ -99,6 +99,8 @@ export class Journal implements Tracer {
 
   #record(name: JournalName, fields: Fields): void {
     const data = Object.fromEntries(RECORDED_FIELDS[name].map((field) => [field, fields[field]]));
+    // Only the latest snapshot is kept. A busy member may take one every few seconds, which would push all other events out.
+    if (name === 'snapshot-end') this.#events = this.#events.filter((event) => event.name !== name);
     this.#count += 1;
     this.#events.push({ number: this.#count, name, data, atMs: this.#clock.nowMs() });
     if (this.#events.length > EVENTS_MAX) this.#events.shift();
