@@ -44,3 +44,12 @@ test('a future V8 gets only the flags that it lists, and prints nothing', () => 
   });
   assert.deepEqual({ stdout, stderr }, { stdout: 'function', stderr: '' });
 });
+
+test('Deno is not asked for its flags', () => {
+  const program = `import { setFlag } from '${new URL('../../src/runtime/v8-flags.js', import.meta.url).href}';
+    import children from 'node:child_process';
+    children.execFileSync = () => process.exit(1);
+    process.versions.deno = '2.8.0';
+    setFlag('--expose-gc', '99.0');`;
+  assert.equal(spawnSync(process.execPath, ['--input-type=module', '--eval', program]).status, 0);
+});
