@@ -97,10 +97,11 @@ function timelineText(timeline: TimelineSummary, withFullBackups: boolean): stri
     ['latest', momentText(timeline.latest)],
     ['index', String(timeline.latest?.index ?? 'none')],
     ['size', formatAmount(timeline.bytes, 'bytes')],
-    ['full backups', String(fulls.length)],
+    // Scripts find the names for `restore --full` by a row's first word.
+    ['fulls', String(fulls.length)],
     ['verified', verifiedMs === undefined ? 'never' : formatLocalTime(verifiedMs, 'seconds')],
     ...(withFullBackups
-      ? fulls.map((full) => ['full backup', `${full.name}: ${momentText(full)}, ${formatAmount(full.bytes, 'bytes')}`])
+      ? fulls.map((full) => ['full', `${full.name}: ${momentText(full)}, ${formatAmount(full.bytes, 'bytes')}`])
       : []),
     ...timeline.gaps.map((gap) => ['gap', gapText(gap)]),
     ...timeline.forks.map(({ index, writers }) => [

@@ -120,7 +120,8 @@ it('restores a revision as a new cluster, which is compacted above the old one a
   assert.equal((await site.json<{ revision: number }>('restore --revision 4 --dry-run')).revision, 4);
   assert.match((await site.run('verify')).out, new RegExp(`^verified timeline ${current?.id}`));
   assert.doesNotMatch((await site.run('list --fulls')).out.split('\n\n')[1] ?? '', /verified +never/);
-  for (const command of ['list', 'verify']) assert.match((await site.run(command)).out, /^full backups +\d/m);
+  assert.match((await site.run('list --fulls')).out, /^fulls +\d[^]*^full +\S+: /m);
+  assert.match((await site.run('verify')).out, /^full backups +\d/m);
 
   assert.equal((await site.run('prune')).out, 'no timeline is old enough to be deleted\n');
   const { files } = site;
