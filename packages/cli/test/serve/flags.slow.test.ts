@@ -89,11 +89,11 @@ test('a repeated list adds up, and any other repeated flag keeps its last value'
   const { stdout } = workplace(t).run(
     `serve --name x --name a --data-dir a --listen a:1 --peer-listen a:2 ${lists} --print-config`,
   );
-  assert.match(stdout, /^QUORATE_JOIN +a:1,b:1,c:1 /m);
+  assert.match(stdout, /^SERVICE_RAFT_JOIN_ADDR +a:1,b:1,c:1 /m);
   assert.match(stdout, /^QUORATE_HTTP_HOSTS +a,b /m);
   assert.match(stdout, /^QUORATE_HTTP_ORIGINS +http:..a,http:..b /m);
-  assert.match(stdout, /^QUORATE_NAME +a /m);
-  assert.match(stdout, /^QUORATE_ADVERTISE +a:1 +from QUORATE_LISTEN$/m);
+  assert.match(stdout, /^SERVICE_RAFT_NODE_ID +a /m);
+  assert.match(stdout, /^QUORATE_ADVERTISE_ADDRESS +a:1 +from SERVER_ADDRESS$/m);
 });
 
 test('the help begins with the common flags, and an error names the flag beside the variable', (t) => {

@@ -20,7 +20,7 @@ import {
   VARIABLE_REFERENCE,
 } from './readings.js';
 import { checkRelations } from './relations.js';
-import { ignoredMemberLists, missingSettings } from './required.js';
+import { checkIgnoredMemberLists, missingSettings } from './required.js';
 import {
   type Config,
   runsAlone,
@@ -67,7 +67,7 @@ export interface ConfigSources {
 export interface ConfigEntry {
   readonly key: SettingKey;
   readonly name: string;
-  /** The variable as the user spelt it, or else the one that is named after the flag. @internal */
+  /** The variable as the user spelt it, or else `name`. @internal */
   readonly variable?: string;
   /** The value as text, or undefined if it is not set. */
   readonly value: string | undefined;
@@ -113,7 +113,7 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
   const unexpanded: string[] = [];
   for (const key of settingKeys) {
     const setting = settings[key] as Setting<unknown>;
-    const found = findValue(key, setting, applied, file, { errors, warnings }, values);
+    const found = findValue(key, setting, applied, file, { errors, warnings });
     if (setting.secret && found && isUnexpanded(setting.name, found, { errors, warnings }))
       unexpanded.push(setting.name);
     const used = found && interpretationMatchingDisk(key, found, values, sources);
@@ -125,7 +125,7 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
     entries.push({
       key,
       name: setting.name,
-      variable: found?.variable ?? setting.variable,
+      variable: found?.variable ?? setting.name,
       value: value === undefined ? undefined : setting.kind.format(value),
       origin: found?.origin ?? (isTerminalLog ? 'default in a terminal' : 'default'),
       secret: setting.secret,
@@ -137,7 +137,7 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
   checkRelations(derived, errors, warnings);
   if (runsAlone(derived as Config) && sources.memberIn?.(derived.raftStoreDir ?? '') === undefined) {
     const written = [...file.values].map(([name, { readings }]) => [name, readings.at(-1)] as const);
-    errors.push(...ignoredMemberLists([...Object.entries(sources.env), ...written]));
+    checkIgnoredMemberLists([...Object.entries(sources.env), ...written], derived, errors, warnings);
   }
   if (errors.length > 0) return { ok: false, errors, warnings };
   return {
@@ -153,10 +153,9 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
  */
 function withoutUnusedPeerDefault(sources: ConfigSources, file: Files): ConfigSources {
   const { variable } = settings.raftAddress;
-  const isImage = [variable, settings.raftStoreDir.variable].every(
-    (name) => sources.env[name] === IMAGE_DEFAULTS[name],
-  );
-  if (!isImage) return sources;
+  const isDefault = (name: string): boolean => sources.env[name] === IMAGE_DEFAULTS[name];
+  // A user may type the same peer address outside the image, so a second default must confirm the image.
+  if (!isDefault(variable) || ![settings.raftStoreDir.variable, 'QUORATE_ENDPOINTS'].some(isDefault)) return sources;
   const without = { ...sources, env: { ...sources.env, [variable]: undefined } };
   const keys = ['raftAddress', 'raftAdvertiseAddress', 'raftJoinAddresses', 'raftLeader', 'expect'] as const;
   return keys.some((key) => find(settings[key].name, sources.flags[key], without, file)) ? sources : without;
@@ -433,17 +432,14 @@ function findValue(
   sources: ConfigSources,
   file: Files,
   problems: Problems,
-  earlier: Partial<Record<SettingKey, unknown>> = {},
 ): RawValue | undefined {
   const [name = '', fileVariable] = variablesOf(setting);
   const given = find(name, sources.flags[key], sources, file, (text) => isVerbatim(key, setting, text));
   const older = given?.origin === 'environment' && given.variable !== name ? findIn(file, name) : undefined;
   if (given !== undefined && older?.variable === name && older.readings.at(-1) !== given.readings.at(-1)) {
     // A script may export a QUORATE_DATA_DIR of its own, which releases up to 0.10.0 ignored. The env file's older variable then wins, so
-    // that its member does not start with an empty directory.
-    const isMeant =
-      given.readings[0] === IMAGE_DEFAULTS[setting.variable] ||
-      interpretationMatchingDisk(key, given, earlier, sources) !== undefined;
+    // that its member keeps its own directory.
+    const isMeant = given.readings[0] === IMAGE_DEFAULTS[setting.variable];
     const [used, unused] = isMeant ? [given, older] : [older, given];
     problems.warnings.push(
       `${used.variable} (${locationOf(used)}) overrides ${unused.variable} (${locationOf(unused)})`,

@@ -2,7 +2,8 @@
  * Decides which settings a member must have. A member without a peer address, join addresses and a bootstrap setting runs alone, like an
  * embedded store. Any other member needs a peer address, and a bootstrap or join setting.
  */
-import { type SettingKey, settingKeys, settings } from './settings.js';
+import { isUnspecified, parseAddress } from './address.js';
+import { type Config, type SettingKey, settingKeys, settings } from './settings.js';
 import { VARIABLES } from './variables.js';
 
 /** The parsed settings. A setting that failed to parse has no key here, and one that is not set has its default or undefined. */
@@ -31,14 +32,27 @@ export function missingSettings(values: Values): readonly string[] {
 /** Names that people guess for --join, and etcd's name for it. */
 const MEMBER_LIST = /^(?:QUORATE|SERVICE_RAFT|ETCD)_(?:\w+_)?(?:(?:JOIN|PEERS)(?:_ADDR\w*|_URLS?)?|INITIAL_CLUSTER)$/;
 
-/** Returns an error for each ignored variable that lists several members. Each of those members would otherwise create its own store. */
-export function ignoredMemberLists(variables: readonly (readonly [string, string | undefined])[]): readonly string[] {
+/**
+ * Reports each ignored variable that lists several members. A list with this member's name or client address is an error, because each
+ * listed member would create its own store. Any other list may belong to another program, such as an etcd on the same machine.
+ */
+export function checkIgnoredMemberLists(
+  variables: readonly (readonly [string, string | undefined])[],
+  { raftNodeId, serverAddress = '' }: Partial<Config>,
+  errors: string[],
+  warnings: string[],
+): void {
+  const own = parseAddress(serverAddress);
+  const isThisMember = (word: string): boolean => {
+    const { host = word, port } = parseAddress(word) ?? {};
+    return host === raftNodeId || (own !== undefined && port === own.port && (host === own.host || isUnspecified(own)));
+  };
   const advice =
     "give --peer-listen, --bootstrap-expect and --join, or run quorate-etcd with etcd's settings. To run alone, remove the variable";
-  return variables
-    .filter(([name, text = '']) => MEMBER_LIST.test(name) && !VARIABLES.includes(name) && text.includes(','))
-    .map(
-      ([name]) =>
-        `${name} lists members, but is not a setting, so this member would create a store of its own: ${advice}`,
+  for (const [name, text = ''] of variables) {
+    if (!MEMBER_LIST.test(name) || VARIABLES.includes(name) || !text.includes(',')) continue;
+    (text.split(/[\s,=/"']+/).some(isThisMember) ? errors : warnings).push(
+      `${name} lists members, but is not a setting, so this member's store would be separate from theirs: ${advice}`,
     );
+  }
 }

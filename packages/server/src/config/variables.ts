@@ -20,6 +20,7 @@ export const IMAGE_DEFAULTS: Readonly<Record<string, string>> = {
   QUORATE_LISTEN: ':2379',
   QUORATE_PEER_LISTEN: ':2380',
   QUORATE_DATA_DIR: '/data/member',
+  QUORATE_ENDPOINTS: 'localhost:2379',
 };
 
 export const VARIABLES: readonly string[] = [

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { type ConfigSources, parseConfig, parseSettings, withSettingsFile } from '../../src/config/parse.js';
-import { configJson } from '../../src/config/print.js';
+import { configJson, configTable } from '../../src/config/print.js';
 
 const DOCKERFILE = readFileSync(new URL('../../../../../deploy/Dockerfile', import.meta.url), 'utf8');
 const IMAGE = Object.fromEntries(
@@ -74,6 +74,31 @@ test("a script's own variables do not move or rename the existing member of an e
   assert.deepEqual([config, warnings.length], [accepted({ file: OLDER }).config, 3]);
 });
 
+test("a script's variable that names another store does not take the member of an env file there", () => {
+  const given = { env: { QUORATE_DATA_DIR: 'other' }, file: OLDER, memberIn: () => 'a' };
+  assert.equal(accepted(given).config.raftStoreDir, 'dir');
+});
+
+test('the table of settings keeps the older name, unless the newer one gave the value', () => {
+  assert.match(configTable(accepted({ flags: ALONE }).entries), /^SERVICE_RAFT_STORE_DIR +dir /m);
+  assert.match(configTable(accepted({ env: PLAIN }).entries), /^QUORATE_DATA_DIR +dir /m);
+});
+
+test('an ignored list of members prevents a lone store only if it has this member', () => {
+  for (const [serverAddress, env, ok] of [
+    ['x:1', { ETCD_INITIAL_CLUSTER: 'e1=http://x:2380,e2=http://y:2380' }, true],
+    ['x:1', { ETCD_INITIAL_CLUSTER: 'b=http://y:2380,a=http://x:2380' }, false],
+    ['x:1', { QUORATE_PEERS: 'y:1,z:1' }, true],
+    ['x:1', { QUORATE_PEERS: 'y:1, x:1' }, false],
+    ['x:1', { QUORATE_PEERS: 'a:2,b:2' }, false],
+    [':1', { QUORATE_PEERS: 'y:1,z:1' }, false],
+  ] as const) {
+    const result = parseConfig(sourcesOf({ flags: { ...ALONE, serverAddress }, env }));
+    assert.equal(result.ok, ok, JSON.stringify(env));
+    assert.match((result.ok ? result.warnings : result.errors).join(), /lists members/);
+  }
+});
+
 test("older variables override or take back the image's defaults without a warning, but an env file does not", () => {
   const { config, warnings } = accepted({ env: { ...IMAGE, ...OLDER } });
   assert.deepEqual([config, warnings], [accepted({ env: OLDER }).config, []]);
@@ -84,6 +109,10 @@ test("older variables override or take back the image's defaults without a warni
 
 test('a member runs alone in the image, unless its user has given a setting for a cluster', () => {
   assert.deepEqual(accepted({ env: IMAGE, flags: ALONE }).config, accepted({ flags: ALONE }).config);
+  assert.equal(
+    accepted({ env: { ...IMAGE, QUORATE_NAME: 'a', QUORATE_DATA_DIR: '/data/a' } }).config.raftAddress,
+    undefined,
+  );
   const first = { ...ALONE, expect: '1', raftAdvertiseAddress: 'a:12380' };
   assert.equal(accepted({ env: IMAGE, flags: first }).config.raftAddress, ':2380');
   for (const given of [
