@@ -7,11 +7,10 @@ FROM node:${NODE} AS build
 WORKDIR /src
 COPY . .
 RUN make package \
- && npm install --global --ignore-scripts --no-fund --no-audit --prefix /out ./archives/quorate-*.tgz @aws-sdk/credential-provider-node@3
+ && node tools/dist/install-locked.js archives/quorate-*.tgz /out
 
 FROM node:${NODE}-slim AS programs
-COPY --from=build /out/lib/node_modules/quorate /opt/quorate
-COPY --from=build /out/lib/node_modules/@aws-sdk /opt/quorate/node_modules/@aws-sdk
+COPY --from=build /out /opt/quorate
 RUN ln -s /opt/quorate/dist/programs/quorate.js /usr/local/bin/quorate \
  && ln -s /opt/quorate/dist/programs/quorate-etcd.js /usr/local/bin/quorate-etcd
 

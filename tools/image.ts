@@ -22,13 +22,12 @@ import {
   rmSync,
   writeFileSync,
 } from 'node:fs';
-import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { constants, gzipSync } from 'node:zlib';
+import { copyDependencies } from './dependencies.js';
+import { ROOT } from './files.js';
 
-const ROOT = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..');
 /** The image's user id, as in deploy/Dockerfile. It must be numeric for Kubernetes to verify that the user is not root. */
 const USER = 65_532;
 /** OCI architecture names that differ from Node.js's names. */
@@ -53,7 +52,6 @@ interface Manifest {
   readonly version: string;
   readonly description: string;
   readonly license: string;
-  readonly dependencies?: Readonly<Record<string, string>>;
 }
 
 interface Blob {
@@ -118,36 +116,12 @@ function layNode(root: string): void {
   write(root, 'etc/nsswitch.conf', 'hosts: files dns\n');
 }
 
-/** Copies all dependencies of a package, direct and indirect, and the packages in `optional` with theirs. */
-function layDependencies(
-  manifestFile: string,
-  modules: string,
-  done: Set<string>,
-  optional: readonly string[] = [],
-): void {
-  const { dependencies = {} } = readManifest(manifestFile);
-  const { resolve } = createRequire(manifestFile);
-  for (const name of [...Object.keys(dependencies), ...optional]) {
-    const folder = (resolve.paths(name) ?? [])
-      .map((at) => path.join(at, name))
-      .find((at) => existsSync(path.join(at, 'package.json')));
-    if (folder === undefined) throw new Error(`${name} is not installed: npm ci`);
-    const target = path.join(modules, path.relative(path.join(ROOT, 'node_modules'), folder));
-    if (done.has(target)) continue;
-    done.add(target);
-    cpSync(folder, target, { recursive: true });
-    layDependencies(path.join(folder, 'package.json'), modules, done);
-  }
-}
-
 function layPackage(root: string): void {
   const programs = path.join(ROOT, 'packages', 'server', 'dist', 'programs');
   if (!existsSync(programs)) throw new Error('build first: make build');
   cpSync(programs, path.join(root, HOME, 'dist', 'programs'), { recursive: true });
   for (const file of ['package.json', 'LICENSE']) place(path.join(ROOT, file), root, path.join(HOME, file));
-  layDependencies(path.join(ROOT, 'package.json'), path.join(root, HOME, 'node_modules'), new Set(), [
-    '@aws-sdk/credential-provider-node',
-  ]);
+  copyDependencies(path.join(root, HOME));
   for (const name of PROGRAMS) layProgram(root, name, name);
 }
 

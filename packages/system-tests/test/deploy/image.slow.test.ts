@@ -3,12 +3,13 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it, test } from 'node:test';
 import { TestCa, waitUntil } from '@quorate/testkit';
 import { freePorts } from '@quorate/testkit/processes/free-ports';
+import { packedArchive, run } from '../package/application.js';
 import { DEPLOY, ROOT, Tool, toolFor } from './tools.js';
 
 const DOCKERFILE = readFileSync(path.join(DEPLOY, 'Dockerfile'), 'utf8');
@@ -62,6 +63,20 @@ function kubeadmCommand([client, peer, probes]: readonly number[]): readonly str
   ];
 }
 
+/** Checks that each package under `home` has the lockfile's version, and that all the product's dependencies load. */
+async function assertLocked(home: string): Promise<void> {
+  const { packages } = JSON.parse(readFileSync(path.join(ROOT, 'package-lock.json'), 'utf8')) as {
+    readonly packages: Readonly<Record<string, { readonly version: string; readonly dependencies?: object }>>;
+  };
+  for (const file of readdirSync(home, { recursive: true, encoding: 'utf8' })) {
+    if (!/node_modules\/(?:@[^/]+\/)?[^/]+\/package\.json$/.test(file)) continue;
+    const { version } = JSON.parse(readFileSync(path.join(home, file), 'utf8')) as { readonly version: string };
+    assert.equal(version, packages[path.dirname(file)]?.version, file);
+  }
+  const names = [...Object.keys(packages['']?.dependencies ?? {}), '@aws-sdk/credential-provider-node'];
+  await run(process.execPath, ['-e', names.map((name) => `import('${name}');`).join('')], home);
+}
+
 test('hadolint finds nothing in the Dockerfile', async (t) => {
   await toolFor(t, 'hadolint')?.run(path.join(DEPLOY, 'Dockerfile'));
 });
@@ -103,7 +118,7 @@ describe('the images', { skip: process.platform !== 'linux' && 'they are made on
   /** Returns the image's root directory. */
   async function unpack(stage: Stage): Promise<string> {
     const root = inLayout(stage, 'root');
-    await new Tool('mkdir').run(root);
+    await new Tool('mkdir').run('-p', root);
     const images = JSON.parse(readFileSync(inLayout(stage, 'manifest.json'), 'utf8')) as readonly {
       readonly Layers: readonly string[];
     }[];
@@ -145,6 +160,24 @@ describe('the images', { skip: process.platform !== 'linux' && 'they are made on
       );
     });
   }
+
+  it("have the lockfile's versions: make image", async () => {
+    await assertLocked(path.join(await unpack('quorate'), 'opt', 'quorate'));
+  });
+
+  it("have the lockfile's versions: the Dockerfile's build stage", async () => {
+    const source = mkdtempSync(path.join(folder, 'source-'));
+    symlinkSync(path.join(ROOT, 'tools'), path.join(source, 'tools'));
+    symlinkSync(path.dirname(await packedArchive()), path.join(source, 'archives'));
+    const [, command = ''] = /^RUN make package \\\n && (.*)$/m.exec(DOCKERFILE) ?? assert.fail('no build command');
+    const [, copied = ''] = /^COPY --from=build (\S+) \/opt\/quorate$/m.exec(DOCKERFILE) ?? assert.fail('no copy');
+    await run('sh', ['-c', command.replaceAll(' /', ' ./')], source);
+    const home = path.join(source, copied);
+    await assertLocked(home);
+    for (const name of ['quorate.js', 'quorate-etcd.js']) {
+      assert.match(await run(path.join(home, 'dist', 'programs', name), ['--version'], home), /\d+\.\d+\.\d+/);
+    }
+  });
 
   it('are refused for a Node.js past its end of life', async () => {
     const old = "data:text/javascript,Object.defineProperty(process.versions,'node',{value:'20.19.0'})";

@@ -19,11 +19,11 @@ chroot . /bin/busybox --install -s /usr/bin
 ln -sf busybox bin/sh
 ldd /usr/local/bin/node | grep -oE '/\S+' | xargs cp --parents --dereference --target-directory .
 tar -c . -C / usr/local/bin/node | docker import - node:24-bookworm-slim
-# The host has done the work of the build stage, so `make` has nothing to do, and `npm` only unpacks the result.
-cp /host/installed.tar .
+# The host has done the work of the build stage, so `make` has nothing to do, and `node` only unpacks the result.
+cp /host/build-stage.tar .
 printf '#!/bin/sh\n' > bin/make
-printf '#!/bin/sh\nmkdir /out && tar -xf /installed.tar -C /out\n' > bin/npm
-chmod +x bin/{make,npm}
+printf '#!/bin/sh\nmkdir /out && tar -xf /build-stage.tar -C /out\n' > bin/node
+chmod +x bin/{make,node}
 tar -c . | docker import - node:24-bookworm
 
 ## Docker builds both images

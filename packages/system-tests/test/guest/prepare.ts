@@ -47,8 +47,11 @@ export function prepareFiles(folder: string): void {
   const [before, after] = new Page('deploying').commands('systemd', 1).split('--prefix /usr/local');
   if (after === undefined) throw new Error('The manual no longer installs into /usr/local.');
   run(`${before}--prefix installed${after}`);
-  // The Dockerfile copies this optional package too.
-  run('npm install --global --prefix installed @aws-sdk/credential-provider-node');
-  run(`tar -cf installed.tar -C installed --exclude '*.map' --exclude '*.ts' --exclude '*.md' --exclude test .`);
-  rmSync(path.join(folder, 'installed'), { recursive: true });
+  // The host also does the work of the Dockerfile's build stage.
+  const installer = path.join(ROOT, 'tools', 'dist', 'install-locked.js');
+  execFileSync(process.execPath, [installer, archive, 'build-stage'], { cwd: folder });
+  for (const name of ['installed', 'build-stage']) {
+    run(`tar -cf ${name}.tar -C ${name} --exclude '*.map' --exclude '*.ts' --exclude '*.md' --exclude test .`);
+    rmSync(path.join(folder, name), { recursive: true });
+  }
 }

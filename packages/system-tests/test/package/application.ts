@@ -52,6 +52,11 @@ async function pack(): Promise<string> {
   return (await run(process.execPath, [path.join('tools', 'dist', 'pack.js'), folder], ROOT)).trim();
 }
 
+/** Returns the path of an archive of the present build. Its directory, archives/, is beside the package's dist/. */
+export function packedArchive(): Promise<string> {
+  return (archive ??= pack());
+}
+
 let registry: Promise<string> | undefined;
 
 /**
@@ -73,7 +78,7 @@ async function addAddresses(lockfile: string): Promise<void> {
 
 /** Installs an application. If npm cannot get its dependencies, skips the test and returns undefined, or throws in CI. */
 export async function installApplication(t: TestContext, name: string): Promise<Application | undefined> {
-  const file = await (archive ??= pack());
+  const file = await packedArchive();
   const folder = mkdtempSync(path.join(tmpdir(), `quorate-${name}-`));
   t.after(() => rmSync(folder, { recursive: true, force: true }));
   cpSync(path.join(APPLICATIONS, name), folder, { recursive: true });

@@ -1,0 +1,16 @@
+/**
+ * Installs the package's archive for deploy/Dockerfile, with the dependencies that the tests ran with. `npm install ARCHIVE` would ignore
+ * the lockfile, and take the newest versions.
+ */
+import { execFileSync } from 'node:child_process';
+import { mkdirSync } from 'node:fs';
+import { copyDependencies } from './dependencies.js';
+
+const [archive, home, ...rest] = process.argv.slice(2);
+if (archive === undefined || home === undefined || rest.length > 0) {
+  process.stderr.write('usage: node tools/dist/install-locked.js ARCHIVE DIRECTORY\n');
+  process.exit(2);
+}
+mkdirSync(home, { recursive: true });
+execFileSync('tar', ['-xzf', archive, '-C', home, '--strip-components=1']);
+copyDependencies(home);
