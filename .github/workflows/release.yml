@@ -1,7 +1,7 @@
 # Publishes the release of a tag such as v1.2.3 (docs/internals/releasing.md).
 #
-# Jobs that may publish never run the code of npm dependencies outside a container. npm comes after the image and the chart, because
-# npm never accepts a version twice.
+# npm comes first, because its credentials and its approval are the likeliest steps to fail. Nothing else is published until npm serves
+# the package. Jobs that may publish never run the code of npm dependencies outside a container.
 name: release
 
 on:
@@ -63,9 +63,61 @@ jobs:
     needs: build
     uses: ./.github/workflows/test.yml
 
+  npm-stage:
+    needs: [build, test]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    environment: npm
+    permissions:
+      id-token: write
+    steps:
+      - uses: actions/download-artifact@v7
+        with:
+          name: archives
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 24
+          check-latest: true
+          registry-url: https://registry.npmjs.org
+          package-manager-cache: false
+      # Not every Node.js 24 comes with an npm that can stage.
+      - run: npm install --global --ignore-scripts npm@12
+      # Only the first release needs the token: npm lets only an existing package trust a workflow.
+      - run: npm stage publish "./quorate-$VERSION.tgz" --provenance --access public
+        env:
+          VERSION: ${{ needs.build.outputs.version }}
+          NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}
+
+  # The wait is a job of its own, so that a re-run does not stage the version again, which npm would refuse.
+  npm-approval:
+    needs: [build, npm-stage]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 75
+    permissions: {}
+    steps:
+      - uses: actions/download-artifact@v7
+        with:
+          name: archives
+      - name: Wait an hour for a maintainer's approval, and check that npm serves this run's archive
+        env:
+          VERSION: ${{ needs.build.outputs.version }}
+        run: |
+          echo "::notice::Approve quorate@$VERSION: npm stage list quorate, then npm stage approve ID"
+          sha1sum "quorate-$VERSION.tgz"
+          for _ in {1..120}; do
+            if served=$(npm view "quorate@$VERSION" dist.shasum 2> npm.log) && [ -n "$served" ]; then
+              sha1sum --check <<< "$served  quorate-$VERSION.tgz"
+              exit
+            fi
+            sleep 30
+          done
+          cat npm.log
+          echo "::error::npm does not serve quorate@$VERSION. Approve it, and re-run the failed jobs."
+          exit 1
+
   # Each image is built and started on its own kind of CPU.
   image:
-    needs: [build, test]
+    needs: [build, npm-approval]
     strategy:
       fail-fast: false
       matrix:
@@ -130,30 +182,8 @@ jobs:
           helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$TOKEN"
           helm push "chart/quorate-$VERSION.tgz" "$CHARTS"
 
-  npm:
-    needs: [build, image-and-chart]
-    runs-on: ubuntu-24.04
-    timeout-minutes: 10
-    environment: npm
-    permissions:
-      id-token: write
-    steps:
-      - uses: actions/download-artifact@v7
-        with:
-          name: archives
-      - uses: actions/setup-node@v6
-        with:
-          node-version: 24
-          registry-url: https://registry.npmjs.org
-          package-manager-cache: false
-      # Only the first release needs the token: npm lets only an existing package trust a workflow.
-      - run: npm publish "./quorate-$VERSION.tgz" --provenance --access public
-        env:
-          VERSION: ${{ needs.build.outputs.version }}
-          NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}
-
   announce:
-    needs: [build, npm]
+    needs: [build, image-and-chart]
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     permissions:

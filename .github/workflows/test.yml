@@ -82,9 +82,14 @@ jobs:
         if: runner.os == 'macOS'
       - run: npm run package
 
+  # A release must find a broken image on either CPU here, before npm has published the version for good.
   image:
-    name: container image
-    runs-on: ubuntu-24.04
+    name: container image, ${{ matrix.runner }}
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
     timeout-minutes: 15
     steps:
       - uses: actions/checkout@v6

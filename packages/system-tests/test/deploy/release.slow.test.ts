@@ -1,10 +1,12 @@
 /** Checks the workflows in .github/, and the check of the tag that they run before they publish. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { createHash } from 'node:crypto';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { parse } from 'yaml';
 import { ROOT, toolFor } from './tools.js';
 
 const CHART = 'deploy/helm/quorate/Chart.yaml';
@@ -14,6 +16,20 @@ const RELEASE: Readonly<Record<string, string>> = {
   'CHANGELOG.md':
     '# Changelog\n\n## 1.2.3\n\n### Fixed\n\n- [A](a.md#b), [C](https://c.example).\n\n## 1.2.2\n\nOld.\n',
 };
+
+interface Job {
+  readonly needs?: string | readonly string[];
+  readonly permissions?: Readonly<Record<string, string>>;
+  readonly steps?: readonly { readonly run?: string }[];
+}
+
+const { jobs: JOBS } = parse(readFileSync(path.join(ROOT, '.github', 'workflows', 'release.yml'), 'utf8')) as {
+  readonly jobs: Readonly<Record<string, Job>>;
+};
+
+function jobsBefore(name: string): readonly string[] {
+  return [JOBS[name]?.needs ?? []].flat().flatMap((needed) => [needed, ...jobsBefore(needed)]);
+}
 
 function releaseNotes(t: TestContext, tag: string, changed: Readonly<Record<string, string>> = {}): unknown {
   const cwd = mkdtempSync(path.join(tmpdir(), 'quorate-release-'));
@@ -33,6 +49,31 @@ test('actionlint finds nothing in the workflows', async (t) => {
   const folder = path.join(ROOT, '.github', 'workflows');
   const workflows = readdirSync(folder).map((name) => path.join(folder, name));
   await toolFor(t, 'actionlint')?.run('-shellcheck', shellcheck.file, ...workflows);
+});
+
+test('npm gets the package after the tests, and no other job may write before its approval', () => {
+  assert.ok(jobsBefore('npm-stage').includes('test'));
+  assert.ok(jobsBefore('npm-approval').includes('npm-stage'));
+  const writers = Object.keys(JOBS).filter((name) => Object.values(JOBS[name]?.permissions ?? {}).includes('write'));
+  assert.deepEqual(
+    writers.filter((name) => !jobsBefore(name).includes('npm-approval')),
+    ['npm-stage'],
+  );
+});
+
+test('the wait for approval passes only once npm serves the same archive', (t) => {
+  if (process.platform !== 'linux') return t.skip('the job runs on Linux');
+  const cwd = mkdtempSync(path.join(tmpdir(), 'quorate-release-'));
+  t.after(() => rmSync(cwd, { recursive: true }));
+  writeFileSync(path.join(cwd, 'quorate-1.2.3.tgz'), 'built');
+  const statusOf = (served: string, afterPolls: number): number | null => {
+    const shasum = createHash('sha1').update(served).digest('hex');
+    const mocks = `VERSION=1.2.3; sleep() { ((++polls)); }; npm() { ((polls >= ${afterPolls})) && echo ${shasum}; }`;
+    return spawnSync('bash', ['-ec', `${mocks}\n${JOBS['npm-approval']?.steps?.at(-1)?.run}`], { cwd }).status;
+  };
+  assert.equal(statusOf('built', 3), 0);
+  assert.equal(statusOf('another', 3), 1);
+  assert.equal(statusOf('built', 1000), 1);
 });
 
 test('shellcheck finds nothing in the scripts', async (t) => {
