@@ -21,14 +21,13 @@ x-member: &member
     timeout: 5s
     start_period: 30s
 
-# These are the older names of QUORATE_LISTEN and so on, which also work after a rollback. Override them by the same names.
 x-cluster: &cluster
-  SERVER_ADDRESS: ":2379"
-  SERVICE_RAFT_ADDR: ":2380"
-  SERVICE_RAFT_STORE_DIR: /data/member
+  QUORATE_LISTEN: ":2379"
+  QUORATE_PEER_LISTEN: ":2380"
+  QUORATE_DATA_DIR: /data/member
   # All members have this setting. Once all three report that they belong to no cluster, they bootstrap one together.
-  QUORATE_EXPECT: "3"
-  SERVICE_RAFT_JOIN_ADDR: node1:2379,node2:2379,node3:2379
+  QUORATE_BOOTSTRAP_EXPECT: "3"
+  QUORATE_JOIN: node1:2379,node2:2379,node3:2379
   # For users from the first start, set both in your shell or in .env beside this file. The token needs 16 characters.
   QUORATE_ROOT_PASSWORD:
   QUORATE_JOIN_TOKEN:
@@ -38,27 +37,27 @@ services:
     <<: *member
     environment:
       <<: *cluster
-      SERVICE_RAFT_NODE_ID: node1
-      QUORATE_ADVERTISE_ADDRESS: node1:2379
-      QUORATE_RAFT_ADVERTISE_ADDRESS: node1:2380
+      QUORATE_NAME: node1
+      QUORATE_ADVERTISE: node1:2379
+      QUORATE_PEER_ADVERTISE: node1:2380
     ports: ["127.0.0.1:2379:2379"]
     volumes: ["node1:/data"]
   node2:
     <<: *member
     environment:
       <<: *cluster
-      SERVICE_RAFT_NODE_ID: node2
-      QUORATE_ADVERTISE_ADDRESS: node2:2379
-      QUORATE_RAFT_ADVERTISE_ADDRESS: node2:2380
+      QUORATE_NAME: node2
+      QUORATE_ADVERTISE: node2:2379
+      QUORATE_PEER_ADVERTISE: node2:2380
     ports: ["127.0.0.1:2381:2379"]
     volumes: ["node2:/data"]
   node3:
     <<: *member
     environment:
       <<: *cluster
-      SERVICE_RAFT_NODE_ID: node3
-      QUORATE_ADVERTISE_ADDRESS: node3:2379
-      QUORATE_RAFT_ADVERTISE_ADDRESS: node3:2380
+      QUORATE_NAME: node3
+      QUORATE_ADVERTISE: node3:2379
+      QUORATE_PEER_ADVERTISE: node3:2380
     ports: ["127.0.0.1:2383:2379"]
     volumes: ["node3:/data"]
 

@@ -21,8 +21,7 @@ spec:
 {{- end }}
 {{- end }}
 {{- with .Values.metrics.prometheusRule }}
-{{- /* A release without members was stopped on purpose, and must not raise QuorateClusterDown. */}}
-{{- if and .enabled (gt (int $.Values.replicaCount) 0) }}
+{{- if .enabled }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

@@ -181,7 +181,7 @@ test(
     mkdirSync(path.join(etc, 'backup'));
     writeFileSync(path.join(etc, 'backup', 'keys'), randomBytes(32).toString('hex'));
     const own = [...systemdFile('quorate.service').matchAll(/^Environment=(.*)$/gm)].map(([, line]) => line);
-    const alone = ['QUORATE_EXPECT=1', 'QUORATE_BACKUP_URL=file:///mnt/quorate-backup'];
+    const alone = ['QUORATE_BOOTSTRAP_EXPECT=1', 'QUORATE_BACKUP_URL=file:///mnt/quorate-backup'];
     const shipped = systemdFile('backup.env').replaceAll(/^QUORATE_BACKUP_S3.*/gm, '');
     const env = parseEnv([...own, shipped, ...alone].join('\n').replaceAll('%H', 'node1')) as Env;
     const owned = {

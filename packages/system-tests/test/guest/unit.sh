@@ -23,7 +23,7 @@ add_data_disk() {
 
 install_unit() {
   manual 'systemd' 2
-  printf 'QUORATE_EXPECT=1\nSERVICE_RAFT_JOIN_ADDR=node1:2379\n' >> /etc/quorate/quorate.env
+  printf 'QUORATE_BOOTSTRAP_EXPECT=1\nQUORATE_JOIN=node1:2379\n' >> /etc/quorate/quorate.env
   manual 'systemd' 3
 }
 
@@ -49,6 +49,8 @@ go_back() {
   cp -r /host/old /usr/local/lib/node_modules/quorate/
   use_program old/dist
   cp /host/old/quorate.service /etc/systemd/system/
+  # That release knows only the older names.
+  sed -i 's/^QUORATE_BOOTSTRAP_EXPECT=/QUORATE_EXPECT=/; s/^QUORATE_JOIN=/SERVICE_RAFT_JOIN_ADDR=/' /etc/quorate/quorate.env
 }
 
 use_program() {
