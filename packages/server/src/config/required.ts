@@ -33,8 +33,8 @@ export function missingSettings(values: Values): readonly string[] {
 const MEMBER_LIST = /^(?:QUORATE|SERVICE_RAFT|ETCD)_(?:\w+_)?(?:(?:JOIN|PEERS)(?:_ADDR\w*|_URLS?)?|INITIAL_CLUSTER)$/;
 
 /**
- * Reports each ignored variable that lists several members. A list with this member's name or client address is an error, because each
- * listed member would create its own store. Any other list may belong to another program, such as an etcd on the same machine.
+ * Reports each ignored variable that lists several members. That is an error, because each listed member would create its own store. A
+ * variable of etcd without this member's name or client address only causes a warning: it may belong to an etcd on the same machine.
  */
 export function checkIgnoredMemberLists(
   variables: readonly (readonly [string, string | undefined])[],
@@ -51,7 +51,8 @@ export function checkIgnoredMemberLists(
     "give --peer-listen, --bootstrap-expect and --join, or run quorate-etcd with etcd's settings. To run alone, remove the variable";
   for (const [name, text = ''] of variables) {
     if (!MEMBER_LIST.test(name) || VARIABLES.includes(name) || !text.includes(',')) continue;
-    (text.split(/[\s,=/"']+/).some(isThisMember) ? errors : warnings).push(
+    const isForeign = name.startsWith('ETCD_') && !text.split(/[\s,=/"']+/).some(isThisMember);
+    (isForeign ? warnings : errors).push(
       `${name} lists members, but is not a setting, so this member's store would be separate from theirs: ${advice}`,
     );
   }

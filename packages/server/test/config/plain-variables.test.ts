@@ -84,14 +84,14 @@ test('the table of settings keeps the older name, unless the newer one gave the 
   assert.match(configTable(accepted({ env: PLAIN }).entries), /^QUORATE_DATA_DIR +dir /m);
 });
 
-test('an ignored list of members prevents a lone store only if it has this member', () => {
+test('an ignored list of members prevents a lone store, unless it belongs to an etcd', () => {
   for (const [serverAddress, env, ok] of [
     ['x:1', { ETCD_INITIAL_CLUSTER: 'e1=http://x:2380,e2=http://y:2380' }, true],
     ['x:1', { ETCD_INITIAL_CLUSTER: 'b=http://y:2380,a=http://x:2380' }, false],
-    ['x:1', { QUORATE_PEERS: 'y:1,z:1' }, true],
-    ['x:1', { QUORATE_PEERS: 'y:1, x:1' }, false],
-    ['x:1', { QUORATE_PEERS: 'a:2,b:2' }, false],
-    [':1', { QUORATE_PEERS: 'y:1,z:1' }, false],
+    ['x:1', { QUORATE_PEERS: 'x:2,z:2' }, false],
+    ['x:1', { ETCD_PEERS: 'y:1, x:1' }, false],
+    ['x:1', { ETCD_PEERS: 'a:2,b:2' }, false],
+    [':1', { ETCD_PEERS: 'y:1,z:1' }, false],
   ] as const) {
     const result = parseConfig(sourcesOf({ flags: { ...ALONE, serverAddress }, env }));
     assert.equal(result.ok, ok, JSON.stringify(env));
