@@ -5,7 +5,7 @@
  *
  * Rounds without a backup alternate with rounds with an encrypted one, each on a new member in this process. An embedded put is the
  * cheapest one, so the backup's share is larger here than at a server. A round overwrites the keys in turn, with values that are half random.
- * It includes the fulls that its log causes.
+ * It includes the full backups that its log causes.
  *
  * The bucket is a temporary directory, unless --url names one. S3 is then reached through the variables AWS_*, and the files stay there.
  */

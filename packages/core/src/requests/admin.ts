@@ -69,7 +69,7 @@ export interface AdminResponse {
   /** Log index that the forwarding member must apply before it replies to its client. Earlier releases omit this field. */
   readonly index?: number;
   /**
-   * The log index of each forwarded command that a `places` request asked about (see TakenRequests.find()). Absent if the leader cannot
+   * The log index of each forwarded command that a `places` request asked about (see ReceivedRequests.find()). Absent if the leader cannot
    * tell.
    */
   readonly places?: readonly (number | null)[];

@@ -1,4 +1,4 @@
-/** Decisions about requests to change the membership: planAdd, planAdmit, planUpdate, planPromote, planRemove. */
+/** Decisions about requests to change the membership: planAdd, planAddByUrls, planUpdate, planPromote, planRemove. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { ConfigState } from '@quorate/raft';
@@ -196,7 +196,7 @@ describe('planAdd', () => {
   });
 });
 
-describe('planAdmit', () => {
+describe('planAddByUrls', () => {
   it('adds a future voter or a learner by its URLs, without a name', () => {
     assert.equal(admit(cluster(), ['http://new:1']), 'to vote');
     assert.equal(admit(cluster(), ['http://new:1'], true), 'to learn');

@@ -36,7 +36,7 @@ function proposed(ends: string[], name: string, term: number, deadlineTick = FAR
   };
 }
 
-describe('TakenRequests', () => {
+describe('ReceivedRequests', () => {
   it('[R6] accepts a forwarded request once from each sender', () => {
     const taken = new ReceivedRequests();
     assert.equal(taken.register(2, 7), true);
