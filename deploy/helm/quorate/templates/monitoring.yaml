@@ -21,7 +21,8 @@ spec:
 {{- end }}
 {{- end }}
 {{- with .Values.metrics.prometheusRule }}
-{{- if .enabled }}
+{{- /* A release without members was stopped on purpose, and must not raise QuorateClusterDown. */}}
+{{- if and .enabled (gt (int $.Values.replicaCount) 0) }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

@@ -234,6 +234,12 @@ helmTest('continuous backup gives members and the verify job the same settings',
   assert.deepEqual(release.get('NetworkPolicy', 'quorate-egress').spec.egress?.at(-1), { ports: [{ port: 443 }] });
 });
 
+test('a release that is scaled to zero has no alert rules', async (t) => {
+  const values = '--set=metrics.prometheusRule.enabled=true,replicaCount=0';
+  const rendered = await toolFor(t, 'helm')?.run('template', CHART, values);
+  if (rendered !== undefined) assert.doesNotMatch(rendered, /kind: PrometheusRule/);
+});
+
 test('the files in deploy/ name only settings that exist, also in their comments', () => {
   const known = new Set(
     Object.values(SETTINGS).flatMap(({ name, variable, secret }) =>
