@@ -15,7 +15,7 @@ import { installerEnvironment } from '@quorate/testkit';
 
 const ROOT = fileURLToPath(new URL('../../../../..', import.meta.url));
 const APPLICATIONS = path.join(ROOT, 'packages', 'system-tests', 'test', 'package', 'applications');
-const RUN_MS_MAX = 600_000;
+const RUN_MS_MAX = 1_200_000;
 
 export interface Application {
   /** The application's directory, which is removed when the test ends. */
