@@ -33,6 +33,26 @@ const PROGRAM_ENTRIES = {
   quorate: path.join(CLI, 'bin.js'),
   'quorate-etcd': path.join(CLI, 'etcd-bin.js'),
 };
+/** The modules that the server and the most common commands load on demand. Each of them loads only the code that it needs. */
+const LAZY_PROGRAM_ENTRIES = [
+  ...[
+    'program',
+    'etcd-command/command',
+    'serve/run-program',
+    'serve/serve',
+    'keys/keys',
+    'keys/listing',
+    'cluster/status',
+    'connection/http',
+    'keys/lock-commands',
+    'users/users',
+    'certificates/certificates',
+    'backup/bucket-commands',
+    'backup/snapshot',
+    'undo/undo',
+  ].map((name) => path.join(CLI, `${name}.js`)),
+  path.join(PACKAGES, 'server', 'dist', 'src', 'startup', 'defaults.js'),
+];
 const LICENSES = 'web-page-licenses.txt';
 const LIBRARY_ENTRIES = Object.fromEntries(LIBRARIES.map(({ name, module }) => [name, path.join(PACKAGES, module)]));
 
@@ -96,7 +116,7 @@ const ASCII_ONLY: Plugin = {
 };
 
 /** Writes one bundle, and returns the names of its files. */
-async function write(options: InputOptions, mergesChunks = false): Promise<readonly string[]> {
+async function write(options: InputOptions, lazyEntries: readonly string[] = []): Promise<readonly string[]> {
   // Import late: rolldown takes a quarter of a second to load.
   const { rolldown } = await import('rolldown');
   const copied = new Set<string>();
@@ -104,12 +124,12 @@ async function write(options: InputOptions, mergesChunks = false): Promise<reado
     ...options,
     platform: 'node',
     // The merging requires this mode. It adds no export, which public-api.slow.test.ts checks.
-    ...(mergesChunks && { preserveEntrySignatures: 'allow-extension' }),
+    preserveEntrySignatures: 'allow-extension',
     external: isDependency,
     makeAbsoluteExternalsRelative: false,
     plugins: [SOURCE_MAPS, options.plugins, keepingCommonJs(copied), ASCII_ONLY],
   });
-  const merging = mergesChunks ? mergingChunks(await build.generate()) : {};
+  const merging = mergingChunks(await build.generate(), lazyEntries);
   const { output } = await build.write({ dir: PROGRAMS, format: 'esm', comments: false, ...merging, ...MAP_OPTIONS });
   await build.close();
   return [...output.map(({ fileName }) => fileName), ...copied];
@@ -122,12 +142,15 @@ async function bundle(): Promise<void> {
     code: withPlainMembers(code, file),
     map: null,
   });
-  const programs = await write({
-    input: PROGRAM_ENTRIES,
-    optimization: { inlineConst: { mode: 'all', pass: 3 } },
-    plugins: [{ name: 'plain-members', transform: { filter: { code: 'this.#' }, handler } }],
-  });
-  const written = new Set([LICENSES, ...programs, ...(await write({ input: LIBRARY_ENTRIES }, true))]);
+  const programs = await write(
+    {
+      input: PROGRAM_ENTRIES,
+      optimization: { inlineConst: { mode: 'all', pass: 3 } },
+      plugins: [{ name: 'plain-members', transform: { filter: { code: 'this.#' }, handler } }],
+    },
+    LAZY_PROGRAM_ENTRIES,
+  );
+  const written = new Set([LICENSES, ...programs, ...(await write({ input: LIBRARY_ENTRIES }))]);
   copyFileSync(PAGE_LICENSES, path.join(PROGRAMS, LICENSES));
   for (const name of readdirSync(PROGRAMS)) if (!written.has(name)) rmSync(path.join(PROGRAMS, name));
 }

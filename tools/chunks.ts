@@ -8,14 +8,16 @@ import type { OutputChunk, OutputOptions, RolldownOutput } from 'rolldown';
 
 /**
  * Returns the options for a second pass, given the output of the first. The merged chunks form no cycle, because an entry point that loads
- * a chunk also loads that chunk's imports.
+ * a chunk also loads that chunk's imports. The modules of `lazyEntries` are loaded on demand, and count as entry points too.
  */
-export function mergingChunks({ output }: RolldownOutput): OutputOptions {
+export function mergingChunks({ output }: RolldownOutput, lazyEntries: readonly string[]): OutputOptions {
   const chunks = output.filter((file): file is OutputChunk => file.type === 'chunk');
   const byFile = new Map(chunks.map((chunk) => [chunk.fileName, chunk]));
   /** For each module, one bit for each entry point that loads the module. */
   const loadedBy = new Map<string, number>();
-  const entries = chunks.filter(({ isEntry }) => isEntry);
+  const entries = chunks.filter(
+    ({ isEntry, moduleIds }) => isEntry || lazyEntries.some((id) => moduleIds.includes(id)),
+  );
   for (const [at, entry] of entries.entries()) {
     const loaded = new Set([entry]);
     for (const { imports, moduleIds } of loaded) {
