@@ -332,7 +332,7 @@ metadata:
   # The next `helm upgrade` reads these, to refuse a change that would cost the majority.
   annotations:
     quorate/members: "3"
-    quorate/pod-checksum: "2a98c0b94453fa18cc1c5a9113bb9846e9d1e7e182e7cc363dabd5c996c74b1e"
+    quorate/pod-checksum: "a227d6f7ed3db88417bdc0225d1a2b69f9b77566473f85afbe16bc4cefbc70a1"
 spec:
   replicas: 3
   serviceName: quorate-headless
