@@ -3,7 +3,8 @@
  * the lockfile, and take the newest versions.
  */
 import { execFileSync } from 'node:child_process';
-import { mkdirSync } from 'node:fs';
+import { chmodSync, mkdirSync, readFileSync } from 'node:fs';
+import path from 'node:path';
 import { copyDependencies } from './dependencies.js';
 
 const [archive, home, ...rest] = process.argv.slice(2);
@@ -14,3 +15,6 @@ if (archive === undefined || home === undefined || rest.length > 0) {
 mkdirSync(home, { recursive: true });
 execFileSync('tar', ['-xzf', archive, '-C', home, '--strip-components=1']);
 copyDependencies(home);
+// The archive's programs need not be executable, because npm sets their mode when it installs them.
+const { bin } = JSON.parse(readFileSync(path.join(home, 'package.json'), 'utf8')) as { bin: Record<string, string> };
+for (const program of Object.values(bin)) chmodSync(path.join(home, program), 0o755);
