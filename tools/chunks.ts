@@ -12,6 +12,8 @@ import type { OutputChunk, OutputOptions, RolldownOutput } from 'rolldown';
  */
 export function mergingChunks({ output }: RolldownOutput, lazyEntries: readonly string[]): OutputOptions {
   const chunks = output.filter((file): file is OutputChunk => file.type === 'chunk');
+  const missing = lazyEntries.filter((id) => !chunks.some(({ moduleIds }) => moduleIds.includes(id)));
+  if (missing.length > 0) throw new Error(`bundle.ts lists modules that no program loads: ${missing.join(', ')}`);
   const byFile = new Map(chunks.map((chunk) => [chunk.fileName, chunk]));
   /** For each module, one bit for each entry point that loads the module. */
   const loadedBy = new Map<string, number>();
