@@ -3,5 +3,6 @@
 import { requireNodeVersion } from '@quorate/server/runtime/node-version';
 
 requireNodeVersion();
-const [{ runCli }, { runProgram }] = await Promise.all([import('./program.js'), import('./serve/run-program.js')]);
+const { runCli } = await import('./program.js');
+const { runProgram } = await import('./serve/run-program.js');
 await runProgram(runCli);

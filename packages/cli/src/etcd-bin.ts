@@ -3,8 +3,6 @@
 import { requireNodeVersion } from '@quorate/server/runtime/node-version';
 
 requireNodeVersion();
-const [{ runEtcdCommand }, { runProgram }] = await Promise.all([
-  import('./etcd-command/command.js'),
-  import('./serve/run-program.js'),
-]);
+const { runEtcdCommand } = await import('./etcd-command/command.js');
+const { runProgram } = await import('./serve/run-program.js');
 await runProgram(runEtcdCommand);

@@ -34,11 +34,9 @@ async function firstAccepted(
   options: ClientFlags,
   possible: readonly Credentials[],
 ): Promise<Credentials | undefined> {
-  const [{ Client, ClientError }, { SERVICES }, { settingsOf }] = await Promise.all([
-    import('@quorate/client'),
-    import('@quorate/proto'),
-    import('./client.js'),
-  ]);
+  const { Client, ClientError } = await import('@quorate/client');
+  const { SERVICES } = await import('@quorate/proto');
+  const { settingsOf } = await import('./client.js');
   const timeoutMs = Math.min(options.timeout, LOGIN_TIMEOUT_MS);
   const context = contextOf(io, { ...options, login: possible[0] });
   // A shared directory has no login.

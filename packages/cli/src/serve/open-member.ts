@@ -4,11 +4,10 @@ import type { ServeModules } from '@quorate/server/running';
 
 /** Imports the member implementation on demand, so that commands that do not run a server start quickly. */
 export async function loadMemberModules(): Promise<ServeModules> {
-  const [{ MEMBER_MODULES }, { optimizeEarly }, { letSmallHeapGrow }] = await Promise.all([
-    import('@quorate/server/startup/defaults'),
-    import('@quorate/server/runtime/early-optimization'),
-    import('@quorate/server/runtime/heap-growth'),
-  ]);
+  // The imports take turns, because Deno 2.8 fails when two of them load the same built-in module at once.
+  const { MEMBER_MODULES } = await import('@quorate/server/startup/defaults');
+  const { optimizeEarly } = await import('@quorate/server/runtime/early-optimization');
+  const { letSmallHeapGrow } = await import('@quorate/server/runtime/heap-growth');
   let isTuned = false;
   // V8's flags wait until the member opens, when the server has loaded its modules. After a change of flags, Node.js has to recompile every
   // built-in module that it loads, and V8 would optimize loading code that never runs again.

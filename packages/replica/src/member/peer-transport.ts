@@ -18,10 +18,8 @@ export async function peerTransport(settings: MemberSettings, trace: Tracer): Pr
   const token = joinTokenOf(settings, trace);
   if (options === undefined) return { transport: { ...plainTransport, token }, close: () => {} };
   // Imported lazily, because loading node:tls takes several milliseconds.
-  const [{ TlsTransport }, { TlsCredentials, watchExpiry }] = await Promise.all([
-    import('@quorate/transport/tls'),
-    import('@quorate/io/tls'),
-  ]);
+  const { TlsTransport } = await import('@quorate/transport/tls');
+  const { TlsCredentials, watchExpiry } = await import('@quorate/io/tls');
   let credentials: TlsCredentials;
   try {
     credentials = await TlsCredentials.load(options);

@@ -35,7 +35,7 @@ const MAGLEV_FLAGS: readonly string[] = [
   '--invocation-count-for-maglev=10',
   '--minimum-invocations-after-ic-update=5',
   '--invocation-count-for-feedback-allocation=1',
-  // Inlining into so many functions would cost about 15 MB.
+  // Inlining into so many functions costs memory on Node.js 24.
   '--no-maglev-inlining',
 ];
 /** The V8 of Node.js 24. Node.js 22 has Maglev turned off. */

@@ -1,8 +1,14 @@
 /** Tests the server on Deno and Bun, if they are installed. */
 import assert from 'node:assert/strict';
-import { spawnSync } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
 import { it } from 'node:test';
+import { waitUntil } from '@quorate/testkit';
 import { skipWithout } from '@quorate/testkit/common/tools';
+import { freePorts } from '@quorate/testkit/processes/free-ports';
 import { expectStatus, serveCommand, startCluster } from './support.js';
 
 const [, ...SERVE] = serveCommand();
@@ -22,6 +28,25 @@ it('serves on Deno', { skip: skipWithout('deno') }, async () => {
   } finally {
     await cluster.stop();
   }
+});
+
+it('starts quorate-etcd on Deno', { skip: skipWithout('deno') }, async (t) => {
+  const cwd = mkdtempSync(path.join(tmpdir(), 'quorate-deno-'));
+  const [client, peer] = (await freePorts(2)).map((port) => `http://127.0.0.1:${port}`);
+  const flags = [`--listen-client-urls=${client}`, `--advertise-client-urls=${client}`, `--listen-peer-urls=${peer}`];
+  const program = path.join(SERVE[0] ?? '', '..', 'quorate-etcd.js');
+  const member = spawn('deno', ['run', '--allow-all', program, ...flags], { cwd });
+  const ended = once(member, 'close');
+  t.after(async () => {
+    member.kill('SIGKILL');
+    await ended;
+    rmSync(cwd, { recursive: true });
+  });
+  let log = '';
+  for (const output of [member.stdout, member.stderr]) output.on('data', (bytes) => (log += bytes));
+  await waitUntil(() => member.exitCode !== null || log.includes('"ready"'));
+  assert.equal(member.exitCode, null, log);
+  assert.equal((await fetch(`${client}/health`)).status, 200);
 });
 
 it('refuses Bun with a reason', { skip: skipWithout('bun') }, () => {
