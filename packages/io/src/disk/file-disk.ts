@@ -92,6 +92,8 @@ export class FileDisk implements Disk {
   /** The callback passed to close(), deferred until all operations in flight have finished. */
   #onClosed: (() => void) | undefined;
   #closed = false;
+  /** Number of descriptors that are being closed. close() waits for them, because Windows cannot remove the directory before that. */
+  #closingFds = 0;
 
   /** `root` must exist. A relative path is resolved now, because the process may change its working directory. */
   constructor(root: string, latency: WriteLatency = new AverageWriteLatency()) {
@@ -289,7 +291,7 @@ export class FileDisk implements Disk {
 
   #closeIfIdle(): void {
     const closed = this.#onClosed;
-    if (closed === undefined || this.#queue.unfinished > 0) return;
+    if (closed === undefined || this.#queue.unfinished > 0 || this.#closingFds > 0) return;
     this.#onClosed = undefined;
     this.#closed = true;
     for (const { fd, syncedFd } of this.#files.values()) {
@@ -340,7 +342,7 @@ export class FileDisk implements Disk {
   #openSynced(file: OpenFile, path: string, then: () => void): void {
     open(this.#path(path), DSYNC_FLAGS as number, (error, fd) => {
       if (!error && isSameFile(fd, file.fd)) file.syncedFd = fd;
-      else if (!error) close(fd, () => {});
+      else if (!error) this.#closeFd(fd);
       then();
     });
   }
@@ -392,8 +394,16 @@ export class FileDisk implements Disk {
     const file = this.#files.get(path);
     if (file === undefined) return;
     this.#files.delete(path);
-    close(file.fd, () => {});
-    if (file.syncedFd !== undefined) close(file.syncedFd, () => {});
+    this.#closeFd(file.fd);
+    if (file.syncedFd !== undefined) this.#closeFd(file.syncedFd);
+  }
+
+  #closeFd(fd: number): void {
+    this.#closingFds += 1;
+    close(fd, () => {
+      this.#closingFds -= 1;
+      this.#closeIfIdle();
+    });
   }
 }
 

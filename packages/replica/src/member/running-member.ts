@@ -307,9 +307,9 @@ export class RunningMember implements BareMember {
     this.door.stopped();
     this.#backup?.stop();
     this.#peerFinder.close();
-    this.#fileCheck.close();
+    const readsEnded = this.#fileCheck.close();
     this.#roundTrips.close();
-    await waitAtMost(Math.max(timeoutMs, DISK_GRACE_MS), this.#end());
+    await waitAtMost(Math.max(timeoutMs, DISK_GRACE_MS), Promise.all([this.#end(), readsEnded]));
     // Close the network's ports here as well as in #end(), because #end() may be blocked on a hung disk.
     await this.#network?.close();
     this.#settleStopped(reason && this.#haltError);

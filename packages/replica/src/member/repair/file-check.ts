@@ -44,6 +44,7 @@ export class FileCheck {
   readonly #replica: Replica;
   readonly #ownership: Ownership;
   readonly #options: FileCheckOptions;
+  readonly #verifier: FileVerifier;
   readonly #files: NeededFiles;
   readonly #metrics: { -readonly [Name in Exclude<keyof FileMetrics, 'formerState' | 'damaged'>]: FileMetrics[Name] };
   readonly #timers = new Set<NodeJS.Timeout>();
@@ -60,8 +61,8 @@ export class FileCheck {
     this.#ownership = ownership;
     this.#options = options;
     const pace = (bytes: number): Promise<void> => this.#pause(bytes / BYTES_PER_MS);
-    const verifier = new FileVerifier({ clusterId, memberId, dir: disk.root, pace });
-    this.#files = new NeededFiles(replica, disk, options, verifier);
+    this.#verifier = new FileVerifier({ clusterId, memberId, dir: disk.root, pace });
+    this.#files = new NeededFiles(replica, disk, options, this.#verifier);
     // The start has just read every file.
     this.#metrics = {
       repairs,
@@ -103,9 +104,10 @@ export class FileCheck {
     if (fileCheckMs > 0) this.#repeat(fileCheckMs, () => this.#verify()).catch(faulted);
   }
 
-  close(): void {
+  close(): Promise<void> {
     this.#isClosed = true;
     for (const timer of this.#timers) clearTimer(timer);
+    return this.#verifier.close();
   }
 
   /** Probes the files, and begins to replace the damaged ones. */

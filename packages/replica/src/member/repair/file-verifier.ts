@@ -66,9 +66,17 @@ class LoadedWindow {
 /** The methods reject with a WalError for a damaged file, and with a DiskError for a file that cannot be read. */
 export class FileVerifier {
   readonly #options: VerifierOptions;
+  readonly #reads = new Set<Promise<Piece>>();
+  #isClosed = false;
 
   constructor(options: VerifierOptions) {
     this.#options = options;
+  }
+
+  /** Resolves once no file is open, because Windows cannot remove the directory before that. A check that needs more reads never ends. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await Promise.allSettled(this.#reads);
   }
 
   async identity(instance: string): Promise<void> {
@@ -158,10 +166,17 @@ export class FileVerifier {
   }
 
   /** Opens the file for each read, because an open file would keep its space after the member has removed it. */
-  #readNow(path: string, offset: number, length: number): Promise<Piece> {
-    return readPiece(`${this.#options.dir}/${path}`, offset, length).catch((error: unknown) => {
+  async #readNow(path: string, offset: number, length: number): Promise<Piece> {
+    if (this.#isClosed) await new Promise(() => {});
+    const read = readPiece(`${this.#options.dir}/${path}`, offset, length);
+    this.#reads.add(read);
+    try {
+      return await read;
+    } catch (error) {
       throw toDiskError('read', path, error);
-    });
+    } finally {
+      this.#reads.delete(read);
+    }
   }
 }
 
