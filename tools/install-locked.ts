@@ -15,6 +15,6 @@ if (archive === undefined || home === undefined || rest.length > 0) {
 mkdirSync(home, { recursive: true });
 execFileSync('tar', ['-xzf', archive, '-C', home, '--strip-components=1']);
 copyDependencies(home);
-// The archive's programs need not be executable, because npm sets their mode when it installs them.
+// npm makes the programs executable when it installs an archive, but tar does not.
 const { bin } = JSON.parse(readFileSync(path.join(home, 'package.json'), 'utf8')) as { bin: Record<string, string> };
 for (const program of Object.values(bin)) chmodSync(path.join(home, program), 0o755);

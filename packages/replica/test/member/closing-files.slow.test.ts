@@ -17,6 +17,7 @@ test('close() waits for a probe of the log, which then opens no further file', a
   const files: FileHandle[] = [];
   const { mock } = t.mock.method(fs, 'open', async (...args: Parameters<typeof openFile>) => {
     const file = await openFile(...args);
+    // The pause imitates a slow disk, so that close() begins while the file is open.
     if (String(args[0]).startsWith(`${dir}/wal/`) && files.push(file) === 1) await sleep(1000);
     return file;
   });
@@ -32,6 +33,7 @@ test('close() waits for a probe of the log, which then opens no further file', a
   await member.close({ timeoutMs: 60_000 });
   assert.deepEqual(new Set(files.map(({ fd }) => fd)), new Set([-1]));
   const opened = files.length;
+  // No event shows that the probe has stopped, so the probe gets time to open another file.
   await sleep(100);
   assert.equal(files.length, opened);
 });
