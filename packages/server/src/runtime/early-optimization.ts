@@ -10,7 +10,9 @@
  * - Even less inlining, or none: less compiling, but up to a third more CPU time afterwards.
  * - No optimizing compiler: the first thousand puts are 25% faster, but later ones take twice the CPU time.
  * - Optimizing large functions first, --always-sparkplug, --no-lazy-feedback-allocation: no gain.
- * - MAGLEV_FLAGS before the modules are loaded: a start takes a fifth more CPU time. Once the member is ready: no gain.
+ * - On Node.js 24, --invocation-count-for-maglev=10, --minimum-invocations-after-ic-update=5, --invocation-count-for-feedback-allocation=1
+ *   and --no-maglev-inlining: one request a second takes 15% less time, but a start with 30 puts takes 15% more, or 34% on one core. Set
+ *   once the member is ready, or 5 s after its start, these flags gain nothing.
  * - Other settings for inlining and code flushing, tried in the simulator: no gain.
  */
 import { isFlagGiven, setFlag } from './v8-flags.js';
@@ -27,27 +29,10 @@ const BYTECODE_BUDGET_FLAGS: readonly string[] = [
 /** In Node.js 22 and later, sets how often a function must be called before TurboFan compiles it. V8's default is 3,000 calls. */
 const CALL_COUNT_FLAGS: readonly string[] = ['--invocation-count-for-turbofan=1000'];
 const V8_THAT_COUNTS_CALLS = 12;
-/**
- * Flags for Maglev, the quick optimizing compiler. With V8's defaults, code that runs once a second waits many minutes for it. The price is
- * that the first 30 requests compete with the compiler for CPU.
- */
-const MAGLEV_FLAGS: readonly string[] = [
-  '--invocation-count-for-maglev=10',
-  '--minimum-invocations-after-ic-update=5',
-  '--invocation-count-for-feedback-allocation=1',
-  // Inlining into so many functions costs memory on Node.js 24.
-  '--no-maglev-inlining',
-];
-/** The V8 of Node.js 24. Node.js 22 has Maglev turned off. */
-const V8_WITH_MAGLEV = 13;
 
 /** Returns the flags to set for this V8 version. Omits flags that the user has already given. */
 export function earlyOptimization(v8Version: string, given: readonly string[]): readonly string[] {
-  const major = Number.parseInt(v8Version, 10);
-  const flags = [
-    ...(major < V8_THAT_COUNTS_CALLS ? BYTECODE_BUDGET_FLAGS : CALL_COUNT_FLAGS),
-    ...(major < V8_WITH_MAGLEV ? [] : MAGLEV_FLAGS),
-  ];
+  const flags = Number.parseInt(v8Version, 10) < V8_THAT_COUNTS_CALLS ? BYTECODE_BUDGET_FLAGS : CALL_COUNT_FLAGS;
   return flags.filter((flag) => !isFlagGiven(flag, given));
 }
 

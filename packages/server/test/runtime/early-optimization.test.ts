@@ -28,12 +28,6 @@ test('the running V8 knows the options', () => {
   assert.deepEqual({ status, stderr }, { status: 0, stderr: '' });
 });
 
-test('rare calls are optimized from Node.js 24 on', () => {
-  const flag = '--invocation-count-for-maglev=10';
-  assert.ok(earlyOptimization('13.6.233.17-node.54', []).includes(flag));
-  assert.ok(!earlyOptimization('12.4.254.21-node.57', []).includes(flag));
-});
-
 test('a future V8 gets only the flags that it lists, and prints nothing', () => {
   const program = `import { setFlag } from '${new URL('../../src/runtime/v8-flags.js', import.meta.url).href}';
     import { runInNewContext } from 'node:vm';
