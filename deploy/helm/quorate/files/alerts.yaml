@@ -24,7 +24,7 @@ groups:
         annotations:
           summary: The members of {{ $labels.job }} are down, or Prometheus cannot reach them
           description: No member reports a leader. Start the members again with their volumes. See docs/operating/alerts.md#members-are-down.
-      # A split raises only the first of the next three alerts that applies.
+      # The next three alerts overlap. None suppresses another, because a receiver may get only one of them by its name.
       - alert: QuorateTwoClusters
         expr: count by (namespace, job) (count by (namespace, job, cluster_id) (quorate_cluster_info{job="quorate"})) > 1
         for: 1m
@@ -34,9 +34,7 @@ groups:
           summary: The members belong to {{ $value }} different clusters
           description: Clients see different data. Stop the writers, save a backup of each cluster, and start the members of the wrong one with empty data directories. See docs/operating/emergencies/second-cluster.md.
       - alert: QuorateTwoLeaders
-        expr: |-
-          sum by (namespace, job) (etcd_server_is_leader{job="quorate"}) > 1
-          unless on (namespace, job) count by (namespace, job) (count by (namespace, job, cluster_id) (quorate_cluster_info{job="quorate"})) > 1
+        expr: sum by (namespace, job) (etcd_server_is_leader{job="quorate"}) > 1
         for: 1m
         labels:
           severity: critical
@@ -44,10 +42,7 @@ groups:
           summary: "{{ $value }} members lead at the same time"
           description: The cluster has split, for example after --force-new-cluster. Stop the writers, save a backup of each part, and start the members of the wrong one with empty data directories. See docs/operating/emergencies/second-cluster.md.
       - alert: QuorateMeetsSecondCluster
-        expr: |-
-          quorate_second_cluster{job="quorate"} == 1
-          unless on (namespace, job) count by (namespace, job) (count by (namespace, job, cluster_id) (quorate_cluster_info{job="quorate"})) > 1
-          unless on (namespace, job) sum by (namespace, job) (etcd_server_is_leader{job="quorate"}) > 1
+        expr: quorate_second_cluster{job="quorate"} == 1
         for: 1m
         labels:
           severity: critical

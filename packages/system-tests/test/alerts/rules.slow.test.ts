@@ -36,7 +36,7 @@ function ever(severity: string): string {
 
 /** Returns promtool's test file. `cluster` and `neighbour` are the labels of the failing cluster and of a healthy one. */
 function unitTestOf(scenario: Scenario, cluster: string, neighbour: string): object {
-  const { name, change, critical, warnings = [], cleared = [], minutes = 30 } = scenario;
+  const { name, change, critical = [], warnings = [], cleared = [], minutes = 30 } = scenario;
   const samples = (severity: string, alerts: readonly string[]): readonly object[] =>
     alerts.map((alert) => ({ labels: `{alertname="Quorate${alert}",severity="${severity}",${cluster}}`, value: 1 }));
   const expect = (aggregation: string, alerts: string, ...expected: readonly object[]): object => ({
@@ -44,7 +44,7 @@ function unitTestOf(scenario: Scenario, cluster: string, neighbour: string): obj
     eval_time: `${minutes}m`,
     exp_samples: expected,
   });
-  const pages = samples('critical', critical === undefined ? [] : [critical]);
+  const pages = samples('critical', critical);
   const checks = [
     expect('group', 'ALERTS{alertstate="firing"}', ...pages, ...samples('warning', warnings)),
     expect('count', ever('critical'), ...pages),
@@ -94,7 +94,7 @@ test('the plain rules, for two namespaces at once', { skip }, (t) => {
 });
 
 test('each rule has a scenario, selects its job, and names the page that the manual links for it', () => {
-  const raised = new Set(SCENARIOS.flatMap(({ critical, warnings = [] }) => [critical, ...warnings]));
+  const raised = new Set(SCENARIOS.flatMap(({ critical = [], warnings = [] }) => [...critical, ...warnings]));
   const rows = readFileSync(path.join(ROOT, 'docs/operating/alerts.md'), 'utf8').split('\n');
   for (const { alert, expr, annotations } of parse(RULES).groups[0].rules) {
     assert.ok(raised.has(alert.replace('Quorate', '')), `${alert} has no scenario`);

@@ -7,8 +7,8 @@ export interface Scenario {
   readonly name: string;
   /** The differences from healthy() at member 0, 1 or 2. Member 0 leads. */
   readonly change: (member: number, minute: number) => Scrape;
-  /** The only critical alert, without the prefix `Quorate`. It still fires at the end, and so do the warnings. */
-  readonly critical?: string;
+  /** All critical alerts, without the prefix `Quorate`. They still fire at the end, and so do the warnings. */
+  readonly critical?: readonly string[];
   readonly warnings?: readonly string[];
   /** Warnings that have fired, and have cleared by the end. */
   readonly cleared?: readonly string[];
@@ -122,11 +122,11 @@ export const SCENARIOS: readonly Scenario[] = [
   { name: 'a rolling restart of pods', change: rollingRestart(GONE) },
   { name: 'a restart of all members at once', change: (_, minute) => (minute === 5 || minute === 6 ? GONE : {}) },
 
-  { name: 'all members are down', change: () => DOWN, critical: 'ClusterDown', warnings: ['MemberDown'] },
+  { name: 'all members are down', change: () => DOWN, critical: ['ClusterDown'], warnings: ['MemberDown'] },
   {
     name: 'all pods are gone for a week',
     change: (_, minute) => (minute > 0 ? GONE : {}),
-    critical: 'ClusterDown',
+    critical: ['ClusterDown'],
     minutes: 7 * 24 * 60,
     needsOwnRules: true,
   },
@@ -138,21 +138,21 @@ export const SCENARIOS: readonly Scenario[] = [
   {
     name: 'all members keep crashing',
     change: (_, minute) => (minute % 2 ? DOWN : leaderless(0)),
-    critical: 'ClusterDown',
+    critical: ['ClusterDown'],
   },
   {
     name: 'most members are down',
     change: (member, minute) => (member ? DOWN : leaderless(minute)),
-    critical: 'NoLeader',
+    critical: ['NoLeader'],
     warnings: ['MemberDown'],
   },
   {
     name: 'most pods are gone',
     change: (member, minute) => (member ? GONE : leaderless(minute)),
-    critical: 'NoLeader',
+    critical: ['NoLeader'],
     warnings: ['MemberLeftBehind'],
   },
-  { name: 'a member is cut off', change: atOne(leaderless), critical: 'NoLeader' },
+  { name: 'a member is cut off', change: atOne(leaderless), critical: ['NoLeader'] },
   { name: 'Prometheus reaches only the leader', change: (member) => (member ? DOWN : {}), warnings: ['MemberDown'] },
   { name: 'a pod is gone', change: atOne(() => GONE), warnings: ['MemberLeftBehind'] },
   { name: 'leaders come and go', change: (_, minute) => ({ [ELECTIONS]: minute }), warnings: ['ManyElections'] },
@@ -165,23 +165,23 @@ export const SCENARIOS: readonly Scenario[] = [
       etcd_server_is_leader: 1,
       quorate_second_cluster: 1,
     })),
-    critical: 'TwoClusters',
+    critical: ['TwoClusters', 'TwoLeaders', 'MeetsSecondCluster'],
   },
   {
     name: 'a member is forced beside the others',
     change: atOne(() => ({ etcd_server_is_leader: 1, quorate_second_cluster: 1 })),
-    critical: 'TwoLeaders',
+    critical: ['TwoLeaders', 'MeetsSecondCluster'],
   },
   {
     name: 'nobody scrapes the second cluster',
     change: atOne(() => ({ quorate_second_cluster: 1 })),
-    critical: 'MeetsSecondCluster',
+    critical: ['MeetsSecondCluster'],
   },
 
   {
     name: 'the store is full',
     change: () => ({ [SIZE]: 999, 'etcd_debugging_server_alarms{alarm_type="NOSPACE"}': 1 }),
-    critical: 'QuotaFull',
+    critical: ['QuotaFull'],
     warnings: ['NearlyFull'],
   },
   {
@@ -193,7 +193,7 @@ export const SCENARIOS: readonly Scenario[] = [
   { name: 'the store grows slowly', change: (_, minute) => ({ [SIZE]: 500 + minute }), minutes: 120 },
   { name: 'the store has no quota', change: () => ({ etcd_server_quota_backend_bytes: 0 }), minutes: 120 },
 
-  { name: 'a disk hangs', change: atOne(() => ({ quorate_disk_hang_seconds: 20 })), critical: 'DiskHangs' },
+  { name: 'a disk hangs', change: atOne(() => ({ quorate_disk_hang_seconds: 20 })), critical: ['DiskHangs'] },
   { name: 'a disk is slow', change: atOne((minute) => histogram(SYNCS, 0, minute)), warnings: ['SlowDisk'] },
   { name: 'a link is slow', change: atOne((minute) => histogram(ROUND_TRIPS, 0, minute)), warnings: ['SlowNetwork'] },
   {
@@ -225,7 +225,7 @@ export const SCENARIOS: readonly Scenario[] = [
   {
     name: 'the bucket fails',
     change: (_, minute) => ({ quorate_backup_pending_seconds: 60 * minute, quorate_backup_healthy: 0 }),
-    critical: 'BackupBehind',
+    critical: ['BackupBehind'],
     warnings: ['BackupFailing'],
   },
   {
@@ -240,17 +240,17 @@ export const SCENARIOS: readonly Scenario[] = [
     warnings: ['NotChecked'],
     minutes: 5 * 60,
   },
-  { name: 'a member differs', change: () => ({ quorate_check_differing_members: 1 }), critical: 'MemberDiffers' },
+  { name: 'a member differs', change: () => ({ quorate_check_differing_members: 1 }), critical: ['MemberDiffers'] },
   {
     name: 'a member is repaired between two scrapes',
     change: atOne((minute) => (minute > 3 ? { [DIFFERENCES]: 1, quorate_last_repair_timestamp_seconds: 200 } : {})),
-    critical: 'MemberDiffers',
+    critical: ['MemberDiffers'],
     warnings: ['MemberRepaired'],
   },
-  { name: 'a snapshot contradicts', change: atOne(() => ({ quorate_former_state: 1 })), critical: 'FormerState' },
+  { name: 'a snapshot contradicts', change: atOne(() => ({ quorate_former_state: 1 })), critical: ['FormerState'] },
   { name: 'a file stays damaged', change: atOne(() => ({ quorate_damaged_files: 1 })), warnings: ['DamagedFiles'] },
 
-  { name: 'a queue has no worker', change: () => ({ [UNATTENDED]: 7 }), critical: 'QueueHasNoWorker' },
+  { name: 'a queue has no worker', change: () => ({ [UNATTENDED]: 7 }), critical: ['QueueHasNoWorker'] },
   {
     name: 'workers are too few',
     change: () => ({ 'quorate_queue_oldest_ready_seconds{queue="mail"}': 1_000 }),
