@@ -8,6 +8,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { CertificatePurpose } from '@quorate/api/tls-files';
 import type { TlsOptions } from '../interfaces/tls-options.js';
 import { WatchedFiles } from '../system/watched-files.js';
+import { matchesHost } from './hosts.js';
 import { filesOf, parseTlsFiles, readTlsFiles, type TlsMaterial } from './material.js';
 import type { Revocations } from './revocations.js';
 
@@ -91,6 +92,11 @@ export class TlsCredentials {
 
   get requiresCertificate(): boolean {
     return this.options.requireCertificate ?? this.options.caFile !== undefined;
+  }
+
+  /** Whether this port's certificate is valid for a host name or an IP address. */
+  namesHost(host: string): boolean {
+    return matchesHost(this.#material.serverCertificate, host);
   }
 
   /** Returns the reasons why peers will reject this port's certificate for any of `purposes`. */

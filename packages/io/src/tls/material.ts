@@ -22,6 +22,7 @@ export type TlsFileContents = ReadonlyMap<string, Buffer>;
 
 export interface TlsMaterial {
   readonly contents: TlsFileContents;
+  readonly serverCertificate: X509Certificate;
   readonly server: SecureContextOptions;
   readonly clientContext: SecureContext;
   readonly client: SecureContextOptions;
@@ -78,6 +79,7 @@ export function parseTlsFiles(options: TlsOptions, contents: TlsFileContents): T
   ];
   return {
     contents,
+    serverCertificate: serverChain[0],
     server,
     client,
     clientContext: withFileInError(`${clientCertFile} with ${clientKeyFile}`, () => createSecureContext(client)),

@@ -10,6 +10,7 @@ import { allowsPurpose } from '@quorate/api/tls-files';
 import { chainTo, type PeerCertificates, peerCertificatesOf } from './chain.js';
 import type { TlsCredentials } from './credentials.js';
 import { certificateReason } from './errors.js';
+import { matchesHost } from './hosts.js';
 import { revocationIdOf } from './revocations.js';
 
 /** The identity in the verified certificate of a client or another member. */
@@ -139,15 +140,6 @@ function nameRefusal({ leaf, commonName }: PeerCertificates, { options }: TlsCre
     return 'its certificate is for no allowed host name';
   }
   return undefined;
-}
-
-function matchesHost(certificate: X509Certificate, host: string): boolean {
-  try {
-    return (isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)) !== undefined;
-  } catch {
-    // The host may come from a DNS response, and Node.js throws if it is malformed.
-    return false;
-  }
 }
 
 /**

@@ -30,6 +30,7 @@ import {
   settings,
   withDefaults,
 } from './settings.js';
+import { isStrayBootstrap, strayDirectoryErrors } from './stray-variables.js';
 import { decodeSecret } from './text-file.js';
 import {
   embeddedAssignmentMessage,
@@ -104,6 +105,7 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
   const errors: string[] = [];
   const warnings: string[] = [];
   const file = readFiles(sources, { errors, warnings });
+  const given = (key: SettingKey): RawValue | undefined => find(settings[key].name, sources.flags[key], sources, file);
   const applied = withoutUnusedPeerDefault(sources, file);
   const isFileWhole = errors.length === 0;
   reportUnknown(namesIn(sources.env, /^(?:QUORATE|SERVICE_RAFT)_/).filter(isSetByUser), { errors, warnings });
@@ -113,7 +115,8 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
   const unexpanded: string[] = [];
   for (const key of settingKeys) {
     const setting = settings[key] as Setting<unknown>;
-    const found = findValue(key, setting, applied, file, { errors, warnings });
+    const raw = findValue(key, setting, applied, file, { errors, warnings });
+    const found = isStrayBootstrap(raw, given, warnings) ? undefined : raw;
     if (setting.secret && found && isUnexpanded(setting.name, found, { errors, warnings }))
       unexpanded.push(setting.name);
     const used = found && interpretationMatchingDisk(key, found, values, sources);
@@ -135,6 +138,7 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
   if (isFileWhole) errors.push(...missingSettings(values));
   const derived = derive(values, entries, errors, warnings);
   checkRelations(derived, errors, warnings);
+  errors.push(...strayDirectoryErrors(derived, sources.env, given, sources.memberIn));
   if (runsAlone(derived as Config) && sources.memberIn?.(derived.raftStoreDir ?? '') === undefined) {
     const written = [...file.values].map(([name, { readings }]) => [name, readings.at(-1)] as const);
     checkIgnoredMemberLists([...Object.entries(sources.env), ...written], derived, errors, warnings);
@@ -545,7 +549,7 @@ function readValue<T>(
 
 /** Derives the settings that follow from others, such as the advertised addresses from the listen addresses. */
 function derive(
-  values: Partial<Record<SettingKey, unknown>>,
+  values: Partial<Record<keyof Config, unknown>>,
   entries: ConfigEntry[],
   errors: string[],
   warnings: string[],
@@ -562,7 +566,8 @@ function derive(
     const peerHost = reachableHost(config, server.host);
     const advertised = isUnspecified(server) ? { host: peerHost ?? 'localhost', port: server.port } : server;
     fill('advertiseAddress', server.port === 0 ? '' : formatAddress(advertised), `from ${settings.serverAddress.name}`);
-    if (advertised !== server && peerHost === undefined) {
+    if (advertised !== server && peerHost !== undefined) values.addressFromPeer = advertised;
+    else if (advertised !== server) {
       warnings.push(
         `QUORATE_LISTEN ${config.serverAddress} means every interface, which clients cannot connect to; ` +
           `${formatAddress(advertised)} is advertised instead: set QUORATE_ADVERTISE if they are on other machines`,
@@ -591,7 +596,7 @@ function derive(
 /** Returns the host of the peer address, if other machines can reach a listener at `wildcard` by that host. 0.0.0.0 takes only IPv4. */
 function reachableHost(config: Partial<Config>, wildcard: string): string | undefined {
   const { raftAddress = '', raftAdvertiseAddress: peerAddress = raftAddress, raftJoinAddresses: joined = [] } = config;
-  // Members that join through loopback share a machine, and their certificates may name only localhost.
+  // Members that join through loopback share a machine, so localhost reaches them all.
   if (joined.length > 0 && joined.every(isLoopback)) return undefined;
   const peer = parseAddress(peerAddress);
   if (peer === undefined || isUnspecified(peer) || isLoopback(peerAddress)) return undefined;

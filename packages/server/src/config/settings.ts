@@ -47,6 +47,8 @@ export interface Config
     UiConfig {
   /** The variables of the secrets that look like placeholders. @internal */
   readonly unexpanded?: readonly string[];
+  /** The default of `advertiseAddress`, if its host is taken from the peer address. @internal */
+  readonly addressFromPeer?: { readonly host: string; readonly port: number };
   readonly serverAddress: string;
   readonly shutdownTimeoutMs: number;
   readonly requestTimeoutMs: number;
@@ -104,7 +106,7 @@ export type LogFormat = 'json' | 'text';
 
 const logLevels = choice<LogLevel>('trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent');
 
-export type SettingKey = Exclude<keyof Config, 'unexpanded' | 'awsVariables'>;
+export type SettingKey = Exclude<keyof Config, 'unexpanded' | 'addressFromPeer' | 'awsVariables'>;
 
 export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[K]>> } = {
   serverAddress: setting(

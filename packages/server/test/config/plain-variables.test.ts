@@ -79,6 +79,37 @@ test("a script's variable that names another store does not take the member of a
   assert.equal(accepted(given).config.raftStoreDir, 'dir');
 });
 
+test("a script's own QUORATE_BOOTSTRAP neither stops a member nor lets it bootstrap alone", () => {
+  const flags = { ...ALONE, raftAddress: 'a:2', raftJoinAddresses: 'b:1,c:1' };
+  for (const given of [
+    { flags },
+    { flags, file: { QUORATE_BOOTSTRAP: 'true' } },
+    { flags: { ...ALONE, raftAddress: 'a:2' }, file: { QUORATE_EXPECT: '1' } },
+  ]) {
+    for (const text of ['true', 'no']) {
+      const { config, warnings } = accepted({ ...given, env: { QUORATE_BOOTSTRAP: text } });
+      assert.equal(config.raftLeader, undefined);
+      assert.match(warnings.join(), /QUORATE_BOOTSTRAP is ignored/);
+    }
+  }
+  const env = { ...PLAIN, QUORATE_BOOTSTRAP: 'true', QUORATE_BOOTSTRAP_EXPECT: '' };
+  assert.equal(accepted({ env }).config.raftLeader, true);
+});
+
+test("a stray QUORATE_DATA_DIR does not take an existing member out of the image's directory", () => {
+  const env = { ...IMAGE, QUORATE_DATA_DIR: '/data', SERVICE_RAFT_NODE_ID: 'a' };
+  const memberIn = (dir: string) => (dir === '/data/member' ? env.SERVICE_RAFT_NODE_ID : undefined);
+  const result = parseConfig(sourcesOf({ env, memberIn }));
+  assert.match(result.ok ? '' : result.errors.join(), /this member has one in \/data\/member/);
+  for (const given of [
+    { memberIn: () => undefined },
+    { memberIn: () => 'a' },
+    { flags: { raftStoreDir: '/data' } },
+    { flags: { raftNodeId: 'b' } },
+  ])
+    assert.equal(accepted({ env, memberIn, ...given }).config.raftStoreDir, '/data', JSON.stringify(given));
+});
+
 test('the table of settings keeps the older name, unless the newer one gave the value', () => {
   assert.match(configTable(accepted({ flags: ALONE }).entries), /^SERVICE_RAFT_STORE_DIR +dir /m);
   assert.match(configTable(accepted({ env: PLAIN }).entries), /^QUORATE_DATA_DIR +dir /m);

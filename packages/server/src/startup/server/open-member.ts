@@ -3,7 +3,7 @@
 import type { BootstrapPeer } from '@quorate/core';
 import type { JoinRequest, JoinResult, Member, NewCluster, OpenOptions, PeerOptions } from '@quorate/replica';
 import { backupReader } from '@quorate/replica/starting';
-import { type Address, formatAddress } from '../../config/address.js';
+import type { Address } from '../../config/address.js';
 import { type Config, memberOptions, runsAlone } from '../../config/settings.js';
 import type { HttpApi } from '../../http-api/api.js';
 import type { LiveSettings } from '../../reload/live-settings.js';
@@ -14,6 +14,7 @@ import { joinCluster } from '../join.js';
 import type { Log } from '../log.js';
 import { locateMembers } from '../moved-members.js';
 import type { PortSecurity } from '../open-tls.js';
+import { clientAddressOf } from './client-address.js';
 
 type GivenOption =
   | 'name'
@@ -84,7 +85,7 @@ export async function openMember(
   const { log, onFault } = modules;
   const signal = modules.signal ?? new AbortController().signal;
   signal.throwIfAborted();
-  const clientAddress = config.advertiseAddress === '' ? formatAddress(boundAddress) : config.advertiseAddress;
+  const clientAddress = clientAddressOf(config, boundAddress, tls, log);
   if (config.debug) {
     log.warn('SERVICE_DEBUG: running without Raft; all data is lost when this process ends');
     return modules.openStandalone({ name: config.raftNodeId ?? 'debug', clientAddress, onFault });
