@@ -29,8 +29,8 @@ export class TokenMap<Value> {
 
   /** Drops the oldest entries to make room. `name` is the user name that the value keeps, if any. */
   set(token: string, value: Value, name: string = ''): void {
-    // Copy the key, because a V8 substring would keep the whole header in memory.
-    const key = structuredClone(keyOf(token));
+    // The key is copied through bytes, because a V8 substring would keep the whole header in memory.
+    const key = Buffer.from(keyOf(token), 'utf16le').toString('utf16le');
     this.#drop(key);
     this.#nameChars += name.length;
     for (const oldest of this.#entries.keys()) {
