@@ -1,11 +1,11 @@
-/** Tests that producers and workers of releases 0.6.0 to 0.10.0 share a queue with the present ones. */
+/** Tests that producers and workers of releases 0.6.0 to 0.11.0 share a queue with the present ones. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { connect, op } from '@quorate/client';
 import { EtcdServers, QUORATE_ETCD, waitUntil } from '@quorate/testkit';
 import { Programs } from '../processes/programs.js';
 
-async function storesOf(t: TestContext, release: '0.6.0' | '0.7.0' | '0.8.0' | '0.9.0' | '0.10.0') {
+async function storesOf(t: TestContext, release: '0.6.0' | '0.7.0' | '0.8.0' | '0.9.0' | '0.10.0' | '0.11.0') {
   const programs = new Programs();
   const servers = await EtcdServers.start({ command: QUORATE_ETCD });
   const old = await (await programs.connectOf(release))(servers.endpoints);
@@ -30,7 +30,7 @@ test('a worker of 0.7.0 leaves the jobs of a group to those that keep their orde
   assert.deepEqual(runs, ['old plain', 'new a 1', 'new b 1']);
 });
 
-for (const release of ['0.6.0', '0.7.0', '0.8.0', '0.9.0', '0.10.0'] as const)
+for (const release of ['0.6.0', '0.7.0', '0.8.0', '0.9.0', '0.10.0', '0.11.0'] as const)
   test(`workers of ${release} and of this release run the jobs of both once, however the jobs were added`, async (t) => {
     const { old, ours } = await storesOf(t, release);
     for (const [round, workers] of [[old], [ours], [old, ours]].entries()) {
@@ -76,6 +76,8 @@ for (const [release, server] of [
   ['0.9.0', 'present'],
   ['0.10.0', '0.10.0'],
   ['0.10.0', 'present'],
+  ['0.11.0', '0.11.0'],
+  ['0.11.0', 'present'],
 ] as const)
   test(`groups keep their order beside producers and workers of ${release}, at a server of ${server}`, async (t) => {
     const programs = new Programs();
