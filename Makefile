@@ -33,10 +33,10 @@ test-rest: build ## install etcd and other programs into .tools/, and run the sl
 	@node tools/dist/run-tests.js --slow --costs
 
 NODES := 20 22 26
-test-nodes: build ## the quick tests and those that touch Node's internals, on other versions; needs micromamba; NODES='20 22 26'
+test-nodes: build ## the quick tests and those that touch Node's internals, on the newest release of other versions; NODES='20 22 26'
 	@sh tools/install-test-tools.sh node $(NODES)
 	@for major in $(NODES); do bin="$(CURDIR)/.tools/node-$$major/bin"; \
-	  PATH="$$bin:$$PATH" "$$bin/node" tools/dist/run-tests.js --each-node || exit; done
+	  "$$bin/node" --version && PATH="$$bin:$$PATH" "$$bin/node" tools/dist/run-tests.js --each-node || exit; done
 
 test-windows: build ## the installed package and the portable tests with the Windows build of Node.js; needs Wine
 	@node tools/dist/windows/main.js $(TEST_FILES)

@@ -34,6 +34,7 @@ jobs:
       - uses: actions/setup-node@v6
         with:
           node-version: ${{ matrix.node }}
+          check-latest: true
       # Go builds etcd 3.7. Go, Python and Java run etcd's clients.
       - uses: actions/setup-go@v6
         with:
@@ -75,6 +76,7 @@ jobs:
       - uses: actions/setup-node@v6
         with:
           node-version: ${{ matrix.node }}
+          check-latest: true
       - run: npm test -- --portable
         shell: bash
       # On Windows, `npm test` runs only portable tests.
