@@ -208,16 +208,17 @@ export function auditedStream(
   // before the next request is read.
   let about: object | undefined;
   // Audit fields by watch id. Stored off the heap, because the memory budget counts only a watch's keys.
-  const watches = new Map<number, Buffer>();
+  // Buffer.from() would make each watch keep a whole block of Node's pool.
+  const watches = new Map<number, Uint8Array>();
   const aboutWatch = (watchId: number): object | undefined => {
     const kept = watches.get(watchId);
-    return kept && (JSON.parse(kept.toString()) as object);
+    return kept && (JSON.parse(Buffer.from(kept).toString()) as object);
   };
   const trackWatch = ({ watchId, created, canceled, cancelReason }: WatchResponse): void => {
     if (canceled) {
       if (cancelReason !== '') trail.record(cancelReason, { about: created ? about : aboutWatch(watchId) }, true);
       if (!created) watches.delete(watchId);
-    } else if (created && about !== undefined) watches.set(watchId, Buffer.from(JSON.stringify(about)));
+    } else if (created && about !== undefined) watches.set(watchId, new TextEncoder().encode(JSON.stringify(about)));
   };
   // A backup begins with its first response, because the caller's permission is checked after the request.
   let isUnreportedBackup = name === 'Snapshot';
