@@ -17,6 +17,7 @@ import {
   type ReadBackupResult,
 } from '@quorate/core';
 import type { JoinRequest, JoinResult, NewCluster } from '@quorate/replica';
+import { isLoopback } from '../config/address.js';
 import { JOIN_TOKEN_HEADER } from '../http-api/admission.js';
 import { type ClientRequest, RequestFailure, send } from '../http-api/client.js';
 import { fetchMemberStatus } from '../http-api/member-status.js';
@@ -154,7 +155,10 @@ async function joinWithRetries(
     const mustWait = verdict.kind === 'go' && (await restore.mustWait(responses));
     if (verdict.kind === 'go' && !mustWait) {
       const { founders: initialMembers, mayClusterExist: isDoubtful = false } = verdict.value;
-      if (isDoubtful) log.warn({ addresses, reasons }, LONE_BOOTSTRAP_WARNING);
+      // The members of a local cluster are started by hand, so the first one is usually alone.
+      const isLocal = [request.peerAddress, ...addresses].every(isLoopback);
+      if (isDoubtful && isLocal) log.info({ addresses }, 'bootstrapping a new cluster, which the others can join');
+      else if (isDoubtful) log.warn({ addresses, reasons }, LONE_BOOTSTRAP_WARNING);
       if (initialMembers === undefined) return { found: 'alone' };
       options.onBootstrap?.(initialMembers);
       return { found: staticClusterOf(initialMembers) };
@@ -174,7 +178,9 @@ async function joinWithRetries(
       );
     }
     const pauseMs = jittered(backoffMs(round - 1, BACK_OFF_FIRST_MS, BACK_OFF_MAX_MS, BACK_OFF_FACTOR), Math.random());
-    await sleep(Math.min(leftMs, pauseMs), undefined, { signal }).catch(() => signal?.throwIfAborted());
+    // The pause ends with the wait for the others. Otherwise the reminder could warn just before the bootstrap.
+    const waitLeftMs = waitedMs < WAIT_FOR_OTHERS_MS ? WAIT_FOR_OTHERS_MS - waitedMs : leftMs;
+    await sleep(Math.min(leftMs, waitLeftMs, pauseMs), undefined, { signal }).catch(() => signal?.throwIfAborted());
   }
 }
 

@@ -107,6 +107,19 @@ function keeping(warnings: string[]): typeof log {
   return Object.assign(Object.create(log) as typeof log, { warn: (_: unknown, text: string) => warnings.push(text) });
 }
 
+test('a member that bootstraps without the others warns, unless the whole cluster is on localhost', async () => {
+  const addresses = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+  const warningsAt = async (peerAddress: string): Promise<string> => {
+    const warnings: string[] = [];
+    const options = { addresses, found: true, timeoutMs: 60_000, waitForOthersMs: 0, log: keeping(warnings) };
+    assert.deepEqual(await joinCluster({ ...SELF, peerAddress }, options), { found: 'alone' });
+    return warnings.join();
+  };
+
+  assert.equal(await warningsAt('localhost:21001'), '');
+  assert.match(await warningsAt('node1.invalid:21001'), /most of the other members could not be reached/);
+});
+
 test('a member with SERVICE_RAFT_LEADER does not restore while another member is down', async (t) => {
   const warnings: string[] = [];
   const withBucket = (kind: 'present' | 'again' | 'empty', more: Partial<JoinOptions> = {}): Promise<string> => {
