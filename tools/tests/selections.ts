@@ -13,10 +13,14 @@ export const NODE_INTERNALS = [
   'transport/test/tcp/',
   'server/test/http/',
   'client/test/http2.',
+  'auth/audit-memory.',
   // These tests cover AsyncLocalStorage and diagnostics channels.
   'api/test/contract.members.',
   'api/test/tracing.',
-  // These tests cover V8's heap statistics, and worker threads.
+  // These tests cover V8's memory, flags and heap statistics, and worker threads.
+  'auth/token-map.',
+  'keyspace/sorted-keys-memory.',
+  'runtime/early-optimization.',
   'server/test/etcd/metrics.',
   'test/users/',
   // These tests cover the loading of modules, and the streams and compression of files.
