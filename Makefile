@@ -3,22 +3,16 @@ SHELL := /bin/bash
 TASK := node tools/tasks/main.mjs
 SERVE := node packages/server/dist/programs/quorate.js serve
 
-.PHONY: help cluster run1 run2 run3 run-test test test-all test-rest test-nodes test-windows test-guest test-kubelet test-alerts test-kubernetes clients check reference format build build-in-turn package image freeze simulate failover calls bench bench-etcd bench-jobs mutants clean
+.PHONY: help cluster run-test test test-all test-rest test-nodes test-windows test-guest test-kubelet test-alerts test-kubernetes clients check reference format build build-in-turn package image freeze simulate failover calls bench bench-etcd bench-jobs mutants clean
 
 help: ## show this list
-	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /  make \1\t/' | expand -t 20
+	@grep -hE '^[a-z0-9%-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/%:/N:/; s/^([^:]+):.*## /  make \1\t/' | expand -t 20
 
 cluster: ## start three members on this machine; Ctrl-C stops them
 	@exec $(TASK) start
 
-run1: build-in-turn ## start the first member (.env1), which bootstraps the cluster
-	@exec $(SERVE) --env-file .env1
-
-run2: build-in-turn ## start the second member (.env2)
-	@exec $(SERVE) --env-file .env2
-
-run3: build-in-turn ## start the third member (.env3)
-	@exec $(SERVE) --env-file .env3
+run%: build-in-turn ## start the member of the file .envN: run1 bootstraps the cluster, and run2, run3 and so on join it
+	@exec $(SERVE) --env-file .env$*
 
 run-test: test ## the same as `make test`
 
@@ -108,4 +102,5 @@ mutants: build ## plant bugs in copies of the code, check that each is still fou
 	@node packages/simulator/dist/mutants/bin.js --jobs 2 --replay packages/simulator/mutants/results.md --write packages/simulator/mutants/results.md --totals docs/internals/mutants.md
 
 clean: ## remove what was built and installed, and the members' data
-	rm -rf node_modules .tools dist archives packages/*/dist packages/*/node_modules packages/proto/src/*/*.generated.ts tools/dist tools/site/dist tools/site/node_modules bench/dist bench/results node1 node2 node3
+	rm -rf node_modules .tools dist archives packages/*/dist packages/*/node_modules packages/proto/src/*/*.generated.ts tools/dist tools/site/dist tools/site/node_modules bench/dist bench/results
+	rm -rf node[0-9] node[0-9][0-9] *.rescued-*.db
