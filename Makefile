@@ -88,8 +88,8 @@ failover: build ## fail a member under every kind of program, in about 10 minute
 calls: build ## call every public function 100,000 times with every kind of value, while members are killed; SEED=n repeats a run
 	@node packages/system-tests/dist/test/every-call/bin.js $(if $(SEED),--seed $(SEED))
 
-bench: build ## measure the key API (POST /key, GET /key/...), also beside etcd's JSON gateway
-	@node bench/dist/key-api.js
+bench: build ## measure the key API (POST /key, GET /key/...), also beside etcd's JSON gateway; WRITE=1 updates the benchmarks page
+	@node bench/dist/key-api.js $(if $(WRITE),--write)
 
 bench-etcd: build ## measure Quorate beside etcd, in about 20 minutes; WRITE=1 updates the README and the benchmarks page
 	@node bench/dist/etcd/main.js $(if $(WRITE),--write)

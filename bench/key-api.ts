@@ -7,25 +7,30 @@
  *    one client that pauses for a second after each write, one client without pauses, and 64 clients.
  *
  * The single-client test without pauses also runs against a three-member etcd cluster, through its JSON gateway. This program builds
- * etcd if necessary, and skips etcd if the build fails.
+ * etcd if necessary, and skips etcd if the build fails. `--write` puts the figures on the benchmarks page.
  *
  * The API comes from a demo program written in Go, and the first load stage imitates the demo's load script. The demo's published figures
  * are printed too. They are not a fair comparison, because they come from another machine (Intel i7-6820HQ, 2.7 GHz) and another load tool.
  */
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { cpus } from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { parseArgs } from 'node:util';
 import { openStandalone } from '@quorate/replica';
 import { HttpApi } from '@quorate/server';
+import { QUORATE_VERSION } from '@quorate/server/common/version';
 import { ProcessCluster } from '@quorate/testkit';
-import { leaderMember, requireTools, versionOf } from './etcd/cluster.js';
+import { leaderMember, machine, requireTools, today, versionOf } from './etcd/cluster.js';
+import { table, withSections } from './etcd/report.js';
+import { shown } from './etcd/statistics.js';
 import { ETCD, System as EtcdSystem } from './etcd/systems.js';
 import { RawClient } from './load/raw-client.js';
 
 const ROOT = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..');
 const QUORATE = path.join(ROOT, 'packages', 'server', 'dist', 'programs', 'quorate.js');
 const RESULTS = path.join(ROOT, 'bench', 'results');
+const PAGE = path.join(ROOT, 'docs', 'reference', 'benchmarks.md');
 
 const IN_PROCESS_KEYS = 100_000;
 const PAUSED_SECONDS = 10;
@@ -295,7 +300,7 @@ function print(seconds: number, allocatedMB: number, rows: readonly Row[]): void
   console.log(
     `${allocatedMB.toFixed(0)} MB. The Go demo: 4.51 s, 729 MB allocated. Ratio: ${(4.51 / seconds).toFixed(1)}x\n`,
   );
-  const table = rows.map((r) => [
+  const lines = rows.map((r) => [
     r.name,
     String(r.operations),
     Math.round(r.operations / r.seconds).toString(),
@@ -307,9 +312,9 @@ function print(seconds: number, allocatedMB: number, rows: readonly Row[]): void
   ]);
   const head = ['three members', 'calls', 'calls/s', 'avg ms', 'med ms', 'p90 ms', 'p95 ms', 'Go demo, ms'];
   const widths = head.map((title, column) =>
-    Math.max(title.length, ...table.map((cells) => cells[column]?.length ?? 0)),
+    Math.max(title.length, ...lines.map((cells) => cells[column]?.length ?? 0)),
   );
-  for (const cells of [head, ...table]) {
+  for (const cells of [head, ...lines]) {
     console.log(
       cells
         .map((cell, column) => cell.padEnd(widths[column] ?? 0))
@@ -319,12 +324,38 @@ function print(seconds: number, allocatedMB: number, rows: readonly Row[]): void
   }
 }
 
+/** Returns the section of the benchmarks page. */
+function section(seconds: number, rows: readonly Row[]): string {
+  const etcd = rows.some(({ name }) => name.startsWith(ETCD_CLIENT))
+    ? `${versionOf(ETCD).replace(' Version:', '')}, `
+    : '';
+  const calls = 2 * IN_PROCESS_KEYS;
+  const cells = rows.map((r) =>
+    [r.name].concat(
+      shown(r.operations / r.seconds),
+      [r.avgMs, r.medianMs, r.p95Ms].map((ms) => shown(ms, 2)),
+    ),
+  );
+
+  return [
+    `${machine()}. Quorate ${QUORATE_VERSION} on Node.js ${process.versions.node}, ${etcd}${today()}.`,
+    table(
+      ['without Raft', 'requests per second', 'seconds in all'],
+      [[`${shown(IN_PROCESS_KEYS)} sets, then as many gets`, shown(calls / seconds), shown(seconds, 2)]],
+    ),
+    table(['with Raft', 'requests per second', 'mean, ms', 'median, ms', 'p95, ms'], cells),
+  ].join('\n\n');
+}
+
+const { values } = parseArgs({ options: { write: { type: 'boolean', default: false } } });
 const { seconds, allocatedMB } = await inProcess();
 const rows = await clusters();
 print(seconds, allocatedMB, rows);
 printRatios(rows);
+if (values.write) writeFileSync(PAGE, withSections(readFileSync(PAGE, 'utf8'), { key: section(seconds, rows) }));
+
 mkdirSync(RESULTS, { recursive: true });
-const machine = {
+const setup = {
   cores: cpus().length,
   model: cpus()[0]?.model,
   node: process.version,
@@ -333,6 +364,6 @@ const machine = {
 const file = path.join(RESULTS, 'key-api.json');
 writeFileSync(
   file,
-  `${JSON.stringify({ machine, inProcess: { seconds, allocatedMB }, cluster: rows }, undefined, 2)}\n`,
+  `${JSON.stringify({ machine: setup, inProcess: { seconds, allocatedMB }, cluster: rows }, undefined, 2)}\n`,
 );
 console.log(`\nwritten to ${path.relative(ROOT, file)}`);
