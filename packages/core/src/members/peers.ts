@@ -14,7 +14,7 @@ class PeerState {
   listedAddress: string | undefined;
   /** The address from the peer's handshake, or from another member. */
   reportedAddress: string | undefined;
-  /** Addresses that the member list has replaced. They are ignored in a handshake. */
+  /** Addresses that the member list has replaced. A handshake cannot set them until the peer has announced the new one. */
   readonly formerAddresses = new Set<string>();
   /** The highest protocol version that the peer supports, from its latest handshake. */
   version: number | undefined;
@@ -71,6 +71,7 @@ export class Peers {
     this.#handshaken.add(peer.id);
     this.#recordContact(state);
     if (peer.address === '') return false;
+    if (peer.address === state.listedAddress) state.formerAddresses.clear();
     // Ignore an address that the member list has since replaced. A peer whose address was changed keeps reporting the old, unreachable
     // address until the peer applies that change.
     if (state.formerAddresses.has(peer.address)) return false;
@@ -246,7 +247,7 @@ export class Peers {
     // The member list has a new address for the peer. Forget the address from the peer's handshake if it is the old address, because it
     // would override the list. Keep any other handshake address: it may be newer than the list's.
     if (state.reportedAddress === from) state.reportedAddress = undefined;
-    state.formerAddresses.add(from);
+    if (state.reportedAddress !== to) state.formerAddresses.add(from);
     state.formerAddresses.delete(to);
   }
 

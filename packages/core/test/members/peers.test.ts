@@ -42,6 +42,19 @@ describe('a member that has introduced itself', () => {
     assert.deepEqual(dialled()[0], here);
   });
 
+  for (const order of ['before', 'after']) {
+    it(`can move back to its former address, if it announced the move ${order} the log did`, () => {
+      const { peers, dialled } = peersOf(directoryAt('first'));
+      if (order === 'after') peers.update(directoryAt('here'), config, 0);
+      peers.introduced({ peer: here, version: 1, mark: undefined });
+      peers.update(directoryAt('here'), config, 0);
+
+      peers.introduced({ peer: { id: 2, address: 'first:2' }, version: 1, mark: undefined });
+      peers.update(directoryAt('here'), config, 0);
+      assert.deepEqual(dialled()[0], { id: 2, address: 'first:2' });
+    });
+  }
+
   it('is dialled elsewhere when its address is changed', () => {
     const { peers, dialled } = peersOf(directoryAt('here'));
     peers.introduced({ peer: here, version: 1, mark: undefined });

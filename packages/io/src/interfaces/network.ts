@@ -59,5 +59,8 @@ export interface NetworkInput {
   refused(peer: number, reason: PeerRefusal, why?: string): void;
 }
 
-/** `removed`: this member was removed from the cluster. `other-directory`: the peer knows this member's id with another data directory. */
-export type PeerRefusal = 'removed' | 'other-cluster' | 'other-directory' | 'version';
+/**
+ * `removed`: this member was removed from the cluster. `other-directory`: the peer knows this member's id with another
+ * data directory. `duplicate`: another process with this member's id stays connected to the peer.
+ */
+export type PeerRefusal = 'removed' | 'other-cluster' | 'other-directory' | 'version' | 'duplicate';

@@ -21,6 +21,7 @@ import { privilegedDoor } from './privileged-door.js';
 import { withRepair } from './repair/repair.js';
 import { Journal } from './reports/journal.js';
 import { DISK_GRACE_MS, RunningMember } from './running-member.js';
+import { refuseCopy } from './start/copy-guard.js';
 import { guardFromEtcd } from './start/etcd-guard.js';
 import { bootstrapList } from './start/join-result.js';
 import { OpenDirectory } from './start/open-directory.js';
@@ -109,10 +110,14 @@ async function openIn(
     );
   const addresses = listen === undefined ? [] : [listen, ...alsoListen];
   const hasFixedPort = peer !== undefined && listen === peer.listen;
-  const { identity, peers, recovered, isListed } = await withRepair(
-    { ...settings, disk: directory.disk, transport, trace },
-    () => start(booting(), { ...settings, folder: directory, transport, listen: addresses, hasFixedPort, readBackup }),
+  const booted = await withRepair({ ...settings, disk: directory.disk, transport, trace }, () =>
+    start(booting(), { ...settings, folder: directory, transport, listen: addresses, hasFixedPort, readBackup }),
   );
+  const { identity, peers, recovered, isListed } = booted;
+  await refuseCopy(booted, { dir: directory.path, listen, peerAddress, transport }).catch(async (error: unknown) => {
+    await new Promise((resolve) => recovered.wal.close(resolve));
+    throw error;
+  });
   // Write the file that keeps etcd out only now: earlier, it could land among etcd's files, in a directory that boot() refuses.
   guardFromEtcd(directory.path);
   const { clusterId, memberId, instance } = identity;

@@ -4,7 +4,7 @@ import { cpSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { freePorts, type ProcessCluster, ProcessMember, STEADY_ENV } from '@quorate/testkit';
-import { expectStatus, forSeconds, serveCommand, startCluster } from './support.js';
+import { expectStatus, serveCommand, startCluster } from './support.js';
 
 describe('a copy of a data directory', () => {
   let cluster: ProcessCluster;
@@ -53,9 +53,7 @@ describe('a copy of a data directory', () => {
     expectStatus(await member.call({ method: 'GET', path: '/key/c' }), 200);
   });
 
-  // This test must run last, because it can leave the cluster with a wrong member address. It starts a second process on a copy of a
-  // member's data directory, and the other members may switch to that process's address.
-  it('that runs beside the original is named in the log of the others', async () => {
+  it('that starts beside the original exits, and names the original', async () => {
     await takeCopy();
     const [httpPort = 0, peerPort = 0] = await freePorts(2);
     const [address, peerAddress] = [`127.0.0.1:${httpPort}`, `127.0.0.1:${peerPort}`];
@@ -68,14 +66,12 @@ describe('a copy of a data directory', () => {
       command: [...serveCommand(), '--env-file', path.join(cluster.folder, 'node3.env'), ...places],
       workingFolder: cluster.folder,
     });
-    const other = cluster.member('node1');
-    // Members check their peers' addresses every three seconds. Wait for one such check before starting the copy.
-    await forSeconds(3.5);
     second.start();
     try {
-      const line = await other.waitLog(/a member has moved|two processes run on copies/);
-      assert.match(line, /node3/);
-      assert.match(line, /two processes run on copies of one data directory: stop one of them/);
+      assert.equal((await second.waitExit()).code, 1);
+      assert.ok(
+        second.logLines(0).join().includes(`is a copy: member node3 was found running at ${member.peerAddress}`),
+      );
     } finally {
       await second.kill('SIGKILL');
     }

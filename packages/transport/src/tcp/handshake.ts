@@ -48,8 +48,8 @@ export interface Hello {
 export const HELLO_DIRECTORY_IDS_MAX = 9;
 
 /**
- * Why a connection was refused. `other-member` means that the address belongs to a different member than the one dialled.
- * NetworkInput.refused() describes the other reasons.
+ * Why a connection was refused. `other-member` means that the address belongs to a different member than the one dialled. From
+ * the dialled member, it means that the sender's id is connected from another address. NetworkInput.refused() describes the other reasons.
  */
 export type RefusalReason = 'version' | 'other-cluster' | 'other-member' | 'removed';
 

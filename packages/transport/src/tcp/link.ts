@@ -71,7 +71,7 @@ export interface TcpLinkOptions extends Pick<DialBackOptions, 'peerSourceIp'> {
   /** Called when the peer's address has refused a connection, or closed it without a byte. A timeout does not count. */
   readonly onNoListener: () => void;
   /** Called when the peer refuses the connection. If the reason is incompatible protocol versions, `why` describes the mismatch. */
-  readonly onRefused: (reason: RefusalReason, why: string | undefined) => void;
+  readonly onRefused: (reason: RefusalReason | 'duplicate', why: string | undefined) => void;
   readonly trace: Tracer;
 }
 
@@ -108,6 +108,8 @@ export class TcpLink {
   #silentTicks = 0;
   #idleTicks = 0;
   #hasProbed = false;
+  /** Keepalive intervals since the peer first refused this link in favour of another process with this member's id. */
+  #duplicateTicks: number | undefined;
 
   constructor(options: TcpLinkOptions) {
     this.#options = options;
@@ -273,6 +275,7 @@ export class TcpLink {
   tick(): void {
     const { limits, channel } = this.#options;
     this.#hasProbed = false;
+    if (this.#duplicateTicks !== undefined) this.#duplicateTicks += 1;
     const socket = this.#socket;
     if (this.#state !== 'open' || socket === undefined) return;
     if (this.#isTokenExempt && this.#options.token?.mayHaveOldPeers !== true) {
@@ -375,9 +378,19 @@ export class TcpLink {
     this.#fail(`refused: ${reason}`);
     const why = reason === 'version' ? describeMismatch(this.#options.versions, speaks) : undefined;
     this.#options.onRefused(reason, why);
+    if (refusal === 'other-member' && from === this.#options.peer.id) this.#onRefusedAsDuplicate();
+  }
+
+  /** Reports a refusal that lasts. The connection of a member that has lost power and moved ends after silenceMs. */
+  #onRefusedAsDuplicate(): void {
+    const { limits, peer, onRefused } = this.#options;
+    this.#duplicateTicks ??= 0;
+    if (this.#duplicateTicks * limits.keepaliveMs < 3 * limits.silenceMs) return;
+    onRefused('duplicate', `another process with this member's id stays connected to ${peer.address}`);
   }
 
   #onSocketClosed(reason: string): void {
+    this.#duplicateTicks = undefined;
     this.#socket = undefined;
     clearTimer(this.#timer);
     if (this.#state === 'closed' || this.#state === 'idle') return;

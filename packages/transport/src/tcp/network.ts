@@ -354,7 +354,16 @@ export class TcpNetwork implements Network {
     // Also refuse a peer that claims this member's own id. Such a peer can only be running on a copy of this member's data directory.
     if (hello.to !== this.#options.memberId || hello.from === hello.to) return 'other-member';
     if (this.#options.isRemoved(hello.from)) return 'removed';
-    return this.#isForked(theirs) ? 'other-cluster' : undefined;
+    if (this.#isForked(theirs)) return 'other-cluster';
+    // A connected member keeps its place, or a copy of its data directory would pass for the member after a move. Only
+    // the same channel counts, because a running member announces a new address after `etcdctl member update`.
+    const isTaken = this.#inboundLike(hello).some((other) => other.hello?.address !== hello.address);
+    return isTaken ? 'other-member' : undefined;
+  }
+
+  /** Returns the accepted connections with this hello's sender and channel. */
+  #inboundLike({ from, channel }: Hello): readonly TcpInbound[] {
+    return [...this.#inbound].filter(({ hello }) => hello?.from === from && hello.channel === channel);
   }
 
   get #directoryIds(): readonly DirectoryId[] {
@@ -402,10 +411,7 @@ export class TcpNetwork implements Network {
   #onAccepted(inbound: TcpInbound, hello: Hello): PeerCounters {
     // Close this peer's previous connection on the same channel, which may be half-open. Late frames from the old connection must not be
     // delivered after frames from the new one.
-    for (const other of this.#inbound) {
-      const same = other.hello?.from === hello.from && other.hello.channel === hello.channel;
-      if (same && other !== inbound) other.close('replaced by a newer connection');
-    }
+    for (const other of this.#inboundLike(hello)) if (other !== inbound) other.close('replaced by a newer connection');
     const counters = this.#countersOf(hello.from);
     const own = hello.marks?.find(({ id }) => id === hello.from);
     const peer = { id: hello.from, address: hello.address };

@@ -1,0 +1,49 @@
+/**
+ * Keeps a copy of a running member's data directory from starting. The copy would dial the addresses in its log, and
+ * the cluster would take it for the member after a move. The network refuses the copies that this check misses.
+ */
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { type BootResult, copiedDirectoryFailure, decodePeerView } from '@quorate/core';
+import { nodePlatform } from '@quorate/io/node';
+import { queryPeer, type Transport } from '@quorate/transport/tcp';
+import { QuorateError } from '../interface/api.js';
+
+/** Holds the original's address. Without this file, a supervisor would restart the copy until the original is down. */
+const COPY_FILE = 'copy-of';
+/** Milliseconds to wait for the original. A member that has kept its address is rarely a copy, and must start quickly. */
+const TIMEOUT_MS = { moved: 1_000, unmoved: 250 };
+
+interface StartingMember {
+  readonly dir: string;
+  readonly listen: string | undefined;
+  readonly peerAddress: string;
+  readonly transport: Transport;
+}
+
+/** Rejects if this member already runs at the address in its log. Call it before the member listens for peers. */
+export async function refuseCopy({ identity, recovered }: BootResult, member: StartingMember): Promise<void> {
+  const { dir, listen, peerAddress, transport } = member;
+  const { directory } = recovered.state;
+  const file = join(dir, COPY_FILE);
+  const listed = directory.get(identity.memberId)?.peerAddress;
+  // A sole member dials nobody, so its copy is a store of its own. That includes a start with `forceNewCluster`.
+  if (directory.list().length <= 1) return rmSync(file, { force: true });
+  if (!listed || listen === undefined || listen === listed) return;
+
+  const refusal = (original: string, advice = ''): Error => {
+    const { message } = copiedDirectoryFailure(`member ${identity.name} was found running at ${original}`);
+    return new QuorateError('data-folder', 'rejected', message + advice);
+  };
+  if (!existsSync(file)) {
+    if (transport.schemes !== undefined) transport.schemes.currentMembers = () => directory.list();
+    const timeoutMs = peerAddress === listed ? TIMEOUT_MS.unmoved : TIMEOUT_MS.moved;
+    const view = await queryPeer(nodePlatform, listed, 0, timeoutMs, undefined, transport)
+      .then(decodePeerView)
+      .catch(() => undefined);
+    if (view?.isMember !== true || view.clusterId !== identity.clusterId || view.memberId !== identity.memberId) return;
+    if (peerAddress === listed) throw refusal(listed);
+    writeFileSync(file, listed);
+  }
+  throw refusal(readFileSync(file, 'utf8'), `. The file ${file} keeps this copy from starting`);
+}
