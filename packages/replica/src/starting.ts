@@ -8,5 +8,6 @@ export { type MemberSettings, memberSettings, openOptions } from './member/argum
 export { backupReader } from './member/backup/backup-reader.js';
 export { unusableDirectoryError } from './member/interface/data-directory.js';
 export { open } from './member/member.js';
+export { findRescuedFile } from './member/rescued-files.js';
 export { absolutePath } from './member/start/open-directory.js';
 export { checkRestore, restoreConverted, restoreState } from './member/start/restore.js';

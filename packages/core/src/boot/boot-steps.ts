@@ -23,8 +23,8 @@ export type BootStep =
    * member responds to the same query from its peers with the view in `own`.
    */
   | ({ readonly kind: 'consult'; readonly pauseMs: number } & BootPeerQuery)
-  /** Gives the caller a chance to prevent an empty cluster. A restore has its own guard (auto-restore.ts). This step has no result. */
-  | { readonly kind: 'before-bootstrap'; readonly isAlone: boolean }
+  /** Gives the caller a chance to prevent an empty cluster, or with `mayRestore` a restored one. This step has no result. */
+  | { readonly kind: 'before-bootstrap'; readonly isAlone: boolean; readonly mayRestore?: boolean }
   /** Checks whether the bucket holds a backup. With `isWhole`, rebuilds its latest state. The result is a ReadBackupResult. */
   | { readonly kind: 'read-backup'; readonly isWhole: boolean };
 

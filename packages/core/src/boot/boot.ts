@@ -132,7 +132,8 @@ function* initialise(
 const RESTORE_ADVICE = 'if a restore was interrupted, delete the directory and restore again';
 
 const RENAME_ADVICE =
-  "start it under that name (QUORATE_NAME, quorate-etcd's --name, or the option name), or restore with --name to choose another";
+  "if it is that member's only directory, start it under that name (QUORATE_NAME, quorate-etcd's --name, or the option name). " +
+  'For a copy or another name, restore a backup with --name. A new member needs an empty directory';
 /** The member's name if `open()` is given none. */
 const DEFAULT_NAME = 'default';
 const EMBEDDED_ADVICE = 'To serve an embedded store, see docs/operating/growing.md';
@@ -251,7 +252,10 @@ function* bootstrapAlone(
     const hasBackup = yield* autoRestore.hasBackup();
     if (hasBackup === undefined) return undefined;
     const record = { id, ...self, instance, promoteWhenCaughtUp: false };
-    if (hasBackup) return yield* autoRestore.restore(initialMember, [record], emptyPeerView(0, id));
+    if (hasBackup) {
+      yield { kind: 'before-bootstrap', isAlone: false, mayRestore: true };
+      return yield* autoRestore.restore(initialMember, [record], emptyPeerView(0, id));
+    }
   }
   yield { kind: 'before-bootstrap', isAlone: true };
   return { identity: initialMember, batch: bootstrapBatch(id, self, instance), peers: [], isListed: false };

@@ -120,7 +120,8 @@ export function* startFromMemberList(
   const query = { others, about: self.id, own: emptyPeerView(clusterId, self.id) };
   const attempt = { ...context, io, times, identity, list, self, query };
   // A member that will refuse to bootstrap must not respond as empty first, or another member would count it towards a majority.
-  if (others.length > 0 && context.autoRestore === undefined) yield { kind: 'before-bootstrap', isAlone: false };
+  const mayRestore = context.autoRestore !== undefined;
+  if (others.length > 0 || mayRestore) yield { kind: 'before-bootstrap', isAlone: false, mayRestore };
   const outcome = yield* awaitListedMembers(attempt);
   if (outcome === 'outdated') return undefined;
   if (typeof outcome === 'object') return joinedMembership(identity, outcome);

@@ -1,6 +1,6 @@
 /**
  * Saves the memory of a member that stops without its files, as a backup outside the data directory. Every member does so, because one
- * cleanup may reach all machines. A server's before-bootstrap.ts recognizes the backup by its name.
+ * cleanup may reach all machines. rescued-files.ts says how the backup affects the next start.
  *
  * The work blocks the thread on purpose: a program may exit at its first failed call, and would take the only copy of the data with it.
  *
@@ -14,13 +14,14 @@
 import { createHash } from 'node:crypto';
 import { closeSync, fsyncSync, openSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { basename, dirname, join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { messageOf } from '@quorate/api/common';
 import type { StateMachine } from '@quorate/core';
 import { paddingAfter } from '@quorate/etcd-files/seal';
 import { operatingSystem } from '@quorate/io/node';
 import type { ClusterAndMemberIds } from '@quorate/wal';
 import { backupOf } from './door.js';
+import { rescuedFileName } from './rescued-files.js';
 
 export interface RescuedMember extends ClusterAndMemberIds {
   readonly dir: string;
@@ -28,6 +29,7 @@ export interface RescuedMember extends ClusterAndMemberIds {
   readonly peerAddress: string;
   /** Index of the log's last entry at the member's start. */
   readonly startIndex: number;
+  readonly isStopping?: () => boolean;
 }
 
 const REPLACE_ADVICE =
@@ -55,7 +57,7 @@ export function rescue(state: StateMachine, member: RescuedMember): string {
   const saved = state.appliedIndex < startIndex ? 'The member was still starting, so only a part of its data' : held;
   const failures: string[] = [];
   for (const folder of new Set([dirname(dir), tmpdir()])) {
-    const file = join(folder, `${basename(dir)}.rescued-${Date.now()}-${memberId.toString(16)}.db`);
+    const file = join(folder, rescuedFileName(dir, memberId, member.isStopping?.() === true));
     try {
       writeBackup(file, state, member);
       const location =

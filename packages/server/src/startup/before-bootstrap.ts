@@ -1,9 +1,8 @@
 /** The last checks of a server that has an empty data directory, and is about to bootstrap a cluster. */
-import { readdir, realpath } from 'node:fs/promises';
-import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { OpenOptions } from '@quorate/replica';
-import { type Config, runsAlone } from '../config/settings.js';
+import { findRescuedFile } from '@quorate/replica/starting';
+import { type Config, memberOptions, runsAlone } from '../config/settings.js';
 import type { HttpApi } from '../http-api/api.js';
 import type { Log } from './log.js';
 import { refuseUnexpanded } from './secure-start.js';
@@ -14,6 +13,10 @@ const RUNNING_CLUSTER_MESSAGE =
   'the data directory is empty, but a running cluster dials this peer address, so this member waits and bootstraps no second one';
 const NEW_STORE_WARNING =
   'the data directory is empty, and neither --peer-listen nor --join is set: creating a new store, which runs alone';
+const RESCUED_BACKUP_WARNING =
+  'a rescued backup lies beside the data directory: if this member joins a cluster that has the data, delete that backup';
+const UNUSED_BACKUP_ADVICE =
+  'the member starts without that file: delete it, or see "A removed directory" in docs/operating/emergencies/member-differs.md';
 const JOIN_ADVICE = 'restart the member with the client addresses of the others in --join';
 const ETCD_JOIN_ADVICE =
   'remove and add the member with etcdctl, and restart it with all members in --initial-cluster and with --initial-cluster-state existing';
@@ -23,37 +26,32 @@ interface StartingServer {
   readonly log: Log;
   readonly signal: AbortSignal;
   readonly hasEtcdFlags: boolean;
+  /** Returns the result of checkRescuedFile(), which runs once for each start. */
+  readonly checkRescued: () => Promise<string | undefined>;
 }
 
 export function beforeBootstrap(config: Config, server: StartingServer): NonNullable<OpenOptions['beforeBootstrap']> {
-  return async (findCaller, isAlone) => {
-    refuseUnexpanded(config, ['rootPassword', 'joinToken']);
+  return async (findCaller, isAlone, mayRestore) => {
+    if (!mayRestore) refuseUnexpanded(config, ['rootPassword', 'joinToken']);
     if (isAlone) server.api.leaveNoCluster();
     const caller = await findCaller();
     if (caller !== undefined) await waitForOperator(caller.clusterId, server);
+
     // Advise a restore only after checking that no running cluster connects to this peer port, because a restore would create a second
     // cluster.
-    const advice = await rescueAdvice(config);
-    if (advice !== undefined) throw new Error(advice);
-    if (runsAlone(config)) server.log.warn(NEW_STORE_WARNING);
+    const refusal = await server.checkRescued();
+    if (refusal !== undefined) throw new Error(refusal);
+    if (runsAlone(config) && !mayRestore) server.log.warn(NEW_STORE_WARNING);
   };
 }
 
-/**
- * Returns advice if the member saved an emergency backup next to its data directory after losing that directory. A supervisor restarts a
- * member that has lost its directory, and a new store would then serve no keys, and ask for no login.
- */
-export async function rescueAdvice({ raftStoreDir = '.' }: Config): Promise<string | undefined> {
-  const { dir, base } = path.parse(await realpath(raftStoreDir).catch(() => raftStoreDir));
-  // The member's user need not have permission to list the parent directory.
-  const names = await readdir(dir).catch((): string[] => []);
-  const file = names.toSorted().findLast((name) => name.startsWith(`${base}.rescued-`) && name.endsWith('.db'));
-  if (file === undefined) return undefined;
-  return (
-    `this member lost its data directory and saved the data in ${path.join(dir, file)}, so it creates no empty store. ` +
-    'To get the data back, follow the error that the member logged then, which ends with a `quorate snapshot restore` command ' +
-    '("A removed directory" in docs/operating/emergencies/member-differs.md). To start empty, delete that file and restart the member'
-  );
+/** Warns of a rescued backup, and returns the reason if it forbids a new cluster. */
+export async function checkRescuedFile(config: Config, log: Log): Promise<string | undefined> {
+  const restoreFrom = config.restore === 'never' ? undefined : memberOptions(config).backup;
+  const found = await findRescuedFile(config.raftStoreDir ?? '.', restoreFrom);
+  if (found !== undefined)
+    log.warn({ file: found.file, advice: found.refusal ?? UNUSED_BACKUP_ADVICE }, RESCUED_BACKUP_WARNING);
+  return found?.refusal;
 }
 
 /**

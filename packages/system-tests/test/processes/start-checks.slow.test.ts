@@ -34,7 +34,7 @@ async function machine(t: TestContext, program: 'serve' | 'quorate-etcd') {
       child.kill('SIGKILL');
       return ended;
     };
-    const seen = { text: '', hasEnded: false, ended, stop };
+    const seen = { text: '', hasEnded: false, ended, stop, child };
     stops.push(stop);
     child.on('close', () => (seen.hasEnded = true));
     for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (seen.text += chunk));
@@ -64,11 +64,27 @@ for (const program of ['serve', 'quorate-etcd'] as const) {
     const file =
       /saved the data in (\S+), so it creates no empty store/.exec(refused.text)?.[1] ?? assert.fail(refused.text);
     assert.deepEqual(await refused.ended, [1, null]);
+    assert.match(refused.text, /If other members still have the data, replace the member.*snapshot restore/);
     const neighbour = await start('dat');
     assert.match(neighbour.text, READY);
     await neighbour.stop();
     rmSync(file);
     assert.match((await start('data')).text, READY);
+  });
+
+  test(`${program} starts empty, with a warning, if its directory was removed during its stop`, async (t) => {
+    const { cwd, start } = await machine(t, program);
+    const { child, ended } = await start('data');
+    // The server is frozen, so that it cannot exit before its directory is gone.
+    child.kill('SIGSTOP');
+    child.kill('SIGTERM');
+    rmSync(path.join(cwd, 'data'), { recursive: true });
+    child.kill('SIGCONT');
+    await ended;
+
+    const { text } = await start('data');
+    assert.match(text, READY);
+    assert.match(text, /data\.rescued-\S+\.stopped\.db/);
   });
 
   test(`${program} warns only of a quota above the memory`, async (t) => {
@@ -104,7 +120,7 @@ test('open(), a restore and self-signed certificates refuse an empty ./~/data to
   assert.match((await run([...shortLived('quorate'), 'snapshot', 'restore', 'a.db', '--data-dir=~/data'])).text, TILDE);
 });
 
-test('a rescued backup does not prevent the restore of a continuous backup', async (t) => {
+test('a rescued backup without later writes only causes a warning at a restore', async (t) => {
   const { cwd, address, start } = await machine(t, 'serve');
   mkdirSync(path.join(cwd, 'bucket'));
   const url = `file://${cwd}/bucket`;
@@ -116,8 +132,27 @@ test('a rescued backup does not prevent the restore of a continuous backup', asy
   rmSync(path.join(cwd, 'data'), { recursive: true, maxRetries: 3 });
   await ended;
   assert.match(readdirSync(cwd).join(), /rescued/);
-  await start('data', ...flags);
+  assert.match((await start('data', ...flags)).text, /a rescued backup lies beside/);
   assert.equal((await quorate(['get', 'order', '-e', address])).out.trim(), 'paid');
+});
+
+test('a rescued backup with later writes than the bucket prevents a restore until it is deleted', async (t) => {
+  const { cwd, address, start } = await machine(t, 'serve');
+  mkdirSync(path.join(cwd, 'bucket'));
+  const flags = [`--backup-url=file://${cwd}/bucket`, '--restore=if-empty'];
+  const uploading = await start('data', ...flags);
+  await waitUntil(() => uploading.text.includes('backup-full'), 'the bucket has a backup');
+  await uploading.stop();
+  const { ended } = await start('data');
+  await quorate(['put', 'order', 'paid', '-e', address]);
+  rmSync(path.join(cwd, 'data'), { recursive: true, maxRetries: 3 });
+  await ended;
+
+  const refused = await start('data', ...flags);
+  const refusal = /saved the data in (\S+), so it does not restore .* ends at revision 1 instead of 2/;
+  rmSync(refusal.exec(refused.text)?.[1] ?? assert.fail(refused.text));
+  assert.deepEqual(await refused.ended, [1, null]);
+  assert.match((await start('data', ...flags)).text, /"restored"/);
 });
 
 test('the error about a missing certificate names its setting', async (t) => {

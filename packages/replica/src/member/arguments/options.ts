@@ -196,13 +196,16 @@ export interface OpenOptions extends Partial<Tuning> {
    */
   readonly join?: (request: JoinRequest) => Promise<JoinResult | NewCluster | undefined>;
   /**
-   * Awaited before the member creates an empty cluster. If it does so alone, `findCaller` listens for a cluster that dials it.
-   * By default, open() fails if there is one. @internal
+   * Awaited before the member creates or restores a cluster. If it creates one alone, `findCaller` listens for a
+   * cluster that dials it. By default, open() fails if there is one. @internal
    */
   readonly beforeBootstrap?: (
     findCaller: () => Promise<{ readonly clusterId: number } | undefined>,
     isAlone: boolean,
+    mayRestore: boolean,
   ) => Promise<void>;
+  /** Whether the server was told to stop. It closes its member only after its connections. @internal */
+  readonly isStopping?: () => boolean;
   /**
    * Returns the current addresses of the cluster's members. Called periodically while this member has no leader.
    * Needed when two members change address at the same time, because neither can then notify the other.
@@ -366,6 +369,7 @@ const OPEN_CHECKS: FieldChecks<OpenOptions> = {
   signal: checks.optional(checks.signal),
   join: checks.optional(checks.callback()),
   beforeBootstrap: checks.optional(checks.callback()),
+  isStopping: checks.optional(checks.callback()),
   locate: checks.optional(checks.callback()),
   heartbeatMs: checks.optional(checks.integer(TICKS_PER_HEARTBEAT_MIN, 60_000)),
   electionMs: checks.optional(checks.integer(5 * TICKS_PER_HEARTBEAT_MIN, 600_000)),

@@ -74,7 +74,7 @@ async function runStep(step: BootStep, options: StartOptions, listener: StartLis
         step.isAlone && options.hasFixedPort && !listener.sawNoPeer
           ? await listener.waitForPeer(AWAIT_PEER_CONNECTION_MS)
           : undefined;
-      await abortable(signal, 'rejected', () => beforeBootstrap(findCaller, step.isAlone));
+      await abortable(signal, 'rejected', () => beforeBootstrap(findCaller, step.isAlone, step.mayRestore === true));
       break;
     }
     case 'await-caller':

@@ -7,7 +7,7 @@ import type { Address } from '../../config/address.js';
 import { type Config, memberOptions, runsAlone } from '../../config/settings.js';
 import type { HttpApi } from '../../http-api/api.js';
 import type { LiveSettings } from '../../reload/live-settings.js';
-import { beforeBootstrap, rescueAdvice } from '../before-bootstrap.js';
+import { beforeBootstrap, checkRescuedFile } from '../before-bootstrap.js';
 import { writeBootstrapList } from '../bootstrap-list.js';
 import type { EtcdOptions } from '../etcd-options.js';
 import { joinCluster } from '../join.js';
@@ -67,9 +67,6 @@ export interface ServerModules {
   readonly live?: LiveSettings;
 }
 
-const RESCUED_BACKUP_WARNING =
-  'a rescued backup lies beside the data directory: if this member joins a cluster that has the data, delete that backup';
-
 export function mayBootstrapAlone(config: Config): boolean {
   return config.raftLeader === true || config.expect === 1 || runsAlone(config);
 }
@@ -98,14 +95,15 @@ export async function openMember(
   const { calls: security } = tls;
   const found = mayBootstrapAlone(config);
   const onBootstrap = (members: readonly BootstrapPeer[]): void => writeBootstrapList(raftStoreDir, members);
+  let rescued: Promise<string | undefined> | undefined;
+  const checkRescued = (): Promise<string | undefined> => (rescued ??= checkRescuedFile(config, log));
   const join = async (request: JoinRequest): Promise<JoinResult | NewCluster> => {
-    const advice = config.restore === 'never' ? await rescueAdvice(config) : undefined;
+    const advice = await checkRescued();
     // A former member does not report itself as empty, or the others would count it towards a new cluster.
     const announce = (isCandidate: boolean): void => {
       if (request.formerId === undefined && advice === undefined) api.enterNoCluster({ ...request, isCandidate });
     };
     announce(found);
-    if (advice !== undefined) log.warn({ advice }, RESCUED_BACKUP_WARNING);
     const readBackup = backupReader({ ...memberOptions(config), signal, trace: modules.trace }, modules.trace);
     const plan = { found, expect, onBootstrap, readBackup, advice, onWithdrawal: () => announce(false) };
     return await joinCluster(request, { ...plan, addresses, timeoutMs, log, signal, security, token });
@@ -128,7 +126,8 @@ export async function openMember(
     beforeBootstrap:
       modules.offersSample === true
         ? async () => {}
-        : beforeBootstrap(config, { api, log, signal, hasEtcdFlags: etcdOptions !== undefined }),
+        : beforeBootstrap(config, { api, log, signal, hasEtcdFlags: etcdOptions !== undefined, checkRescued }),
+    isStopping: () => api.isStopping,
     locate: (clusterId) => locateMembers(addresses, clusterId, { security, token }),
     ...(tls.members && { tls: tls.members.options }),
     // Advertise https URLs only if TLS is mandatory. Where TLS is optional, some clients may not support it, and https URLs in the member
