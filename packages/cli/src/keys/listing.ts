@@ -83,7 +83,7 @@ export async function exportKeys(io: CliIo, prefix: string, options: ListOptions
         return JSON.stringify({ ...keyValueJson(key, value), ttlMs, lease: lease?.toString(), order: modRevision });
       });
     });
-    io.err(`exported ${count} keys\n`);
+    if (io.outputClosed?.aborted !== true) io.err(`exported ${count} keys\n`);
     if (selection.revision > 0 && omitted.count > 0)
       io.err(
         `quorate: warning: left out ${omitted.count} keys whose leases have ended; \`quorate get --prefix\` shows them\n`,

@@ -1,5 +1,7 @@
 /** Process setup and exit handling, shared by `quorate` and `quorate-etcd`. */
-import { closeSync } from 'node:fs';
+import { closeSync, writeFileSync } from 'node:fs';
+import { Socket } from 'node:net';
+import { Writable } from 'node:stream';
 import { isatty } from 'node:tty';
 import { promisify } from 'node:util';
 import type { ServeModules } from '@quorate/server/running';
@@ -24,16 +26,17 @@ export async function runProgram(
   command: (argv: readonly string[], io: CliIo, loadServe: () => Promise<ServeModules>) => Promise<number>,
 ): Promise<void> {
   closeDeadTerminalsAtExit();
+  const stdout = standardOutput();
   const output = new AbortController();
   // Errors on stdout are reported at exit, and errors on stderr cannot be reported anywhere.
-  process.stdout.on('error', (error) => output.abort(error));
+  stdout.on('error', (error) => output.abort(error));
   process.stderr.on('error', () => {});
   const plain: CliIo = {
     env: process.env,
     outputClosed: output.signal,
-    out: (text) => void process.stdout.write(text),
+    out: (text) => void stdout.write(text),
     outBytes: promisify((bytes: Uint8Array, done: (error?: Error | null) => void) => {
-      process.stdout.write(bytes, done);
+      stdout.write(bytes, done);
     }),
     err: (text) => void process.stderr.write(text),
     ...(isatty(1) &&
@@ -47,12 +50,28 @@ export async function runProgram(
     : plain;
   const exitCode = await command(programArguments(), io, loadMemberModules);
   // Exit after all output is written, even if a stopped server left handles open.
-  process.stdout.write('', () => {
-    const failure = (output.signal.reason as Error | undefined) ?? process.stdout.errored;
+  stdout.write('', () => {
+    const failure = (output.signal.reason as Error | undefined) ?? stdout.errored;
     // A reader such as `head` may close the pipe early. Do not treat that as an error.
     if (failure === null || ('code' in failure && BROKEN_PIPE_CODES.has(failure.code))) process.exit(exitCode);
     process.stderr.write(`standard output cannot be written: ${failure.message}\n`);
     process.exit(exitCode === EXIT.ok ? EXIT.failed : exitCode);
+  });
+}
+
+/** Node.js ignores a short write to a file, as on a nearly full disk. writeFileSync() writes the rest, or throws. */
+function standardOutput(): Writable {
+  if (process.stdout instanceof Socket) return process.stdout;
+
+  return new Writable({
+    write(bytes: Buffer, _encoding, done): void {
+      try {
+        writeFileSync(1, bytes);
+      } catch (error) {
+        return done(error as Error);
+      }
+      done();
+    },
   });
 }
 
