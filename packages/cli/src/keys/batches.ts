@@ -50,18 +50,17 @@ export class BatchWriter {
     }
     if (this.#pendingKeys.has(id)) await this.#flush();
     this.#pendingKeys.add(id);
+
+    if (!this.#packer.fits(entry)) await this.#sendAndAwaitRoom();
     this.#packer.add(entry);
-    if (!this.#packer.isFull) return;
-    this.#send();
-    if (this.#inFlight.size >= CONCURRENT_TXNS_MAX) await Promise.race(this.#inFlight);
-    if (this.#firstFailure !== undefined) throw this.#firstFailure.error;
+    if (this.#packer.isFull) await this.#sendAndAwaitRoom();
   }
 
   /** Resolves with the number of keys when all are written. */
   async end(): Promise<number> {
     await this.#flush();
     for (const entry of inGroupOrder([...this.#queueGroupKeys.values()], (one) => one)) {
-      if (this.#packer.isFull || this.#packer.wouldReorder(entry)) await this.#flush();
+      if (!this.#packer.fits(entry)) await this.#flush();
       this.#packer.add(entry);
     }
     await this.#flush();
@@ -72,6 +71,12 @@ export class BatchWriter {
     if (this.#packer.writes.length > 0) this.#send();
     await Promise.all(this.#inFlight);
     this.#pendingKeys.clear();
+    if (this.#firstFailure !== undefined) throw this.#firstFailure.error;
+  }
+
+  async #sendAndAwaitRoom(): Promise<void> {
+    this.#send();
+    if (this.#inFlight.size >= CONCURRENT_TXNS_MAX) await Promise.race(this.#inFlight);
     if (this.#firstFailure !== undefined) throw this.#firstFailure.error;
   }
 

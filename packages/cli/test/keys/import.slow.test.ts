@@ -133,3 +133,12 @@ testModes('import names the cause of what it does not understand', async (t, mod
   }
   assert.match((await run('import', tmpdir())).err, /cannot be read: it is a directory\n$/);
 });
+
+testModes('import writes a large value that follows many small ones', async (t, mode) => {
+  const { load } = await importer(t, mode);
+  const sizes = [...Array<number>(50).fill(10_000), 1_200_000];
+  const lines = sizes.map((size, at) => JSON.stringify({ key: `page/${at}`, value: 'x'.repeat(size) }));
+
+  const { code, err, stored } = await load(lines.join('\n'));
+  assert.deepEqual([code, Object.keys(stored).length], [0, sizes.length], err);
+});

@@ -29,11 +29,11 @@ export class TransactionPacker<Write> {
   fits(write: Write): boolean {
     if (this.writes.length === 0) return true;
     const isTooLarge = this.bytes + this.#options.bytesOf(write) > this.#options.bytesMax;
-    return !this.isFull && !isTooLarge && !this.wouldReorder(write);
+    return !this.isFull && !isTooLarge && !this.#wouldReorder(write);
   }
 
   /** Whether a job could overtake another of its group. Positions come from the producers' clocks, so a later one may be lower. */
-  wouldReorder(write: Write): boolean {
+  #wouldReorder(write: Write): boolean {
     const put = this.#options.putOf(write);
     if (put === undefined || sequenceOf(put) === 0) return false;
     return sequenceOf(put) <= (this.#lastSequences.get(groupPrefixOf(put.key)) ?? 0);
