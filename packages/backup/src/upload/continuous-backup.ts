@@ -102,6 +102,7 @@ export class ContinuousBackup {
     if (options.isUnrestored) io.trace.event('backup-warning', { warning: NOTHING_RESTORED_WARNING });
     this.#timer = io.loop.timer(() => this.#poll());
     replica.window.neededFrom = 0;
+    if (io.lastSeen !== undefined) replica.window.recordedUploadIndex = 0;
     replica.beforeDate(() => void this.#context.backlog.addTimeMark());
     this.leaderChanged(replica.raft.leader);
   }
@@ -254,12 +255,15 @@ export class ContinuousBackup {
 
   /** Saves the progress in the data directory from time to time, and before `finished` is called. */
   #saveProgress({ timeline, uploadedIndex, writer }: UploadProgress, finished: (() => void) | undefined): void {
-    const { lastSeen, clock, limits } = this.#context;
+    const { lastSeen, clock, limits, replica } = this.#context;
     if (lastSeen === undefined) return finished?.();
     if (finished === undefined && (uploadedIndex === 0 || clock.nowMs() - this.#progressSavedAtMs < limits.progressMs))
       return;
     this.#progressSavedAtMs = clock.nowMs();
-    void lastSeen.write(uploadedIndex === 0 ? {} : { timeline, uploadedIndex, writer }).then(finished);
+    void lastSeen.write(uploadedIndex === 0 ? {} : { timeline, uploadedIndex, writer }).then(() => {
+      replica.window.recordedUploadIndex = uploadedIndex;
+      finished?.();
+    });
   }
 
   #pollDelayMs({ state }: UploadProgress): number {

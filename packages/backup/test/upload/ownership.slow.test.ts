@@ -163,3 +163,17 @@ test('a leader writes nothing beside a full that is ahead of its log, even if it
   assert.notEqual(backed.status().timeline, timeline);
   assert.deepEqual([files(), backed.names('/unproven-')], [before, []]);
 });
+
+test('a member that is killed right after an early snapshot recognizes its own uploads', async () => {
+  const settings = { snapshotLogBytesMin: 32 * 2 ** 20 };
+  const backed = await BackedUpCluster.started({ settings, remembers: true, limits: { progressMs: 20_000 } });
+  const { leader } = backed;
+  await backed.write(12, 0, 'x'.repeat(500_000));
+  leader.ask({ kind: 'delete', key: 'key', rangeEnd: 'kez', returnPrevious: false });
+  leader.put('last', 'value');
+  leader.ask({ kind: 'compact', revision: leader.store.revision });
+  await backed.until(() => leader.replica?.snapshots.takenTotal === 1);
+
+  await restart(backed, leader);
+  assert.deepEqual(backed.names('/unproven-'), []);
+});

@@ -16,6 +16,8 @@ export class LogWindow {
   #fullBlocksBytes = 0;
   /** The backup needs the entries after this index. They are kept like those of a lagging follower. */
   neededFrom: number = Number.POSITIVE_INFINITY;
+  /** Index of the last upload that the data directory records. Infinite if the member records no uploads. */
+  recordedUploadIndex: number = Number.POSITIVE_INFINITY;
 
   constructor(stepBytesMax: number = LOG_MEMORY_STEP_BYTES) {
     this.#blockBytesMax = stepBytesMax;

@@ -383,8 +383,10 @@ export class Snapshots {
     if (directory.timeline === undefined) return true;
     // After a restart, the backup can upload only the entries that follow the snapshot. A member that runs without its backup settings for
     // a while, as in a maintenance script, has uploaded nothing.
-    const { neededFrom } = this.#deps.window;
-    return Number.isFinite(neededFrom) && neededFrom >= appliedIndex;
+    const { neededFrom, recordedUploadIndex } = this.#deps.window;
+    if (!Number.isFinite(neededFrom) || neededFrom < appliedIndex) return false;
+    // A member that restarts with neither the entries nor a record of their upload cannot tell its files from a clone's.
+    return recordedUploadIndex >= appliedIndex;
   }
 
   #isDue(): boolean {
