@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
-import type { Member } from '@quorate/replica';
+import { directDoor, type Member, openStandalone } from '@quorate/replica';
 import { runEtcd } from '@quorate/testkit/servers/server';
 import type { Log } from '../src/startup/log.js';
 import { ForeignClusterTracker, SplitBrainDetector } from '../src/startup/split-brain-detector.js';
@@ -60,7 +60,9 @@ test('giving way to a second cluster', { concurrency: true }, async (t) => {
       assert.deepEqual(await gaveWay(t, { member, dir }, []), [false]);
     }),
     t.test('binds no member that has yet to catch up', async () => {
-      const behind = { ...member, door: { ...member.door, behind: 'joining' } };
+      const behind = openStandalone();
+      t.after(() => behind.close());
+      Object.defineProperty(directDoor(behind.door), 'behind', { value: 'joining' });
       assert.deepEqual(await gaveWay(t, { member: behind }, [1, 1, 0, 0]), [false, false, true, true, false]);
     }),
   ]);

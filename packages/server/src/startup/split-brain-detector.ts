@@ -5,7 +5,8 @@
 
 import { type SecondCluster, secondCluster } from '@quorate/core';
 import type { TraceEventName } from '@quorate/io';
-import type { Member, ServedDoor } from '@quorate/replica';
+import type { Member } from '@quorate/replica';
+import { servedDoor } from '@quorate/replica/serving';
 import type { HealthChecks } from '../http-api/health.js';
 import type { MemberCredentials } from '../http-api/member-status.js';
 import type { Log } from './log.js';
@@ -122,7 +123,7 @@ export class SplitBrainDetector {
       this.#report(second);
       // A member that has not caught up may underestimate its own cluster, so its decision to refuse clients is not persisted.
       if (!mustYield) this.#marker.record(undefined);
-      else if ((member.door as ServedDoor).behind === undefined) this.#marker.record(second);
+      else if (servedDoor(member.door).behind === undefined) this.#marker.record(second);
     }
     this.#hasSeenConflict ||= second !== undefined;
     return isAlone || this.#hasSeenConflict || own.leaderId === 0 ? FAST_CHECK_INTERVAL_MS : CHECK_INTERVAL_MS;
