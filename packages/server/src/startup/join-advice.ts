@@ -10,13 +10,18 @@ interface JoinSettings {
   readonly expect?: number | undefined;
 }
 
+const LEADERLESS_ADVICE =
+  'another member has the data of a cluster without a leader: start the other members of that cluster. ' +
+  'If most have lost their data, see docs/operating/emergencies/lost-majority.md. ' +
+  'To discard all data and start over, stop all members and empty every data directory';
+
 const portOf = (address: string): number | undefined => parseAddress(address)?.port;
 
 /** The probe results are in the order of the join addresses. Returns undefined if the responses speak for themselves. */
 export function joinAdvice(
   { peerAddress, clientAddress }: JoinRequest,
   { addresses, found, expect }: JoinSettings,
-  probeResults: readonly (ProbeResult & { readonly isTlsMismatch?: boolean })[],
+  probeResults: readonly (ProbeResult & { readonly reason: string; readonly isTlsMismatch?: boolean })[],
 ): string | undefined {
   const has = (kind: ProbeResult['kind']): boolean => probeResults.some((probeResult) => probeResult.kind === kind);
   const unreached = addresses.filter(
@@ -27,6 +32,8 @@ export function joinAdvice(
     return `--join takes client ports, such as ${clientAddress}, but ${peerPorts[0]} has the number of this member's peer port`;
   if (probeResults.some(({ isTlsMismatch }) => isTlsMismatch))
     return 'give all members --tls-dir, with the files of one run of `quorate certificates`, and name each host of --join there with --host';
+  if (probeResults.some(({ kind, reason }) => kind === 'member' && reason.includes('no leader')))
+    return LEADERLESS_ADVICE;
   if (has('member')) return undefined;
   if (unreached.length > 0) {
     const own =

@@ -200,3 +200,9 @@ test('[M9] no member bootstraps beside a candidate, and the candidate with the l
   }
   assert.equal(await outcome(t, candidate('z'), { expect: 2 }), 'waits');
 });
+
+test('a member that finds only a cluster without a leader says how to recover it or start over', async (t) => {
+  const addresses = [await listen(t, createServer(responding(503, NO_LEADER)))];
+  const joining = joinCluster(SELF, { addresses, found: false, timeoutMs: 500, log });
+  await assert.rejects(joining, /lost-majority\.md.*empty every data directory/);
+});

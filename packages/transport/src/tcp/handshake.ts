@@ -323,6 +323,11 @@ export class HandshakeReader {
       FORMATS[type].magic.every((byte, position) => position >= bytes.length || bytes[position] === byte),
     );
     const [type] = this.#candidateTypes;
+    if (type === undefined && String.fromCharCode(...bytes.subarray(0, 5)) === 'HTTP/') {
+      throw new WireError(
+        'not a member: it responds with HTTP, like a client port; --peer-advertise takes the peer port',
+      );
+    }
     if (type === undefined) throw new WireError('not a member: wrong magic');
     if (bytes.length < ENVELOPE_BYTES) return undefined;
     const length = readU32(bytes, 4);

@@ -94,7 +94,11 @@ describe('a query', () => {
     const [nobody = 0] = await freePorts(1);
     await assert.rejects(ask(nobody), /ECONNREFUSED/);
     await assert.rejects(ask(await parrot(Buffer.alloc(0))), /closed without a response/);
-    await assert.rejects(ask(await parrot(Buffer.from('HTTP/1.1 400 Bad Request\r\n\r\n'))), /wrong magic/);
+    await assert.rejects(
+      ask(await parrot(Buffer.from('HTTP/1.1 400 Bad Request\r\n\r\n'))),
+      /client port; --peer-advertise/,
+    );
+    await assert.rejects(ask(await parrot(Buffer.from('SSH-2.0\r\n'))), /wrong magic/);
     const damaged = Buffer.from(encodeView(platform, Buffer.from('view')));
     damaged[damaged.length - 1] = 0;
     await assert.rejects(ask(await parrot(damaged)), /checksum/);
