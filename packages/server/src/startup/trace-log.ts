@@ -3,6 +3,7 @@
  * level. Examples are leader changes, membership changes and refusals.
  */
 import type { TraceEventName } from '@quorate/io';
+import { memberIdText } from '../common/member-id.js';
 import type { Log } from './log.js';
 
 /** Receives a member's trace events. Has the same shape as the Trace type of @quorate/replica. */
@@ -80,12 +81,21 @@ function levelOf(name: string, data: Readonly<Record<string, unknown>>): Level |
   return name === 'check' ? CHECK_LEVELS.get(data['result']) : LEVELS.get(name);
 }
 
+/** Formats `from` and `to` where they are members. The log cannot do that, because they may also be versions. */
+function withMemberIds(name: string, data: Readonly<Record<string, unknown>>): Readonly<Record<string, unknown>> {
+  if (!name.startsWith('snapshot-') && name !== 'priority-handover') return data;
+
+  const field = 'from' in data ? 'from' : 'to';
+  const id = data[field];
+  return typeof id === 'number' ? { ...data, [field]: memberIdText(id) } : data;
+}
+
 /** Returns a sink that logs each event, and then passes the event to `next`. */
 export function traceToLog(log: Log, next?: TraceSink): TraceSink {
   return {
     event(name, data) {
       const level = levelOf(name, data) ?? 'debug';
-      if (log.isLevelEnabled(level)) log[level](data, name);
+      if (log.isLevelEnabled(level)) log[level](withMemberIds(name, data), name);
       next?.event(name, data);
     },
   };

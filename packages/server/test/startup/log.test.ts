@@ -62,3 +62,14 @@ test("a member's trace is debug, except for what an operator wants to know", () 
   assert.match(written[0] ?? '', /INFO {2}role member=node1 role=leader term=2/);
   assert.match(written[1] ?? '', /WARN {2}log-torn-tail/);
 });
+
+test('the members of a snapshot or a handover are hexadecimal, and versions stay numbers', () => {
+  const { log, written } = lines('json');
+  const trace = traceToLog(log);
+  trace.event('snapshot-installed', { from: 0xabc });
+  trace.event('snapshot-sent', { to: 0xdef });
+  trace.event('priority-handover', { to: 0xfed });
+  trace.event('cluster-version', { from: 10, to: 11 });
+
+  assert.match(written.join(''), /"from":"0*abc".*"to":"0*def".*"to":"0*fed".*"from":10,"to":11/s);
+});
