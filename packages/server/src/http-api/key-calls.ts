@@ -24,7 +24,7 @@ import { fromStoredName } from '../auth/callers.js';
 import { escapedPieces, PIECE_CHARS } from '../common/json-pieces.js';
 import { revisionAtTime } from '../common/revision-at-time.js';
 import * as responses from '../http/responses.js';
-import { type HttpResponse, JSON_TYPE } from '../http/types.js';
+import { type HttpResponse } from '../http/types.js';
 import { bodyLimitMessage, decodeStringFields } from './json-body.js';
 import { decodeKeySegment, isLongerThan, queryParameter } from './key-path.js';
 import { entityTagOf, type Preconditions } from './preconditions.js';
@@ -205,12 +205,8 @@ export class KeyCalls {
     // Each change names its user, so the whole text may be too long for the heap.
     const pieces = changes.map((change, at) => Buffer.from(`${at > 0 ? ',' : ''}${JSON.stringify(change)}`));
     const head = Buffer.from(`{"key":${JSON.stringify(bytes.toString())},"changes":[`);
-    return {
-      status: 200,
-      contentType: JSON_TYPE,
-      body: '',
-      bytes: Buffer.concat([head, ...pieces, Buffer.from(']}')]),
-    };
+    const whole = Buffer.concat([head, ...pieces, Buffer.from(']}')]);
+    return { status: 200, contentType: responses.jsonTypeOf(whole), body: '', bytes: whole };
   }
 
   /** `GET /cluster/revision?at=MS`. The response names no key, so any user may ask. */
@@ -277,11 +273,13 @@ function valueResponse(
   const headers = { etag: entityTagOf(modRevision) };
   const text = Buffer.from(value.buffer, value.byteOffset, value.length).toString();
   const head = `{ ${JSON.stringify(key.toString())} : `;
-  if (text.length <= PIECE_CHARS)
-    return { status: 200, contentType: JSON_TYPE, body: `${head}${JSON.stringify(text)} }`, headers };
+  if (text.length <= PIECE_CHARS) {
+    const body = `${head}${JSON.stringify(text)} }`;
+    return { status: 200, contentType: responses.jsonTypeOf(body), body, headers };
+  }
   const pieces = Array.from(escapedPieces(text), (piece) => Buffer.from(piece));
   const bytes = Buffer.concat([Buffer.from(`${head}"`), ...pieces, Buffer.from('" }')]);
-  return { status: 200, contentType: JSON_TYPE, body: '', bytes, headers };
+  return { status: 200, contentType: responses.jsonTypeOf(bytes), body: '', bytes, headers };
 }
 
 function badBody(body: Uint8Array | undefined): HttpResponse {

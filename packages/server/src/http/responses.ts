@@ -3,6 +3,7 @@
  * http.Error. All other routes return `{"error": code, "message": text}`.
  */
 
+import { isAscii } from 'node:buffer';
 import { type ErrorCode, QuorateError } from '@quorate/replica';
 import { SMALL_BYTES } from '../budget/unread.js';
 import { HTTPS_ONLY_TEXT } from '../common/https-only.js';
@@ -19,9 +20,14 @@ export function textError(status: number, message: string, headers?: Readonly<Re
 
 export function json(status: number, value: unknown, headers?: Readonly<Record<string, string>>): HttpResponse {
   const body = `${JSON.stringify(value)}\n`;
-  return headers === undefined
-    ? { status, contentType: JSON_TYPE, body }
-    : { status, contentType: JSON_TYPE, body, headers };
+  const contentType = jsonTypeOf(body);
+  return headers === undefined ? { status, contentType, body } : { status, contentType, body, headers };
+}
+
+/** Windows PowerShell 5.1 assumes Latin-1 without a charset. ASCII keeps the bare type, which clients may compare. */
+export function jsonTypeOf(body: string | Buffer): string {
+  const isPlain = typeof body === 'string' ? Buffer.byteLength(body) === body.length : isAscii(body);
+  return isPlain ? JSON_TYPE : `${JSON_TYPE}; charset=utf-8`;
 }
 
 /** Returns the body to send. A long text becomes bytes, or it would stay on the heap for as long as its client takes to read it. */

@@ -1,4 +1,4 @@
-/** Tests the encodings of request bodies at /key. */
+/** Tests the encodings of bodies at /key. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { runEtcd } from '@quorate/testkit/servers/server';
@@ -19,4 +19,20 @@ test('a body that is not UTF-8 is refused with the cause, and a replacement char
   assert.match(String(added), /^400,.*not a JSON object in UTF-8/);
   await send('POST', '/key', Buffer.from('{"key":"city","value":"Zürich \ufffd"}'));
   assert.equal((await member.kv.get('city'))?.value.toString(), 'Zürich \ufffd');
+});
+
+test('a response names its charset unless it is ASCII', async (t) => {
+  const { address, member } = await runEtcd(t);
+  const typeOf = async (key: string, value: string, query = ''): Promise<string | null> => {
+    await member.kv.put(key, value);
+    const response = await fetch(`http://${address}/key/${key}${query}`);
+    await response.arrayBuffer();
+    return response.headers.get('content-type');
+  };
+
+  for (const padding of ['', 'x'.repeat(300_000)]) {
+    assert.equal(await typeOf('city', `${padding}Zurich`), 'application/json');
+    assert.equal(await typeOf('city', `${padding}Zürich`), 'application/json; charset=utf-8');
+  }
+  assert.equal(await typeOf('Zürich', 'city', '?history=true'), 'application/json; charset=utf-8');
 });
