@@ -25,6 +25,21 @@ test("each revision in the bucket equals the model's, and the run repeats event 
   assert.deepEqual([other.hash, other.events], [one.hash, one.events]);
 });
 
+test("a second write of a timeline's record is no violation", async () => {
+  let rewrites = 0;
+  const plant = (archive: Archive): void => {
+    const ensureTimeline = archive.ensureTimeline.bind(archive);
+    archive.ensureTimeline = async (record, signal) => {
+      const stored = await ensureTimeline(record, signal);
+      void archive.bucket.put(`timelines/${record.id}.json`, Buffer.from('{}')).catch(() => (rewrites += 1));
+      return stored;
+    };
+  };
+
+  assert.equal((await shortRun(SEEDS[0], inUploaders(plant))).failure?.stack, undefined);
+  assert.ok(rewrites > 0);
+});
+
 function spoilt(data: Uint8Array): Uint8Array {
   return containsCommand(data) ? data.with(data.length - 1, 33) : data;
 }

@@ -73,7 +73,8 @@ export class FaultyBucket {
             if (outcome === 'ok' && result !== undefined) respond = () => resolve(result.value);
           } catch (error) {
             respond = () => reject(error);
-            this.#onOverwrite(name);
+            // Two leaders may both find a timeline's record missing and write it. Either record is valid.
+            if (!name.startsWith('timelines/')) this.#onOverwrite(name);
           }
           if (isLocked) respond = () => reject(new BucketError('denied', `${name} is locked`));
           if (isFull) respond = () => reject(new BucketError(this.#noSpaceErrorKind, `no space for ${name}`));
