@@ -94,7 +94,7 @@ async function tlsAndUsers(cluster: ExampleCluster, page: Page): Promise<void> {
 
 async function backupOn(cluster: ExampleCluster, page: Page): Promise<void> {
   for (const step of [1, 2]) await cluster.run(page.commands('Turn it on', step));
-  const limits = 'QUORATE_QUOTA=2000000 SERVICE_VAL_MAX_LEN=100000 QUORATE_BACKUP_INTERVAL=200ms';
+  const limits = 'QUORATE_QUOTA_BYTES=2000000 SERVICE_VAL_MAX_LEN=100000 QUORATE_BACKUP_INTERVAL=200ms';
   await cluster.run(`for n in 1 2 3; do printf '%s\\n' ${limits} >> node$n.env; done`);
   await restartInTurn(cluster);
   await cluster.untilWhole();
