@@ -8,6 +8,8 @@ import { STEADY_ELECTION_MS, TestCa } from '@quorate/testkit';
 import { freePorts } from '@quorate/testkit/processes/free-ports';
 import { type Member, type OpenOptions, open } from '../../src/index.js';
 
+const isLasting = (file: string) => !/^lock-|\.tmp$/.test(path.basename(file));
+
 async function clonedCluster(t: TestContext, size: number, isSecure: boolean) {
   const root = mkdtempSync(path.join(tmpdir(), 'quorate-copies-'));
   const opened: Member[] = [];
@@ -38,8 +40,7 @@ async function clonedCluster(t: TestContext, size: number, isSecure: boolean) {
 
   const originals = await Promise.all(members.map((_, n) => start('original', n)));
   await Promise.all(originals.map((member) => member.ready().then(() => member.kv.put('place', 'original'))));
-  const filter = (file: string) => !/^lock-|\.tmp$/.test(path.basename(file));
-  cpSync(path.join(root, 'original'), path.join(root, 'copy'), { recursive: true, filter });
+  cpSync(path.join(root, 'original'), path.join(root, 'copy'), { recursive: true, filter: isLasting });
   return { start, originals, addresses };
 }
 
