@@ -26,7 +26,7 @@ const ORDER: Readonly<Record<string, string>> = {
   grpc: 'common hpack grpc http2 .',
   store: 'model bytes keyspace auth codec read write snapshot history browse store.ts watch reference .',
   'etcd-files': '.',
-  api: 'common node arguments store recipes recipes/queue recipes/schedule recipes/transact .',
+  api: 'common node arguments store recipes recipes/channel recipes/queue recipes/schedule recipes/transact .',
   io: 'interfaces ownership system passwords disk tls virtual .',
   wal: 'format .',
   transport: 'wire tcp virtual',

@@ -7,6 +7,7 @@ import { addCallerStacks } from './common/stacks.js';
 import { WAIT_TRACING } from './common/tracing.js';
 import { type BarrierOptions, barrier } from './recipes/barrier.js';
 import { Cache, type CacheOptions } from './recipes/cache.js';
+import { type BytesChannel, type Channel, channel } from './recipes/channel/channel.js';
 import { asBytes, type Schema, schemaCodec } from './recipes/codecs.js';
 import {
   type Leader,
@@ -149,6 +150,16 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
   /** Yields the current leader, then every change of leader. Yields undefined when there is no leader. */
   leader(name: string, options?: LeaderOptions): AsyncGenerator<Leader | undefined, void, undefined> {
     return leader(this, name, options);
+  }
+
+  /**
+   * Returns a channel, on which processes publish and subscribe. Use `channel(name)` for bytes, its `text()` or `json()`,
+   * or `channel(name, { schema })` for JSON validated by any Standard Schema library.
+   */
+  channel(name: string): BytesChannel;
+  channel<Input, Output>(name: string, options: { readonly schema: Schema<Input, Output> }): Channel<Input, Output>;
+  channel(name: string, options?: unknown): BytesChannel | Channel<unknown> {
+    return channel(this, name, options);
   }
 
   /** Returns a job queue. Each job is handled by one process, and is requeued if that process dies. */

@@ -5,6 +5,7 @@ import { op, type Store, StoreError, type TxnResult, when } from '@quorate/api';
 import type { MovableClock } from '@quorate/replica/test-store';
 import { waitUntil } from '@quorate/testkit';
 import { testBounds } from './bounds-contract.js';
+import { testChannels } from './channel-contract.js';
 import { type Opened, type StoreKind } from './stores.js';
 import { testTransactions } from './transact-contract.js';
 
@@ -86,6 +87,7 @@ export function testContract(kind: StoreKind): void {
     });
 
     testTransactions(() => opened);
+    testChannels(kind, () => opened);
     testBounds(() => opened);
 
     test('ranges and scans', async () => {

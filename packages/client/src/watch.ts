@@ -94,8 +94,6 @@ export class WatchStreams {
   /** First revision that has not been fully received, or 0 if not yet known. */
   #nextRevision: number;
   readonly #clusterGuard = new ClusterGuard();
-  /** Ids of the cluster's data directories when the watch was last created. etcd and releases up to 0.9.0 report none. */
-  #directoryIds: readonly string[] = [];
   /**
    * Returns the revision of the client's last write before the watch. A watch without a start revision must skip that write, even if its
    * member lags.
@@ -112,11 +110,11 @@ export class WatchStreams {
   }
 
   async *batches(): AsyncGenerator<WatchBatch, void, undefined> {
-    const { signal, requireLeader = true } = this.#settings;
+    const { signal, requireLeader = true, isChannel: isUrgent } = this.#settings;
     const cancellation = new Cancellation(this.#calls.closing, signal);
     const backoff = this.#calls.backoff();
     const onUnresponsive = (unresponsive: GrpcCall): void => void this.#failOverIfResumable(unresponsive);
-    const call = { signal, metadata: requireLeader ? { hasleader: 'true' } : {}, onUnresponsive };
+    const call = { signal, metadata: requireLeader ? { hasleader: 'true' } : {}, onUnresponsive, isUrgent };
     while (!cancellation.isCanceled) {
       let stream: Stream | undefined;
       let wasCreated = false;
@@ -125,7 +123,7 @@ export class WatchStreams {
         stream = await this.#calls.stream(SERVICES['etcdserverpb.Watch'].Watch, call, Infinity);
         const request = createRequestOf(this.#range, this.#settings, this.#nextRevision);
         await stream.send({
-          createRequest: { ...request, fragment: true, instances: this.#settings.onDoubt !== undefined },
+          createRequest: { fragment: true, instances: this.#settings.onDoubt !== undefined, ...request },
         });
         for await (const batch of this.#read(stream)) {
           wasCreated = true;
@@ -187,9 +185,9 @@ export class WatchStreams {
       if (created) {
         const rewind = await this.#clusterGuard.checkRewind(response, this.#calls, this.#range, this.#settings.signal);
         if (rewind === 'unknown') return;
-        if (rewind !== undefined) throw rewind;
+        const mismatch = rewind ?? this.#clusterGuard.checkDirectories(response, this.#settings);
+        if (mismatch !== undefined) throw mismatch;
         this.#calls.hasReachedVoter = true;
-        this.#updateDirectoryIds(response.instances);
         if (this.#nextRevision === 0) this.#nextRevision = Math.max(revision, this.#lastWrite?.(header) ?? 0) + 1;
         yield { revision: this.#nextRevision - 1, events: [] };
         continue;
@@ -207,11 +205,6 @@ export class WatchStreams {
       this.#nextRevision = upTo + 1;
       yield { revision: upTo, events: eventsOf(fresh) };
     }
-  }
-
-  #updateDirectoryIds(instances: readonly string[]): void {
-    if (instances.some((one) => this.#directoryIds.includes(one))) this.#settings.onDoubt?.(false);
-    this.#directoryIds = instances;
   }
 
   /** Throws if the server refused or ended the watch, or if the endpoint belongs to another cluster. */

@@ -41,6 +41,7 @@ export const PAGES: readonly Page[] = [
       Barriers: ['AnyStore.barrier'],
       Elections: ['AnyStore.lead', 'AnyStore.leader'],
       Queues: ['AnyStore.queue', 'AnyStore.queues', 'JobError'],
+      Channels: ['AnyStore.channel'],
       Schedules: ['AnyStore.schedule', 'AnyStore.scheduled', 'AnyStore.schedules'],
       'Rate limits': ['AnyStore.rateLimit'],
       Caches: ['AnyStore.cache'],

@@ -108,6 +108,11 @@ export interface WatchSettings {
    * with false, before the next batch, if the cluster still has one of its data directories. @internal
    */
   readonly onDoubt?: ((isInDoubt: boolean) => void) | undefined;
+  /**
+   * Marks the watch of a subscription, which cannot read again what it has missed. The watch leaves a frozen member
+   * quickly, and fails if the cluster has lost all its data directories. It may repeat its latest revision. @internal
+   */
+  readonly isChannel?: boolean;
   /** Aborted whenever the watch ends. */
   readonly signal: AbortSignal;
 }

@@ -83,7 +83,9 @@ class WatchBuffer implements Subscriber {
 
   receive(response: WatchResponse): void {
     const { header, created, events } = response;
-    const error = this.#clusterGuard.errorOf(response);
+    const error =
+      this.#clusterGuard.errorOf(response) ??
+      (created ? this.#clusterGuard.checkDirectories(response, this.#settings) : undefined);
     if (error !== undefined) {
       this.unsubscribe();
       this.fail(error);

@@ -57,6 +57,8 @@ interface UnaryOptions extends CallOptions {
 interface StreamOptions extends CallOptions {
   /** Called when the member is unresponsive. Set it to abandon the stream only if the caller will reopen the stream. */
   readonly onUnresponsive?: OnUnresponsive | undefined;
+  /** Whether the member is checked every second, even while the stream is quiet. */
+  readonly isUrgent?: boolean | undefined;
 }
 
 export class Calls {
@@ -213,7 +215,12 @@ export class Calls {
           if (!maySend(call, connection)) continue;
           if (options.deadlineMs === undefined) call.deadlineMs = Infinity;
           const head = { path: method.path, metadata, token: this.#tokens.current, limits: call };
-          const request = { ...head, onUnresponsive: options.onUnresponsive, isLongLived: true };
+          const request = {
+            ...head,
+            onUnresponsive: options.onUnresponsive,
+            isUrgent: options.isUrgent,
+            isLongLived: true,
+          };
           return this.#openStream(connection, method, request, call, this.#expectsVoter(options));
         } catch (error) {
           await this.#prepareRetry(call, options, error, this.#retryContextOf(options, true));

@@ -1,6 +1,6 @@
 /** Notices that a watch has reconnected to another cluster, where its revision means nothing. */
 
-import type { KeyRange } from '@quorate/api';
+import type { KeyRange, WatchSettings } from '@quorate/api';
 import { ETCD_ERRORS, type ResponseHeader, SERVICES, type WatchResponse } from '@quorate/proto';
 import { ClientError } from './errors.js';
 import type { Wire } from './wire-backend.js';
@@ -8,6 +8,8 @@ import type { Wire } from './wire-backend.js';
 export class ClusterGuard {
   /** The header with the highest revision so far. */
   #latest: ResponseHeader | undefined;
+  /** Ids of the cluster's data directories when the watch was last created. etcd and releases up to 0.9.0 report none. */
+  #directoryIds: readonly string[] = [];
 
   /** Whether the watch has had a response. */
   get isKnown(): boolean {
@@ -20,6 +22,15 @@ export class ClusterGuard {
     this.#latest ??= header;
     if (header.clusterId !== this.#latest.clusterId) return clusterMismatchError(endpoint);
     if (header.revision > this.#latest.revision) this.#latest = header;
+    return undefined;
+  }
+
+  /** Checks the data directories in a `created` response, because a restored or refilled store may keep its cluster id. */
+  checkDirectories({ instances }: WatchResponse, { onDoubt, isChannel }: WatchSettings): ClientError | undefined {
+    const known = this.#directoryIds;
+    this.#directoryIds = instances;
+    if (instances.some((one) => known.includes(one))) onDoubt?.(false);
+    else if (isChannel === true && known.length > 0 && instances.length > 0) return clusterMismatchError(undefined);
     return undefined;
   }
 

@@ -14,11 +14,13 @@ import { keyValueOf } from './results.js';
 
 export function createRequestOf(
   { key, rangeEnd }: KeyRange,
-  { previous, noPut, noDelete, holdersMax, keysOnly }: WatchSettings,
-  startRevision: number,
+  { previous, noPut, noDelete, holdersMax, keysOnly, isChannel = false }: WatchSettings,
+  nextRevision: number,
 ): MessageInit<WatchCreateRequest> & { readonly startRevision: number } {
   const filters = [...(noPut ? (['NOPUT'] as const) : []), ...(noDelete ? (['NODELETE'] as const) : [])];
-  return { key, rangeEnd, startRevision, prevKv: previous, filters, progressNotify: true, holdersMax, keysOnly };
+  // Older etcd silently omits the messages of the revision at which it has compacted. An earlier start fails instead.
+  const start = isChannel ? { startRevision: nextRevision - 1, instances: true } : { startRevision: nextRevision };
+  return { key, rangeEnd, ...start, prevKv: previous, filters, progressNotify: true, holdersMax, keysOnly };
 }
 
 export function eventsOf(events: readonly WireEvent[]): readonly WatchEvent[] {

@@ -225,6 +225,7 @@ export class Connection implements CallConnection {
     this.#callsLeft -= 1;
     if (this.#callsLeft === 0) this.#state = 'retired';
     if (request.isLongLived === true) this.#longLivedCount += 1;
+    if (request.isUrgent === true) this.countWaiting(1);
     this.#callCount += 1;
     if (this.#callCount === 1) {
       this.#socket.ref();
@@ -263,6 +264,7 @@ export class Connection implements CallConnection {
   release(call: GrpcCall): void {
     this.#sender.remove(call);
     if (call.request.isLongLived === true) this.#longLivedCount -= 1;
+    if (call.request.isUrgent === true) this.countWaiting(-1);
     this.#callCount -= 1;
     if (this.#state === 'closed') return;
     if (call.id !== 0 && !(call.isLocalClosed && call.isRemoteClosed)) {

@@ -43,6 +43,8 @@ export interface GrpcRequest extends RequestHead {
   readonly limits: CallLimits;
   /** Whether the call may keep its stream for ever, as a watch does. */
   readonly isLongLived?: boolean;
+  /** Whether the call always counts as waiting for a response, so that a frozen member is noticed within about a second. */
+  readonly isUrgent?: boolean | undefined;
   /** Called about once a second while the member is unresponsive and another one is reachable. Default: the call keeps waiting. */
   readonly onUnresponsive?: OnUnresponsive | undefined;
 }

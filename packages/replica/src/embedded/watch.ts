@@ -10,6 +10,8 @@ import { keyOf, keyValueOf, rangeEndOf } from './requests.js';
 
 /** Maximum number of unread events before the watch is paused. */
 const WAITING_MAX = 1_000;
+/** Maximum number of unread events of a subscription, whose events each hold many messages. */
+const CHANNEL_WAITING_MAX = 32;
 const NO_VALUE = new Uint8Array(0);
 
 export async function* watchOf(
@@ -18,7 +20,7 @@ export async function* watchOf(
   settings: WatchSettings,
 ): AsyncGenerator<WatchBatch, void, undefined> {
   const { startRevision, signal } = settings;
-  const mailbox = new Mailbox();
+  const mailbox = new Mailbox(settings.isChannel === true ? CHANNEL_WAITING_MAX : WAITING_MAX);
   const watcher = open(door, range, settings, mailbox);
   onAbort(signal, () => {
     mailbox.end();
@@ -66,16 +68,21 @@ function open(door: MemberDoor, range: KeyRange, settings: WatchSettings, mailbo
 /** Buffers event batches between the store and the reader. */
 class Mailbox {
   readonly #batches: WatchBatch[] = [];
+  readonly #eventsMax: number;
   #events = 0;
   #end: { readonly error: QuorateError | undefined } | undefined;
   #wake: () => void = () => {};
+
+  constructor(eventsMax: number) {
+    this.#eventsMax = eventsMax;
+  }
 
   get isEmpty(): boolean {
     return this.#batches.length === 0;
   }
 
   get isFull(): boolean {
-    return this.#events >= WAITING_MAX;
+    return this.#events >= this.#eventsMax;
   }
 
   add(batch: WatchBatch): void {
