@@ -191,7 +191,8 @@ for (const [name, make] of Object.entries(HTTP2_CASES)) {
   }
 }
 
-const MANY_HEADERS = Array.from({ length: 1500 }, (_, at) => `${short(at).toUpperCase()}: ab\r\n`).join('');
+/** Newer releases of Node.js refuse a request with more than 1,000 headers. */
+const MANY_HEADERS = Array.from({ length: 990 }, (_, at) => `${short(at).toUpperCase()}: ab\r\n`).join('');
 
 for (const [name, request] of Object.entries({
   'a long plain request': `GET /key/${'k'.repeat(50)} HTTP/1.1\r\nHost: localhost\r\nReferer: ${'r'.repeat(3900)}\r\n\r\n`,
