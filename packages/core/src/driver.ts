@@ -22,7 +22,6 @@
  */
 
 import {
-  type Channel,
   type Clock,
   DiskError,
   type EventLoop,
@@ -30,6 +29,7 @@ import {
   type NetworkInput,
   type Ownership,
   type PeerAddress,
+  type PeerChannel,
   type PeerHandshake,
   type PeerRefusal,
   type Timer,
@@ -136,7 +136,7 @@ export class Driver implements NetworkInput {
 
   // ---- inputs ----------------------------------------------------------------------------------------------------
 
-  frame(from: MemberId, channel: Channel, frame: Uint8Array): void {
+  frame(from: MemberId, channel: PeerChannel, frame: Uint8Array): void {
     // An idle member postpones its ticks, so run any overdue ticks (#wake) before handling the frame. #wake() also restarts the timer, so
     // calling it for every frame would slow down linearizable reads.
     if (this.#deferrableTicks > 0 && this.#clock.nowMs() >= this.#nextTickMs) this.#wake();

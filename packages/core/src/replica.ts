@@ -15,7 +15,7 @@
  * transfer starts before later entries are applied, so that the state being sent matches the snapshot's index.
  */
 
-import type { Channel, DiskError, NetworkInput, PeerAddress, PeerHandshake, PeerRefusal } from '@quorate/io';
+import type { DiskError, NetworkInput, PeerAddress, PeerChannel, PeerHandshake, PeerRefusal } from '@quorate/io';
 import { type Entry, type MemberId, NO_MEMBER, type Ready } from '@quorate/raft';
 import { configMembers, type Raft } from '@quorate/raft/internal';
 import type { Response } from '@quorate/store';
@@ -340,7 +340,7 @@ export class Replica implements NetworkInput {
 
   // ---- inputs: network -------------------------------------------------------------------------------------------
 
-  frame(from: MemberId, _channel: Channel, frame: Uint8Array): void {
+  frame(from: MemberId, _channel: PeerChannel, frame: Uint8Array): void {
     if (this.#halted || isUnknownPeer(from, this.#options.memberId, this.#state)) return;
     this.#peers.heardFrom(from);
     // A malformed frame throws a WireError here. The network layer then closes the connection to the sender.

@@ -6,10 +6,10 @@ export type { EventLoop, Timer } from './interfaces/event-loop.js';
 export type { Platform } from './interfaces/index.js';
 export {
   CHANNELS,
-  type Channel,
   type Network,
   type NetworkInput,
   type PeerAddress,
+  type PeerChannel,
   type PeerHandshake,
   type PeerRefusal,
 } from './interfaces/network.js';

@@ -1,5 +1,5 @@
 /** Chooses the network channel for a message, so that urgent messages never queue behind large ones (see the Network interface). */
-import type { Channel } from '@quorate/io';
+import type { PeerChannel } from '@quorate/io';
 import type { PeerMessage } from '@quorate/transport/wire';
 import { REPLY_REASONS } from './forwards.js';
 
@@ -9,7 +9,7 @@ import { REPLY_REASONS } from './forwards.js';
  */
 export const FORWARD_BULK_BYTES: number = 16 * 1024;
 
-export function channelOf(message: PeerMessage): Channel {
+export function channelOf(message: PeerMessage): PeerChannel {
   if (message.kind === 'raft') return message.message.type === 'append' ? 'append' : 'control';
   if (message.kind === 'snapshot-begin' || message.kind === 'snapshot-chunk') return 'snapshot';
   if (message.kind !== 'forward' && message.kind !== 'forward-reply') return 'control';

@@ -9,9 +9,9 @@
  * - `append`: log entries;
  * - `snapshot`: chunks of snapshots.
  */
-export type Channel = 'control' | 'append' | 'snapshot';
+export type PeerChannel = 'control' | 'append' | 'snapshot';
 
-export const CHANNELS: readonly Channel[] = ['control', 'append', 'snapshot'];
+export const CHANNELS: readonly PeerChannel[] = ['control', 'append', 'snapshot'];
 
 export interface PeerAddress {
   readonly id: number;
@@ -35,7 +35,7 @@ export interface Network {
    * Queues one frame, given as chunks that must not change afterwards. A full queue drops its oldest frames. Frames addressed to an
    * unknown member are dropped too.
    */
-  send(to: number, channel: Channel, chunks: readonly Uint8Array[]): void;
+  send(to: number, channel: PeerChannel, chunks: readonly Uint8Array[]): void;
   /** Sends the queued frames immediately. Otherwise they are sent when the current turn of the member's loop ends. */
   flush(): void;
 }
@@ -43,7 +43,7 @@ export interface Network {
 /** Callbacks through which the network notifies a member of frames and connection events. */
 export interface NetworkInput {
   /** `frame` is only valid during the call: copy whatever must outlive it. Throws a WireError if the frame is malformed. */
-  frame(from: number, channel: Channel, frame: Uint8Array): void;
+  frame(from: number, channel: PeerChannel, frame: Uint8Array): void;
   /** Called when a connection to the peer is lost or cannot be made. Frames queued for that peer may be lost. */
   unreachable(peer: number): void;
   /**

@@ -2,7 +2,7 @@
  * The interface through which a member reports its events as data. A running member logs some events; tests and the simulator record all of
  * them.
  */
-import type { Channel } from './network.js';
+import type { PeerChannel } from './network.js';
 
 /** Maps each event name to its fields. Keep event and field names stable, because operators search logs for them. */
 export interface TraceEvents {
@@ -131,7 +131,7 @@ export interface TraceEvents {
   'network.inbound-closed': {
     /** `peer` and `channel` are undefined until the other side has identified itself. */
     peer: number | undefined;
-    channel: Channel | undefined;
+    channel: PeerChannel | undefined;
     remote: string | undefined;
     reason: string;
     bad: boolean;
@@ -155,7 +155,7 @@ interface DiskDelay {
 
 interface Link {
   peer: number;
-  channel: Channel;
+  channel: PeerChannel;
 }
 
 export type TraceEventName = keyof TraceEvents;

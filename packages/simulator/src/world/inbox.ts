@@ -3,23 +3,23 @@
  * frames are lost when the process ends, as its connections would be.
  */
 
-import type { Channel } from '@quorate/io';
+import type { PeerChannel } from '@quorate/io';
 import type { MemberId } from '@quorate/raft';
 
 interface Frame {
   readonly from: MemberId;
-  readonly channel: Channel;
+  readonly channel: PeerChannel;
   readonly bytes: Uint8Array;
 }
 
-export type Deliver = (from: MemberId, channel: Channel, bytes: Uint8Array) => void;
+export type Deliver = (from: MemberId, channel: PeerChannel, bytes: Uint8Array) => void;
 
 /** Maximum number of frames recorded for replay. */
 const RECORDED_FRAMES_MAX = 256;
 
 export class FrameInbox {
   readonly #deliver: Deliver;
-  #isDelayed: ((from: MemberId, channel: Channel) => boolean) | undefined;
+  #isDelayed: ((from: MemberId, channel: PeerChannel) => boolean) | undefined;
   readonly #delayed: Frame[] = [];
   #recordedFrames: Frame[] | undefined;
 
@@ -28,7 +28,7 @@ export class FrameInbox {
   }
 
   /** Handles an incoming frame. `bytes` is valid only during this call. */
-  frame(from: MemberId, channel: Channel, bytes: Uint8Array): void {
+  frame(from: MemberId, channel: PeerChannel, bytes: Uint8Array): void {
     if (this.#recordedFrames !== undefined && this.#recordedFrames.length < RECORDED_FRAMES_MAX) {
       this.#recordedFrames.push({ from, channel, bytes: bytes.slice() });
     }
@@ -37,7 +37,7 @@ export class FrameInbox {
   }
 
   /** Delays matching frames until release(). */
-  delay(matches: (from: MemberId, channel: Channel) => boolean): void {
+  delay(matches: (from: MemberId, channel: PeerChannel) => boolean): void {
     this.#isDelayed = matches;
   }
 

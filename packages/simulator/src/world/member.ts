@@ -22,7 +22,7 @@ import {
   type Result,
   wireDriver,
 } from '@quorate/core';
-import type { Channel, NetworkInput } from '@quorate/io';
+import type { NetworkInput, PeerChannel } from '@quorate/io';
 import type { MemoryDisk } from '@quorate/io/virtual';
 import { type ConfigChange, type MemberId, NO_MEMBER } from '@quorate/raft';
 import type { Response } from '@quorate/store';
@@ -317,7 +317,7 @@ export class SimulatedMember implements MemberHandle {
     incarnation: Incarnation,
     input: NetworkInput,
     from: MemberId,
-    channel: Channel,
+    channel: PeerChannel,
     frame: Uint8Array,
   ): void {
     if (incarnation.isPaused) {

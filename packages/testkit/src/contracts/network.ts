@@ -1,11 +1,11 @@
 /** A shared test suite that every implementation of Network must pass. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import type { Channel, Network, PeerAddress } from '@quorate/io';
+import type { Network, PeerAddress, PeerChannel } from '@quorate/io';
 
 export interface ReceivedFrame {
   readonly from: number;
-  readonly channel: Channel;
+  readonly channel: PeerChannel;
   readonly text: string;
 }
 
@@ -28,20 +28,20 @@ export interface ContractCluster {
   close(): Promise<void>;
 }
 
-const CHANNELS_MIXED: readonly Channel[] = ['control', 'append', 'snapshot'];
+const CHANNELS_MIXED: readonly PeerChannel[] = ['control', 'append', 'snapshot'];
 
 type Case = (cluster: ContractCluster) => Promise<void>;
 
 const CASES: Readonly<Record<string, Case>> = {
   'frames arrive whole, whatever the chunks, and in order within a channel': async (cluster) => {
     const [one, two] = await startConnectedPair(cluster);
-    const expected = new Map<Channel, string[]>(CHANNELS_MIXED.map((channel) => [channel, []]));
+    const expected = new Map<PeerChannel, string[]>(CHANNELS_MIXED.map((channel) => [channel, []]));
     for (let number = 0; number < 300; number += 1) {
       // Wait for earlier frames to arrive, so that the send queue never overflows and drops a frame.
       const sent = number;
       if (sent % cluster.queueFrames === 0)
         await cluster.until(() => two.received.length === sent, 'those before have arrived');
-      const channel = CHANNELS_MIXED[number % 3] as Channel;
+      const channel = CHANNELS_MIXED[number % 3] as PeerChannel;
       const text = `${number}:${'x'.repeat((number * 97) % 7000)}`;
       expected.get(channel)?.push(text);
       const bytes = bytesOf(text);
@@ -165,7 +165,7 @@ async function drainControlChannel(
   await cluster.until(() => ended(one) && ended(two), 'both have heard the end');
 }
 
-function textsOf(member: ContractMember, from: number, channel: Channel): readonly string[] {
+function textsOf(member: ContractMember, from: number, channel: PeerChannel): readonly string[] {
   return member.received.filter((frame) => frame.from === from && frame.channel === channel).map(({ text }) => text);
 }
 

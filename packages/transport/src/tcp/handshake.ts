@@ -16,7 +16,7 @@
 
 import type { ByteReader } from '@quorate/common/byte-reader';
 import { readU32 } from '@quorate/common/integers';
-import { CHANNELS, type Channel } from '@quorate/io';
+import { CHANNELS, type PeerChannel } from '@quorate/io';
 import type { Platform } from '@quorate/store';
 import { SINCE } from '@quorate/store/model/features';
 import { DIRECTORY_IDS_CODE } from '../wire/codes.js';
@@ -35,7 +35,7 @@ export interface Hello {
   readonly clusterId: number;
   readonly from: number;
   readonly to: number;
-  readonly channel: Channel;
+  readonly channel: PeerChannel;
   /** host:port at which the dialling member accepts connections; '' if the address does not fit into a handshake message. */
   readonly address: string;
   /**

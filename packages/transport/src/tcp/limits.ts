@@ -1,5 +1,5 @@
 /** Limits of the network between members. */
-import type { Channel } from '@quorate/io';
+import type { PeerChannel } from '@quorate/io';
 import type { QueueLimits } from './frame-queue.js';
 
 const MEBIBYTE = 1024 * 1024;
@@ -8,7 +8,7 @@ export interface TcpLimits {
   /** Longest frame that is sent or accepted. */
   readonly frameBytesMax: number;
   /** Limits of each peer's send queue, by channel. A full queue drops its oldest frames. */
-  readonly queues: Readonly<Record<Channel, QueueLimits>>;
+  readonly queues: Readonly<Record<PeerChannel, QueueLimits>>;
   /**
    * Maximum bytes to buffer in a socket. Further frames wait in the send queue, where they can still be dropped.
    *

@@ -25,7 +25,7 @@
 
 import type { Socket } from 'node:net';
 import { backoffMs } from '@quorate/api/common';
-import type { Channel, PeerAddress, RandomStream, Tracer } from '@quorate/io';
+import type { PeerAddress, PeerChannel, RandomStream, Tracer } from '@quorate/io';
 import { clearTimer, realSetTimeout } from '@quorate/io/node';
 import type { Platform } from '@quorate/store';
 import { SINCE } from '@quorate/store/model/features';
@@ -48,7 +48,7 @@ import { remoteIp } from './sockets.js';
 
 export interface TcpLinkOptions extends Pick<DialBackOptions, 'peerSourceIp'> {
   readonly peer: PeerAddress;
-  readonly channel: Channel;
+  readonly channel: PeerChannel;
   /** Dials the peer's address. If given, `ip` replaces the DNS lookup. */
   readonly dial: (ip: string | undefined) => Socket;
   /** Returns the IP address at which another link has reached the peer without DNS (dial-back.ts), while that link is open. */

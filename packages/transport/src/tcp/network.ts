@@ -13,11 +13,11 @@
  */
 import type { Server, Socket } from 'node:net';
 import {
-  type Channel,
   type Network,
   type NetworkInput,
   noTrace,
   type PeerAddress,
+  type PeerChannel,
   type Random,
   type RandomStream,
   type Tracer,
@@ -97,7 +97,7 @@ const NO_DIRECTORY_IDS: readonly DirectoryId[] = [];
 
 interface Peer {
   readonly address: PeerAddress;
-  readonly links: Map<Channel, TcpLink>;
+  readonly links: Map<PeerChannel, TcpLink>;
 }
 
 export class TcpNetwork implements Network {
@@ -196,7 +196,7 @@ export class TcpNetwork implements Network {
     this.#forgetCounters();
   }
 
-  send(to: number, channel: Channel, chunks: readonly Uint8Array[]): void {
+  send(to: number, channel: PeerChannel, chunks: readonly Uint8Array[]): void {
     const peer = this.#peers.get(to);
     const bytes = frameBytes(chunks);
     // An empty frame is also undeliverable, because the receiver would take it for a keepalive.
@@ -259,7 +259,7 @@ export class TcpNetwork implements Network {
     return Promise.all(listening.map((server) => new Promise((resolve) => void server.close(resolve)))).then(() => {});
   }
 
-  #createLink(peer: Peer, channel: Channel): TcpLink {
+  #createLink(peer: Peer, channel: PeerChannel): TcpLink {
     const { id, address } = peer.address;
     const { platform, clusterId, memberId } = this.#options;
     const link = new TcpLink({

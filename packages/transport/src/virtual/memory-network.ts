@@ -13,10 +13,10 @@
 
 import {
   CHANNELS,
-  type Channel,
   type Network,
   type NetworkInput,
   type PeerAddress,
+  type PeerChannel,
   type RandomStream,
 } from '@quorate/io';
 import { chunksEqual, join } from '@quorate/io/virtual';
@@ -34,7 +34,7 @@ export interface MemoryNetworkOptions {
    * Simulates bandwidth: calls `sent` after a frame's transmission time. The latency is added after that. Default: links have no bandwidth
    * limit.
    */
-  readonly carry?: (from: number, to: number, channel: Channel, bytes: number, sent: () => void) => void;
+  readonly carry?: (from: number, to: number, channel: PeerChannel, bytes: number, sent: () => void) => void;
 }
 
 export interface MemoryEndpointOptions {
@@ -75,7 +75,7 @@ export class MemoryNetwork {
   readonly #queueLimits: QueueLimits;
   readonly #endpoints = new Map<number, MemoryEndpoint>();
   readonly #cuts = new Set<string>();
-  readonly #faults = new Map<Channel, ChannelFaults>(CHANNELS.map((channel) => [channel, NO_FAULTS]));
+  readonly #faults = new Map<PeerChannel, ChannelFaults>(CHANNELS.map((channel) => [channel, NO_FAULTS]));
   #latency = { minMs: 0, maxMs: 1 };
   #sentFrames = 0;
   #deliveredFrames = 0;
@@ -115,7 +115,7 @@ export class MemoryNetwork {
     this.#latency = { minMs, maxMs };
   }
 
-  setFaults(channel: Channel, faults: ChannelFaults): void {
+  setFaults(channel: PeerChannel, faults: ChannelFaults): void {
     this.#faults.set(channel, faults);
   }
 
@@ -187,7 +187,7 @@ export class MemoryNetwork {
   #transmit(
     from: MemoryEndpoint,
     to: number,
-    channel: Channel,
+    channel: PeerChannel,
     queue: FrameQueue,
     chunks: readonly Uint8Array[],
   ): void {
@@ -218,7 +218,7 @@ export class MemoryNetwork {
   #deliver(
     from: MemoryEndpoint,
     to: number,
-    channel: Channel,
+    channel: PeerChannel,
     frame: {
       readonly chunks: readonly Uint8Array[];
       readonly copy: Uint8Array;
@@ -263,7 +263,7 @@ interface EndpointDependencies {
   readonly started: () => void;
   readonly closed: () => void;
   readonly dial: (to: number) => void;
-  readonly transmit: (to: number, channel: Channel, queue: FrameQueue, chunks: readonly Uint8Array[]) => void;
+  readonly transmit: (to: number, channel: PeerChannel, queue: FrameQueue, chunks: readonly Uint8Array[]) => void;
   readonly lost: (frames: number) => void;
 }
 
@@ -272,7 +272,7 @@ export class MemoryEndpoint implements Network {
   readonly self: PeerAddress;
   readonly #options: MemoryEndpointOptions;
   readonly #deps: EndpointDependencies;
-  readonly #peers = new Map<number, Map<Channel, FrameQueue>>();
+  readonly #peers = new Map<number, Map<PeerChannel, FrameQueue>>();
   readonly #addresses = new Map<number, string>();
   #input: NetworkInput | undefined;
   #closed = false;
@@ -351,7 +351,7 @@ export class MemoryEndpoint implements Network {
   /** Does nothing, because send() never buffers frames. */
   flush(): void {}
 
-  send(to: number, channel: Channel, chunks: readonly Uint8Array[]): void {
+  send(to: number, channel: PeerChannel, chunks: readonly Uint8Array[]): void {
     const queue = this.#peers.get(to)?.get(channel);
     if (queue === undefined || !this.started || frameBytes(chunks) === 0) this.#deps.lost(1);
     else this.#deps.transmit(to, channel, queue, chunks);

@@ -1,7 +1,7 @@
 /** Members on real sockets for tests, and clients that misbehave. */
 import assert from 'node:assert/strict';
 import { connect, createServer, type Server, type Socket } from 'node:net';
-import type { Channel, PeerAddress } from '@quorate/io';
+import type { PeerAddress, PeerChannel } from '@quorate/io';
 import { systemRandom } from '@quorate/io/node';
 import { frameBatch } from '../../src/tcp/framing.js';
 import { encodeHandshakeResponse, encodeHello, type Hello } from '../../src/tcp/handshake.js';
@@ -63,17 +63,17 @@ export class TestMember implements PeerAddress {
     return new TestMember(id, address, port, network, log);
   }
 
-  send(to: number, channel: Channel, text: string): void {
+  send(to: number, channel: PeerChannel, text: string): void {
     this.network.send(to, channel, [Buffer.from(text, 'latin1')]);
   }
 
-  texts(channel: Channel): readonly string[] {
+  texts(channel: PeerChannel): readonly string[] {
     return this.log.received.filter((frame) => frame.channel === channel).map(({ text }) => text);
   }
 }
 
 export class MemberLog {
-  readonly received: { readonly from: number; readonly channel: Channel; readonly text: string }[] = [];
+  readonly received: { readonly from: number; readonly channel: PeerChannel; readonly text: string }[] = [];
   readonly unreachable: number[] = [];
   readonly gone: number[] = [];
   readonly introduced: PeerAddress[] = [];
@@ -81,7 +81,7 @@ export class MemberLog {
   readonly versions: number[] = [];
   readonly refused: Refusal[] = [];
   readonly events: Readonly<Record<string, unknown>>[] = [];
-  onFrame: ((from: number, channel: Channel, frame: Uint8Array) => void) | undefined;
+  onFrame: ((from: number, channel: PeerChannel, frame: Uint8Array) => void) | undefined;
 }
 
 /** A plain connection to a member's port, which can send any bytes. */

@@ -15,7 +15,7 @@ import { asJson, asText, type Codec, type Schema, schemaCodec } from '../codecs.
 import { standardSchema } from '../schemas.js';
 import { KEY_INFIX, publishingRequest } from './format.js';
 import { Publisher } from './publisher.js';
-import { type SubscribeOptions, Subscriber, type Subscription } from './subscriber.js';
+import { ChannelSubscriber, type SubscribeOptions, type Subscription } from './subscriber.js';
 
 const SUBSCRIBE_CHECKS: OptionChecks<SubscribeOptions> = {
   ...CALL_OPTION_CHECKS,
@@ -88,7 +88,9 @@ export class Channel<Input, Output = Input> {
       const message = await this.#codec.decode(bytes);
       if (!signal.aborted) await listener(message, name);
     };
-    return await runOutsideTransactionScope(() => new Subscriber(this.#store, this.name, deliver, checked).start());
+    return await runOutsideTransactionScope(() =>
+      new ChannelSubscriber(this.#store, this.name, deliver, checked).start(),
+    );
   }
 
   #encode(message: Input): Uint8Array | Promise<Uint8Array> {

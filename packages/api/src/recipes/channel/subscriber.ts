@@ -33,7 +33,7 @@ type Deliver = (bytes: Uint8Array, name: string, signal: AbortSignal) => Promise
 /** Milliseconds between attempts to subscribe again after a refusal, such as a revoked permission. */
 const REFUSED_PAUSE_MS = 2_000;
 
-export class Subscriber {
+export class ChannelSubscriber {
   readonly #store: BasicStore;
   readonly #name: string;
   readonly #deliver: Deliver;

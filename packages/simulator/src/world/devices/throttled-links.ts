@@ -2,7 +2,7 @@
  * Limits the bandwidth of links. A link's channels send packets round-robin, as TCP connections share a wire, so a heartbeat overtakes a
  * large frame on another channel.
  */
-import type { Channel } from '@quorate/io';
+import type { PeerChannel } from '@quorate/io';
 import type { EventQueue } from '../schedule.js';
 
 const PACKET_BYTES = 1_500;
@@ -16,7 +16,7 @@ interface Frame {
 interface Link {
   readonly bytesPerSecond: number;
   /** The frames of each busy channel. The first channel is sending a packet. */
-  readonly waiting: Map<Channel, Frame[]>;
+  readonly waiting: Map<PeerChannel, Frame[]>;
 }
 
 export class ThrottledLinks {
@@ -33,7 +33,7 @@ export class ThrottledLinks {
     this.#links.set(`${from}>${to}`, { bytesPerSecond, waiting: new Map() });
   }
 
-  readonly carry = (from: number, to: number, channel: Channel, bytes: number, sent: () => void): void => {
+  readonly carry = (from: number, to: number, channel: PeerChannel, bytes: number, sent: () => void): void => {
     const link = this.#links.size === 0 ? undefined : this.#links.get(`${from}>${to}`);
     if (link === undefined) return sent();
     this.bytes += bytes;
