@@ -53,7 +53,7 @@ import type { Snapshots } from './snapshots/snapshots.js';
 import { type ReplicaCounters, zeroCounters } from './state/counters.js';
 import type { FrozenState, StateMachine } from './state/state-machine.js';
 import { noWorkListener, WorkMeter } from './state/work-meter.js';
-import { copiedDirectoryFailure, isOnlyVoter, isUnknownPeer, removedFailure } from './stop-conditions.js';
+import { duplicateFailure, isOnlyVoter, isUnknownPeer, removedFailure } from './stop-conditions.js';
 import type { StoreTasks } from './store-tasks.js';
 import { ClusterTime } from './time/cluster-time.js';
 import { FirstElection } from './timing/first-election.js';
@@ -404,7 +404,7 @@ export class Replica implements NetworkInput {
     const isNew = reason !== 'removed' || this.#peers.removalReportedBy(peer);
     if (isNew) this.#io.trace.event('refused-by-peer', { peer, reason, why });
     if (reason === 'other-directory') this.#haltIfRequired(peer);
-    else if (reason === 'duplicate') this.#halt(copiedDirectoryFailure(why ?? ''));
+    else if (reason === 'duplicate') this.#halt(duplicateFailure);
     else this.#stopIfRemoved();
   }
 

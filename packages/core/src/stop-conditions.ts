@@ -26,13 +26,13 @@ import type { StateMachine } from './state/state-machine.js';
 
 export const removedFailure: Failure = failure('removed', 'rejected', 'this member was removed from the cluster');
 
-export function copiedDirectoryFailure(evidence: string): Failure {
-  const reason =
-    `this data directory is a copy: ${evidence}. For a staging cluster, restore a backup instead ` +
-    '("Move or copy a member" in docs/operating/membership.md). To move the member, delete this copy, stop the ' +
-    'original, and then copy its directory';
-  return failure('data-folder', 'rejected', reason);
-}
+/** The refused process may be the original, if its copy took over while it was down. */
+export const duplicateFailure: Failure = failure(
+  'data-folder',
+  'rejected',
+  'another process is connected as this member, so one of the two runs on a copy of the data directory. ' +
+    '`quorate member list` shows its address. Stop the copy for good ("Move or copy a member" in docs/operating/membership.md)',
+);
 
 /** Number of election timeouts without a leader after which this member believes a peer's report that it was removed. */
 export const REMOVAL_ELECTION_TIMEOUTS = 60;

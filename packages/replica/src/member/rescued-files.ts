@@ -16,7 +16,6 @@ import type { BackupOptions } from '@quorate/backup/options';
 import { inspectSnapshot } from './start/restore.js';
 
 const STOPPED_SUFFIX = '.stopped.db';
-const BUCKET_TIMEOUT_MS = 60_000;
 
 export function rescuedFileName(dir: string, memberId: number, isStopping: boolean): string {
   return `${path.basename(dir)}.rescued-${Date.now()}-${memberId.toString(16)}${isStopping ? STOPPED_SUFFIX : '.db'}`;
@@ -28,8 +27,15 @@ export interface RescuedFile {
   readonly refusal?: string;
 }
 
+interface RestoreSource {
+  readonly backup: BackupOptions;
+  readonly signal: AbortSignal;
+  /** Receives the reason while the bucket cannot be read. */
+  readonly waiting: (problem: string) => void;
+}
+
 /** Returns the rescued file that matters, if any. `restoreFrom` is the backup of a server that restores by itself. */
-export async function findRescuedFile(dataDir: string, restoreFrom?: BackupOptions): Promise<RescuedFile | undefined> {
+export async function findRescuedFile(dataDir: string, restoreFrom?: RestoreSource): Promise<RescuedFile | undefined> {
   const { dir, base } = path.parse(await realpath(dataDir).catch(() => dataDir));
   // The member's user need not have permission to list the parent directory.
   const all = await readdir(dir).catch((): string[] => []);
@@ -52,11 +58,11 @@ export async function findRescuedFile(dataDir: string, restoreFrom?: BackupOptio
   return { file, refusal };
 }
 
-async function restoreRefusal(file: string, backup: BackupOptions): Promise<string | undefined> {
+async function restoreRefusal(file: string, { backup, signal, waiting }: RestoreSource): Promise<string | undefined> {
   try {
     const { openArchive, readCatalog } = await import('@quorate/backup');
-    const archive = await openArchive(backup, { mustExist: true, waiting: () => {} });
-    const { highestRevision } = await readCatalog(archive, AbortSignal.timeout(BUCKET_TIMEOUT_MS));
+    const archive = await openArchive(backup, { mustExist: true, waiting });
+    const { highestRevision } = await readCatalog(archive, signal);
     const { revision } = await inspectSnapshot(createReadStream(file));
     if (revision <= highestRevision) return undefined;
     return `does not restore the continuous backup, which ends at revision ${highestRevision} instead of ${revision}`;

@@ -46,9 +46,10 @@ export function beforeBootstrap(config: Config, server: StartingServer): NonNull
 }
 
 /** Warns of a rescued backup, and returns the reason if it forbids a new cluster. */
-export async function checkRescuedFile(config: Config, log: Log): Promise<string | undefined> {
-  const restoreFrom = config.restore === 'never' ? undefined : memberOptions(config).backup;
-  const found = await findRescuedFile(config.raftStoreDir ?? '.', restoreFrom);
+export async function checkRescuedFile(config: Config, log: Log, signal: AbortSignal): Promise<string | undefined> {
+  const waiting = (reason: string): void => log.warn({ reason }, 'waiting to compare a rescued backup with the bucket');
+  const backup = config.restore === 'never' ? undefined : memberOptions(config).backup;
+  const found = await findRescuedFile(config.raftStoreDir ?? '.', backup && { backup, signal, waiting });
   if (found !== undefined)
     log.warn({ file: found.file, advice: found.refusal ?? UNUSED_BACKUP_ADVICE }, RESCUED_BACKUP_WARNING);
   return found?.refusal;

@@ -4,7 +4,7 @@ import { cpSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { freePorts, type ProcessCluster, ProcessMember, STEADY_ENV } from '@quorate/testkit';
-import { expectStatus, serveCommand, startCluster } from './support.js';
+import { expectStatus, forSeconds, serveCommand, startCluster } from './support.js';
 
 describe('a copy of a data directory', () => {
   let cluster: ProcessCluster;
@@ -53,7 +53,7 @@ describe('a copy of a data directory', () => {
     expectStatus(await member.call({ method: 'GET', path: '/key/c' }), 200);
   });
 
-  it('that starts beside the original exits, and names the original', async () => {
+  it('that starts beside a stalled original exits, and names the original', async () => {
     await takeCopy();
     const [httpPort = 0, peerPort = 0] = await freePorts(2);
     const [address, peerAddress] = [`127.0.0.1:${httpPort}`, `127.0.0.1:${peerPort}`];
@@ -66,8 +66,13 @@ describe('a copy of a data directory', () => {
       command: [...serveCommand(), '--env-file', path.join(cluster.folder, 'node3.env'), ...places],
       workingFolder: cluster.folder,
     });
+    member.pause();
     second.start();
     try {
+      // The stall outlasts the copy's wait for a connection.
+      await second.waitLog(/recovered/);
+      await forSeconds(1.5);
+      member.resume();
       assert.equal((await second.waitExit()).code, 1);
       assert.ok(
         second.logLines(0).join().includes(`is a copy: member node3 was found running at ${member.peerAddress}`),

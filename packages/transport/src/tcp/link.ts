@@ -383,10 +383,9 @@ export class TcpLink {
 
   /** Reports a refusal that lasts. The connection of a member that has lost power and moved ends after silenceMs. */
   #onRefusedAsDuplicate(): void {
-    const { limits, peer, onRefused } = this.#options;
+    const { limits, onRefused } = this.#options;
     this.#duplicateTicks ??= 0;
-    if (this.#duplicateTicks * limits.keepaliveMs < 3 * limits.silenceMs) return;
-    onRefused('duplicate', `another process with this member's id stays connected to ${peer.address}`);
+    if (this.#duplicateTicks * limits.keepaliveMs >= 3 * limits.silenceMs) onRefused('duplicate', undefined);
   }
 
   #onSocketClosed(reason: string): void {

@@ -20,7 +20,10 @@ function isTlsFailure(error: NodeJS.ErrnoException): boolean {
   return code === 'EPROTO' || (code.includes('_') && syscall === undefined);
 }
 
-/** Fetches the encoded response to a query from the peer at `address`. Rejects if no valid response arrives in time. */
+/**
+ * Fetches the encoded response to a query from the peer at `address`. Rejects if no valid response arrives in time, or
+ * with `connectMs` if no connection is made within that time.
+ */
 export function queryPeer(
   platform: Platform,
   address: string,
@@ -28,9 +31,11 @@ export function queryPeer(
   timeoutMs: number,
   signal?: AbortSignal,
   transport: Transport = plainTransport,
+  connectMs: number = 0,
 ): Promise<Uint8Array> {
   return new Promise((resolve, reject) => {
     const socket = transport.dial(address);
+    if (connectMs > 0) socket.setTimeout(connectMs, () => void (socket.connecting && socket.destroy()));
     const reader = new DiallingHandshake(
       { platform, socket, token: transport.token },
       encodeQuery(platform, query),

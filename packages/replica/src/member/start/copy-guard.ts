@@ -4,7 +4,7 @@
  */
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type BootResult, copiedDirectoryFailure, decodePeerView } from '@quorate/core';
+import { type BootResult, decodePeerView } from '@quorate/core';
 import { nodePlatform } from '@quorate/io/node';
 import { queryPeer, type Transport } from '@quorate/transport/tcp';
 import { QuorateError } from '../interface/api.js';
@@ -12,7 +12,12 @@ import { QuorateError } from '../interface/api.js';
 /** Holds the original's address. Without this file, a supervisor would restart the copy until the original is down. */
 const COPY_FILE = 'copy-of';
 /** Milliseconds to wait for the original. A member that has kept its address is rarely a copy, and must start quickly. */
-const TIMEOUT_MS = { moved: 1_000, unmoved: 250 };
+const TIMEOUT_MS = { moved: 6_000, unmoved: 250 };
+/** Milliseconds to wait for a connection. A stalled original accepts one, and a machine that is gone does not. */
+const CONNECT_MS = 1_000;
+const COPY_ADVICE =
+  'For a staging cluster, restore a backup instead ("Move or copy a member" in docs/operating/membership.md). ' +
+  'To move the member, delete this copy, stop the original, and then copy its directory';
 
 interface StartingMember {
   readonly dir: string;
@@ -32,13 +37,13 @@ export async function refuseCopy({ identity, recovered }: BootResult, member: St
   if (!listed || listen === undefined || listen === listed) return;
 
   const refusal = (original: string, advice = ''): Error => {
-    const { message } = copiedDirectoryFailure(`member ${identity.name} was found running at ${original}`);
-    return new QuorateError('data-folder', 'rejected', message + advice);
+    const finding = `this data directory is a copy: member ${identity.name} was found running at ${original}`;
+    return new QuorateError('data-folder', 'rejected', `${finding}. ${COPY_ADVICE}${advice}`);
   };
   if (!existsSync(file)) {
     if (transport.schemes !== undefined) transport.schemes.currentMembers = () => directory.list();
     const timeoutMs = peerAddress === listed ? TIMEOUT_MS.unmoved : TIMEOUT_MS.moved;
-    const view = await queryPeer(nodePlatform, listed, 0, timeoutMs, undefined, transport)
+    const view = await queryPeer(nodePlatform, listed, 0, timeoutMs, undefined, transport, CONNECT_MS)
       .then(decodePeerView)
       .catch(() => undefined);
     if (view?.isMember !== true || view.clusterId !== identity.clusterId || view.memberId !== identity.memberId) return;

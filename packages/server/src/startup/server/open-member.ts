@@ -1,6 +1,7 @@
 /** Opens a server's member: turns the settings into the member's options, and says how it joins a cluster. */
 
 import type { BootstrapPeer } from '@quorate/core';
+import { waitAtMost } from '@quorate/io/node';
 import type { JoinRequest, JoinResult, Member, NewCluster, OpenOptions, PeerOptions } from '@quorate/replica';
 import { backupReader } from '@quorate/replica/starting';
 import type { Address } from '../../config/address.js';
@@ -67,6 +68,9 @@ export interface ServerModules {
   readonly live?: LiveSettings;
 }
 
+/** Milliseconds that a join waits for the check of a rescued backup, which needs the bucket although a join does not. */
+const RESCUE_CHECK_MS = 2_000;
+
 export function mayBootstrapAlone(config: Config): boolean {
   return config.raftLeader === true || config.expect === 1 || runsAlone(config);
 }
@@ -96,17 +100,28 @@ export async function openMember(
   const found = mayBootstrapAlone(config);
   const onBootstrap = (members: readonly BootstrapPeer[]): void => writeBootstrapList(raftStoreDir, members);
   let rescued: Promise<string | undefined> | undefined;
-  const checkRescued = (): Promise<string | undefined> => (rescued ??= checkRescuedFile(config, log));
+  const checkRescued = (): Promise<string | undefined> => (rescued ??= checkRescuedFile(config, log, signal));
   const join = async (request: JoinRequest): Promise<JoinResult | NewCluster> => {
-    const advice = await checkRescued();
-    // A former member does not report itself as empty, or the others would count it towards a new cluster.
-    const announce = (isCandidate: boolean): void => {
-      if (request.formerId === undefined && advice === undefined) api.enterNoCluster({ ...request, isCandidate });
+    let [advice, mayAnnounce, isCandidate, isJoining] = [undefined as string | undefined, false, found, true];
+    const announce = (): void => {
+      if (mayAnnounce && isJoining) api.enterNoCluster({ ...request, isCandidate });
     };
-    announce(found);
+    const checked = checkRescued().then((refusal) => {
+      advice = refusal;
+      // A former member does not report itself as empty, or the others would count it towards a new cluster.
+      mayAnnounce = request.formerId === undefined && refusal === undefined;
+      announce();
+    });
+    await waitAtMost(RESCUE_CHECK_MS, checked);
+
+    const onWithdrawal = (): void => {
+      isCandidate = false;
+      announce();
+    };
     const readBackup = backupReader({ ...memberOptions(config), signal, trace: modules.trace }, modules.trace);
-    const plan = { found, expect, onBootstrap, readBackup, advice, onWithdrawal: () => announce(false) };
-    return await joinCluster(request, { ...plan, addresses, timeoutMs, log, signal, security, token });
+    const plan = { found, expect, onBootstrap, readBackup, advice, onWithdrawal };
+    const joining = joinCluster(request, { ...plan, addresses, timeoutMs, log, signal, security, token });
+    return await joining.finally(() => (isJoining = false));
   };
   const options = { ...memberOptions(config), ...etcdOptions?.member } as Required<Pick<OpenOptions, GivenOption>>;
   const member = await modules.openMember({
