@@ -13,7 +13,7 @@ export const LIBRARIES: readonly Library[] = [
   // Browser bundlers use this entry point instead of the Node.js client.
   { name: 'browser', module: 'client/dist/src/browser/index.js' },
   ...['client', 'raft', 'simulator', 'proto', 'grpc'].map((name) => ({ name, module: `${name}/dist/src/index.js` })),
-  ...['express-session', 'fastify-session', 'express-rate-limit', 'keyv', 'unstorage'].map((name) => ({
+  ...['express-session', 'fastify-session', 'express-rate-limit', 'keyv', 'unstorage', 'socket.io'].map((name) => ({
     name,
     module: `integrations/dist/src/${name}.js`,
   })),

@@ -64,6 +64,7 @@ export const ALONE = [
   'client/test/connection.',
   'grpc/test/abuse.',
   'test/member/arguments.',
+  'integrations/test/socket.io.',
   // These files mock timers or Node.js functions, which would disturb members and clients that other test files have started.
   'client/test/lease-terms.',
   'client/test/watch.',

@@ -28,8 +28,8 @@ const PAGES = ['README.md', 'docs/README.md', 'docs/start.md', 'docs/concepts.md
 /** A block of JavaScript on a page, with the link to its file if there is one. */
 const BLOCK = /(\[(examples\/[\w/-]+\.m[jt]s)\]\(\S+\):\n\n)?```(?:js|ts)\n[^]*?```/g;
 const EXAMPLES = filesIn('examples').filter((file) => /\.m[jt]s$/.test(file));
-/** Programs that run until they are stopped. example.slow.test.ts runs them, and kills processes meanwhile. */
-const ENDLESS = ['examples/failover.mjs', 'examples/together.mjs'];
+/** Programs that run until they are stopped. example.slow.test.ts and chat.slow.test.ts run them. */
+const ENDLESS = ['examples/failover.mjs', 'examples/together.mjs', 'examples/chat/server.mjs'];
 
 /** The line that the guide tells its readers to replace in order to use a cluster. */
 const OPENING = "const store = await open({ dir: './data' });";

@@ -139,6 +139,7 @@ export const PAGES: readonly Page[] = [
       'express-rate-limit': ['express-rate-limit:RateLimitStore'],
       Keyv: ['keyv:KeyvStore'],
       unstorage: ['unstorage:storageDriver'],
+      'Socket.IO': ['socket.io:createAdapter'],
       'Web page': ['ui:expressPage', 'ui:fastifyPage'],
     },
   },

@@ -99,7 +99,7 @@ export class Placement {
   }
 
   #list(page: Page, listed: string): Topic[] {
-    const [, entry = page.entry, name = '', memberName] = /^(?:([\w-]+):)?(\w+)(?:\.(\w+))?$/.exec(listed) ?? [];
+    const [, entry = page.entry, name = '', memberName] = /^(?:([\w.-]+):)?(\w+)(?:\.(\w+))?$/.exec(listed) ?? [];
     const declaration = this.#find(entry, name);
     const member = declaration?.members.find((one) => one.name === memberName);
     if (declaration === undefined || (memberName !== undefined && member === undefined)) {

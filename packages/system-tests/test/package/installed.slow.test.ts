@@ -141,7 +141,7 @@ test('the example of the README runs, as a module and with require()', async () 
 test('import and require() give the same classes, and each entry point also loads without require() of ES modules', async () => {
   const at = path.join(folder, 'user');
   const script = `const manifest = require('quorate/package.json');
-    const leftOut = ['package.json', ...Object.keys(manifest.peerDependencies)];
+    const leftOut = ['package.json', 'socket.io', ...Object.keys(manifest.peerDependencies)];
     const entries = Object.keys(manifest.exports).filter((entry) => !leftOut.includes(entry.slice(2))).map((entry) => 'quorate' + entry.slice(1));
     Promise.all(entries.map(async (entry) => {
       const [required, imported] = [require(entry), await import(entry)];
@@ -156,6 +156,20 @@ test('import and require() give the same classes, and each entry point also load
   writeFileSync(path.join(at, 'both.cjs'), script);
   for (const flags of [[], ['--no-experimental-require-module']]) {
     assert.equal(await run(process.execPath, [...flags, 'both.cjs'], at), 'true false\n', flags.join());
+  }
+});
+
+test("Socket.IO's adapter is not installed, and quorate/socket.io loads in every way once it is", async (t) => {
+  const at = path.join(folder, 'user');
+  const peer = path.join(at, 'node_modules', 'socket.io-adapter');
+  assert.equal(existsSync(peer), false);
+  symlinkSync(path.join(ROOT, 'node_modules', 'socket.io-adapter'), peer);
+  t.after(() => rmSync(peer, { recursive: true }));
+
+  const script = `const required = require('quorate/socket.io');
+    import('quorate/socket.io').then((imported) => console.log(typeof required.createAdapter, typeof imported.createAdapter));`;
+  for (const flags of [[], ['--no-experimental-require-module']]) {
+    assert.equal(await run(process.execPath, [...flags, '-e', script], at), 'function function\n');
   }
 });
 

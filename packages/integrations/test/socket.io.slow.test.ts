@@ -1,0 +1,239 @@
+/** Tests `quorate/socket.io` with real Socket.IO servers and clients. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { type TestContext, test } from 'node:test';
+import { Client, ClientStore, connect } from '@quorate/client';
+import { testStore } from '@quorate/replica/test-store';
+import { EtcdServers, QUORATE_ETCD, waitUntil } from '@quorate/testkit';
+import { Server } from 'socket.io';
+import { io as connectSocket } from 'socket.io-client';
+import { createAdapter } from '../src/socket.io.js';
+import { storeForUser } from './stores.js';
+
+type Site = Awaited<ReturnType<typeof site>>;
+
+/** Starts a server with one client. The server broadcasts what a client says. */
+async function site(t: TestContext, ...given: Parameters<typeof createAdapter>) {
+  const http = createServer().listen(0, '127.0.0.1');
+  const io = new Server(http, { adapter: createAdapter(...given), cleanupEmptyChildNamespaces: true });
+  io.on('connection', (socket) => socket.on('say', (value) => io.emit('said', value)));
+  t.after(() => io.close());
+  await once(http, 'listening');
+  const url = `http://127.0.0.1:${(http.address() as AddressInfo).port}`;
+
+  async function visit(namespace = '/') {
+    const socket = connectSocket(url + namespace, { transports: ['websocket'], forceNew: true, reconnection: false });
+    const heard: unknown[] = [];
+    socket.on('said', (value) => heard.push(value));
+    await new Promise<void>((resolve, reject) => socket.on('connect', resolve).on('connect_error', reject));
+    return { socket, heard };
+  }
+  return { io, visit, ...(await visit()) };
+}
+
+async function met(...sites: readonly Site[]): Promise<void> {
+  for (const { io } of sites) {
+    await waitUntil(async () => (await io.sockets.adapter.serverCount()) === sites.length, 'the servers have met');
+  }
+}
+
+async function hears({ heard }: Pick<Site, 'heard'>, expected: readonly unknown[]): Promise<void> {
+  await waitUntil(() => heard.length >= expected.length, 'the broadcasts arrive');
+  assert.deepEqual(heard.splice(0), expected);
+}
+
+/** Starts two servers whose user has only the default prefix. */
+async function twoSites(t: TestContext) {
+  const store = storeForUser(t, 'socket.io/');
+  const [first, second] = [store.another(), store.another()];
+  const [a, b] = [await site(t, first), await site(t, async () => second)];
+  await met(a, b);
+  return { store, a, b };
+}
+
+async function leads(endpoint: string): Promise<boolean> {
+  return /^etcd_server_is_leader 1/m.test(await (await fetch(`http://${endpoint}/metrics`)).text());
+}
+
+function warningsOf(t: TestContext): (pattern: RegExp) => number {
+  const { mock } = t.mock.method(process, 'emitWarning', () => {});
+  return (pattern) => mock.calls.filter((call) => pattern.test(String(call.arguments[0]))).length;
+}
+
+test('clients at both servers get the same values, with toJSON() applied and bytes intact', async (t) => {
+  const { a, b } = await twoSites(t);
+  const bytes = Buffer.from([0, 255, 7]);
+  const unchanged = [
+    { deep: [bytes, Buffer.alloc(0)] },
+    bytes.toJSON(),
+    '\0',
+    '\0AAAA',
+    'é\ud800',
+    Buffer.alloc(1e6, 1),
+  ];
+  const changed = [
+    [{ password: 'hidden', toJSON: () => ({ bytes }) }, { bytes }],
+    [new Date(0), '1970-01-01T00:00:00.000Z'],
+    [new Uint8Array([1, 0, 255, 7, 1]).subarray(1, 4), bytes],
+    [new Uint8Array(bytes).buffer, bytes],
+  ];
+
+  for (const value of [...unchanged, ...changed.map(([sent]) => sent)]) a.io.emit('said', value);
+  for (const one of [a, b]) await hears(one, [...unchanged, ...changed.map(([, received]) => received)]);
+});
+
+test('rooms, local broadcasts and disconnections apply in the order of their calls', async (t) => {
+  const { a, b } = await twoSites(t);
+  a.io.socketsJoin('room');
+  a.io.to('room').emit('said', 'inside');
+  a.io.except('room').emit('said', 'outside');
+  a.io.socketsLeave('room');
+  a.io.to('room').emit('said', 'left');
+  a.io.local.emit('said', 'local');
+  for (const socket of a.io.sockets.sockets.values()) socket.emit('said', 'direct');
+  a.io.disconnectSockets();
+
+  await waitUntil(() => a.socket.disconnected && b.socket.disconnected);
+  assert.deepEqual([a.heard, b.heard], [['inside', 'local', 'direct'], ['inside']]);
+});
+
+test('acknowledgements, fetchSockets() and serverSideEmit() cover the other server', async (t) => {
+  const { a, b } = await twoSites(t);
+  a.socket.on('ask', (reply) => reply('a'));
+  b.socket.on('ask', (reply) => reply(Buffer.from('b')));
+  b.io.on('double', (value, reply) => reply(2 * value));
+
+  assert.deepEqual(new Set(await a.io.timeout(5_000).emitWithAck('ask')), new Set(['a', Buffer.from('b')]));
+  assert.deepEqual(
+    (await a.io.fetchSockets()).map(({ id }) => id),
+    [a.socket.id, b.socket.id],
+  );
+  assert.deepEqual(await a.io.serverSideEmitWithAck('double', 4), [8]);
+});
+
+test('dynamic namespaces stay apart, and work again after their removal', async (t) => {
+  const { a, b } = await twoSites(t);
+  b.io.of(/^\/team-/);
+  for (const round of [1, 2]) {
+    const visitor = await b.visit('/team-1');
+    a.io.of('/team-2').emit('said', 'other');
+    a.io.of('/team-1').emit('said', round);
+    await hears(visitor, [round]);
+
+    visitor.socket.close();
+    await waitUntil(async () => (await a.io.of('/team-1').adapter.serverCount()) === 1);
+  }
+  assert.deepEqual(b.heard, []);
+});
+
+test('an application with another prefix stays apart', async (t) => {
+  const { store, a, b } = await twoSites(t);
+  const other = await site(t, store.another(), { prefix: 'socket.io/other/' });
+  other.io.emit('said', 'other');
+  await hears(other, ['other']);
+  a.io.emit('said', 'own');
+  await hears(b, ['own']);
+  await met(other);
+});
+
+test('a server that starts, broadcasts and closes at once loses nothing', async (t) => {
+  const { store, a, b } = await twoSites(t);
+  const own = store.another();
+  const io = new Server(createServer(), { adapter: createAdapter(own) });
+  for (const value of [1, 2, 3]) io.emit('said', value);
+  await io.close();
+  await own.close();
+
+  await hears(b, [1, 2, 3]);
+  await met(a, b);
+});
+
+test('a missing permission causes one warning for each direction', async (t) => {
+  const count = warningsOf(t);
+  const a = await site(t, storeForUser(t, 'other/').another());
+  for (const value of [1, 2, 3]) a.io.emit('said', value);
+  await hears(a, [1, 2, 3]);
+  await a.io.close();
+  assert.deepEqual([count(/could not send.*permission/i), count(/could not receive.*permission/i)], [1, 1]);
+});
+
+test('a gap calls onGap, and broadcasts continue', async (t) => {
+  const store = testStore();
+  const onGap = t.mock.fn();
+  const [a, b] = [await site(t, store), await site(t, store, { onGap })];
+  t.after(() => store.close());
+  await met(a, b);
+  const count = warningsOf(t);
+
+  // A deletion without its put is what a compaction leaves of a message.
+  await store.kv.put('socket.io/events#message/lost', '');
+  await store.kv.delete('socket.io/events#message/lost');
+  a.io.emit('said', 'later');
+  await hears(b, ['later']);
+  assert.deepEqual([onGap.mock.callCount(), count(/may have missed/)], [1, 1]);
+});
+
+test('clients of one server hear each other while the store is down, at the start and later', async (t) => {
+  const count = warningsOf(t);
+  const servers = await EtcdServers.create({ command: QUORATE_ETCD });
+  const store = new ClientStore(new Client({ endpoints: servers.endpoints, callTimeoutMs: 1_000 }));
+  t.after(() => store.close());
+  t.after(() => servers.stop());
+  const [a, b] = [await site(t, store), await site(t, store)];
+  const neighbour = await a.visit();
+
+  for (const value of [1, 2, 3]) a.socket.emit('say', value);
+  await hears(neighbour, [1, 2, 3]);
+  await waitUntil(() => count(/could not send/) > 0 && count(/could not receive/) === 2);
+
+  servers.run(0);
+  await met(a, b);
+  a.socket.emit('say', 'up');
+  await hears(b, ['up']);
+
+  await servers.kill(0);
+  a.socket.emit('say', 'down');
+  await hears(neighbour, ['up', 'down']);
+});
+
+for (const [fault, signal] of [
+  ['killed', 'SIGKILL'],
+  ['frozen', 'SIGSTOP'],
+] as const) {
+  test(`clients at two servers lose no broadcast through a ${fault} leader`, async (t) => {
+    const servers = await EtcdServers.start({ command: QUORATE_ETCD, members: 3 });
+    const stores: ClientStore[] = [];
+    t.after(() => Promise.all(stores.map((store) => store.close())));
+    t.after(() => servers.stop());
+    const leader = (await Promise.all(servers.endpoints.map(leads))).indexOf(true);
+    const siteAt = async (first: number): Promise<Site> => {
+      const store = await connect([...servers.endpoints.slice(first), ...servers.endpoints.slice(0, first)]);
+      stores.push(store);
+      return await site(t, store);
+    };
+    const [a, b] = [await siteAt(leader), await siteAt(leader + 1)];
+    await met(a, b);
+
+    const sent: number[] = [];
+    const talking = setInterval(() => {
+      const next = sent.push(sent.length + 1);
+      a.socket.emit('say', next);
+      b.socket.emit('say', -next);
+      if (next === 30) servers.signal(leader, signal);
+    }, 5);
+    await waitUntil(() => a.heard.includes(-60) && b.heard.includes(60)).finally(() => clearInterval(talking));
+
+    for (const { heard } of [a, b]) {
+      await waitUntil(() => heard.includes(sent.length) && heard.includes(-sent.length));
+      for (const sign of [1, -1]) {
+        assert.deepEqual(
+          heard.map((value) => sign * Number(value)).filter((value) => value > 0),
+          sent,
+        );
+      }
+    }
+    await Promise.all([a.io.close(), b.io.close()]);
+  });
+}

@@ -1,0 +1,57 @@
+/** Runs examples/chat as two processes, with a tab of Chromium at each. */
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { test } from 'node:test';
+import { freePorts, waitUntil } from '@quorate/testkit';
+import { skipWithout } from '@quorate/testkit/common/tools';
+import { checkAccessibility, launch, openTab, screenshot } from './browser.js';
+
+const ROOT = new URL('../../../../../', import.meta.url);
+
+/** Copies the example into a temporary directory, where it imports the built bundles. */
+function installChat(): string {
+  const folder = mkdtempSync(path.join(tmpdir(), 'quorate-chat-'));
+  cpSync(new URL('examples/chat/index.html', ROOT), path.join(folder, 'index.html'));
+  symlinkSync(new URL('node_modules', ROOT), path.join(folder, 'node_modules'));
+  const program = readFileSync(new URL('examples/chat/server.mjs', ROOT), 'utf8').replaceAll(
+    /'quorate(?:\/(.+))?'/g,
+    (_, name = 'index') => JSON.stringify(new URL(`packages/server/dist/programs/${name}.js`, ROOT)),
+  );
+  writeFileSync(path.join(folder, 'server.mjs'), program);
+  return folder;
+}
+
+test('the chat shows each message at both servers, as text', { skip: skipWithout('chromium') }, async (t) => {
+  const browser = await launch();
+  t.after(() => browser.close());
+  const cwd = installChat();
+  const faults: string[] = [];
+  const opening = (await freePorts(2)).map(async (port) => {
+    const child = spawn(process.execPath, ['server.mjs', String(port)], { cwd, stdio: ['ignore', 'pipe', 'inherit'] });
+    t.after(() => child.kill('SIGKILL') && once(child, 'exit'));
+    await waitUntil(() => child.stdout.read() !== null, 'the server listens');
+    const tab = await openTab(browser, `http://localhost:${port}`, faults);
+    await tab.getByText(`Connected to localhost:${port}`).waitFor();
+    return tab;
+  });
+  t.after(() => rmSync(cwd, { recursive: true, force: true }));
+  const tabs = await Promise.all(opening);
+
+  const texts = ['Grüße from the first server', '<b>bold</b> &amp; <img src=x onerror=alert(1)>'];
+  for (const [index, text] of texts.entries()) {
+    await tabs[index]?.getByLabel('Message').fill(text);
+    await tabs[index]?.keyboard.press('Enter');
+    for (const tab of tabs) await tab.getByText(text).waitFor();
+  }
+
+  for (const tab of tabs) {
+    assert.deepEqual(await tab.locator('#log *').allTextContents(), texts);
+    await checkAccessibility(tab);
+    await screenshot(tab, 'chat');
+  }
+  assert.deepEqual(faults, []);
+});
