@@ -30,6 +30,8 @@ const refused = (store: Store): Record<string, () => Promise<unknown>> => ({
       .commit(),
   revokeUnknown: () => store.leases.revoke(77n),
   compactedWatch: () => drain(store.watch({ key: 'text', startRevision: 1 })),
+  oversizedMessage: () => store.channel('a').publish(new Uint8Array(1_700_000)),
+  preparedObject: () => store.channel('a').prepare({} as never),
   heldLock: () => store.lock('held', { waitMs: 10 }, () => {}),
 });
 
@@ -39,6 +41,8 @@ const afterClose = (store: Store): Record<string, () => Promise<unknown>> => ({
   closedLock: () => store.lock('a', () => {}),
   closedAdd: () => store.queue('mail').add(1),
   closedCounts: () => store.queue('mail').counts(),
+  closedPublish: () => store.channel('a').publish('b'),
+  closedSubscribe: () => store.channel('a').subscribe(() => {}),
   closedLimit: () => store.rateLimit('a', { count: 1, perMs: 1000 }),
   closedStatus: () => store.scheduled('a').status(),
 });

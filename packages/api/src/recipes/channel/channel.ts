@@ -5,7 +5,7 @@ import { checks } from '../../arguments/store-checks.js';
 import { type Bytes, describeType, isBytes } from '../../arguments/values.js';
 import { invalid } from '../../common/errors.js';
 import { octets } from '../../common/octets.js';
-import { addCallerStacks } from '../../common/stacks.js';
+import { addCallerStacks, withCallerStack } from '../../common/stacks.js';
 import type { Operation } from '../../store/backend.js';
 import { BasicStore } from '../../store/basic-store.js';
 import { withMarkerKey } from '../../store/once-markers.js';
@@ -88,9 +88,15 @@ export class Channel<Input, Output = Input> {
       const message = await this.#codec.decode(bytes);
       if (!signal.aborted) await listener(message, name);
     };
-    return await runOutsideTransactionScope(() =>
-      new ChannelSubscriber(this.#store, this.name, deliver, checked).start(),
-    );
+
+    try {
+      return await runOutsideTransactionScope(() =>
+        new ChannelSubscriber(this.#store, this.name, deliver, checked).start(),
+      );
+    } catch (error) {
+      // addCallerStacks() spares errors that a callback may have thrown, but the listener's never arrive here.
+      throw withCallerStack(error);
+    }
   }
 
   #encode(message: Input): Uint8Array | Promise<Uint8Array> {
