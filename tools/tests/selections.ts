@@ -20,6 +20,7 @@ export const NODE_INTERNALS = [
   // These tests cover V8's memory, flags and heap statistics, and worker threads.
   'auth/token-map.',
   'keyspace/sorted-keys-memory.',
+  'recipes/channel-volume.',
   'runtime/early-optimization.',
   'server/test/etcd/metrics.',
   'test/users/',
@@ -62,6 +63,7 @@ export const PORTABLE = [
 export const ALONE = [
   // These tests measure the sockets, warnings or memory of their whole process.
   'client/test/connection.',
+  'recipes/channel-volume.',
   'grpc/test/abuse.',
   'test/member/arguments.',
   'integrations/test/socket.io.',

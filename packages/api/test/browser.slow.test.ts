@@ -38,6 +38,10 @@ function pageOf(endpoint: string): string {
       const stopping = new AbortController();
       await queue.work(({ value }) => { seen.push(value.a); stopping.abort(); }, { signal: stopping.signal });
       seen.push(await store.kv.increment('n'));
+      const [news, heard] = [store.channel('news').text(), Promise.withResolvers()];
+      await news.subscribe(heard.resolve);
+      await news.publish('a message');
+      seen.push(await heard.promise);
       await store.close();
     } catch (error) {
       seen.push(String(error?.stack ?? error));
@@ -77,7 +81,14 @@ test('a page in Chromium uses the store', { skip }, async () => {
   const browser = spawn('chromium', [...flags, ...own, ...asRoot, origin], { stdio: 'ignore' });
   const ended = new Promise((resolve) => browser.once('exit', resolve));
   try {
-    assert.deepEqual(JSON.parse(String((await told)[0])), ['hello from a page', false, 'hello from a page', 1, 1]);
+    assert.deepEqual(JSON.parse(String((await told)[0])), [
+      'hello from a page',
+      false,
+      'hello from a page',
+      1,
+      1,
+      'a message',
+    ]);
   } finally {
     browser.kill('SIGKILL');
     await ended;

@@ -42,6 +42,12 @@ const CALLS: Record<string, (store: Store, round: number) => Promise<unknown>> =
       .value('a')
       .json({ initial: '' })
       .update((text) => `${text}!`),
+  '`channel().publish()`': (store) => store.channel('news').publish(VALUE),
+  '`txn()` with a put and a prepared message': async (store) =>
+    store
+      .txn()
+      .do(op.put('a', VALUE), await store.channel('news').prepare(VALUE))
+      .commit(),
   '`lock()` with its release': (store) => store.lock('lock', () => {}),
   '`semaphore()` with its release': async (store) => (await store.semaphore('slots', { count: 2 })).release(),
   '`rateLimit()`': (store) => store.rateLimit('limit', { count: 100, perMs: HOUR_MS }),
@@ -62,6 +68,7 @@ const ENDINGS: Record<string, readonly [error?: Error | undefined, options?: { k
 const LASTING: Record<string, readonly [method: string, start: (store: Store) => Promise<unknown>]> = {
   'a watch': ['Watch', async (store) => void store.watch({ prefix: 'a' })[Symbol.asyncIterator]().next()],
   'a cache': ['Watch', (store) => store.cache({ prefix: 'a' })],
+  'a subscription': ['Watch', (store) => store.channel('news').subscribe(() => {})],
   'a held lock': ['LeaseKeepAlive', (store) => store.lock('lock')],
   'a worker': ['Dispatch', async (store) => void store.queue('q').work(() => {})],
 };

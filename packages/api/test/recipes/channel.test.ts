@@ -131,3 +131,32 @@ test('a misplaced schema and an object on a channel of bytes get advice', async 
   assert.throws(() => store.channel('news', z.string() as never), /channel\(name, \{ schema \}\)/);
   await assert.rejects(store.channel('news').publish({} as never), /channel\(name\)\.json\(\)/);
 });
+
+test('every call of a channel refuses arguments of the wrong type', async () => {
+  const store = testStore();
+  const [news, listener] = [store.channel('news'), (): void => {}];
+  const calls: readonly ((wrong: never) => unknown)[] = [
+    (wrong) => store.channel(wrong),
+    (wrong) => store.channel('news', wrong),
+    (schema) => store.channel('news', { schema }),
+    (wrong) => news.publish(wrong),
+    (wrong) => news.text().publish(wrong),
+    (wrong) => news.publish('', wrong),
+    (wrong) => news.prepare(wrong),
+    (wrong) => news.subscribe(wrong),
+    (wrong) => news.subscribe(listener, wrong),
+    ...['prefix', 'onGap', 'onError', 'signal', 'deadlineMs'].map(
+      (name) => (wrong: never) => news.subscribe(listener, { [name]: wrong }),
+    ),
+  ];
+
+  for (const call of calls) {
+    for (const wrong of [Number.NaN, 1n, Symbol('wrong'), { unknown: 1 }]) {
+      await assert.rejects(
+        async () => await call(wrong as never),
+        { kind: 'invalid' },
+        `${String(call)}: ${typeof wrong}`,
+      );
+    }
+  }
+});

@@ -47,6 +47,17 @@ export async function programs(signal: AbortSignal): Promise<void> {
   await reminders.add({ at: '2030-01-01' });
   void reminders.work(remind);
 
+  const due = store.channel('due', { schema: Reminder });
+  const subscription = await due.subscribe(({ at }, name) => show(at.getTime(), name.length), {
+    signal,
+    onGap: cleanUp,
+  });
+  await due.publish({ at: '2030-01-01' });
+  // @ts-expect-error A publisher gives the schema's input, not its output.
+  await due.publish({ at: new Date() });
+  await store.transact(async (tx) => tx.do(await store.channel('sent').json<Mail>().prepare({ to: '' })));
+  await subscription.close();
+
   const { allowed, retryAfterMs } = await store.rateLimit(`login/${ip}`, { count: 5, perMs: 60_000 });
   const visits: number = await store.kv.increment('visits');
   void store.schedule('clean-up', '0 3 * * *', cleanUp, { timeZone: 'Europe/Berlin' });

@@ -40,6 +40,9 @@ describe(`a cluster of the previous release, ${PREVIOUS}, with TLS, users and a 
   /** The previous release's client comes first, then the present one. */
   const counters: Counters[] = [];
   const queues: BusyQueue[] = [];
+  /** The present client's messages, and what its one subscription has got through all restarts. */
+  const [published, heard]: [string[], unknown[]] = [[], []];
+  const news = () => (stores[1] as ClientStore).channel('app/news').text();
   const backup = { QUORATE_BACKUP_URL: `file://${dir}/backup` };
   let cluster: ProcessCluster;
   let agent: Agent;
@@ -78,10 +81,19 @@ describe(`a cluster of the previous release, ${PREVIOUS}, with TLS, users and a 
     member.start();
   }
 
+  async function messageArrives(): Promise<void> {
+    const message = String(published.length);
+    published.push(message);
+    await news().publish(message);
+    await cluster.waitFor(() => heard.length >= published.length, 'the message arrives');
+    assert.deepEqual(heard, published);
+  }
+
   async function roll(release: Release, versionMax: number | '' = ''): Promise<void> {
     for (const member of cluster.members) {
       assert.equal(await versionAt(member), OLD_VERSION);
       await restart(member, release, versionMax);
+      await messageArrives();
       await ready(member, release);
       await Promise.all([...writers.map((writer) => writer.goesOn()), ...counters.map((one) => one.goOn())]);
     }
@@ -131,6 +143,7 @@ describe(`a cluster of the previous release, ${PREVIOUS}, with TLS, users and a 
     }
     for (const { wrongSums } of counters) assert.deepEqual(wrongSums, []);
     for (const queue of queues) await queue.check();
+    await messageArrives();
     const files = ['--cert', path.join(dir, 'root.crt'), '--key', path.join(dir, 'root.key')];
     const env = { QUORATE_CACERT: path.join(dir, 'ca.crt'), QUORATE_ENDPOINTS: cluster.members.map(urlOf).join() };
     const { out, err } = await quorate(['check', ...files], env);
@@ -164,6 +177,7 @@ describe(`a cluster of the previous release, ${PREVIOUS}, with TLS, users and a 
       counters.push(new Counters(store.kv, `app/counted/${stores.length}/`, 1, COUNTER_PAUSE_MS));
       queues.push(new BusyQueue(store, `app/orders/${stores.length}/`, handled));
     }
+    await news().subscribe((message) => heard.push(message), { onGap: () => heard.push('gap') });
   });
 
   after(async () => {
