@@ -119,6 +119,13 @@ test('close() sends the messages that were not awaited', async () => {
   await assert.rejects(listen(store), { kind: 'unavailable' });
 });
 
+test('a burst of messages takes one write', async () => {
+  const store = testStore();
+  const { revision } = await store.kv.put('before', '');
+  await Promise.all(['a', 'b', 'c'].map((text) => store.channel('news').publish(text)));
+  assert.equal((await store.kv.put('after', '')).revision, revision + 2);
+});
+
 test('an idle subscription writes nothing', async () => {
   const store = testStore();
   await listen(store);

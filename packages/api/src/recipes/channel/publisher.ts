@@ -99,6 +99,9 @@ export class Publisher {
 
   async #writeAll(): Promise<void> {
     this.#isWriting = true;
+    // The first message of a burst would otherwise take a write of its own, for which all others would wait.
+    await Promise.resolve();
+
     while (this.#calls.size > 0) {
       const batch = this.#nextBatch();
       if (batch.length > 0) await this.#write(batch);
