@@ -97,6 +97,7 @@ bench-etcd: build ## measure Quorate beside etcd, in about 20 minutes; WRITE=1 u
 bench-jobs: build ## measure the client and the recipes beside Redis, in about 20 minutes; WRITE=1 updates the benchmarks page
 	@sh tools/install-test-tools.sh redis
 	@node bench/dist/jobs/main.js $(if $(WRITE),--write)
+	@node bench/dist/jobs/failover.js $(if $(WRITE),--write)
 
 mutants: build ## plant bugs in copies of the code, check that each is still found, and write the table
 	@node packages/simulator/dist/mutants/bin.js --jobs 2 --replay packages/simulator/mutants/results.md --write packages/simulator/mutants/results.md --totals docs/internals/mutants.md

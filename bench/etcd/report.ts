@@ -154,3 +154,15 @@ export function withSections(page: string, texts: Readonly<Record<string, string
     name in texts ? `${begin}\n\n${texts[name]}\n\n${end}` : old,
   );
 }
+
+/** Returns the text of a marked section, in which the rows of `tables` replace those with the same first cell. */
+export function sectionWithRows(page: string, name: string, tables: string): string {
+  const section = page.split(`<!-- measured: ${name} -->`)[1]?.split('<!-- /measured -->')[0] ?? '';
+  const lines = section.trim().split('\n');
+  for (const [row, firstCell = ''] of tables.matchAll(/^(\| .*? \|).*/gm)) {
+    const at = lines.findIndex((line) => line.startsWith(firstCell));
+    if (at < 0) throw new Error(`the page has no row ${firstCell}: measure all rows`);
+    lines[at] = row;
+  }
+  return lines.join('\n');
+}

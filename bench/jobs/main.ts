@@ -4,7 +4,7 @@
  *
  *     node bench/dist/jobs/main.js [--write] [--rounds 3] [--seconds 1] [--keys 1000000] [--rows REGEX] [--systems REGEX] [--before CHECKOUT]
  *
- * --write     puts the tables into that page, besides printing them
+ * --write     puts the tables into that page, besides printing them; with --rows, it replaces only those rows
  * --seconds   the duration of each run of a row, in its warm-up and in its measurement
  * --keys      the number of keys in a row of memory
  * --before    adds a column for `connect()` and a member of another built checkout
@@ -18,7 +18,7 @@ import { parseArgs, promisify } from 'node:util';
 import { EtcdServers, freePorts } from '@quorate/testkit';
 import { machine, today, versionOf } from '../etcd/cluster.js';
 import { positive } from '../etcd/options.js';
-import { table, withSections } from '../etcd/report.js';
+import { sectionWithRows, table, withSections } from '../etcd/report.js';
 import { median, shown } from '../etcd/statistics.js';
 import { ROOT } from '../etcd/systems.js';
 import { MEMORY_ROWS } from './memory.js';
@@ -42,8 +42,8 @@ const { values } = parseArgs({
   },
 });
 const { before } = values;
-if (values.write && (values.rows ?? values.systems ?? before) !== undefined) {
-  throw new Error('--write needs the published table: leave out --rows, --systems and --before');
+if (values.write && (values.systems ?? before) !== undefined) {
+  throw new Error('--write needs the published columns: leave out --systems and --before');
 }
 const rounds = Math.ceil(positive('rounds', values.rounds));
 const ms = positive('seconds', values.seconds) * 1000;
@@ -167,5 +167,7 @@ const tables = [
 console.log(tables);
 if (values.write) {
   const file = path.join(ROOT, 'docs/reference/benchmarks.md');
-  writeFileSync(file, withSections(readFileSync(file, 'utf8'), { jobs: `${setup()}\n\n${tables}` }));
+  const page = readFileSync(file, 'utf8');
+  const jobs = values.rows === undefined ? `${setup()}\n\n${tables}` : sectionWithRows(page, 'jobs', tables);
+  writeFileSync(file, withSections(page, { jobs }));
 }

@@ -2,7 +2,7 @@
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Store } from '@quorate/api';
-import { type Jobs, PAYLOAD, TTL_MS, WINDOW_MS } from './rows.js';
+import { type Jobs, type Messaging, PAYLOAD, TTL_MS, WINDOW_MS } from './rows.js';
 
 export function programOf(checkout: string, name: string): string {
   return path.resolve(checkout, 'packages', 'server', 'dist', 'programs', `${name}.js`);
@@ -26,6 +26,20 @@ export async function connected(checkout: string, endpoints: string): Promise<Jo
   return jobsOn(await library.connect(endpoints), () => library.connect(endpoints));
 }
 
+export function channelOn(store: Store, name: string, another?: () => Promise<Store>): Messaging {
+  const channel = store.channel(name).text();
+  const opened: { close(): Promise<void> }[] = [];
+  return {
+    publish: (text) => channel.publish(text),
+    async subscribe(listener) {
+      const own = await another?.();
+      const subscription = await (own ?? store).channel(name).text().subscribe(listener);
+      opened.push(own ?? subscription);
+    },
+    close: () => Promise.all(opened.map((one) => one.close())),
+  };
+}
+
 function jobsOn(store: Store, another?: () => Promise<Store>): Jobs {
   return {
     read: (key) => store.kv.get(key),
@@ -35,6 +49,7 @@ function jobsOn(store: Store, another?: () => Promise<Store>): Jobs {
     limit: (name, count) => store.rateLimit(name, { count, perMs: WINDOW_MS }),
     fixedWindow: (name, count) =>
       store.rateLimit(name, { count, resetAt: (Math.floor(Date.now() / WINDOW_MS) + 1) * WINDOW_MS }),
+    channel: (name) => channelOn(store, name, another),
     queue(name) {
       const queue = store.queue(name);
       return Promise.resolve({

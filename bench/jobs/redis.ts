@@ -1,20 +1,20 @@
 /** The rows' calls on Redis, with its usual libraries. `tools/install-test-tools.sh redis` puts the server and the libraries in place. */
 import { spawn } from 'node:child_process';
-import { once } from 'node:events';
+import { type EventEmitter, once } from 'node:events';
 import { createRequire } from 'node:module';
 import path from 'node:path';
 import { TOOLS } from '@quorate/testkit/common/tools';
-import { type JobQueue, type Jobs, PAYLOAD, TTL_MS, WINDOW_MS } from './rows.js';
+import { type JobQueue, type Jobs, type Messaging, PAYLOAD, TTL_MS, WINDOW_MS } from './rows.js';
 
 export const REDIS_SERVER: string = path.join(TOOLS, 'redis', 'bin', 'redis-server');
 
 type Closable = { close(): Promise<void> };
+type Command = 'get' | 'set' | 'script' | 'evalsha' | 'dbsize' | 'info' | 'publish' | 'subscribe';
+type RedisClient = EventEmitter & Record<Command, (...given: unknown[]) => Promise<unknown>> & { disconnect(): void };
 
 /** The little that this file uses of each library. */
 interface Libraries {
-  ioredis: new (
-    options: object,
-  ) => Record<'get' | 'set' | 'script' | 'evalsha' | 'dbsize', (...given: unknown[]) => Promise<unknown>>;
+  ioredis: new (options: object) => RedisClient;
   redlock: new (
     clients: object[],
     options: object,
@@ -45,13 +45,19 @@ export function libraryVersions(): string {
     .join(', ');
 }
 
+export interface RedisProcess {
+  readonly pid: number;
+  readonly stop: () => Promise<void>;
+}
+
 /** Starts a server that syncs every write, as a member does. */
-export async function startRedis(
-  dir: string,
-  port: number,
-): Promise<{ readonly pid: number; readonly stop: () => Promise<void> }> {
+export function startRedis(dir: string, port: number, more: readonly string[] = []): Promise<RedisProcess> {
   const settings = { bind: '127.0.0.1', port, dir, save: '', appendonly: 'yes', appendfsync: 'always' };
   const flags = Object.entries(settings).flatMap(([name, value]) => [`--${name}`, String(value)]);
+  return spawnRedis([...flags, ...more], 'Ready to accept');
+}
+
+export async function spawnRedis(flags: readonly string[], readyText: string): Promise<RedisProcess> {
   const server = spawn(REDIS_SERVER, flags, { stdio: ['ignore', 'pipe', 'inherit'] });
   const exited = once(server, 'exit');
   let log = '';
@@ -59,7 +65,7 @@ export async function startRedis(
     exited.then(() => reject(new Error(`redis-server has ended:\n${log}`)), reject);
     server.stdout.on('data', (chunk: Buffer) => {
       log += chunk.toString();
-      if (log.includes('Ready to accept')) resolve();
+      if (log.includes(readyText)) resolve();
     });
   });
   const stop = async (): Promise<void> => {
@@ -73,7 +79,7 @@ function connectionTo(port: number): object {
   return { host: '127.0.0.1', port, maxRetriesPerRequest: null };
 }
 
-export function redisClient(port: number): InstanceType<Libraries['ioredis']> {
+export function redisClient(port: number): RedisClient {
   return new (library('ioredis'))(connectionTo(port));
 }
 
@@ -97,7 +103,27 @@ export function redis(port: number): Jobs {
     lockAndRelease: async (name) => await (await locks.lock(name, 10_000)).unlock(),
     limit,
     fixedWindow: limit,
+    channel: (name) => redisChannel(name, connectionTo(port)),
     queue: (name) => bullQueue(name, connectionTo(port)),
+  };
+}
+
+export function redisChannel(name: string, connection: object): Messaging {
+  // ioredis prints each failed attempt to reconnect, unless the error has a listener.
+  const connect = (): RedisClient => new (library('ioredis'))(connection).on('error', () => {});
+  const publisher = connect();
+  const clients = [publisher];
+  return {
+    publish: (text) => publisher.publish(name, text),
+    async subscribe(listener) {
+      const client = connect().on('message', (_: string, text: string) => listener(text));
+      clients.push(client);
+      await client.subscribe(name);
+    },
+    close() {
+      for (const client of clients) client.disconnect();
+      return Promise.resolve();
+    },
   };
 }
 

@@ -10,6 +10,13 @@ export interface JobQueue {
   close(): Promise<void>;
 }
 
+export interface Messaging {
+  publish(text: string): Promise<unknown>;
+  /** Starts a subscriber with its own connection. */
+  subscribe(listener: (text: string) => void): Promise<void>;
+  close(): Promise<unknown>;
+}
+
 /** The calls of one system, through the libraries that its users would choose. */
 export interface Jobs {
   read(key: string): Promise<unknown>;
@@ -22,10 +29,13 @@ export interface Jobs {
   /** Like limit(), in a window that ends at a fixed time. */
   fixedWindow(name: string, count: number): Promise<unknown>;
   queue(name: string): Promise<JobQueue>;
+  channel(name: string): Messaging;
 }
 
 /** The value of a write or a job: about 240 bytes as JSON. */
 export const PAYLOAD = { to: 'reader@example.com', text: 'x'.repeat(200) } as const;
+export const MESSAGE: string = 'x'.repeat(240);
+export const SUBSCRIBERS = 3;
 export const TTL_MS = 600_000;
 export const WINDOW_MS = 60_000;
 /** Pause after a job in milliseconds, in which its worker records the result. */
@@ -102,6 +112,47 @@ function working(parallel: number, perMs: number, workers = 1): Measure {
     });
 }
 
+/** Gives `use` a function that publishes, and one that waits until every subscriber has all messages so far. */
+function withSubscribers(
+  use: (publish: () => Promise<unknown>, delivered: () => Promise<unknown>, ms: number) => Promise<number>,
+): Measure {
+  return async (jobs, name, ms) => {
+    const [channel, listeners] = [jobs.channel(name), new EventEmitter()];
+    let due = 0;
+    const publish = (): Promise<unknown> => {
+      due += SUBSCRIBERS;
+      return channel.publish(MESSAGE);
+    };
+    const listener = (): unknown => --due === 0 && listeners.emit('last');
+
+    try {
+      for (let n = 0; n < SUBSCRIBERS; n++) await channel.subscribe(listener);
+      return await use(publish, async () => due > 0 && (await once(listeners, 'last')), ms);
+    } finally {
+      await channel.close();
+    }
+  };
+}
+
+function publishing(callers: number): Measure {
+  return withSubscribers(async (publish, delivered, ms) => {
+    const start = performance.now();
+    const published = (await rate(callers, ms, publish)) * (performance.now() - start);
+    await delivered();
+    return published / (performance.now() - start);
+  });
+}
+
+/** Returns the median microseconds until a lone message has reached every subscriber. */
+const delivering: Measure = withSubscribers(async (publish, delivered, ms) => {
+  const times: number[] = [];
+  for (const end = performance.now() + ms; performance.now() < end; await sleep(IDLE_MS)) {
+    const start = performance.now();
+    await Promise.all([publish(), delivered().then(() => times.push(1000 * (performance.now() - start)))]);
+  }
+  return median(times);
+});
+
 export const ROWS: Readonly<Record<string, Measure>> = {
   'read, 64 at once': async (jobs, name, ms) => {
     await jobs.write(name);
@@ -121,11 +172,14 @@ export const ROWS: Readonly<Record<string, Measure>> = {
   'work jobs, one at a time': working(1, 1),
   'work jobs, 64 at once': working(64, 5),
   'work jobs, 16 workers of 4': working(4, 5, 16),
+  'publish to 3 subscribers, 64 at once': publishing(64),
+  'publish to 3 subscribers, 1,024 at once': publishing(1024),
 };
 
 export const TIME_ROWS: Readonly<Record<string, Measure>> = {
   'from add() to the handler, 1 idle worker': reaching(1),
   'from add() to the handler, 16 idle workers': reaching(16),
+  'from publish() to the last of 3 subscribers': delivering,
 };
 
 const WARM_UPS_MAX = 8;
