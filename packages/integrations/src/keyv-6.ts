@@ -6,6 +6,7 @@
  */
 import { type Operation, op } from '@quorate/api';
 import { type PrefixedStore, ttlOptions } from './prefixed-store.js';
+import { EXTENT } from './waiting-calls.js';
 
 /** Keyv 5's default namespace. */
 const DEFAULT_NAMESPACE = 'keyv';
@@ -23,19 +24,28 @@ export class Namespace {
     this.#legacyPrefix = name ? `/${name}::` : '/';
   }
 
-  async get(key: string): Promise<string | undefined> {
-    const [current, legacy] = await (await this.#keys.store).kv.getMany(this.#storeKeysOf(key));
-    return (legacy ?? current)?.value.toString();
+  get(key: string): Promise<string | undefined> {
+    const read = async (): Promise<string | undefined> => {
+      const [current, legacy] = await (await this.#keys.store).kv.getMany(this.#storeKeysOf(key));
+      return (legacy ?? current)?.value.toString();
+    };
+    return (
+      this.#keys.order.readAfterWrites(this.#currentPrefix + key, read)?.then((value) => value?.toString()) ?? read()
+    );
   }
 
   async set(key: string, value: string, ttlMs: number = Infinity): Promise<void> {
     const [current, ...legacy] = this.#storeKeysOf(key);
-    const put = op.put(current, value, ttlOptions(ttlMs));
-    await this.#write([put, ...legacy.map((storeKey) => op.delete(storeKey))]);
+    const send = async (previous: boolean): Promise<boolean> => {
+      const put = op.put(current, value, { previous, ...ttlOptions(ttlMs) });
+      return await this.#write([put, ...legacy.map((storeKey) => op.delete(storeKey))]);
+    };
+    await this.#keys.order.write(this.#currentPrefix + key, { extent: EXTENT.all, value, send });
   }
 
   delete(key: string): Promise<boolean> {
-    return this.#write(this.#storeKeysOf(key).map((storeKey) => op.delete(storeKey)));
+    const send = (): Promise<boolean> => this.#write(this.#storeKeysOf(key).map((storeKey) => op.delete(storeKey)));
+    return this.#keys.order.write(this.#currentPrefix + key, { extent: EXTENT.all, send });
   }
 
   async clear(): Promise<void> {
@@ -69,7 +79,7 @@ export class Namespace {
     for await (const [key, value] of this.#keys.scan(start)) yield [key.slice(start.length), value.toString()];
   }
 
-  /** Resolves with whether a key was deleted. */
+  /** Resolves with whether a key was deleted, or a put returned a previous value. */
   async #write(operations: readonly Operation[]): Promise<boolean> {
     const { results } = await this.#keys.write((store) =>
       store
@@ -77,6 +87,8 @@ export class Namespace {
         .do(...operations)
         .commit(),
     );
-    return results.some((result) => 'deleted' in result && result.deleted > 0);
+    return results.some((result) =>
+      result.kind === 'put' ? result.previous !== undefined : 'deleted' in result && result.deleted > 0,
+    );
   }
 }

@@ -1,5 +1,5 @@
 /** The entry point `quorate/keyv`. Each of Keyv's namespaces gets a folder below the prefix. */
-import type { Store } from '@quorate/api';
+import type { Store, StoreError } from '@quorate/api';
 import { checks } from '@quorate/api/arguments';
 import { invalid } from '@quorate/api/common';
 import { Namespace } from './keyv-6.js';
@@ -31,6 +31,7 @@ export class KeyvStore {
   #isAttaching = false;
   /** The number of Keyv 6 instances that use this store. */
   #keyv6Count = 0;
+  #hasWarnedOfSize = false;
   /** Callback that on() runs after a Keyv 6 has checked which methods this store has. */
   #afterInspection: (() => void) | undefined;
 
@@ -66,7 +67,19 @@ export class KeyvStore {
 
   async set(key: string, value: string, ttlMs?: number): Promise<void> {
     const [keys, name] = this.#locate(key);
-    await keys.set(name, checks.text('the serialized value', value), ttlMs ?? undefined);
+    try {
+      await keys.set(name, checks.text('the serialized value', value), ttlMs ?? undefined);
+    } catch (error) {
+      // Keyv swallows the error. The old value is not deleted, because Keyv may be its only storage.
+      if ((error as Partial<StoreError> | undefined)?.code === 'request-too-large' && !this.#hasWarnedOfSize) {
+        this.#hasWarnedOfSize = true;
+        const problem = `the value of ${JSON.stringify(key)} is too large to store (${Buffer.byteLength(value)} bytes)`;
+        process.emitWarning(`${problem}, so the key keeps any older value: compress or split it`, {
+          code: 'QUORATE_KEYV',
+        });
+      }
+      throw error;
+    }
   }
 
   async delete(key: string): Promise<boolean> {

@@ -1,7 +1,9 @@
 /** The base of all adapters: access to the keys under one prefix, in a store that may be opened lazily. */
-import type { Store } from '@quorate/api';
+import type { Bytes, PutResult, Store } from '@quorate/api';
 import { checks, type OptionChecks, TTL_MS_MAX } from '@quorate/api/arguments';
 import { withFallback } from '@quorate/api/common';
+import { KeyOrder } from './key-order.js';
+import { EXTENT } from './waiting-calls.js';
 
 export interface AdapterOptions {
   /** The beginning of every key that the adapter writes. */
@@ -16,10 +18,12 @@ const checkStore = checks.kind<Store>(
   (value) => typeof (value as Partial<Store> | undefined)?.txn === 'function',
 );
 
+export type Created = Pick<PutResult, 'created'>;
 type WriteAttempt<Result> = (store: Store) => Promise<Result>;
 
 export class PrefixedStore {
   readonly prefix: string;
+  readonly order: KeyOrder = new KeyOrder(() => this.store);
   readonly #open: () => Store | PromiseLike<Store>;
   #store: Promise<Store> | undefined;
 
@@ -53,36 +57,44 @@ export class PrefixedStore {
     return (await withFallback(store, {}, (_, isRepeated) => (isRepeated ? repeat : send)(store), 1)).result;
   }
 
-  async get(key: string): Promise<Buffer | undefined> {
-    return (await (await this.store).kv.get(this.prefix + key))?.value;
+  get(key: string): Promise<Buffer | undefined> {
+    const waiting = this.order.readAfterWrites(key, () => this.#read(key));
+    return waiting?.then((value) => (value === undefined ? value : Buffer.from(value))) ?? this.#read(key);
   }
 
   async has(key: string): Promise<boolean> {
+    const waiting = this.order.readAfterWrites(key, () => this.#read(key));
+    if (waiting !== undefined) return (await waiting) !== undefined;
     return (await (await this.store).kv.range({ key: this.prefix + key, countOnly: true })).count > 0;
   }
 
-  /** Writes a value, or deletes the key if `ttlMs` is not positive. After a lost response, `repeat` runs instead of a second put. */
-  async set(
-    key: string,
-    value: string | Uint8Array,
-    ttlMs: number = Infinity,
-    repeat?: WriteAttempt<unknown>,
-  ): Promise<void> {
-    if (ttlMs <= 0) await this.delete(key);
-    else await this.write(({ kv }) => kv.put(this.prefix + key, value, ttlOptions(ttlMs)), repeat);
+  async #read(key: string): Promise<Buffer | undefined> {
+    return (await (await this.store).kv.get(this.prefix + key))?.value;
   }
 
-  async delete(key: string): Promise<boolean> {
-    return (await this.write(({ kv }) => kv.delete(this.prefix + key))).deleted > 0;
+  /** Writes a value, or deletes the key if `ttlMs` is not positive. After a lost response, `repeat` runs instead of a second put. */
+  set(key: string, given: Bytes, ttlMs: number = Infinity, repeat?: WriteAttempt<Created>): Promise<unknown> {
+    if (ttlMs <= 0) return this.delete(key);
+    // The caller may reuse its bytes while the write waits.
+    const value = typeof given === 'string' ? given : checks.bytes('value', given);
+    const put: WriteAttempt<Created> = ({ kv }) => kv.put(this.prefix + key, value, ttlOptions(ttlMs));
+    const send = (): Promise<boolean> => this.write(put, repeat).then(({ created }) => !created);
+    return this.order.write(key, { extent: EXTENT.all, value, send });
+  }
+
+  delete(key: string): Promise<boolean> {
+    const send = async (): Promise<boolean> => (await this.write(({ kv }) => kv.delete(this.prefix + key))).deleted > 0;
+    return this.order.write(key, { extent: EXTENT.all, send });
   }
 
   /** Deletes the keys that begin with `subPrefix`. */
   async clear(subPrefix: string): Promise<void> {
-    await this.write(({ kv }) => kv.deleteRange({ prefix: this.prefix + subPrefix }));
+    await this.order.clear(() => this.write(({ kv }) => kv.deleteRange({ prefix: this.prefix + subPrefix })));
   }
 
   /** Yields the keys that begin with `subPrefix`, and their values. */
   async *scan(subPrefix: string, keysOnly: boolean = false): AsyncGenerator<[string, Buffer], void, undefined> {
+    await this.order.settled();
     for await (const { key, value } of (await this.store).kv.scan({ prefix: this.prefix + subPrefix, keysOnly })) {
       yield [key.toString().slice(this.prefix.length), value];
     }

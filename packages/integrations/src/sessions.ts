@@ -1,7 +1,8 @@
 /** Web sessions as JSON, one key each. A key expires with its session's cookie. */
 import { op, type Store, when } from '@quorate/api';
 import { checks, type OptionChecks } from '@quorate/api/arguments';
-import { ADAPTER_CHECKS, type AdapterOptions, PrefixedStore, ttlOptions } from './prefixed-store.js';
+import { ADAPTER_CHECKS, type AdapterOptions, type Created, PrefixedStore, ttlOptions } from './prefixed-store.js';
+import { EXTENT } from './waiting-calls.js';
 
 export interface SessionStoreOptions extends AdapterOptions {
   /** The beginning of every session's key. Default: `sessions/`. */
@@ -40,12 +41,12 @@ export class WebSessions<Session extends StoredSession> {
 
   async set(id: string, session: Session): Promise<void> {
     // A retry may come seconds later, so it creates no session: the user may have logged out meanwhile.
-    const repeat = async (store: Store): Promise<void> => {
+    const repeat = async (store: Store): Promise<Created> => {
       for (;;) {
         const outcome = await this.#tryUpdate(store, id, () => session);
         if (outcome === 'declined') throw new Error('the session does not exist');
         // Retry after a conflict: the concurrent write may be a touch(), which stores the old data again.
-        if (outcome === 'written') return;
+        if (outcome === 'written') return { created: false };
       }
     };
     await this.keys.set(id, JSON.stringify(session), this.#ttlMsOf(session), repeat);
@@ -57,8 +58,11 @@ export class WebSessions<Session extends StoredSession> {
   async replace(id: string, session: Session): Promise<void> {
     const key = this.keys.prefix + id;
     const ttlMs = this.#ttlMsOf(session);
-    const change = ttlMs <= 0 ? op.delete(key) : op.put(key, JSON.stringify(session), ttlOptions(ttlMs));
-    await this.keys.write((store) => store.txn().when(when.exists(key)).do(change).commit());
+    if (ttlMs <= 0) return void (await this.keys.delete(id));
+    const put = op.put(key, JSON.stringify(session), ttlOptions(ttlMs));
+    const send = async (): Promise<boolean> =>
+      (await this.keys.write((store) => store.txn().when(when.exists(key)).do(put).commit())).succeeded;
+    await this.keys.order.write(id, { extent: EXTENT.existingValue, send });
   }
 
   /**
@@ -66,10 +70,13 @@ export class WebSessions<Session extends StoredSession> {
    * request has destroyed meanwhile stays destroyed.
    */
   async update(id: string, change: Change<Session>): Promise<boolean> {
-    for (;;) {
-      const outcome = await this.keys.write((store) => this.#tryUpdate(store, id, change));
-      if (outcome !== 'overtaken') return outcome === 'written';
-    }
+    const send = async (): Promise<boolean> => {
+      for (;;) {
+        const outcome = await this.keys.write((store) => this.#tryUpdate(store, id, change));
+        if (outcome !== 'overtaken') return outcome === 'written';
+      }
+    };
+    return await this.keys.order.write(id, { extent: EXTENT.unknown, send });
   }
 
   /**
@@ -77,7 +84,9 @@ export class WebSessions<Session extends StoredSession> {
    * it, and a browser's parallel requests would otherwise retry against each other.
    */
   async touch(id: string, cookie: Session['cookie']): Promise<void> {
-    await this.keys.write((store) => this.#tryUpdate(store, id, (stored) => ({ ...stored, cookie })));
+    const send = async (): Promise<boolean> =>
+      (await this.keys.write((store) => this.#tryUpdate(store, id, (stored) => ({ ...stored, cookie })))) === 'written';
+    await this.keys.order.write(id, { extent: EXTENT.expiry, send });
   }
 
   async all(): Promise<Record<string, Session>> {
@@ -94,6 +103,7 @@ export class WebSessions<Session extends StoredSession> {
   }
 
   async count(): Promise<number> {
+    await this.keys.order.settled();
     return (await (await this.keys.store).kv.range({ prefix: this.keys.prefix, countOnly: true })).count;
   }
 

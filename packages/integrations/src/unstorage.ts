@@ -45,8 +45,13 @@ export function storageDriver(
   const { prefix = 'unstorage/', ttlMs } = checks.optionsOf('storageDriver', options, OPTIONS);
   const keys = new PrefixedStore(store, prefix);
   const watches = new Set<() => void>();
-  const set: StorageDriver['setItemRaw'] = (key, value, given) =>
-    keys.set(key, value instanceof ArrayBuffer ? new Uint8Array(value) : value, given?.ttl ? given.ttl * 1000 : ttlMs);
+  const set: StorageDriver['setItemRaw'] = async (key, value, given) => {
+    await keys.set(
+      key,
+      value instanceof ArrayBuffer ? new Uint8Array(value) : value,
+      given?.ttl ? given.ttl * 1000 : ttlMs,
+    );
+  };
   return {
     name: 'quorate',
     flags: { ttl: true },

@@ -44,14 +44,15 @@ test('a repeated write does not bring back a session that was destroyed after th
   assert.deepEqual([await store.kv.get('sessions/a'), error], [undefined, LOST]);
 });
 
-test('a repeated write is stored although another request prolongs the session meanwhile', async (t) => {
+test('a repeated write is stored although another process prolongs the session meanwhile', async (t) => {
   const store = storeForUser(t, 'sessions/');
   const sessions = new SessionStore(store);
   await store.kv.put('sessions/a', JSON.stringify({ ...SESSION, user: 'anna' }));
   const get = store.kv.get.bind(store.kv);
   const overtaken: typeof get = async (key) => {
     const found = await get(key);
-    await promisify(sessions.touch.bind(sessions))('a', SESSION);
+    const other = new SessionStore(store);
+    await promisify(other.touch.bind(other))('a', SESSION);
     return found;
   };
   t.mock.method(store.kv, 'put', lose, { times: 1 });

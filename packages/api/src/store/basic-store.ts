@@ -93,6 +93,11 @@ export class BasicStore {
     return this.#closing.signal;
   }
 
+  /** The deadline in milliseconds of a call that has none of its own. @internal */
+  get defaultDeadlineMs(): number {
+    return this.#backend.callTimeoutMs ?? Infinity;
+  }
+
   /** A signal that is aborted once the store accepts no more calls. @internal */
   get closed(): AbortSignal {
     return this.#backend.closed;

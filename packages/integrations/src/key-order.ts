@@ -1,0 +1,71 @@
+/**
+ * Keeps the order of an adapter's calls for each key, with one write in flight. The adapted libraries were written for
+ * one Redis connection, which keeps that order, while a store's retries do not.
+ */
+import { type Bytes, bounded, type Store } from '@quorate/api';
+import { type KeyRead, type KeyWrite, WaitingCalls } from './waiting-calls.js';
+
+export class KeyOrder {
+  readonly #store: () => Promise<Store>;
+  /** For each key with a write in flight: the end of that write, or the calls that wait for it. */
+  readonly #pending = new Map<string, Promise<void> | WaitingCalls>();
+  /** Resolves when the latest clear() has ended. */
+  #clearing: Promise<void> | undefined;
+
+  constructor(store: () => Promise<Store>) {
+    this.#store = store;
+  }
+
+  write(key: string, write: KeyWrite): Promise<boolean> {
+    const waiting = this.#callsOf(key);
+    if (waiting !== undefined) return waiting.add(write);
+
+    const result = write.send(false);
+    const forget = (): void => this.#forget(key, ended);
+    const ended = result.then(forget, forget);
+    this.#pending.set(key, ended);
+    return result;
+  }
+
+  /** Reads after the key's pending writes, or returns undefined if there are none. Several calls may get one value. */
+  readAfterWrites(key: string, read: KeyRead): Promise<Bytes | undefined> | undefined {
+    return this.#callsOf(key)?.add(undefined, read);
+  }
+
+  /** Resolves when all writes that were called so far have settled. */
+  async settled(): Promise<void> {
+    const waits = Array.from(this.#pending.keys(), async (key) => await this.#callsOf(key)?.add());
+    await Promise.all([Promise.resolve(this.#clearing), ...waits]);
+  }
+
+  /** Runs a deletion of many keys after all earlier writes, and before all later calls. */
+  async clear(send: () => Promise<unknown>): Promise<void> {
+    const earlier = Array.from(this.#pending.values(), (one) => (one instanceof WaitingCalls ? one.ended : one));
+    this.#pending.clear();
+
+    let isAbandoned = false;
+    const result = Promise.all([Promise.resolve(this.#clearing), ...earlier]).then(() => isAbandoned || send());
+    const end = (): void => {
+      if (this.#clearing === clearing) this.#clearing = undefined;
+    };
+    const clearing = result.then(end, end);
+    this.#clearing = clearing;
+
+    const store = await this.#store();
+    const limited = bounded(store.clock, { deadlineMs: store.defaultDeadlineMs }, 'unknown', () => result);
+    await store.task(limited).finally(() => (isAbandoned = true));
+  }
+
+  /** Returns undefined if a call for this key need not wait. */
+  #callsOf(key: string): WaitingCalls | undefined {
+    const earlier = this.#pending.get(key) ?? this.#clearing;
+    if (earlier === undefined || earlier instanceof WaitingCalls) return earlier;
+    const calls: WaitingCalls = new WaitingCalls(earlier, this.#store(), () => this.#forget(key, calls));
+    this.#pending.set(key, calls);
+    return calls;
+  }
+
+  #forget(key: string, ended: unknown): void {
+    if (this.#pending.get(key) === ended) this.#pending.delete(key);
+  }
+}

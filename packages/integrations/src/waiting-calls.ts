@@ -1,0 +1,115 @@
+/**
+ * The calls that wait for an earlier write of their key. A write replaces the earlier ones whose effect it would
+ * overwrite, and reads share a request, so a hot key needs few requests.
+ */
+import { type Bytes, type Store, StoreError } from '@quorate/api';
+
+/** The part of an entry that a write overwrites. Each part includes those with lower numbers, except `unknown`. */
+export const EXTENT = { unknown: 0, expiry: 1, existingValue: 2, all: 3 } as const;
+
+export interface KeyWrite {
+  readonly extent: number;
+  /** The entry after a write of the extent `all`, or undefined if that is a deletion. */
+  readonly value?: Bytes;
+  /** Resolves with the call's result. For the extent `all`, that is whether the entry existed, if a deletion asks. */
+  readonly send: (hasDeletion: boolean) => Promise<boolean>;
+}
+
+export type KeyRead = () => Promise<Bytes | undefined>;
+
+interface Call {
+  readonly write: KeyWrite | undefined;
+  readonly read: KeyRead | undefined;
+  resolve(result: unknown): void;
+  reject(error: unknown): void;
+  ticks: number;
+}
+
+/** Ticks of one timer within a call's deadline. A timer for each call would slow a hot key down. */
+const DEADLINE_TICKS = 20;
+
+export class WaitingCalls {
+  /** Resolves when no call is left. */
+  readonly ended: Promise<void>;
+  readonly #calls = new Set<Call>();
+
+  /** Sends the calls once `earlier` has resolved, and then calls `onEmpty`. */
+  constructor(earlier: Promise<void>, store: Promise<Store>, onEmpty: () => void) {
+    this.ended = this.#sendAll(earlier, onEmpty);
+    store.then((opened) => opened.task(this.#expireCalls(opened))).catch(() => {});
+  }
+
+  /** Adds a write or a read. A call with neither only waits for the earlier writes. */
+  add<Result>(write?: KeyWrite, read?: KeyRead): Promise<Result> {
+    return new Promise((resolve, reject) => this.#calls.add({ write, read, resolve, reject, ticks: 0 }));
+  }
+
+  async #sendAll(earlier: Promise<void>, onEmpty: () => void): Promise<void> {
+    await earlier;
+    while (this.#calls.size > 0) {
+      const calls = [...this.#calls];
+      const firstWrite = calls.findIndex(({ write }) => write !== undefined);
+      const reads = calls.splice(0, firstWrite < 0 ? calls.length : firstWrite);
+      await Promise.all([this.#sendRead(reads), this.#sendWrite(calls)]);
+    }
+    onEmpty();
+  }
+
+  async #sendRead(calls: readonly Call[]): Promise<void> {
+    try {
+      const value = await calls.find(({ read }) => read !== undefined)?.read?.();
+      for (const call of calls) this.#take(call).resolve(value);
+    } catch (error) {
+      for (const call of calls) this.#take(call).reject(error);
+    }
+  }
+
+  /** Sends the latest write that replaces all before it. Settles those too, and the reads whose result they show. */
+  async #sendWrite(calls: readonly Call[]): Promise<void> {
+    let [last] = calls;
+    for (const call of calls) {
+      if (call.write?.extent === EXTENT.unknown) break;
+      if (call.write !== undefined && call.write.extent >= (last?.write?.extent ?? 0)) last = call;
+    }
+    if (last?.write === undefined) return;
+    const lastAt = calls.indexOf(last);
+    const nextWrite = calls.findIndex(({ write }, at) => write !== undefined && at > lastAt);
+    const covered = nextWrite < 0 ? calls : calls.slice(0, nextWrite);
+
+    try {
+      let exists = await last.write.send(covered.some(({ write }) => write?.extent === EXTENT.all && !write.value));
+      let known: KeyWrite | undefined;
+      for (const call of covered) {
+        if (call.write !== undefined) {
+          this.#take(call).resolve(exists);
+          known = call.write.extent === EXTENT.all ? call.write : undefined;
+          if (known !== undefined) exists = known.value !== undefined;
+        } else if (known !== undefined) this.#take(call).resolve(known.value);
+      }
+    } catch (error) {
+      // An oversized value or a full store refuses only this write, and the earlier ones still get their turn.
+      const isOwn = error instanceof StoreError && (error.kind === 'invalid' || error.kind === 'no-space');
+      for (const call of isOwn ? [last] : covered) if (call.write !== undefined) this.#take(call).reject(error);
+    }
+  }
+
+  async #expireCalls({ clock, defaultDeadlineMs }: Store): Promise<void> {
+    const tick = (): void => {
+      for (const call of this.#calls) {
+        if (++call.ticks < DEADLINE_TICKS) continue;
+        const outcome = call.write === undefined ? 'rejected' : 'unknown';
+        this.#take(call).reject(new StoreError('timeout', outcome, `no response within ${defaultDeadlineMs} ms`));
+      }
+      stop = clock.after(defaultDeadlineMs / DEADLINE_TICKS, tick);
+    };
+    let stop = defaultDeadlineMs === Infinity ? undefined : clock.after(defaultDeadlineMs / DEADLINE_TICKS, tick);
+
+    await this.ended;
+    stop?.();
+  }
+
+  #take(call: Call): Call {
+    this.#calls.delete(call);
+    return call;
+  }
+}

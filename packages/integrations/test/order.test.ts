@@ -1,0 +1,95 @@
+/** Tests that the adapters keep the order of one key's calls, on a network that reorders requests. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { promisify } from 'node:util';
+import { testStore } from '@quorate/replica/test-store';
+import type { SessionData } from 'express-session';
+import { SessionStore } from '../src/express-session.js';
+import { SessionStore as FastifyStore } from '../src/fastify-session.js';
+import { KeyvStore } from '../src/keyv.js';
+import { storageDriver } from '../src/unstorage.js';
+
+const SEEDS = Array.from({ length: 20 }, (_, n) => n + 1);
+const sessionOf = (cart: number, originalMaxAge: number | null = null) =>
+  ({ cart, cookie: { originalMaxAge } }) as SessionData;
+
+for (const version of [5, 6]) {
+  test(`unawaited calls of Keyv ${version} give the results of a Map`, async () => {
+    for (const seed of SEEDS) {
+      const store = testStore({ seed, delayMs: 20 });
+      const cache = new KeyvStore(store);
+      if (version === 6) Reflect.get(cache, 'capabilities');
+      cache.on();
+
+      const model = new Map<string, string>();
+      const calls: (readonly [Promise<unknown>, unknown])[] = [];
+      for (let n = 0; n < 30; n++) {
+        const [key, choice] = [store.random() < 0.5 ? 'a' : 'b', store.random()];
+        if (choice < 0.6) calls.push([cache.set(key, `${n}`), void model.set(key, `${n}`)]);
+        else if (choice < 0.95) calls.push([cache.delete(key), model.delete(key)]);
+        else calls.push([cache.clear(), model.clear()]);
+        if (n % 7 === 0) await store.clock.advance(15);
+      }
+      for (const key of 'ab') calls.push([cache.get(key), model.get(key)]);
+
+      await store.clock.advance(5_000);
+      for (const [result, expected] of calls) assert.equal(await result, expected, `seed ${seed}`);
+      for (const key of 'ab') {
+        assert.equal((await Promise.all([cache.get(key), store.clock.advance(100)]))[0], model.get(key));
+      }
+    }
+  });
+}
+
+test('sessions and unstorage end with the last value', async () => {
+  for (const seed of SEEDS) {
+    const store = testStore({ seed, delayMs: 20 });
+    const [express, fastify, driver] = [new SessionStore(store), new FastifyStore(store), storageDriver(store)];
+    fastify.set('f', sessionOf(0), assert.ifError);
+    for (const cart of [1, 2, 3]) {
+      express.set('e', sessionOf(cart), assert.ifError);
+      express.touch('e', sessionOf(0, cart), assert.ifError);
+      fastify.compareAndSet('f', 'f', sessionOf(cart), assert.ifError);
+      void driver.setItem('u', `${cart}`);
+    }
+
+    const reads = [promisify(express.get.bind(express))('e'), promisify(fastify.get.bind(fastify))('f')];
+    const all = Promise.all([...reads, driver.getKeys().then(([key = '']) => driver.getItem(key))]);
+    await store.clock.advance(5_000);
+    assert.deepEqual(await all, [sessionOf(3, 3), sessionOf(3), '3']);
+  }
+});
+
+test('64 writes of one key take two requests, and close() waits for them', async () => {
+  const store = testStore();
+  const [driver, other] = [storageDriver(store), store.another()];
+  await driver.getItem('a');
+  const writes = Array.from({ length: 64 }, (_, n) => driver.setItem('a', `${n}`));
+  await Promise.all([store.close(), ...writes]);
+
+  const found = await other.kv.get('unstorage/a');
+  assert.deepEqual([String(found?.value), found?.version], ['63', 2]);
+});
+
+test('an oversized value fails alone, and causes one warning with its key', async (t) => {
+  const { mock } = t.mock.method(process, 'emitWarning', () => {});
+  const cache = new KeyvStore(testStore());
+  const large = 'x'.repeat(1_700_000);
+  const writes = Promise.allSettled(['1', '2', large, large].map((value) => cache.set('page', value)));
+
+  assert.equal(await cache.get('page'), '2');
+  assert.equal((await writes).map(({ status }) => status).join(), 'fulfilled,fulfilled,rejected,rejected');
+  assert.equal(mock.callCount(), 1);
+  assert.match(String(mock.calls[0]?.arguments[0]), /"page" is too large/);
+});
+
+test('the deadline of a waiting call counts from that call', async (t) => {
+  const store = testStore();
+  Object.defineProperty(store, 'defaultDeadlineMs', { value: 1_000 });
+  t.mock.method(store.kv, 'put', () => new Promise((resolve) => store.clock.after(2_000, () => resolve({}))));
+  const cache = new KeyvStore(store);
+  void cache.set('a', '1');
+
+  const calls = [cache.set('a', '2'), cache.get('a'), cache.clear()];
+  await Promise.all([...calls.map((call) => assert.rejects(call, { code: 'timeout' })), store.clock.advance(1_000)]);
+});
