@@ -11,7 +11,7 @@ import type { LiveSettings } from '../../reload/live-settings.js';
 import { beforeBootstrap, checkRescuedFile } from '../before-bootstrap.js';
 import { writeBootstrapList } from '../bootstrap-list.js';
 import type { EtcdOptions } from '../etcd-options.js';
-import { joinCluster } from '../join.js';
+import { type JoinOptions, joinCluster } from '../join.js';
 import type { Log } from '../log.js';
 import { locateMembers } from '../moved-members.js';
 import type { PortSecurity } from '../open-tls.js';
@@ -101,27 +101,10 @@ export async function openMember(
   const onBootstrap = (members: readonly BootstrapPeer[]): void => writeBootstrapList(raftStoreDir, members);
   let rescued: Promise<string | undefined> | undefined;
   const checkRescued = (): Promise<string | undefined> => (rescued ??= checkRescuedFile(config, log, signal));
-  const join = async (request: JoinRequest): Promise<JoinResult | NewCluster> => {
-    let [advice, mayAnnounce, isCandidate, isJoining] = [undefined as string | undefined, false, found, true];
-    const announce = (): void => {
-      if (mayAnnounce && isJoining) api.enterNoCluster({ ...request, isCandidate });
-    };
-    const checked = checkRescued().then((refusal) => {
-      advice = refusal;
-      // A former member does not report itself as empty, or the others would count it towards a new cluster.
-      mayAnnounce = request.formerId === undefined && refusal === undefined;
-      announce();
-    });
-    await waitAtMost(RESCUE_CHECK_MS, checked);
-
-    const onWithdrawal = (): void => {
-      isCandidate = false;
-      announce();
-    };
+  const join = (request: JoinRequest): Promise<JoinResult | NewCluster> => {
     const readBackup = backupReader({ ...memberOptions(config), signal, trace: modules.trace }, modules.trace);
-    const plan = { found, expect, onBootstrap, readBackup, advice, onWithdrawal };
-    const joining = joinCluster(request, { ...plan, addresses, timeoutMs, log, signal, security, token });
-    return await joining.finally(() => (isJoining = false));
+    const plan = { found, expect, onBootstrap, readBackup, addresses, timeoutMs, log, signal, security, token };
+    return announceAndJoin(request, plan, api, checkRescued());
   };
   const options = { ...memberOptions(config), ...etcdOptions?.member } as Required<Pick<OpenOptions, GivenOption>>;
   const member = await modules.openMember({
@@ -156,6 +139,33 @@ export async function openMember(
   });
   if (runsAlone(config)) await requireSoleMember(member);
   return member;
+}
+
+/** Joins a cluster. Meanwhile the member reports itself as empty, unless the others must not count it towards a new one. */
+async function announceAndJoin(
+  request: JoinRequest,
+  plan: JoinOptions,
+  api: HttpApi,
+  rescueRefusal: Promise<string | undefined>,
+): Promise<JoinResult | NewCluster> {
+  let [isEmpty, isCandidate, isJoining] = [false, plan.found, true];
+  const announce = (): void => {
+    if (isEmpty && isJoining) api.enterNoCluster({ ...request, isCandidate });
+  };
+
+  let advice: string | undefined;
+  const checked = rescueRefusal.then((refusal) => {
+    advice = refusal;
+    isEmpty = request.formerId === undefined && refusal === undefined;
+    announce();
+  });
+  await waitAtMost(RESCUE_CHECK_MS, checked);
+
+  const onWithdrawal = (): void => {
+    isCandidate = false;
+    announce();
+  };
+  return await joinCluster(request, { ...plan, advice, onWithdrawal }).finally(() => (isJoining = false));
 }
 
 /** A member of a larger cluster that has no peer port would wait for a leader for ever. */
