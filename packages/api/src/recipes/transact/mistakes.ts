@@ -10,7 +10,7 @@ const MISTAKES = {
   read: (key: string) =>
     `reads ${key} outside the transaction, so the commit cannot detect a conflict: use tx.get() or tx.range(), and pass tx to helpers`,
   write: (key: string) =>
-    `writes ${key} outside the transaction. That write is never rolled back, and runs again on each retry: use tx.put() or tx.do() (for a job, with queue.prepare()), and pass tx to helpers`,
+    `writes ${key} outside the transaction. That write is never rolled back, and runs again on each retry: use tx.put() or tx.do() (for a job or a message, with prepare()), and pass tx to helpers`,
   overwritten: (key: string) =>
     `reads ${key} twice and then writes it twice, so the first write is lost: use tx.update(), also in Promise.all()`,
   permanent: (key: string) =>

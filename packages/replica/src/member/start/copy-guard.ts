@@ -16,7 +16,8 @@ const TIMEOUT_MS = { moved: 6_000, unmoved: 250 };
 /** Milliseconds to wait for a connection. A stalled original accepts one, and a machine that is gone does not. */
 const CONNECT_MS = 1_000;
 const COPY_ADVICE =
-  'For a staging cluster, restore a backup instead ("Move or copy a member" in docs/operating/membership.md). ' +
+  "For staging, restore a backup instead, and start it without the original's backup URL and join addresses " +
+  '("Make a copy for staging" in docs/operating/continuous-backup.md). ' +
   'To move the member, delete this copy, stop the original, and then copy its directory';
 
 interface StartingMember {
