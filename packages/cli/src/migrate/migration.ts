@@ -324,7 +324,9 @@ export class Migration {
 
   /** Applies a batch of watch events, up to and including revision `end`. */
   async #apply(batch: CopyBatch, { events, revision }: WatchBatch, end: number = Infinity): Promise<void> {
-    for (const event of events.toSorted((one, other) => byRevisionAndJobOrder(one.keyValue, other.keyValue))) {
+    for (const event of lastingEvents(events).toSorted((one, other) =>
+      byRevisionAndJobOrder(one.keyValue, other.keyValue),
+    )) {
       const { modRevision } = event.keyValue;
       if (modRevision > end) break;
       batch.complete(modRevision - 1);
@@ -422,4 +424,18 @@ function* chunkKeys(listed: readonly SourceKey[]): Generator<readonly SourceKey[
 
 function needsResync({ etcdName }: ClientError): boolean {
   return etcdName === 'Compacted' || etcdName === 'LeaseNotFound';
+}
+
+/** Leaves out the keys that one revision creates and deletes, as each message of a channel does. Each would cost a write. */
+function lastingEvents(events: readonly WatchEvent[]): readonly WatchEvent[] {
+  const lasting = new Set(events);
+  const created = new Map<string, WatchEvent>();
+  for (const event of events) {
+    const { key, modRevision, version } = event.keyValue;
+    const id = `${modRevision} ${key.toString('latin1')}`;
+    const put = created.get(id);
+    if (event.type === 'put' && version === 1) created.set(id, event);
+    else if (event.type === 'delete' && put !== undefined) for (const one of [put, event]) lasting.delete(one);
+  }
+  return [...lasting];
 }

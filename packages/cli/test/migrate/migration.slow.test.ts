@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
-import { Client, type KeyValue, op } from '@quorate/client';
+import { Client, ClientStore, type KeyValue, op } from '@quorate/client';
 import type { Member, MemberDoor } from '@quorate/replica';
 import { NO_LEASE, type RangeOperation, type Store } from '@quorate/store';
 import { doorWith, runEtcd, until } from '@quorate/testkit/servers/server';
@@ -346,4 +346,21 @@ test("a queue's group keeps its order, in the copy and in later changes", async 
     (one, other) => one.modRevision - other.modRevision || Number(one.value) - Number(other.value),
   );
   assert.deepEqual(names(line), ids);
+});
+
+test("a migration does not copy a channel's messages", async (t) => {
+  const { source, target, migrate } = await pair(t);
+  const cutOver = new AbortController();
+  await source.kv.put('first', '');
+  const migrating = migrate({ untilSynced: false, cutOver: cutOver.signal });
+  await until(async () => (await target.kv.get('first')) !== undefined);
+
+  await new ClientStore(source).channel('news').publish('hello');
+  await source.kv.put('news/last', '');
+  cutOver.abort();
+  await migrating;
+  for await (const { keyValue } of target.watch({ prefix: 'news', startRevision: 1 })) {
+    assert.equal(String(keyValue.key), 'news/last');
+    break;
+  }
 });
