@@ -62,10 +62,11 @@ export class ChannelRelay {
       this.#namespaces.emit(message.nsp, message);
     };
 
-    while (!signal.aborted) {
+    for (let isLate = false; !signal.aborted; isLate = true) {
       try {
         const channel = (await this.#source.store).channel(this.#name);
         await channel.subscribe(deliver, { signal, onError, onGap: this.#onGap });
+        if (isLate) Promise.resolve().then(this.#onGap).catch(onError);
         return;
       } catch (error) {
         if (!signal.aborted) onError(error);

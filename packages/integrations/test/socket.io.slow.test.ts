@@ -190,6 +190,7 @@ test('clients of one server hear each other while the store is down, at the star
 
   servers.run(0);
   await met(a, b);
+  await waitUntil(() => count(/may have missed/) === 2);
   a.socket.emit('say', 'up');
   await hears(b, ['up']);
 

@@ -95,6 +95,21 @@ test('a publisher in an outage fills its buffer, gets a clear error, and recover
   await news.publish(megabyte);
 });
 
+test('an aborted message ends its request, and holds up no later one', async () => {
+  const store = testStore();
+  const heard = await listen(store.another());
+  const abandon = new AbortController();
+  store.pause();
+  const aborted = assert.rejects(store.channel('news').publish('a', { signal: abandon.signal }), { code: 'cancelled' });
+  await store.clock.advance(1);
+
+  abandon.abort();
+  await aborted;
+  void store.channel('news').publish('b');
+  await store.clock.advance(1);
+  assert.equal(heard.at(-1), 'b');
+});
+
 test('a message whose schema hangs holds up later ones only until its deadline', async () => {
   const store = testStore();
   const heard = await listen(store);

@@ -21,6 +21,7 @@ const WRITE_KEYS_MAX = 64;
 interface Call {
   readonly name: string;
   readonly endMs: number;
+  readonly signal: AbortSignal | undefined;
   /** Undefined while a schema validates the message. */
   bytes: Uint8Array | undefined;
   isSent: boolean;
@@ -73,7 +74,7 @@ export class Publisher {
       done(error);
     };
     const endMs = clock.nowMs() + deadlineMs;
-    const call: Call = { name, endMs, bytes: undefined, isSent: false, stopTimer: undefined, settle };
+    const call: Call = { name, endMs, signal, bytes: undefined, isSent: false, stopTimer: undefined, settle };
     this.#calls.add(call);
 
     const giveUp = (code: 'timeout' | 'cancelled', text: string): void =>
@@ -130,10 +131,11 @@ export class Publisher {
     if (batch.length === 1) batch[0]?.stopTimer?.();
     const endMs = batch.reduce((latest, call) => Math.max(latest, call.endMs), -Infinity);
     const deadlineMs = Math.max(0, Math.ceil(endMs - this.#backend.clock.nowMs()));
+    const signal = batch.every((call) => call.signal === batch[0]?.signal) ? batch[0]?.signal : undefined;
 
     try {
       for (const call of batch) call.isSent = true;
-      await this.#backend.txn(publishingRequest(packetsOf(batch)), { deadlineMs });
+      await this.#backend.txn(publishingRequest(packetsOf(batch)), { deadlineMs, ...(signal && { signal }) });
       for (const call of batch) call.settle();
     } catch (error) {
       const mayConcernOne = error instanceof StoreError && (error.kind === 'denied' || error.kind === 'invalid');
