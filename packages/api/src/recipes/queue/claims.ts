@@ -297,7 +297,9 @@ export class Claims {
 
   /** Calls `write` with the lease for `done` keys, which detect duplicate ids. Jobs with random ids need no such key. */
   #withDoneLease(done: readonly DoneJob[], write: (lease: bigint) => Promise<TxnResult>): Promise<TxnResult> {
-    return done.every(({ job }) => job.randomId === true) ? write(0n) : this.#queue.doneLeases.use(() => ({}), write);
+    const { doneLeases } = this.#queue;
+    if (doneLeases === undefined || done.every(({ job }) => job.randomId === true)) return write(0n);
+    return doneLeases.use(() => ({}), write);
   }
 
   /** A write that grows the store may not use its reserved space, which the workers of all queues need to drain a full store. */
@@ -385,9 +387,10 @@ export class Claims {
   #finishOperations({ claim, job, resultRecord }: DoneJob, lease: bigint, next?: ChosenJob): readonly Operation[] {
     const keys = this.#keys;
     const { id } = claim;
+    const isRemembered = this.#queue.doneLeases !== undefined && job.randomId !== true;
     return [
       op.delete(keys.of('jobs', id)),
-      ...(job.randomId === true ? [] : [op.put(keys.of('done', id), job.token ?? '', { lease })]),
+      ...(isRemembered ? [op.put(keys.of('done', id), job.token ?? '', { lease })] : []),
       ...this.#resultOperations(id, resultRecord),
       ...this.#releaseOperations(claim),
       // If the group's next job is claimed too, that claim handles the group lock: a transaction may not both delete and put a key.

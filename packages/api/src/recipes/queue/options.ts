@@ -20,7 +20,10 @@ export interface QueueOptions<Type, Input = Type> {
   readonly attempts?: number;
   /** Time limit of an attempt in milliseconds. The handler's signal is then aborted, and the attempt fails. Default: none. */
   readonly timeoutMs?: number;
-  /** How long the given `id` of a completed job is kept for deduplication, in milliseconds. Default: one hour. */
+  /**
+   * How long workers keep the given `id` of a completed job for deduplication, in milliseconds. 0 frees the id at once.
+   * Default: one hour.
+   */
   readonly rememberMs?: number;
   /** How long a job is kept after its last attempt has failed, in milliseconds. Default: until it is retried or removed. */
   readonly keepFailedMs?: number;
@@ -39,7 +42,7 @@ export const QUEUE_CHECKS: OptionChecks<QueueOptions<unknown>> = {
   retryAfterMaxMs: checks.ttlMs(0),
   attempts: checks.integer(1),
   timeoutMs: checks.ttlMs(1),
-  rememberMs: checks.ttlMs(1_000),
+  rememberMs: (name, value) => (value === 0 ? 0 : checks.ttlMs(1_000)(`${name}, unless 0,`, value)),
   keepFailedMs: checks.ttlMs(1),
   keepDoneMs: checks.ttlMs(1),
   rateLimit: checks.record({ count: checks.integer(1, PERMITS_MAX), perMs: checks.ttlMs(1) }),
@@ -155,8 +158,8 @@ export interface QueueSettings<Type> {
   readonly keys: QueueKeys;
   /** Undefined without a schema. */
   readonly codec: Codec<unknown, Type> | undefined;
-  /** The leases of the `done` keys. */
-  readonly doneLeases: SharedLeases;
+  /** The leases of the `done` keys. Undefined if no id is remembered. */
+  readonly doneLeases: SharedLeases | undefined;
   readonly eviction: Eviction;
   readonly attempts: number;
   readonly timeoutMs: number | undefined;

@@ -140,7 +140,7 @@ export class Queue<Type, Input = Type> {
     }
     const keys = new QueueKeys(checks.name('name', name));
     const codec = schema && (schemaCodec(schema) as Codec<unknown, Type>);
-    const doneLeases = doneLeasesOf(store, keys, checked.rememberMs ?? HOUR_MS);
+    const doneLeases = checked.rememberMs === 0 ? undefined : doneLeasesOf(store, keys, checked.rememberMs ?? HOUR_MS);
     this.#store = store;
     this.#keys = keys;
     this.#queue = {

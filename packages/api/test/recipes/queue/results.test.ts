@@ -147,3 +147,24 @@ test('a rate limit counts claims, so a late response brings two handlers closer 
   const [firstMs = 0, secondMs = 0] = starts;
   assert.ok(secondMs - firstMs < perMs && secondMs - firstMs >= perMs - frozenMs - delayMs, starts.join());
 });
+
+test('with rememberMs: 0, an id is in use only until its job is done', async () => {
+  await using store = testStore();
+  const queue = store.queue<number>('q', { rememberMs: 0 });
+  await queue.add(1, { id: 'page' });
+  assert.equal((await queue.add(0, { id: 'page' })).added, false);
+
+  const runs: number[] = [];
+  void queue.work(({ value }, { completion }) => {
+    runs.push(value);
+    if (value === 2) completion.do(op.put('indexed', ''));
+  });
+  for (const edit of [2, 3]) {
+    await queue.finished('page');
+    await queue.add(edit, { id: 'page' });
+  }
+  await queue.finished('page');
+
+  assert.deepEqual(runs, [1, 2, 3]);
+  assert.throws(() => store.queue('q', { rememberMs: 60 }), /rememberMs, unless 0,.*from 1000/);
+});
