@@ -177,7 +177,11 @@ for (const mode of MODES) {
       }
       assert.deepEqual(attempts, [1, 2, 3]);
       assert.deepEqual(await queue.failed(), [
-        { id: (await queue.failed())[0]?.id, value: 'bad', error: 'the process ended before the job did' },
+        {
+          id: (await queue.failed())[0]?.id,
+          value: 'bad',
+          error: 'the process ended before the job did, or lost contact with the store',
+        },
       ]);
     });
 

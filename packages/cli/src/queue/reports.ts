@@ -99,7 +99,8 @@ export async function get(io: CliIo, name: string, id: string, options: ClientFl
   const rows = Object.entries(fields).flatMap(([field, value]) =>
     value === undefined ? [] : [[field, String(value)]],
   );
-  print(io, options, job, table(rows));
+  const stackRows = job.stack?.split('\n').map((line, at) => [at === 0 ? 'stack' : '', line]) ?? [];
+  print(io, options, job, table([...rows, ...stackRows]));
 }
 
 /** Returns a queue's counts, and fails for a name that nothing uses, which is most likely misspelt. */

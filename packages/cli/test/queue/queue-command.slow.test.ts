@@ -32,7 +32,10 @@ testModes('the queue commands show and change jobs', async (t, mode) => {
       await out('jobs', 'mail', '--state', 'failed'),
       /\na +failed +20\S+Z +-2 +1 +\{"to":"ada"\} +no\\nroute\n$/,
     );
-    assert.match(await out('get', 'mail', 'a'), /\nfailures +1 of 1\n/);
+    assert.match(
+      await out('get', 'mail', 'a'),
+      /\nfailures +1 of 1\n.*\nstack +AssertionError.*\n +at [^\n]*queue-command/s,
+    );
     const first = await run('jobs', 'mail', '--json', '--limit', '1');
     assert.deepEqual(
       [JSON.parse(first.out), first.err],

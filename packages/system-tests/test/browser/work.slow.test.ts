@@ -44,7 +44,8 @@ browserTest('a failed job is retried, and a worker finishes it', async ({ t, sto
   await page.getByRole('cell', { name: 'Ready' }).click();
   await page.getByRole('tab', { name: 'Failed 3', selected: true }).waitFor();
   await page.getByRole('table', { name: 'Failed jobs' }).getByRole('row').nth(1).press('Enter');
-  await page.getByLabel('Details').getByText(`broken ${HTML}`).waitFor();
+  await page.getByLabel('Details').getByText(`broken ${HTML}`, { exact: true }).waitFor();
+  await page.getByLabel('Details').getByText(`Error: broken ${HTML} at handler`).waitFor();
   await page
     .getByLabel('Details')
     .getByText(JSON.stringify(`value ${HTML}`))

@@ -115,3 +115,41 @@ for (const [release, server] of [
         values.flatMap((value) => [value, value]),
       );
   });
+
+for (const server of ['0.11.0', 'present'] as const) {
+  test(`workers of 0.11.0 share a queue that has stacks and rememberMs: 0, at a server of ${server}`, async (t) => {
+    const programs = new Programs();
+    const cluster = await programs.cluster([server]);
+    t.after(() => cluster.stop().finally(() => programs.remove()));
+    const member = cluster.member('node1');
+    member.start();
+    await member.waitReady();
+    await using oldStore = await (await programs.connectOf('0.11.0'))(member.address);
+    await using store = await connect(member.address);
+    const [old, ours] = [oldStore.queue('q'), store.queue('q', { rememberMs: 0 })];
+
+    const run = async (queue: typeof ours, error?: Error) => {
+      const stopping = new AbortController();
+      const working = queue.work(() => error && Promise.reject(error), { signal: stopping.signal });
+      const job = await ours.finished('page');
+      stopping.abort();
+      await working;
+      return job;
+    };
+
+    await old.add(1, { id: 'page', attempts: 1 });
+    assert.match((await run(ours, new Error('first')))?.stack ?? '', /^Error: first\n +at /);
+    assert.deepEqual(await old.failed(), [{ id: 'page', value: 1, error: 'first' }]);
+
+    await old.retry('page');
+    const failed = await run(old, new Error('second'));
+    assert.deepEqual([failed?.error, failed?.stack], ['second', undefined]);
+
+    // The worker that finishes a job decides whether its id is remembered.
+    await ours.retry('page');
+    await run(ours);
+    assert.equal((await old.add(2, { id: 'page' })).added, true);
+    await run(old);
+    assert.equal((await ours.add(3, { id: 'page' })).added, false);
+  });
+}

@@ -60,6 +60,8 @@ export interface Job extends JobText {
   readonly failures: number;
   readonly attempts?: number | undefined;
   readonly error?: string | undefined;
+  /** The error's stack trace. A list leaves it out. */
+  readonly stack?: string | undefined;
   readonly addedAt?: number | undefined;
   readonly failedAt?: number | undefined;
   readonly doneAt?: number | undefined;

@@ -9,7 +9,7 @@ import { octets } from '../../common/octets.js';
 import { type LinkedSignal, linkSignals } from '../../common/signals.js';
 import { JOB_TRACING } from '../../common/tracing.js';
 import { BasicStore } from '../../store/basic-store.js';
-import { messageWithCauses } from '../error-text.js';
+import { messageWithCauses, stackWithCauses } from '../error-text.js';
 import { callHook } from '../retry.js';
 import {
   earlierAttemptsOf,
@@ -231,7 +231,13 @@ export class Attempt<Type> {
     const failures = Math.max(1, before.failures + newFailures);
     const jobError = isJobError(error) ? error : undefined;
     const isLast = newFailures === 0 || jobError?.retry === false || failures >= (before.attempts ?? queue.attempts);
-    const job = { ...before, failures, error: messageWithCauses(error), failedAt: store.clock.dateMs() };
+
+    // The error of a crash or a time limit is the worker's own, so its stack says nothing about the handler.
+    const text = newFailures === 0 || error === this.#timeoutError ? undefined : stackWithCauses(error);
+    const failedAt = store.clock.dateMs();
+    const stack = text === undefined ? undefined : { at: failedAt, text };
+    const job = { ...before, failures, error: messageWithCauses(error), stack, failedAt };
+
     const pauseMs = backoffMs(failures - 1, queue.retryAfterMs, queue.retryAfterMaxMs);
     const retryAfterMs = isLast ? undefined : (jobError?.retryAfterMs ?? pauseMs);
     const outcome = retryAfterMs === undefined ? { keepMs: queue.keepFailedMs } : { retryAfterMs };

@@ -188,8 +188,7 @@ export class Claims {
     };
     const write = (lease: bigint): Promise<TxnResult> =>
       writeWithRecord(done.resultRecord, lease).catch((error: unknown) => {
-        const lacksSpace = error instanceof StoreError && (error.kind === 'no-space' || isTooLarge(error));
-        if (done.resultRecord === undefined || !lacksSpace) throw error;
+        if (done.resultRecord === undefined || !lacksSpace(error)) throw error;
         this.#warn('cannot retain a finished job', error);
         return writeWithRecord(undefined, lease);
       });
@@ -224,7 +223,11 @@ export class Claims {
       return;
     }
     const counted = withCrashes(job, crashes);
-    await this.record(claim, { ...counted, error: reason ?? counted.error }, { retryAfterMs: delayMs });
+    await this.record(
+      claim,
+      { ...counted, error: reason ?? counted.error, stack: undefined },
+      { retryAfterMs: delayMs },
+    );
   }
 
   /**
@@ -238,11 +241,11 @@ export class Claims {
   }
 
   /** Stores a job after an attempt, and ends the claim. Returns false if the worker had lost the claim. */
-  async record(claim: Claim, { value, ...job }: StoredJob, outcome: FailedJobMove): Promise<boolean> {
+  async record(claim: Claim, { value, stack, ...job }: StoredJob, outcome: FailedJobMove): Promise<boolean> {
     const keys = this.#keys;
     const { id } = claim;
     const isRetried = 'retryAfterMs' in outcome;
-    const moveOperations = (fields: typeof job): readonly Operation[] => {
+    const moveOperations = (fields: Omit<StoredJob, 'value'>): readonly Operation[] => {
       const text = textOfJob(JSON.stringify(value), fields);
       if (isRetried) return [op.put(keys.of('jobs', id), text)];
       const { keepMs: ttlMs } = outcome;
@@ -257,7 +260,8 @@ export class Claims {
     const ending = [...this.#releaseOperations(claim), op.delete(this.#postponedKey(claim)), ...delayOrLeave];
     if (!isRetried) ending.push(...this.#resultOperations(id, undefined));
     try {
-      return await this.#writeIfClaimHeld(claim, [...moveOperations(job), ...ending]);
+      const withStack = stack && [...moveOperations({ ...job, stack }), ...ending];
+      return await this.#writeIfClaimHeld(claim, [...moveOperations(job), ...ending], withStack);
     } catch (error) {
       if (!(error instanceof StoreError) || error.kind !== 'invalid') throw error;
       // The job is close to the size limit. Without its error and times, and with few other keys, it needs less space than add() did.
@@ -417,13 +421,28 @@ export class Claims {
     return releasing;
   }
 
-  /** Writes if the worker still holds the claim. The write goes on after the worker has stopped, so that its last results are recorded. */
-  async #writeIfClaimHeld(claim: Claim, operations: readonly Operation[]): Promise<boolean> {
+  /**
+   * Writes if the worker still holds the claim. The write goes on after the worker has stopped, so that its last
+   * results are recorded. `preferred` replaces `operations` if it fits into a request and into the quota.
+   */
+  async #writeIfClaimHeld(
+    claim: Claim,
+    operations: readonly Operation[],
+    preferred?: readonly Operation[],
+  ): Promise<boolean> {
+    const compare = [this.#isClaimHeld(claim)];
+    const write = (_: unknown, claimOperations: readonly Operation[]): Promise<TxnResult> => {
+      const plain = (): Promise<TxnResult> => commit(this.#store, compare, [...operations, ...claimOperations]);
+      if (preferred === undefined) return plain();
+      return this.#write(compare, [...preferred, ...claimOperations], true).catch((error: unknown) => {
+        if (!lacksSpace(error)) throw error;
+        return plain();
+      });
+    };
+
     let isUnknown = false;
     const written = await this.#writeResult(claim, () =>
-      this.#writeWithNextClaim(claim, undefined, (_, claimOperations) =>
-        commit(this.#store, [this.#isClaimHeld(claim)], [...operations, ...claimOperations]),
-      ).catch((error: unknown) => {
+      this.#writeWithNextClaim(claim, undefined, write).catch((error: unknown) => {
         isUnknown ||= error instanceof StoreError && error.outcome === 'unknown';
         throw error;
       }),
@@ -515,6 +534,10 @@ export function dequeueOperations(
   const operations = priority === 0 ? [] : [op.delete(keys.priority(priority, id))];
   if (group !== undefined) operations.push(unlockGroupOperation(keys.groupPrefix(group), id));
   return operations;
+}
+
+function lacksSpace(error: unknown): error is StoreError {
+  return error instanceof StoreError && (error.kind === 'no-space' || isTooLarge(error));
 }
 
 function unlockGroupOperation(groupPrefix: string, holder: string): Operation {

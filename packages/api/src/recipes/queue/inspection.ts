@@ -18,6 +18,7 @@ import {
   type QueueKeys,
   RESULTS,
   type StoredJob,
+  stackOf,
   textOfJob,
 } from './keys.js';
 import type { QueueWorker } from './worker-lease.js';
@@ -70,6 +71,8 @@ export interface QueuedJob<Type> {
   readonly result?: unknown;
   /** Message of the last error, also one that has postponed the job. A job that is done has one only if its result could not be kept. */
   readonly error?: string;
+  /** Up to 2 KB of the stack traces of that error and its causes, if it failed the attempt and the store had room. */
+  readonly stack?: string;
   readonly addedAt?: number;
   /** Time of the last failure. */
   readonly failedAt?: number;
@@ -149,6 +152,7 @@ export async function jobOf<Type>(
     attempts,
     result: parse === jobIn ? resultOf(job) : job.result,
     error: state === 'done' ? job.error : crashes > 0 ? CRASHED_MESSAGE : error,
+    stack: state === 'done' || crashes > 0 || isPostponed ? undefined : stackOf(job),
     doneAt,
     addedAt,
     failedAt,

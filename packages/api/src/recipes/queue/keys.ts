@@ -31,6 +31,7 @@
 import { textOf } from '../../arguments/values.js';
 import { decodeStrictUtf8, isNumber, outlineOf, truncateText } from '../../common/records.js';
 import type { KeyValue } from '../../store/backend.js';
+import { STACK_BYTES_MAX } from '../error-text.js';
 
 /** A job as it is stored. */
 export interface StoredJob {
@@ -41,6 +42,8 @@ export interface StoredJob {
   readonly excused?: number | undefined;
   /** Message of the last error. */
   readonly error?: string | undefined;
+  /** Stack trace of the failure whose `failedAt` was `at`. Read it with stackOf(). */
+  readonly stack?: { readonly at: number; readonly text: string } | undefined;
   readonly priority?: number | undefined;
   readonly group?: string | undefined;
   /** The job's own limit of attempts. */
@@ -60,7 +63,7 @@ export interface StoredJob {
   readonly randomId?: true | undefined;
 }
 
-export const CRASHED_MESSAGE = 'the process ended before the job did';
+export const CRASHED_MESSAGE = 'the process ended before the job did, or lost contact with the store';
 /** Stands in for the error of a job that is stored without one. */
 export const NO_ROOM_FOR_ERROR = 'the job is too large to be stored with its error';
 
@@ -121,6 +124,13 @@ function parseJob(text: string): StoredJob | undefined {
   } catch {
     return undefined;
   }
+}
+
+/** Returns the stack trace of the last failure. Release 0.11.0 leaves an older one in a job that it fails or retries. */
+export function stackOf({ stack, failedAt }: StoredJob): string | undefined {
+  return typeof stack?.text === 'string' && stack.at === failedAt
+    ? truncateText(stack.text, STACK_BYTES_MAX)
+    : undefined;
 }
 
 /** A key without its value. Unlike a KeyValue, it keeps no response in memory. */

@@ -280,7 +280,7 @@ export class Queue<Type, Input = Type> {
     const found = await this.#store.kv.get(at, remaining());
     const job = found && unparsedJobIn(found.value);
     if (found === undefined || job === undefined) return false;
-    const { value, excused: _excused, error: _error, failedAt: _failedAt, ...kept } = job;
+    const { value, excused: _excused, error: _error, stack: _stack, failedAt: _failedAt, ...kept } = job;
     const operations = [
       op.delete(at),
       ...enqueueOperations(this.#store, this.#keys, id, value, { ...kept, failures: 0 }),

@@ -27,7 +27,7 @@ const BYTES_MAX = 1024 * 1024;
 export function recordOf(stored: Uint8Array, result: unknown, doneAt: number): Uint8Array {
   const { value, ...job } = unparsedJobIn(stored) ?? { value: 'null', failures: 0 };
   const encoded = (valueJson: string, ending: Pick<StoredJob, 'result' | 'error'>): Uint8Array =>
-    octets(textOfJob(valueJson, { ...job, token: undefined, error: undefined, doneAt, ...ending }));
+    octets(textOfJob(valueJson, { ...job, token: undefined, error: undefined, stack: undefined, doneAt, ...ending }));
   const fitting = (ending: Pick<StoredJob, 'result' | 'error'>): Uint8Array => {
     const whole = encoded(value, ending);
     return whole.length <= BYTES_MAX ? whole : encoded('null', ending);

@@ -48,7 +48,8 @@ for (const kind of STORES) {
     });
     const all = ['slow running', 'plain waiting', 'low waiting', 'soon delayed', 'later delayed', 'bad failed'];
     assert.deepEqual([await listed(queue), await listed(queue, 'failed')], [all, ['bad failed']]);
-    const { addedAt = 0, failedAt = 0, ...bad } = (await queue.get('bad')) ?? assert.fail();
+    const { addedAt = 0, failedAt = 0, stack = '', ...bad } = (await queue.get('bad')) ?? assert.fail();
+    assert.match(stack, /operations\.slow\.test/);
     assert.deepEqual(bad, {
       id: 'bad',
       state: 'failed',

@@ -122,7 +122,7 @@ for (const attempts of [2, 3, 5]) {
     for (const id of ['a', 'b', 'poison', 'c']) await queue.add(id, { id });
     assert.deepEqual(await crashLoop(store, ['q'], attempts, 4), ['a', 'b', 'c']);
     assert.deepEqual(await queue.failed(), [
-      { id: 'poison', value: 'poison', error: 'the process ended before the job did' },
+      { id: 'poison', value: 'poison', error: 'the process ended before the job did, or lost contact with the store' },
     ]);
   });
 }
@@ -261,7 +261,10 @@ for (const owner of ['queue', 'job']) {
       await store.clock.advance(11_000);
     }
     const { state, failures, error } = (await store.queue('q').get('charge')) ?? assert.fail();
-    assert.deepEqual([starts, state, failures, error], [1, 'failed', 1, 'the process ended before the job did']);
+    assert.deepEqual(
+      [starts, state, failures, error],
+      [1, 'failed', 1, 'the process ended before the job did, or lost contact with the store'],
+    );
   });
 }
 
@@ -279,7 +282,10 @@ test('a job shows its crash as its error, also after a worker has given it back'
     await Promise.all([process[end](), store.clock.advance(11_000)]);
     errors.push((await queue.get('a'))?.error);
   }
-  assert.deepEqual(errors, ['the process ended before the job did', 'the process ended before the job did']);
+  assert.deepEqual(errors, [
+    'the process ended before the job did, or lost contact with the store',
+    'the process ended before the job did, or lost contact with the store',
+  ]);
 });
 
 for (const caller of ['the handler', "a listener of the handler's signal"]) {

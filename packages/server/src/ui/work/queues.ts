@@ -209,7 +209,7 @@ export async function listJobs(request: RequestOf<'jobs'>, context: PageCallCont
       if (job === undefined) continue;
       bytes += job.bytes + (job.result?.bytes ?? 0);
       if (job.state !== request.state || (request.group !== undefined && job.group !== request.group)) continue;
-      rows.push({ ...job, ...previewOf(job), result: job.result && previewOf(job.result) });
+      rows.push({ ...job, ...previewOf(job), stack: undefined, result: job.result && previewOf(job.result) });
     }
     read += some.length;
     await nextTurn();
