@@ -31,13 +31,24 @@ export class ClientStore extends Store {
   }
 }
 
+/** Connects to these endpoints with further options: `connect(address, { auth })`. */
+export function connect(
+  to: string | readonly string[],
+  options: Omit<ClientOptions<Password>, 'endpoints'> | undefined,
+): Promise<ClientStore>;
 /**
  * Connects to a Quorate or etcd cluster. Takes endpoints, as in `connect('10.0.0.1:2379,10.0.0.2:2379')`, or Client options. Rejects if no
  * endpoint responds.
  */
-export async function connect(to: string | readonly string[] | ClientOptions<Password>): Promise<ClientStore> {
+export function connect(to: string | readonly string[] | ClientOptions<Password>): Promise<ClientStore>;
+export async function connect(
+  to: string | readonly string[] | ClientOptions<Password>,
+  second?: unknown,
+): Promise<ClientStore> {
+  // `addresses.map(connect)` passes an index.
+  const others = typeof second === 'object' ? second : undefined;
   const endpoints = typeof to === 'string' ? to.split(',').map((one) => one.trim()) : to;
-  const client = new Client(Array.isArray(endpoints) ? { endpoints } : (to as ClientOptions<Password>));
+  const client = new Client(Array.isArray(endpoints) ? { ...others, endpoints } : (to as ClientOptions<Password>));
   try {
     await wireOf(client).calls.detectFeatures();
   } catch (error) {

@@ -52,9 +52,21 @@ export class BrowserStore extends Store {
   }
 }
 
+/** Connects to these endpoints with further options: `connect(address, { auth })`. */
+export function connect(
+  to: string | readonly string[],
+  options: Omit<HttpOptions<Password>, 'endpoints'> | undefined,
+): Promise<BrowserStore>;
 /** Connects to a cluster: `connect('https://store.example.org')`. Rejects if no endpoint responds. */
-export async function connect(to: string | readonly string[] | HttpOptions<Password>): Promise<BrowserStore> {
-  const options = typeof to === 'string' ? { endpoints: to.split(',') } : Array.isArray(to) ? { endpoints: to } : to;
+export function connect(to: string | readonly string[] | HttpOptions<Password>): Promise<BrowserStore>;
+export async function connect(
+  to: string | readonly string[] | HttpOptions<Password>,
+  second?: unknown,
+): Promise<BrowserStore> {
+  // `addresses.map(connect)` passes an index.
+  const others = typeof second === 'object' ? second : undefined;
+  const listed = typeof to === 'string' ? to.split(',') : to;
+  const options = Array.isArray(listed) ? { ...others, endpoints: listed } : to;
   const { endpoints } = options as HttpOptions;
   if (!Array.isArray(endpoints) || endpoints.length === 0) throw invalidRequest('connect needs an address');
   const addresses = endpoints.map((one: string) => {

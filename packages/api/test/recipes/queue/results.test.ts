@@ -168,3 +168,16 @@ test('with rememberMs: 0, an id is in use only until its job is done', async () 
   assert.deepEqual(runs, [1, 2, 3]);
   assert.throws(() => store.queue('q', { rememberMs: 60 }), /rememberMs, unless 0,.*from 1000/);
 });
+
+test('add() warns once of a third argument, and still adds the job', async (t) => {
+  const warnings = t.mock.method(process, 'emitWarning', () => {}).mock;
+  await using store = testStore();
+  for (const name of ['first', 'second']) {
+    // @ts-expect-error -- BullMQ takes these arguments.
+    await store.queue('q').add(name, {}, { delayMs: 1_000 });
+  }
+
+  assert.equal((await store.queue('q').counts()).waiting, 2);
+  assert.equal(warnings.callCount(), 1);
+  assert.match(String(warnings.calls[0]?.arguments[0]), /ignores its third argument/);
+});

@@ -1,0 +1,21 @@
+/** Tests the forms of connect()'s arguments. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { EtcdServers, QUORATE_ETCD } from '@quorate/testkit';
+import { connect as connectBrowser } from '../src/browser/index.js';
+import { connect } from '../src/index.js';
+
+test('connect() uses the options after an address, and ignores the index of map()', async (t) => {
+  const servers = await EtcdServers.start({ command: QUORATE_ETCD });
+  t.after(() => servers.stop());
+  const auth = { user: 'root', password: 'for-this-test' };
+  await using admin = (await servers.endpoints.map(connect)[0]) ?? assert.fail();
+  await admin.client.auth.addUser(auth.user, auth.password);
+  await admin.client.auth.grantRole('root', 'root');
+  await admin.client.auth.enable();
+
+  await using store = await connect(servers.endpoints.join(), { auth });
+  await using browser = await connectBrowser(servers.endpoints, { auth });
+  await store.kv.put('a', 'b');
+  assert.equal(String((await browser.kv.get('a'))?.value), 'b');
+});
