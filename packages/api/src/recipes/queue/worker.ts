@@ -22,6 +22,10 @@ import { type JobHandler, type QueueSettings, WORK_CHECKS, type WorkOptions } fr
 import { OwnClaims } from './own-claims.js';
 import { WorkerLease } from './worker-lease.js';
 
+const NOT_A_JOB =
+  'its value is not a job, which is JSON such as {"value":"hello","failures":0}. ' +
+  'To delete the key, run: quorate queue remove QUEUE ID';
+
 export async function work<Type>(
   store: BasicStore,
   queue: QueueSettings<Type>,
@@ -304,7 +308,7 @@ class Worker<Type> implements IsolationWorker, OffersDependencies {
     const { id } = claim;
     const job = jobIn(claim.stored);
     try {
-      if (job === undefined) this.#skip(claim, 'its value is not a job');
+      if (job === undefined) this.#skip(claim, NOT_A_JOB);
       if (job === undefined || this.#controller.signal.aborted) return await claims.release(claim);
       const attempt = new Attempt(this.#context, claim, job, finish);
       this.#attempts.set(id, attempt);
