@@ -51,6 +51,7 @@ browserTest('a failed job is retried, and a worker finishes it', async ({ t, sto
     .getByText(JSON.stringify(`value ${HTML}`))
     .waitFor();
   await assertNoMarkup(page);
+  await screenshot(page, 'failed-job');
   if (mode === 'plain') await checkAccessibility(page);
   await press(page, 'Retry');
   await waitUntil(() => done.length === 1, 'the worker finishes the job');
