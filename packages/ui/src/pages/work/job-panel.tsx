@@ -91,13 +91,13 @@ function Details(props: {
           <ErrorText text={job.error} />
         </Section>
       )}
+      {job.result && <Json title="Result" {...job.result} />}
+      <Json title="Value" json={job.json} bytes={job.bytes} />
       {job.stack !== undefined && (
         <Section title="Stack trace">
           <Code text={job.stack} />
         </Section>
       )}
-      {job.result && <Json title="Result" {...job.result} />}
-      <Json title="Value" json={job.json} bytes={job.bytes} />
     </>
   );
 }
