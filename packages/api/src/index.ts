@@ -45,7 +45,7 @@ export type { Run, ScheduleOptions } from './recipes/schedule/options.js';
 export type { Schedule, ScheduleStatus } from './recipes/schedule/schedule.js';
 export type { EndedRun, ScheduleProcess, StartedRun } from './recipes/schedule/state.js';
 export type { SemaphoreOptions } from './recipes/semaphore.js';
-export type { Tx } from './recipes/transact/tx.js';
+export type { Tx, TxRangeResult } from './recipes/transact/tx.js';
 export type { BytesValue, FollowSettings, Initial, Value } from './recipes/value.js';
 export type {
   Backend,

@@ -15,6 +15,7 @@ export { LostEntriesError } from './common/lost-entries.js';
 export * from './common/types.js';
 export { ConfigChangeError, EMPTY_CONFIG } from './config/config-change.js';
 export { ConfigChangeDecodeError } from './config/config-change-codec.js';
+export type { VoteResult } from './config/quorum.js';
 // These functions format Raft entries, messages and state as text, for logs, tools and tests.
 export {
   describeConfigChange,

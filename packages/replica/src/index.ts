@@ -1,64 +1,50 @@
 /** @quorate/replica: a member of a Quorate cluster inside your own process. */
 
 export type {
-  AddResult,
   BarrierOptions,
-  BytesChannel,
-  BytesValue,
-  Cache,
   CacheOptions,
-  Channel,
-  Completion,
-  EndedRun,
-  ErrorKind,
   FailedAttempt,
-  FailedJob,
   Fence,
   FixedWindowOptions,
   IncrementSettings,
   Initial,
-  Job,
   JobErrorOptions,
   JobHandler,
-  JobState,
-  Leader,
+  KeyValue as AnyKeyValue,
+  Kv as AnyKv,
   LeaderOptions,
   LeadOptions,
-  Lease,
-  Leases,
-  Lock,
   LockOptions,
   NewJob,
   NewJobOptions,
-  Queue,
-  QueueCounts,
-  QueuedJob,
+  Operation as AnyOperation,
+  Outcome as AnyOutcome,
+  PutResult as AnyPutResult,
   QueueOptions,
-  QueueWorker,
+  RangeResult as AnyRangeResult,
   RateLimitOptions,
-  RateLimitResult,
-  Run,
-  Schedule,
   ScheduleOptions,
-  ScheduleProcess,
-  ScheduleStatus,
   Schema,
   SemaphoreOptions,
-  StartedRun,
   Store as AnyStore,
-  StoreWatch,
   StoreWatchOptions,
   SubscribeOptions,
-  Subscription,
-  Tx,
-  Txn,
   UpdateSettings,
-  Value,
+  WatchEvent as AnyWatchEvent,
   WorkOptions,
 } from '@quorate/api';
 export { JobError, op, StoreError, when } from '@quorate/api';
+export * from '@quorate/api/result-types';
 export type { BackupOptions, BackupS3Options, BackupStatus } from '@quorate/backup/options';
-export type { CheckedMember, CheckResult, CheckStatus, Failure, FailureCode, Result } from '@quorate/core';
+export type {
+  CheckedMember,
+  CheckResult,
+  CheckStatus,
+  Failure,
+  FailureCode,
+  FoundingMember,
+  Result,
+} from '@quorate/core';
 export type { TlsOptions, Trace } from '@quorate/io';
 export type { WatchEvent, Watcher, WatchOptions, WatchSink } from '@quorate/store';
 export {
@@ -75,6 +61,7 @@ export {
   type LeaseInfo,
   NO_LEASE,
   type Operation,
+  type PermissionType,
   type RangeOperation,
   type RangeResponse,
   type Response as StoreResponse,
@@ -133,6 +120,6 @@ export {
   type WorkMetrics,
   type WriteOptions,
 } from './member/interface/api.js';
-export type { FileMetrics } from './member/interface/files.js';
+export type { FileDamage, FileMetrics } from './member/interface/files.js';
 export type { StandaloneOptions } from './member/standalone.js';
 export { inspectSnapshot, type RestoreResult, restore, type SnapshotSummary } from './member/start/restore.js';

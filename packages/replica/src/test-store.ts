@@ -8,6 +8,7 @@ import { type MovableClock, type TestNetwork, TestProcess } from './embedded/tes
 import { type TestStoreOptions, type TestWorld, testWorld } from './embedded/test-world.js';
 
 export type { Store as AnyStore } from '@quorate/api';
+export * from '@quorate/api/result-types';
 export type { MovableClock, TestNetwork } from './embedded/test-process.js';
 export type { TestStoreOptions } from './embedded/test-world.js';
 

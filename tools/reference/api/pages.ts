@@ -83,7 +83,8 @@ class Pages {
   }
 
   #nameOf(declaration: Declaration): string {
-    return this.#placement.exportsOf(declaration)[0]?.name ?? declaration.name;
+    const names = this.#placement.exportsOf(declaration).map(({ name }) => name);
+    return names.includes(declaration.name) ? declaration.name : (names[0] ?? declaration.name);
   }
 
   /** Returns links to what a topic lets users call. */
@@ -119,8 +120,14 @@ class Pages {
     const values = commentedValues(signatures);
     const head = hasFixedMembers || values.length > 0 ? docsOf(signatures) : this.#code(signatures, '');
     const types = hasFixedMembers ? '' : this.#types(signatures, declaration);
+    const exports = this.#placement.exportsOf(declaration);
+    // The browser's client has the same specifier as that of Node.js, but may have another name for the type.
+    const inNode = exports.filter(({ specifier }) => !specifier.includes(' '));
     const specifiers = new Set(
-      this.#placement.exportsOf(declaration).map(({ specifier }) => code(specifier.replace(/ .*/, ''))),
+      (inNode.length > 0 ? inNode : exports).map(
+        ({ name, specifier }) =>
+          code(specifier.replace(/ .*/, '')) + (name === this.#nameOf(declaration) ? '' : ` (as ${code(name)})`),
+      ),
     );
     const facts = [
       types,

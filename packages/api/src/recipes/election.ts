@@ -15,11 +15,12 @@ import type { KeyValue } from '../store/backend.js';
 import type { BasicStore } from '../store/basic-store.js';
 import { startDeadline } from './deadline.js';
 import { follow, isSameWrite } from './follow.js';
+import type { Lock } from './lock.js';
 import { isRetryable, retryUntilAborted } from './retry.js';
 import { acquire, HOLD_CHECKS, type Hold, type HoldOptions, queueOf } from './wait-queue.js';
 
 /** The held leadership of an election. */
-type Turn = Hold;
+type Turn = Lock;
 
 export interface LeadOptions extends Omit<HoldOptions, 'waitMs'> {
   /** Name by which others see this process. Default: its host and process ID. */

@@ -12,7 +12,7 @@ import { acquire, HOLD_CHECKS, type Hold, type HoldOptions } from './wait-queue.
 import type { WaitQueueEntry } from './wait-queue-entry.js';
 
 /** A lock held by this process. `signal` is aborted before another process can acquire the lock. Call `release()` to unlock. */
-export type Lock = Hold;
+export interface Lock extends Hold {}
 
 export type LockOptions = HoldOptions;
 

@@ -32,11 +32,13 @@ export interface KeyValue {
   readonly lease: bigint;
 }
 
+// Pick makes the compiler keep these two names, instead of spelling out etcd's messages in a program's declarations.
+
 /** A condition of a transaction. Make it with `when`. */
-export type Condition = MessageInit<Compare>;
+export type Condition = Pick<MessageInit<Compare>, keyof Compare>;
 
 /** An operation of a transaction. Make it with `op`. */
-export type Operation = MessageInit<RequestOp>;
+export type Operation = Pick<MessageInit<RequestOp>, keyof RequestOp>;
 
 /** The result of an operation. */
 export type OperationResult =

@@ -13,6 +13,7 @@ import { watchOf } from './http-watch.js';
 import { HttpWatches } from './http-watches.js';
 
 export { JobError, op, StoreError, when } from '@quorate/api';
+export * from '@quorate/api/result-types';
 export { ClientError } from '../common/errors.js';
 export type { HttpOptions } from './http-calls.js';
 

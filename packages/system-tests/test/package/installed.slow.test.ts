@@ -22,6 +22,7 @@ import { after, before, test } from 'node:test';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { installerEnvironment, ProcessCluster, WORKSPACES } from '@quorate/testkit';
+import { loadDeclarations, programExportingResults } from './exported-results.js';
 
 const ROOT = fileURLToPath(new URL('../../../../..', import.meta.url));
 const INSTALL_MS_MAX = 300_000;
@@ -305,6 +306,44 @@ test('programs with every recipe compile, and those with a mistake do not', asyn
   }
   // Use TypeScript 5 for this check, because the project's own compiler no longer supports `node10` module resolution.
   assert.equal(errorsOfFormerCompiler(file, [...options, '--module', 'commonjs', '--moduleResolution', 'node10']), '');
+});
+
+test('a program with the settings of tsc --init can export the result of every public call', async (t) => {
+  // The adapters' types need their libraries, which the other tests must not find.
+  symlinkSync(path.join(ROOT, 'node_modules'), path.join(folder, 'node_modules'));
+  t.after(() => rmSync(path.join(folder, 'node_modules'), { recursive: true }));
+  const at = path.join(folder, 'user', 'exporting');
+  mkdirSync(at);
+  await run(linked(ROOT, 'tsc'), ['--init'], at);
+
+  const types = path.join(folder, 'user', 'node_modules', 'quorate', 'dist', 'types');
+  const entries = readdirSync(types).map((file) => path.join(types, file));
+  const whole = loadDeclarations(entries);
+
+  for (const entry of entries) {
+    const name = path.basename(entry, '.d.ts');
+    const specifier = { index: 'quorate', browser: 'quorate/client' }[name] ?? `quorate/${name}`;
+    const source = programExportingResults(whole, specifier, entry);
+    assert.match(source, /^(index|client|browser|testing)$/.test(name) ? /'channel'.*'subscribe'/ : /export const/);
+
+    // Each program is compiled alone, because the compiler would borrow names from another entry point.
+    for (const file of name === 'browser' ? ['browser.mts'] : [`${name}.mts`, `${name}.cts`]) {
+      const compilerOptions = {
+        types: ['node'],
+        customConditions: name === 'browser' ? ['browser'] : [],
+        // This setting forbids `export` in CommonJS.
+        verbatimModuleSyntax: file.endsWith('.mts'),
+      };
+      writeFileSync(path.join(at, file), source);
+      writeFileSync(
+        path.join(at, 'one.json'),
+        JSON.stringify({ extends: './tsconfig.json', compilerOptions, files: [file] }),
+      );
+      await run(linked(ROOT, 'tsc'), ['-p', 'one.json'], at).catch((error: unknown) =>
+        assert.fail((error as { readonly stdout: string }).stdout),
+      );
+    }
+  }
 });
 
 test('the archive is accepted by the checks that its users would run', async () => {
