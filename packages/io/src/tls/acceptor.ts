@@ -59,8 +59,11 @@ export class TlsAcceptor {
     });
     this.#server.on('secureConnection', (socket) => this.#onSecureConnection(socket));
     this.#server.on('tlsClientError', (error, socket) => {
-      // Do not report a client's disconnect as a rejection.
-      if ((error as NodeJS.ErrnoException).code !== 'ECONNRESET') this.#report(tlsReason(error), tcpSocketOf(socket));
+      // A disconnect is no refusal. It shows as a timeout at a port that lets HTTP clients half-close their connections.
+      const { code } = error as NodeJS.ErrnoException;
+      const hasLeft =
+        code === 'ECONNRESET' || code === 'EPIPE' || (code === 'ERR_TLS_HANDSHAKE_TIMEOUT' && socket.readableEnded);
+      if (!hasLeft) this.#report(tlsReason(error), tcpSocketOf(socket));
       socket.destroy();
     });
     const changed = (): void => this.#server.setSecureContext(this.#contextOptions());

@@ -6,7 +6,7 @@ import dns from 'node:dns/promises';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
-import { type AddressInfo, createServer, type Server } from 'node:net';
+import { type AddressInfo, createConnection, createServer, type Server } from 'node:net';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import {
@@ -247,4 +247,30 @@ test('a certificate file without intermediates is completed from the CA file', a
   });
   t.after(() => socket.destroy());
   await once(socket, 'secureConnect');
+});
+
+test('a client that disconnects during its handshake is not reported, but a silent one is', async (t) => {
+  const reasons: string[] = [];
+  const acceptor = new TlsAcceptor({
+    credentials: await load(t, {}),
+    handshakesMax: 8,
+    handshakeTimeoutMs: 1_000,
+    onSecure: () => {},
+    onRefused: (reason) => reasons.push(reason),
+  });
+  t.after(() => acceptor.close());
+  const at = await listening(
+    t,
+    createServer({ allowHalfOpen: true }, (socket) => acceptor.accept(socket)),
+  );
+
+  await once(
+    createConnection(at, '127.0.0.1')
+      .end(Buffer.from([0x16, 3, 1]))
+      .resume(),
+    'close',
+  );
+  assert.equal(reasons.join(), '');
+  await once(createConnection(at, '127.0.0.1').resume(), 'close');
+  assert.equal(reasons.length, 1);
 });
