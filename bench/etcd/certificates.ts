@@ -5,8 +5,8 @@ import { makeCertificate } from '@quorate/io/tls';
 
 /** Writes certificates into the directory, and returns etcd's flags for them. */
 export function tlsFlags(folder: string): Readonly<Record<string, string>> {
-  const ca = makeCertificate({ commonName: 'bench', use: 'ca', days: 2 });
-  const { cert, key } = makeCertificate({ commonName: 'member', use: 'server', days: 2, hosts: ['127.0.0.1'] }, ca);
+  const ca = makeCertificate({ commonName: 'bench', use: 'ca', days: 30 });
+  const { cert, key } = makeCertificate({ commonName: 'member', use: 'server', days: 30, hosts: ['127.0.0.1'] }, ca);
   const [caFile, certFile, keyFile] = Object.entries({ 'ca.crt': ca.cert, 'member.crt': cert, 'member.key': key }).map(
     ([name, content]) => {
       const file = path.join(folder, name);

@@ -122,5 +122,6 @@ export { restoredPosition, restoredState } from './state/restore.js';
 export { FrozenState, StateMachine } from './state/state-machine.js';
 export { encodeHead, StateStream } from './state/state-stream.js';
 export type { CommandKind, Work, WorkListener } from './state/work-meter.js';
+export { removedFailure } from './stop-conditions.js';
 export { CLOCK_AHEAD_MS_MAX } from './time/date-entries.js';
 export { peerChecks, wireDriver } from './wire-driver.js';

@@ -8,6 +8,7 @@ export { printable } from './common/printable.js';
 export {
   alarmProblems,
   bestSurvivor,
+  certificateProblems,
   fileProblems,
   lagOf,
   MEMBER_DIFFERS_PAGE,

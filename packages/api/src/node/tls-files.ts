@@ -120,3 +120,39 @@ function describeWrongEncoding(text: string, command: string): string | undefine
 function unusableFileError({ name }: TlsFile, reason: string, cause?: unknown): Error {
   return new Error(`${name} cannot be used: ${reason}`, { cause });
 }
+
+/** The validity of the certificate in a file that ends first, in milliseconds since 1970. */
+export interface Validity {
+  readonly file: string;
+  readonly fromMs: number;
+  readonly atMs: number;
+}
+
+/** A certificate that ends within 14 days. */
+export interface Expiry {
+  readonly file: string;
+  /** Expiry time of the certificate, in ISO 8601 format. */
+  readonly expireAt: string;
+  readonly isOver: boolean;
+  /** Whether under a quarter of its validity is left. A deliberately short certificate is renewed before that. */
+  readonly isUrgent: boolean;
+}
+
+export const EXPIRY_CHECK_MS = 86_400_000;
+const WARN_BEFORE_MS = 14 * EXPIRY_CHECK_MS;
+
+export function validityOf(file: string, certificates: readonly X509Certificate[]): Validity {
+  return certificates
+    .map(({ validFrom, validTo }) => ({ file, fromMs: Date.parse(validFrom), atMs: Date.parse(validTo) }))
+    .reduce((first, one) => (one.atMs < first.atMs ? one : first), { file, fromMs: 0, atMs: Infinity });
+}
+
+export function nearExpiryOf({ file, fromMs, atMs }: Validity): Expiry | undefined {
+  const leftMs = atMs - Date.now();
+  if (!(leftMs < WARN_BEFORE_MS)) return undefined;
+  return { file, expireAt: new Date(atMs).toISOString(), isOver: leftMs <= 0, isUrgent: leftMs < (atMs - fromMs) / 4 };
+}
+
+export function describeExpiry({ file, expireAt, isOver }: Omit<Expiry, 'isUrgent'>): string {
+  return `the certificate in ${file} ${isOver ? 'expired' : 'expires'} at ${expireAt}: renew it, because new connections need it`;
+}

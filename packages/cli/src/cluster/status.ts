@@ -6,6 +6,7 @@ import {
   backupProblems,
   backupSummary,
   bestSurvivor,
+  certificateProblems,
   checkProblems,
   fileProblems,
   isFirstStart,
@@ -172,6 +173,7 @@ function problemsOf(rows: readonly MemberRow[]): readonly string[] {
   const remarks = [
     ...alarmProblems(views, nameOf),
     ...fileProblems(views),
+    ...certificateProblems(views, true),
     ...backupProblems(views).filter((problem) => !isFirstStart(problem)),
   ].map(formatProblem);
   const check = latestCheck(rows);
@@ -199,6 +201,7 @@ function warningsOf(rows: readonly MemberRow[]): readonly string[] {
     )
     .concat(
       backupProblems(statusesOf(rows)).filter(isFirstStart).map(formatProblem),
+      certificateProblems(statusesOf(rows), false).map(formatProblem),
       slowDiskProblems(statusesOf(rows)).map(formatProblem),
     );
 }

@@ -6,10 +6,15 @@ import { describeValue, type OptionChecks } from '@quorate/api/arguments';
 import { messageOf } from '@quorate/api/common';
 import {
   checkKeyPair,
+  describeExpiry,
   describeWrongPurpose,
+  EXPIRY_CHECK_MS,
+  nearExpiryOf,
   parseCertificates,
   parseTrustAnchors,
   type TlsFile,
+  type Validity,
+  validityOf,
 } from '@quorate/api/tls-files';
 import { invalidRequest } from '../common/errors.js';
 import { checks } from './checks.js';
@@ -87,6 +92,8 @@ export interface TlsConnectOptions extends ConnectionOptions {
   readonly certificateProblem?: string | undefined;
   /** The common name of the client's certificate, which a server takes as the user. */
   readonly commonName?: string | undefined;
+  /** Warns now and daily while the client's certificate is about to expire, until the signal is aborted. */
+  readonly watchExpiry?: (signal: AbortSignal) => void;
 }
 
 /** Builds the TLS connection options. Loads the certificate and key eagerly, so that invalid files fail in the Client constructor. */
@@ -106,6 +113,7 @@ export function tlsConnectOptionsOf(options: TlsOptions): TlsConnectOptions {
     get commonName(): string | undefined {
       return context.commonName;
     },
+    watchExpiry: (signal) => context.watchExpiry(signal),
     ...(rejectUnauthorized === undefined ? {} : { rejectUnauthorized }),
     ...(servername === undefined ? {} : { servername }),
     ...(checkServerIdentity === undefined ? {} : { checkServerIdentity }),
@@ -113,6 +121,9 @@ export function tlsConnectOptionsOf(options: TlsOptions): TlsConnectOptions {
 }
 
 type Files = Readonly<Record<'ca' | 'cert' | 'key', string | undefined>>;
+
+/** The day's warnings. A program may create a client for each request. */
+const warned = { day: 0, texts: new Set<string>() };
 
 /** A TLS context that reloads when its files change. If the files are invalid (half-written, say), the last good context is kept. */
 class ReloadingSecureContext {
@@ -122,6 +133,7 @@ class ReloadingSecureContext {
   readonly #files: readonly (readonly [name: string, file: string])[];
   #contents: readonly Buffer[] = [];
   #context: SecureContext;
+  #validity: Validity | undefined;
 
   constructor(material: SecureContextOptions, files: Files) {
     this.#material = material;
@@ -148,6 +160,23 @@ class ReloadingSecureContext {
     return this.#context;
   }
 
+  watchExpiry(signal: AbortSignal): void {
+    if (this.#validity === undefined) return;
+    const check = (): void => {
+      this.get();
+      const [expiry, day] = [this.#validity && nearExpiryOf(this.#validity), Math.floor(Date.now() / EXPIRY_CHECK_MS)];
+      if (warned.day !== day) Object.assign(warned, { day, texts: new Set() });
+      const text = expiry && describeExpiry(expiry);
+      if (text === undefined || warned.texts.has(text)) return;
+      warned.texts.add(text);
+      process.emitWarning(text, { code: 'QUORATE_CERTIFICATE' });
+    };
+
+    check();
+    const timer = setInterval(check, EXPIRY_CHECK_MS).unref();
+    signal.addEventListener('abort', () => clearInterval(timer));
+  }
+
   #read(): readonly Buffer[] {
     return this.#files.map(([, file]) => readFileSync(file));
   }
@@ -156,10 +185,12 @@ class ReloadingSecureContext {
     const fromFiles = Object.fromEntries(this.#files.map(([name], index) => [name, contents[index]]));
     const material: SecureContextOptions = { ...this.#material, ...fromFiles };
     const [ca, cert, key] = (['ca', 'cert', 'key'] as const).map((option) => this.#tlsFileOf(option, material[option]));
-    const leaf = cert && (key ? checkKeyPair(cert, key, material.passphrase) : parseCertificates(cert))[0];
+    const chain = cert && (key ? checkKeyPair(cert, key, material.passphrase) : parseCertificates(cert));
+    const leaf = chain?.[0];
     const anchors = { ...(ca && { ca: parseTrustAnchors(ca) }), allowPartialTrustChain: true };
     // OpenSSL can check revocation lists only along a chain that ends at a root.
     const context = createSecureContext({ ...material, ...(material.crl === undefined && anchors) });
+    this.#validity = cert && chain && validityOf(cert.name, chain);
     this.certificateProblem = cert && leaf && describeWrongPurpose(cert.name, leaf, 'clientAuth');
     // A server takes the last of several common names. A certificate may also have no subject at all.
     this.commonName = [leaf?.toLegacyObject().subject?.CN].flat().at(-1);

@@ -91,6 +91,7 @@ export class Calls {
 
   constructor({ origins, security, auth, settings }: ClientConfig, leaseClock: LeaseClock) {
     this.settings = settings;
+    security.watchExpiry?.(this.closing);
     this.user = (metadata) =>
       auth?.user ?? (metadata?.has('token') || metadata?.has('authorization') ? undefined : security.commonName);
     const deps: ConnectionDependencies = { settings, security, leaseClock, probe: (one) => this.#probe(one) };

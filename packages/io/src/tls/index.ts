@@ -1,9 +1,10 @@
 /** Certificates and revocation lists. Import this entry point lazily, because loading node:tls slows a start. */
 
+export type { Expiry } from '@quorate/api/tls-files';
 export { TlsAcceptor, type TlsAcceptorOptions } from './acceptor.js';
 export { TlsCredentials, type TlsListener } from './credentials.js';
 export { tlsReason } from './errors.js';
-export { type Expiry, watchExpiry } from './expiry.js';
+export { watchExpiry } from './expiry.js';
 export {
   CA_KEY_TYPES,
   type CertificateRequest,

@@ -11,6 +11,8 @@ import {
   parseCertificates,
   type TlsFile,
   trustAnchorOf,
+  type Validity,
+  validityOf,
 } from '@quorate/api/tls-files';
 import { opensslCiphers } from '../interfaces/tls-ciphers.js';
 import type { TlsOptions } from '../interfaces/tls-options.js';
@@ -28,7 +30,7 @@ export interface TlsMaterial {
   readonly client: SecureContextOptions;
   readonly authorities: readonly X509Certificate[];
   readonly revocations: Revocations;
-  readonly expiry: { readonly file: string; readonly atMs: number };
+  readonly expiry: Validity;
   /** For each purpose, the reason why others will refuse this port's certificate. */
   readonly keyUsageProblems: Readonly<Record<CertificatePurpose, string | undefined>>;
 }
@@ -73,9 +75,9 @@ export function parseTlsFiles(options: TlsOptions, contents: TlsFileContents): T
   withFileInError(`${certFile} with ${keyFile}`, () => createSecureContext(server));
   const lists = [...contents].filter(([name]) => name === options.crlFile || name === options.optionalCrlFile);
   const expiries = [
-    expiryOf(certFile, serverChain),
-    expiryOf(clientCertFile, clientChain),
-    expiryOf(caFile ?? '', authoritiesInUse(authorities, [...serverChain, ...clientChain])),
+    validityOf(certFile, serverChain),
+    validityOf(clientCertFile, clientChain),
+    validityOf(caFile ?? '', authoritiesInUse(authorities, [...serverChain, ...clientChain])),
   ];
   return {
     contents,
@@ -117,10 +119,6 @@ function authoritiesInUse(
     (authority) => Date.parse(authority.validTo) > Date.now() || own.some((one) => one.checkIssued(authority)),
   );
   return needed.length > 0 ? needed : authorities;
-}
-
-function expiryOf(file: string, certificates: readonly X509Certificate[]): TlsMaterial['expiry'] {
-  return { file, atMs: Math.min(...certificates.map(({ validTo }) => Date.parse(validTo))) };
 }
 
 function withFileInError<T>(file: string, read: () => T): T {

@@ -65,5 +65,6 @@ test('the expiry of a CA is watched, except that of a leftover that has expired 
   const caFile = ca.write('all', ca.pair.cert + soon + authority(-0.01));
   const credentials = await TlsCredentials.load({ certFile, keyFile, caFile });
   t.after(() => credentials.close());
-  assert.deepEqual(credentials.expiry, { file: caFile, atMs: Date.parse(new X509Certificate(soon).validTo) });
+  const { validFrom, validTo } = new X509Certificate(soon);
+  assert.deepEqual(credentials.expiry, { file: caFile, fromMs: Date.parse(validFrom), atMs: Date.parse(validTo) });
 });

@@ -1,5 +1,7 @@
 /** Implements `member.cluster` over the replica. */
 
+import { basename } from 'node:path';
+import { nearExpiryOf, type Validity } from '@quorate/api/tls-files';
 import type { ContinuousBackup } from '@quorate/backup';
 import type { AdminOperation, AdminResponse, CheckStatus, ListedMember, Replica, ReplicaOptions } from '@quorate/core';
 import { isVoter } from '@quorate/raft';
@@ -24,6 +26,7 @@ import type { UserDoor } from './user-door.js';
 interface StatusSources {
   readonly backup?: Pick<ContinuousBackup, 'status'> | undefined;
   readonly files?: Pick<FileCheck, 'damage'>;
+  readonly certificates?: () => readonly (Validity | undefined)[];
   readonly times?: { readonly slowSyncMs: number | undefined };
 }
 type MemberIdentity = Pick<ReplicaOptions, 'clusterId' | 'memberId' | 'name'>;
@@ -61,6 +64,10 @@ export class MemberCluster implements Cluster {
     const { forces } = state.directory;
     const fileDamage = this.#sources.files?.damage;
     const slowSyncMs = this.#sources.times?.slowSyncMs;
+    const expiringCertificates = (this.#sources.certificates?.() ?? [])
+      .flatMap((validity) => (validity && nearExpiryOf(validity)) ?? [])
+      .filter(({ file }, at, all) => file !== all[at - 1]?.file)
+      .map(({ file, expireAt, isUrgent }) => ({ file: basename(file), expireAt, isUrgent }));
     const { voters, votersOutgoing } = status.config;
     const isMember = voters.includes(id) || votersOutgoing.includes(id);
     const role = state.directory.isRemoved(id) ? 'removed' : isMember ? status.role : 'learner';
@@ -89,6 +96,7 @@ export class MemberCluster implements Cluster {
       snapshotIndex: snapshots.index,
       ...(fileDamage !== undefined && { fileDamage }),
       ...(slowSyncMs !== undefined && { slowSyncMs }),
+      ...(expiringCertificates.length > 0 && { expiringCertificates }),
       members: this.#members(state.directory.list()),
       clusterVersion: state.store.clusterVersion,
       ...(check && { check }),

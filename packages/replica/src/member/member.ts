@@ -7,6 +7,7 @@
 import { type BootResult, type BootSequence, type BootstrapMode, boot } from '@quorate/core';
 import { nodePlatform, systemClock, systemRandom, systemWallClock, waitAtMost } from '@quorate/io/node';
 import { type Transport, withFreePort } from '@quorate/transport/tcp';
+import { IDENTITY_FILE } from '@quorate/wal';
 import { ValidatingMember } from './arguments/member.js';
 import { type MemberSettings, memberSettings, type OpenOptions } from './arguments/options.js';
 import { backupReader } from './backup/backup-reader.js';
@@ -20,6 +21,7 @@ import { peerTransport } from './peer-transport.js';
 import { privilegedDoor } from './privileged-door.js';
 import { withRepair } from './repair/repair.js';
 import { Journal } from './reports/journal.js';
+import { warnOfRescuedFile } from './rescued-files.js';
 import { DISK_GRACE_MS, RunningMember } from './running-member.js';
 import { refuseCopy } from './start/copy-guard.js';
 import { guardFromEtcd } from './start/etcd-guard.js';
@@ -49,6 +51,10 @@ export async function open(
 async function openOnce(settings: MemberSettings, mayAttach: boolean): Promise<BareMember> {
   const directory = await OpenDirectory.lock(settings.dir, mayAttach);
   try {
+    // A server has its own check.
+    if (settings.beforeBootstrap === undefined && !directory.disk.list('').includes(IDENTITY_FILE)) {
+      await warnOfRescuedFile(directory.path);
+    }
     const member = await openSecured(directory, settings);
     return new ValidatingMember(member, privilegedDoor(member.door));
   } catch (error) {

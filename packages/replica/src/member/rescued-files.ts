@@ -58,6 +58,16 @@ export async function findRescuedFile(dataDir: string, restoreFrom?: RestoreSour
   return { file, refusal };
 }
 
+/** An embedded store only warns, because tests remove the directories of open stores and open them again. */
+export async function warnOfRescuedFile(dataDir: string): Promise<void> {
+  const { file } = (await findRescuedFile(dataDir)) ?? {};
+  if (file === undefined) return;
+  const advice = 'delete it, or see "A removed directory" in docs/operating/emergencies/member-differs.md';
+  process.emitWarning(`this store starts without its earlier data, which is in ${file}: ${advice}`, {
+    code: 'QUORATE_DIRECTORY',
+  });
+}
+
 async function restoreRefusal(file: string, { backup, signal, waiting }: RestoreSource): Promise<string | undefined> {
   try {
     const { openArchive, readCatalog } = await import('@quorate/backup');

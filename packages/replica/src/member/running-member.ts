@@ -169,6 +169,7 @@ export class RunningMember implements BareMember {
     this.cluster = new MemberCluster(replica, options, {
       backup: this.#backup,
       files: this.#fileCheck,
+      certificates: () => [options.transport.expiry, options.clientCertificate?.()],
       times: this.#times,
     });
     this.#peerFinder = new PeerFinder(this.#driver, options);

@@ -263,7 +263,7 @@ test('an https URL is never dialled in plain TCP, and an http URL only while pla
 
 test('a half-written pair leaves the old one in use, and a revoked certificate is refused', async (t) => {
   const ca = new TestCa(t);
-  const { certFile, keyFile, cert } = ca.issue('a', 'server');
+  const { certFile, keyFile, cert } = ca.issue('a', 'server', undefined, 2);
   const crlFile = ca.write('revoked.pem', ca.revoke());
   const { member, events, options } = await start({
     peer: { listen: `127.0.0.1:${(await freePorts(1))[0]}` },

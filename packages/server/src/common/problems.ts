@@ -65,6 +65,21 @@ export function fileProblems(views: readonly Pick<MemberStatus, 'name' | 'fileDa
   });
 }
 
+/** Returns the certificates that expire soon: the urgent ones, or the others. */
+export function certificateProblems(
+  views: readonly Pick<MemberStatus, 'name' | 'expiringCertificates'>[],
+  isUrgent: boolean,
+): readonly Problem[] {
+  return views.flatMap(({ name, expiringCertificates = [] }) =>
+    expiringCertificates
+      .filter((one) => one.isUrgent === isUrgent)
+      .map(({ file, expireAt }) => ({
+        title: `the certificate ${file} of ${name} is valid only until ${expireAt}`,
+        remedy: 'renew it, because new connections fail once it has expired (docs/operating/security.md)',
+      })),
+  );
+}
+
 export function quorumOf(voters: number): number {
   return Math.floor(voters / 2) + 1;
 }

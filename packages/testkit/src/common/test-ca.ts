@@ -20,7 +20,7 @@ export class TestCa {
   constructor(t: { after(cleanUp: () => void): void }, commonName = 'test CA', issuer?: TestCa) {
     this.dir = mkdtempSync(path.join(tmpdir(), 'quorate-tls-'));
     t.after(() => rmSync(this.dir, { recursive: true, force: true }));
-    this.pair = makeCertificate({ commonName, use: 'ca', days: 2 }, issuer?.pair);
+    this.pair = makeCertificate({ commonName, use: 'ca', days: 30 }, issuer?.pair);
     this.caFile = this.write('ca.crt', this.pair.cert);
   }
 
@@ -28,8 +28,9 @@ export class TestCa {
     commonName: string,
     use: CertificateRequest['use'],
     hosts: readonly string[] = ['localhost', '127.0.0.1', '::1'],
+    days: number = 30,
   ): IssuedFiles {
-    const pair = makeCertificate({ commonName, use, days: 2, hosts: use === 'server' ? hosts : [] }, this.pair);
+    const pair = makeCertificate({ commonName, use, days, hosts: use === 'server' ? hosts : [] }, this.pair);
     const file = commonName.replaceAll(/\W/g, '-');
     return { ...pair, certFile: this.write(`${file}.crt`, pair.cert), keyFile: this.write(`${file}.key`, pair.key) };
   }

@@ -30,12 +30,12 @@ function fileWith(name: string, content: string): string {
   return path.join(dir, name);
 }
 
-const ca = makeCertificate({ commonName: 'test CA', use: 'ca', days: 2 });
+const ca = makeCertificate({ commonName: 'test CA', use: 'ca', days: 30 });
 const caFile = fileWith('ca.crt', ca.cert);
 
 function issue(commonName: string, use: 'server' | 'client'): { readonly certFile: string; readonly keyFile: string } {
   const hosts = use === 'server' ? ['localhost', '127.0.0.1', '::1'] : [];
-  const { cert, key } = makeCertificate({ commonName, use, days: 2, hosts }, ca);
+  const { cert, key } = makeCertificate({ commonName, use, days: 30, hosts }, ca);
   return { certFile: fileWith(`${commonName}.crt`, cert), keyFile: fileWith(`${commonName}.key`, key) };
 }
 

@@ -1,6 +1,8 @@
 /** Creates the plain TCP sockets between members. See tcp/tls-sockets.ts for the TLS equivalent. */
+
 import { connect, createServer, isIP, type LookupFunction, type Server, type Socket } from 'node:net';
 import { sharedLookup } from '@quorate/api/lookups';
+import type { Validity } from '@quorate/api/tls-files';
 import { inMicrotask } from '@quorate/io/node';
 import type { JoinToken } from './join-token.js';
 import { type BoundServers, listenAtHost } from './listen.js';
@@ -22,6 +24,8 @@ export interface Transport {
   server(onSocket: (socket: Socket) => void, connectionsMax: number): Server;
   /** Whether outbound connections begin with a TLS handshake. */
   readonly isSecure: boolean;
+  /** The validity of this member's certificates, with TLS. */
+  readonly expiry?: Validity;
   /** The secret that members prove to each other in their handshakes. */
   readonly token?: JoinToken | undefined;
   /** Set if a peer's https URL forbids plain TCP. */

@@ -128,6 +128,10 @@ export class TlsTransport implements Transport {
     this.#outboundConnections.close();
   }
 
+  get expiry(): TlsCredentials['expiry'] {
+    return this.#credentials.expiry;
+  }
+
   closeHandshaking(): void {
     for (const acceptor of this.#acceptors.splice(0)) acceptor.close();
     for (const socket of this.#handshaking) socket.destroy();

@@ -1,6 +1,7 @@
 /** The options of open(): units, defaults and checks. */
 
 import type { Check, FieldChecks } from '@quorate/api/arguments';
+import type { Validity } from '@quorate/api/tls-files';
 import type { BackupOptions } from '@quorate/backup/options';
 import { CHECK_INTERVAL_MS, LEARNERS_MAX, type QuotaOptions, SNAPSHOT_LOG_BYTES_MIN } from '@quorate/core';
 import type { TlsOptions, Trace } from '@quorate/io';
@@ -206,6 +207,8 @@ export interface OpenOptions extends Partial<Tuning> {
   ) => Promise<void>;
   /** Whether the server was told to stop. It closes its member only after its connections. @internal */
   readonly isStopping?: () => boolean;
+  /** The validity of the certificates of the server's client port, for the status. @internal */
+  readonly clientCertificate?: () => Validity | undefined;
   /**
    * Returns the current addresses of the cluster's members. Called periodically while this member has no leader.
    * Needed when two members change address at the same time, because neither can then notify the other.
@@ -369,6 +372,7 @@ const OPEN_CHECKS: FieldChecks<OpenOptions> = {
   signal: checks.optional(checks.signal),
   join: checks.optional(checks.callback()),
   beforeBootstrap: checks.optional(checks.callback()),
+  clientCertificate: checks.optional(checks.callback()),
   isStopping: checks.optional(checks.callback()),
   locate: checks.optional(checks.callback()),
   heartbeatMs: checks.optional(checks.integer(TICKS_PER_HEARTBEAT_MIN, 60_000)),

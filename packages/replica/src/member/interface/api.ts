@@ -265,6 +265,15 @@ export interface MemberStatus {
   readonly fileDamage?: FileDamage;
   /** Milliseconds of the last sync of the log. Absent unless the last three have each taken 250 ms or more. */
   readonly slowSyncMs?: number;
+  /**
+   * For each port, the certificate or CA that ends first, if it does so within 14 days. `isUrgent` says that under a
+   * quarter of its validity is left. Absent if there is none.
+   */
+  readonly expiringCertificates?: readonly {
+    readonly file: string;
+    readonly expireAt: string;
+    readonly isUrgent: boolean;
+  }[];
 }
 
 export interface Cluster {

@@ -147,6 +147,13 @@ const STATUS_SHAPE: JsonShape<ReportedStatus> = {
   snapshotIndex: isInteger,
   clusterVersion: [isInteger],
   slowSyncMs: [isNumber],
+  expiringCertificates: [
+    listOf<NonNullable<MemberStatus['expiringCertificates']>[number]>({
+      file: isText,
+      expireAt: isText,
+      isUrgent: isFlag,
+    }),
+  ],
   fileDamage: [
     (value) => hasShape<FileDamage>(value, { file: isText, reason: isText, timeMs: isNumber, isReplaced: isFlag }),
   ],

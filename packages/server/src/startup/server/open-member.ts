@@ -125,6 +125,7 @@ export async function openMember(
       modules.offersSample === true
         ? async () => {}
         : beforeBootstrap(config, { api, log, signal, hasEtcdFlags: etcdOptions !== undefined, checkRescued }),
+    clientCertificate: () => tls.clients?.expiry,
     isStopping: () => api.isStopping,
     locate: (clusterId) => locateMembers(addresses, clusterId, { security, token }),
     ...(tls.members && { tls: tls.members.options }),

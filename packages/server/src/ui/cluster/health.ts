@@ -4,6 +4,7 @@ import { memberIdText } from '../../common/member-id.js';
 import {
   alarmProblems,
   bestSurvivor,
+  certificateProblems,
   LOST_MAJORITY_REMEDY,
   NO_LEADER,
   QUOTA_REMEDY,
@@ -49,13 +50,16 @@ export function assessHealth(
     ...one,
     level: 'bad' as const,
   }));
+  const certificates = (isUrgent: boolean): readonly Problem[] =>
+    certificateProblems(views, isUrgent).map((one) => ({ ...one, level: 'warn' }));
   const warnings = [
     ...unreachableProblems(members, round.status.name),
     ...members.flatMap((member) => memberProblem(member) ?? []),
     ...dataProblems(round),
     ...quotaProblems(round),
+    ...certificates(true),
   ];
-  const problems = [...refusals, ...warnings, ...advisories(round)];
+  const problems = [...refusals, ...warnings, ...certificates(false), ...advisories(round)];
   const leader = members.find(({ role }) => role === 'leader');
   // A leader without a quorum steps down, so another member that reports being the leader reaches voters that this member does not.
   const isLedElsewhere = leader?.contact === 'answering' && leader.id !== memberIdText(round.status.id);

@@ -1,0 +1,43 @@
+/** Tests the warnings of an embedded store that has no trace. */
+import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { test } from 'node:test';
+import { removedFailure } from '@quorate/core';
+import { open } from '../../src/index.js';
+import { warningTrace } from '../../src/member/warning-trace.js';
+
+test('an unreachable member causes a warning after five minutes, and then daily', (t) => {
+  let minute = 0;
+  const warnedAt: number[] = [];
+  t.mock.method(process, 'emitWarning', () => void warnedAt.push(minute));
+  const trace = warningTrace({ nowMs: () => minute * 60_000 });
+  const link = { peer: 2, channel: 'control', address: 'b:1' } as const;
+
+  for (; minute < 2_000; minute++) {
+    if (minute === 4) trace.event('network.connected', link);
+    else trace.event('network.dial-failed', { ...link, reason: 'refused', dropped: 0 });
+  }
+  assert.deepEqual(warnedAt, [10, 10 + 23 * 60]);
+});
+
+test('a member that stops itself warns, unless it was removed', (t) => {
+  const { mock } = t.mock.method(process, 'emitWarning', () => {});
+  const trace = warningTrace({ nowMs: () => 0 });
+  for (const reason of [removedFailure.message, 'the disk failed']) trace.event('halted', { reason });
+  assert.deepEqual(
+    mock.calls.map((call) => call.arguments),
+    [['the disk failed', { code: 'QUORATE_MEMBER' }]],
+  );
+});
+
+test('a new store warns of a rescued backup, and an existing store does not', async (t) => {
+  const root = mkdtempSync(path.join(tmpdir(), 'quorate-warnings-'));
+  t.after(() => rmSync(root, { recursive: true }));
+  writeFileSync(path.join(root, 'data.rescued-1-1.db'), '');
+  const { mock } = t.mock.method(process, 'emitWarning', () => {});
+
+  for (let start = 0; start < 2; start++) await (await open({ dir: path.join(root, 'data') })).close();
+  assert.equal(mock.calls.filter((call) => String(call.arguments[0]).includes('data.rescued-1-1.db')).length, 1);
+});

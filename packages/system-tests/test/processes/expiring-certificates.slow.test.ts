@@ -1,0 +1,41 @@
+/** Tests that everything that holds a certificate warns before it expires. */
+import assert from 'node:assert/strict';
+import path from 'node:path';
+import { test } from 'node:test';
+import { Client } from '@quorate/client';
+import { open } from '@quorate/replica';
+import { EtcdServers, freePorts, QUORATE_ETCD, TestCa } from '@quorate/testkit';
+import { quorate } from '@quorate/testkit/servers/command-line';
+
+test('an embedded member and the clients of one process each warn once, from 14 days before', async (t) => {
+  const { mock } = t.mock.method(process, 'emitWarning', () => {});
+  const ca = new TestCa(t);
+  for (const days of [15, 13]) {
+    const { certFile, keyFile } = ca.issue(`days${days}`, 'server', undefined, days);
+    const tls = { certFile, keyFile, caFile: ca.caFile };
+    const listen = `127.0.0.1:${(await freePorts(1))[0]}`;
+    await (await open({ dir: path.join(ca.dir, `data${days}`), peer: { listen }, tls })).close();
+    for (let count = 0; count < 3; count++) await new Client({ endpoints: [`https://${listen}`], tls }).close();
+  }
+
+  const named = mock.calls.flatMap((call) => /days\d+\.crt expires/.exec(String(call.arguments[0])) ?? []);
+  assert.deepEqual(named, ['days13.crt expires', 'days13.crt expires']);
+});
+
+// Certificates are backdated by an hour, so one that ends in ten minutes has a seventh of its validity left.
+for (const [days, code] of [
+  [1, 0],
+  [10 / 1440, 1],
+] as const) {
+  test(`status --strict names a certificate ${code ? 'in its last quarter, and fails' : 'that is short but new, and passes'}`, async (t) => {
+    const ca = new TestCa(t);
+    const { certFile, keyFile } = ca.issue('server', 'server', undefined, days);
+    const flags = { 'cert-file': certFile, 'key-file': keyFile };
+    const servers = await EtcdServers.start({ command: QUORATE_ETCD, scheme: 'https', flags });
+    t.after(() => servers.stop());
+
+    const status = await quorate(['status', '--strict', '-e', servers.endpoints.join(), '--cacert', ca.caFile]);
+    assert.match(status.out + status.err, /the certificate server\.crt of \S+ is valid only until/);
+    assert.equal(status.code, code);
+  });
+}
