@@ -70,6 +70,12 @@ const LASTING: Record<string, readonly [method: string, start: (store: Store) =>
   'a cache': ['Watch', (store) => store.cache({ prefix: 'a' })],
   'a subscription': ['Watch', (store) => store.channel('news').subscribe(() => {})],
   'a held lock': ['LeaseKeepAlive', (store) => store.lock('lock')],
+  'a process with ten schedules': [
+    'Watch',
+    async (store) => {
+      for (let at = 0; at < 10; at += 1) void store.schedule(`s${at}`, '0 0 29 2 *', () => {});
+    },
+  ],
   'a worker': ['Dispatch', async (store) => void store.queue('q').work(() => {})],
 };
 
