@@ -3,7 +3,7 @@ SHELL := /bin/bash
 TASK := node tools/tasks/main.mjs
 SERVE := node packages/server/dist/programs/quorate.js serve
 
-.PHONY: help cluster run-test test test-all test-rest test-nodes test-windows test-guest test-kubelet test-alerts test-kubernetes clients check reference format build build-in-turn package image freeze simulate failover calls bench bench-etcd bench-jobs mutants clean
+.PHONY: help cluster run-test test test-all test-rest test-nodes test-windows test-guest test-kubelet test-alerts test-vendure test-kubernetes clients check reference format build build-in-turn package image freeze simulate failover calls bench bench-etcd bench-jobs mutants clean
 
 help: ## show this list
 	@grep -hE '^[a-z0-9%-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/%:/N:/; s/^([^:]+):.*## /  make \1\t/' | expand -t 20
@@ -49,6 +49,11 @@ test-kubelet: package ## run the Helm chart on an emulated node; needs QEMU and 
 test-alerts: build ## break two clusters under a real Prometheus and Alertmanager, and cure them by the manual; needs Linux
 	@sh tools/install-test-tools.sh prometheus
 	@node --test-reporter=spec packages/system-tests/dist/test/alerts/drill.js
+
+test-vendure: build package ## fail members and workers under Vendure, a shop with its jobs and cache in Quorate; needs micromamba
+	@sh tools/install-test-tools.sh vendure
+	@[ -x .tools/node-24/bin/node ] || sh tools/install-test-tools.sh node 24
+	@.tools/node-24/bin/node --test-reporter=spec packages/system-tests/dist/test/vendure/drill.js
 
 clients: build ## etcd's clients for Go, Java and Python with certificates and passwords; needs these languages
 	@node tools/dist/run-tests.js foreign/clients

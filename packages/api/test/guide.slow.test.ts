@@ -30,6 +30,8 @@ const BLOCK = /(\[(examples\/[\w/-]+\.m[jt]s)\]\(\S+\):\n\n)?```(?:js|ts)\n[^]*?
 const EXAMPLES = filesIn('examples').filter((file) => /\.m[jt]s$/.test(file));
 /** Programs that run until they are stopped. example.slow.test.ts and chat.slow.test.ts run them. */
 const ENDLESS = ['examples/failover.mjs', 'examples/together.mjs', 'examples/chat/server.mjs'];
+/** `make test-vendure` runs this program, because only that target installs NestJS. */
+const NESTJS = 'examples/redis/nestjs.mts';
 
 /** The line that the guide tells its readers to replace in order to use a cluster. */
 const OPENING = "const store = await open({ dir: './data' });";
@@ -56,7 +58,7 @@ const WEB_SERVERS: Readonly<Record<string, (url: string) => Promise<void>>> = {
     assert.deepEqual(await me.json(), { user: 'ada' });
   },
 };
-const SCRIPTS = EXAMPLES.filter((file) => !ENDLESS.includes(file) && WEB_SERVERS[file] === undefined);
+const SCRIPTS = EXAMPLES.filter((file) => ![...ENDLESS, NESTJS].includes(file) && WEB_SERVERS[file] === undefined);
 
 /**
  * Runs the programs in the given directories one after the other, which is ten times faster than a process for each. The output of each

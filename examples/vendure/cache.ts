@@ -1,0 +1,52 @@
+import type {
+  CacheStrategy,
+  SetCacheKeyOptions,
+} from '@vendure/core/dist/config/system/cache-strategy.js';
+import type { AnyStore } from 'quorate/client';
+import { KeyvStore } from 'quorate/keyv';
+
+/** The longest life of an entry. Quorate evicts nothing, so every entry must expire. */
+const TTL_MAX_MS = 24 * 3_600_000;
+
+const tagPrefix = (tag: string) => `vendure/tags/${encodeURIComponent(tag)}/`;
+
+export class QuorateCache implements CacheStrategy {
+  // Vendure waits only 50 ms for a session's write before it sends the next one. The adapter keeps
+  // such writes in order, and `store.kv` does not.
+  private readonly entries: KeyvStore;
+
+  constructor(private readonly store: AnyStore) {
+    this.entries = new KeyvStore(store, { prefix: 'vendure/cache/' });
+  }
+
+  async get<T>(key: string): Promise<T | undefined> {
+    const text = await this.entries.get<string>(key);
+    return text === undefined ? undefined : JSON.parse(text);
+  }
+
+  async set(key: string, value: unknown, options: SetCacheKeyOptions = {}): Promise<void> {
+    const { ttl, tags = [] } = options;
+    await Promise.all([
+      this.entries.set(key, JSON.stringify(value), Math.min(ttl || TTL_MAX_MS, TTL_MAX_MS)),
+      ...tags.map((tag) => this.store.kv.put(tagPrefix(tag) + key, key, { ttlMs: TTL_MAX_MS })),
+    ]);
+  }
+
+  async delete(key: string): Promise<void> {
+    await this.entries.delete(key);
+  }
+
+  /** A tag's keys are left to expire, or an entry that is being written could lose its tag. */
+  async invalidateTags(tags: string[]): Promise<void> {
+    for (const tag of tags) {
+      const keys: string[] = [];
+      for await (const { value } of this.store.kv.scan({ prefix: tagPrefix(tag) })) {
+        keys.push(String(value));
+      }
+
+      while (keys.length > 0) {
+        await Promise.all(keys.splice(-100).map((key) => this.delete(key)));
+      }
+    }
+  }
+}
