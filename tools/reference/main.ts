@@ -15,6 +15,7 @@ import { readCommands } from './commands.js';
 import { etcdFlagBlocks } from './etcd-flags.js';
 import { fillLimits, LIMITS_PAGE } from './limits.js';
 import { metricsBlock, metricsReport } from './metrics.js';
+import { openApiDocument } from './openapi/document.js';
 import { pageCallsBlock } from './page-calls.js';
 import { routesReport } from './routes.js';
 import { settingBlocks, variablesReport } from './settings.js';
@@ -38,6 +39,7 @@ const blocks = new Map([
 const files = new Map([
   ...fillBlocks(new Map(filesOf('docs', '.md').map((page) => [page, textOf(page)])), blocks),
   [LIMITS_PAGE, fillLimits(textOf(LIMITS_PAGE))],
+  ['docs/reference/openapi.json', openApiDocument()],
   ...entries.map((entry) => [`api-report/${entry.name}.txt`, exportsReport(entry)] as const),
   ['api-report/unexported.txt', unexportedReport(entries)],
   ['api-report/flags.txt', flagsReport(commands)],

@@ -9,13 +9,15 @@ export const CONTENTS = 'docs/README.md';
 /** Matches code, which stays as it is, or the file of a relative link. */
 const CODE_OR_LINK = /^ *```.*?^ *```|`[^`\n]+`|(?<=\]\()(?!\w+:)([^)#\s]+)/gms;
 const IMAGE = /\.(?:webp|png|svg)$/;
+/** Files for programs, which the site serves unchanged. */
+const DOWNLOAD = /^docs\/.*\.json$/;
 const BUILT = /^(?:dist|node_modules)$/;
 const UNSEARCHED = '---\nsearch: false\naside: false\nprev: false\nnext: false\n---\n';
 
 /** Returns the site's file for a file or a folder of the repository. */
 export function siteFileOf(file: string): string {
   if (file === CONTENTS) return 'index.md';
-  if (file.endsWith('.md') || IMAGE.test(file)) return file;
+  if (file.endsWith('.md') || IMAGE.test(file) || DOWNLOAD.test(file)) return file;
   // VitePress skips hidden folders, and takes a link with a known ending for a download.
   return `source/${file.replaceAll('.', '_')}.md`;
 }
@@ -58,6 +60,7 @@ export function siteFiles(): ReadonlyMap<string, string | Buffer> {
   }
   for (const file of linked) {
     if (IMAGE.test(file)) files.set(file, readFileSync(file));
+    else if (DOWNLOAD.test(file)) files.set(`public/${file}`, readFileSync(file));
     else if (statSync(file).isDirectory()) files.set(siteFileOf(file), folderPage(file, linked));
     else if (!file.endsWith('.md')) files.set(siteFileOf(file), sourcePage(file));
   }

@@ -11,6 +11,7 @@ import { type Page, screenshot, tabTest } from './harness.js';
 
 const ROOT = fileURLToPath(new URL('../../../../../', import.meta.url));
 const SITE = path.join(ROOT, 'tools/site/dist/site');
+const OPENAPI = 'docs/reference/openapi.json';
 const SEARCHES = {
   lock: '/docs/guide/locks.html',
   'lost quorum': '/docs/operating/emergencies/lost-majority.html',
@@ -61,7 +62,7 @@ function filesIn(folder: string, ending: string): readonly string[] {
 /** VitePress checks the links to pages, but not those to headings. */
 function deadLinks(): readonly string[] {
   const pages = new Map(
-    filesIn(SITE, '.html').map((file) => [`/${file}`, readFileSync(path.join(SITE, file), 'utf8')]),
+    [...filesIn(SITE, '.html'), OPENAPI].map((file) => [`/${file}`, readFileSync(path.join(SITE, file), 'utf8')]),
   );
   return [...pages].flatMap(([from, html]) =>
     [...html.matchAll(/<a [^>]*href="(\/[^"#]*)?(?:#([^"]+))?"/g)].flatMap(([link, to = from, anchor]) => {
@@ -118,6 +119,7 @@ tabTest('the site lists every page, has no dead link, finds terms, and cuts noth
   const url = await serve(t);
   const page = await openUrl(url);
   assert.deepEqual(deadLinks(), []);
+  assert.equal(await (await fetch(new URL(OPENAPI, url))).text(), readFileSync(path.join(ROOT, OPENAPI), 'utf8'));
   const sidebar = await page.locator('.VPSidebar').innerHTML();
   const unlisted = filesIn(path.join(ROOT, 'docs'), '.md').filter(
     (file) => !sidebar.includes(`/docs/${file.slice(0, -3)}.html`),
