@@ -152,6 +152,9 @@ test("the guide's NestJS provider writes a key, and lets its process end", () =>
 });
 
 test('SIGTERM ends every process, and the workers leave their queue', async () => {
+  // A worker that lost its lease in the outage may be listed twice until that lease expires.
+  await until('two workers are listed', async () => (await indexing.workers()).length === 2);
+
   for (const one of deployment.processes) void one.kill('SIGTERM');
   for (const one of deployment.processes) await one.waitExit(TIMEOUT_MS);
 
