@@ -62,6 +62,7 @@ export const PORTABLE = [
 /** The files that share their process with no other. */
 export const ALONE = [
   // These tests measure the sockets, warnings or memory of their whole process.
+  'api/test/leaks.',
   'client/test/connection.',
   'recipes/channel-volume.',
   'grpc/test/abuse.',

@@ -31,6 +31,11 @@ class LeaseLoss extends ClientError {
   override readonly code = 'lock-lost';
 }
 
+/** This function outlives a closed client, so it must be no closure of that client. */
+function lossOf(loss: keyof typeof LEASE_LOST_MESSAGES, options: ErrorOptions): LeaseLoss {
+  return new LeaseLoss(GRPC_CODES.NOT_FOUND, 'rejected', LEASE_LOST_MESSAGES[loss], options);
+}
+
 export class GrpcWire implements Wire {
   readonly name: string = `${hostname()}/${process.pid}`;
   readonly calls: Calls;
@@ -51,7 +56,7 @@ export class GrpcWire implements Wire {
       // pause too.
       isElsewhere: () => config.origins.some((origin) => socketPathOf(origin) === undefined),
       idle: () => this.#renewals.end(),
-      lossOf: (loss, options) => new LeaseLoss(GRPC_CODES.NOT_FOUND, 'rejected', LEASE_LOST_MESSAGES[loss], options),
+      lossOf,
     });
     this.calls = new Calls(config, this.leases);
     this.#renewals = new Renewals(this.calls);

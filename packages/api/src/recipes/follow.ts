@@ -95,7 +95,7 @@ export async function* follow<Given extends Selecting<Given, SelectionOptions>>(
         const watch = store.watch({ ...selection, startRevision: revision + 1, signal: controller.signal });
         StoreWatch.onDoubt(watch, setMayBeStale);
         for await (const batch of watch.batches()) {
-          yield* applyEvents(state, batch.events, keysOnly);
+          yield* applyEvents(state, batch.events.map(withOwnBytes), keysOnly);
           if (!mayBeStale) continue;
           if (!matchesStore(state, await keysAt(batch.revision).catch(() => undefined))) break;
           setMayBeStale(false);
@@ -126,6 +126,20 @@ function matchesStore(state: FollowedKeys, read: RangeResult | undefined): boole
 export function isSameWrite(one: KeyValue | undefined, other: KeyValue | undefined): boolean {
   if (one === undefined || other === undefined) return one === other;
   return one.modRevision === other.modRevision && one.value.equals(other.value);
+}
+
+/** Copies the bytes of a put. As views into the Buffer pool, they would each keep a block of up to 64 KiB in memory. */
+function withOwnBytes(event: WatchEvent): WatchEvent {
+  if (event.type !== 'put') return event;
+  const { key, value } = event.keyValue;
+  return { ...event, keyValue: { ...event.keyValue, key: ownBytes(key), value: ownBytes(value) } };
+}
+
+function ownBytes(bytes: Buffer): Buffer {
+  // Buffer.alloc() bypasses the pool, and keeps a short array on the heap, without an ArrayBuffer.
+  const copy = globalThis.Buffer?.alloc(bytes.length) ?? octets(new Uint8Array(bytes.length));
+  copy.set(bytes);
+  return copy;
 }
 
 /** Applies events to the state, one revision at a time. */

@@ -44,7 +44,7 @@ export interface LeaseCalls extends Omit<LeaseBackend, 'grant'> {
   /** Whether the store may keep running while this machine is suspended. Default: suspends are ignored. @internal */
   readonly isElsewhere?: (() => boolean) | undefined;
   /** Makes the abort reason of a lost lease. Default: a StoreError `lock-lost`. */
-  lossOf?(loss: LossReason, options: ErrorOptions): StoreError;
+  lossOf?(this: void, loss: LossReason, options: ErrorOptions): StoreError;
 }
 
 /** One lease of this process. Times are those of the keeper's clock. */
@@ -63,6 +63,7 @@ interface TrackedLease {
 
 export class LeaseKeeper implements LeaseBackend {
   readonly #clock: Pick<Clock, 'nowMs' | 'after'>;
+  readonly #givenClock: Clock;
   readonly #calls: LeaseCalls;
   readonly #leases = new Map<bigint, TrackedLease>();
   readonly #renewing = new Set<TrackedLease>();
@@ -76,6 +77,7 @@ export class LeaseKeeper implements LeaseBackend {
     this.#clock = isElsewhere
       ? { nowMs: suspendAwareNow(clock, isElsewhere, machineUptimeMs), after: (...given) => clock.after(...given) }
       : clock;
+    this.#givenClock = clock;
     this.#calls = calls;
   }
 
@@ -87,7 +89,6 @@ export class LeaseKeeper implements LeaseBackend {
     const lease = this.#track(granted, requestedMs);
     if (options.keepAlive) this.#startRenewing(lease);
     const { signal } = lease.lost;
-    checkOnRead(signal, () => this.#checkExpiry(lease));
     return {
       id: lease.id,
       ttlSeconds: granted.ttlSeconds,
@@ -144,7 +145,14 @@ export class LeaseKeeper implements LeaseBackend {
   /** Stops all renewals. Each lease's abort signal still fires when that lease ends. */
   close(): void {
     this.#isClosed = true;
-    for (const lease of this.#renewing) this.#stopRenewing(lease);
+    // The timers move to a keeper without a backend. Here they would keep the closed store in memory until they fire.
+    const heir = new LeaseKeeper(this.#givenClock, withoutBackend(this.#calls));
+    for (const lease of this.#leases.values()) {
+      this.#forget(lease);
+      const { id, ttlMs, lost, requestedMs, problem } = lease;
+      const endsMs = heir.#clock.nowMs() + (lease.endsMs - this.#clock.nowMs());
+      heir.#watch({ id, ttlMs, lost, requestedMs, problem, endsMs });
+    }
   }
 
   #track({ id, ttlSeconds }: GrantResult, requestedMs: number): TrackedLease {
@@ -152,8 +160,12 @@ export class LeaseKeeper implements LeaseBackend {
     if (older !== undefined) this.#abortAsLost(older, 'missing');
     const ttlMs = ttlSeconds * 1000;
     const endsMs = requestedMs + ttlMs * VALID_TTL_FRACTION;
-    const lease = { id, ttlMs, lost: new AbortController(), endsMs, requestedMs, problem: undefined };
-    this.#leases.set(id, lease);
+    return this.#watch({ id, ttlMs, lost: new AbortController(), endsMs, requestedMs, problem: undefined });
+  }
+
+  #watch(lease: TrackedLease): TrackedLease {
+    this.#leases.set(lease.id, lease);
+    checkOnRead(lease.lost.signal, () => this.#checkExpiry(lease));
     this.#earliestExpiryMs = Math.min(this.#earliestExpiryMs, lease.endsMs);
     this.#scheduleExpiryCheck(lease);
     this.#scheduleSuspendCheck();
@@ -252,6 +264,11 @@ export class LeaseKeeper implements LeaseBackend {
       this.#calls.lossOf?.(loss, options) ?? new StoreError('lock-lost', 'rejected', LOSS_MESSAGES[loss], options),
     );
   }
+}
+
+/** Returns the calls of a keeper that only waits for its leases to end. */
+function withoutBackend({ lossOf, isElsewhere }: LeaseCalls): LeaseCalls {
+  return { lossOf, isElsewhere: isElsewhere?.() === true ? () => true : undefined } as LeaseCalls;
 }
 
 /** Returns the time of a lease's next regular renewal. */

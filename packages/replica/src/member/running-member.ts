@@ -1,5 +1,6 @@
 /** A running member. Wires the replica, network and data directory to the public API. */
 
+import { onAbort } from '@quorate/api/common';
 import type { ContinuousBackup } from '@quorate/backup';
 import {
   type Driver,
@@ -105,6 +106,9 @@ export class RunningMember implements BareMember {
   /** Index of the log's last entry at the start. */
   readonly #startIndex: number;
   #settleStopped: (reason: Error | undefined) => void = () => {};
+  /** Aborted when `stopped` resolves. */
+  readonly #ended = new AbortController();
+  #readiness: Promise<void> | undefined;
   #haltError: QuorateError | undefined;
   #closing: Promise<void> | undefined;
   /** Ends the present wait of close(): for in-flight requests, or for files. */
@@ -214,15 +218,30 @@ export class RunningMember implements BareMember {
   }
 
   async ready(): Promise<void> {
-    for (;;) {
-      const read = new Promise((resolve, reject) => this.#driver.replica.read(promiseCallback(resolve, reject)));
-      const ended = await Promise.race([read.then(() => 'ready' as const, asOutcome), this.stopped]);
-      if (ended === 'ready' && !this.door.awaitsPromotion()) return;
-      if (typeof ended !== 'string') throw ended ?? new QuorateError('stopped', 'rejected', 'this member has stopped');
-      // Sleep before retrying. Without a leader, a read fails immediately, so a loop that never sleeps would keep the election timer
-      // from firing.
-      await sleep(this.#options.tickMs);
-    }
+    if (await this.#isReady()) return;
+    // The callers share one loop, because a probe abandons a call every few seconds for as long as there is no leader.
+    this.#readiness ??= this.#waitUntilReady().finally(() => (this.#readiness = undefined));
+    await this.#readiness;
+  }
+
+  async #waitUntilReady(): Promise<void> {
+    // Without a leader, a read fails immediately, so a loop that never sleeps would keep the election timer from firing.
+    do await sleep(this.#options.tickMs);
+    while (!(await this.#isReady()));
+  }
+
+  async #isReady(): Promise<boolean> {
+    // Promise.race() with `stopped` would keep each attempt in memory until the member stops.
+    const ended = await new Promise<'ready' | 'again' | Error | undefined>((resolve) => {
+      const forget = onAbort(this.#ended.signal, () => void this.stopped.then(resolve));
+      const read = new Promise((done, fail) => this.#driver.replica.read(promiseCallback(done, fail)));
+      void read
+        .then(() => 'ready' as const, asOutcome)
+        .then(resolve)
+        .then(forget);
+    });
+    if (typeof ended !== 'string') throw ended ?? new QuorateError('stopped', 'rejected', 'this member has stopped');
+    return ended === 'ready' && !this.door.awaitsPromotion();
   }
 
   metrics(): MemberMetrics {
@@ -314,6 +333,7 @@ export class RunningMember implements BareMember {
     // Close the network's ports here as well as in #end(), because #end() may be blocked on a hung disk.
     await this.#network?.close();
     this.#settleStopped(reason && this.#haltError);
+    this.#ended.abort();
   }
 
   /** Stops the replica and the network. Unlocks the data directory last, after all log writes have finished. */
