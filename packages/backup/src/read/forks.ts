@@ -143,10 +143,9 @@ export async function resolveForks(
     if (loser !== undefined && otherLoser === undefined) limit(loser, index - 1);
   }
   // Files encrypted with an unknown key cannot be compared, so their overlap with a chosen writer is treated as a fork.
+  const chosenRuns = runs.filter(({ writer }) => chosen.includes(writer));
   for (const run of runs) {
-    const chosenOverlap = runs.find(
-      ({ writer, first, last }) => chosen.includes(writer) && first <= run.last && last >= run.first,
-    );
+    const chosenOverlap = chosenRuns.find(({ first, last }) => first <= run.last && last >= run.first);
     if (chosenOverlap === undefined || chosen.includes(run.writer)) continue;
     if ((await readIfDecryptable(archive, run.lastFile, signal).catch(toFileError)) === undefined)
       limit(run.writer, Math.max(run.first, chosenOverlap.first) - 1);

@@ -186,7 +186,7 @@ export class BackupChain {
     const state = this.#state;
     if (!this.#mayTakeFullBackup) return false;
     if (state.kind !== 'restorable') return state.kind === 'needs-full';
-    if (leadership.isDraining) return false;
+    if (leadership.isDraining && !leadership.isCatchingUp) return false;
     const { full, log, logBytes, isOutdated } = state;
     // After a failed consistency check, an earlier leader's full backup is replaced too, because that leader may be the corrupt member.
     if (isOutdated || (leadership.failedCheck !== undefined && !leadership.writers.includes(full.writer))) return true;

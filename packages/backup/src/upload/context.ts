@@ -76,6 +76,8 @@ export interface LeadershipState {
   readonly writers: [string, ...string[]];
   /** True once the member is about to stop, or is deposed. The remaining entries are then uploaded without delay. */
   isDraining: boolean;
+  /** True once a stopping member has made its last upload, and spends the remaining time on overdue work. */
+  isCatchingUp?: boolean;
   /** The last entry of this leadership, once it is over. */
   last: Moment | undefined;
   /**

@@ -31,6 +31,9 @@ const NOTHING_RESTORED_WARNING =
 /** Milliseconds for which the status warns that nothing was restored. The warning expires, because a cluster's first start gets it too. */
 const NOTHING_RESTORED_WARNING_MS = 3_600_000;
 const OUT_OF_TIME = 'the shutdown timeout has passed';
+const OVERDUE_WARNING =
+  'the shutdown timeout has interrupted a full backup or the deletion of old files: if this repeats, the backup keeps ' +
+  'growing, so give close() a longer timeoutMs';
 const NO_MAJORITY = 'only a leader with a majority can continue the backup';
 
 const NO_PROGRESS: UploadProgress = { state: 'starting', uploadedIndex: 0, logIndex: 0, settledIndex: 0 };
@@ -203,6 +206,13 @@ export class ContinuousBackup {
     this.#poll();
   }
 
+  /** Like finish(), but also takes a full backup and deletes old files, if either is due. Call it after finish(). */
+  catchUp(finished: () => void): void {
+    if (this.#isStopped) return finished();
+    this.#uploader?.catchUp();
+    this.finish(finished);
+  }
+
   stop(): void {
     if (this.#isStopped) return;
     const { trace, replica } = this.#context;
@@ -213,6 +223,7 @@ export class ContinuousBackup {
       const reason = uploader?.isFinished === false ? OUT_OF_TIME : NO_MAJORITY;
       trace.event('backup-incomplete', { pendingMs, problem: problem ?? reason });
     }
+    if (uploader?.isCatchingUp && !replica.hasHalted) trace.event('backup-warning', { warning: OVERDUE_WARNING });
     this.#isStopped = true;
     this.#timer.stop();
     this.#dropUploader();

@@ -169,7 +169,7 @@ export class RequestRunner {
 
 type UploadTask = 'log' | 'full' | 'end-note' | 'clock-note' | 'suspect-note';
 type CheckTask = 'check' | 'check-ends' | 'check-ancestors' | 'destination';
-type Task = 'takeover' | UploadTask | CheckTask | 'retention';
+type Task = 'takeover' | UploadTask | CheckTask | 'retention' | 'abandoned';
 
 /** Runs a leader's backup tasks concurrently, at most one of each kind. */
 export class TaskRunner {

@@ -27,6 +27,8 @@ export class RetentionJob {
    * run.
    */
   #verifiedBackupIndex: number | undefined;
+  /** The latest listing with full backups to delete, until a run has dealt with them. */
+  #overdueListing: Listing | undefined;
 
   constructor(context: LeaderContext, timeline: TimelineRecord) {
     this.#context = context;
@@ -34,12 +36,20 @@ export class RetentionJob {
   }
 
   onListing(listing: Listing): void {
+    this.#deleteAbandoned(listing);
+    this.#overdueListing = this.planFor(listing).fulls.length > 0 ? listing : undefined;
     this.#start(async () => listing);
+  }
+
+  get isOverdue(): boolean {
+    return this.#overdueListing !== undefined || this.#context.tasks.isRunning('abandoned');
   }
 
   poll(): void {
     const { archive, requests, clock, limits } = this.#context;
     const { id } = this.#timeline;
+    if (this.#context.leadership.isCatchingUp && this.#overdueListing !== undefined)
+      return this.#start(async () => this.#overdueListing);
     if (requests.problem === undefined || clock.nowMs() - this.#lastRunAtMs < limits.slowPeriodMs) return;
     const list = async (signal: AbortSignal): Promise<Listing> => ({
       notes: await readNotes(archive, id, signal),
@@ -59,11 +69,28 @@ export class RetentionJob {
 
   #start(list: () => Promise<Listing | undefined>): void {
     const { tasks, leadership, clock } = this.#context;
-    if (leadership.isDraining) return;
+    if (leadership.isDraining && !leadership.isCatchingUp) return;
     tasks.start('retention', async () => {
       this.#lastRunAtMs = clock.nowMs();
       const listing = await list();
       if (listing !== undefined) await this.#run(listing);
+      if (listing === this.#overdueListing) this.#overdueListing = undefined;
+    });
+  }
+
+  /**
+   * Deletes the unfinished full backups of a lone member's earlier runs. A script that always closes before its full
+   * backup ends would otherwise leave one in each run. The newest stays, because its manifest may still arrive.
+   */
+  #deleteAbandoned(listing: Listing): void {
+    const { archive, requests, tasks, replica, leadership } = this.#context;
+    const fulls = listing.fulls.filter((full) => !isFinished(full) && full.index < leadership.firstIndex).slice(0, -1);
+    if (fulls.length === 0 || replica.peers.length > 0) return;
+
+    const plan = { fulls, logsThrough: 0, earliest: undefined };
+    tasks.start('abandoned', async () => {
+      // The next listing finds whatever a failure leaves.
+      await requests.runOnce((signal) => applyRetention(archive, this.#timeline.id, plan, signal)).catch(() => {});
     });
   }
 

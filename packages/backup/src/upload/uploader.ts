@@ -227,6 +227,18 @@ export class Uploader {
     this.#leadership.isDraining = true;
   }
 
+  /** Allows the jobs that drain() has postponed, provided that the backup is restorable. */
+  catchUp(): void {
+    this.#leadership.isCatchingUp = this.confirmedIndex > 0;
+  }
+
+  /** Whether a full backup or a deletion that catchUp() has allowed is unfinished. */
+  get isCatchingUp(): boolean {
+    const { tasks, requests } = this.#context;
+    if (!this.#leadership.isCatchingUp || requests.hasEnded) return false;
+    return tasks.isRunning('full') || this.#uploading?.retention.isOverdue === true;
+  }
+
   /** Limits the uploads of a member that no longer leads. A file with later entries would look like the work of a cloned cluster [U1]. */
   endAt(last: Moment): void {
     this.#leadership.last ??= last;
@@ -244,7 +256,7 @@ export class Uploader {
   get isFinished(): boolean {
     const state = this.#state;
     if (state.kind === 'refused' || this.#context.requests.hasEnded) return true;
-    return state.kind === 'uploading' && state.chain.isFinished && state.notes.isFinished;
+    return state.kind === 'uploading' && state.chain.isFinished && state.notes.isFinished && !this.isCatchingUp;
   }
 
   /** Whether all entries of this leadership can be restored. An uploader that has given up is finished, but not complete. */

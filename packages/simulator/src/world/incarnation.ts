@@ -12,6 +12,7 @@ export interface BackupTask {
   receive(from: MemberId, frame: Uint8Array): void;
   beginStop(): void;
   finish(finished: () => void): void;
+  catchUp(finished: () => void): void;
   stop(): void;
 }
 
@@ -50,6 +51,7 @@ export class Incarnation {
   drain(drained: () => void): void {
     const { backup: companion, replica } = this;
     companion?.beginStop();
-    replica?.drain(companion === undefined ? drained : () => companion.finish(drained));
+    const uploaded = (): void => (replica?.peers.length === 0 ? companion?.catchUp(drained) : drained());
+    replica?.drain(companion === undefined ? drained : () => companion.finish(uploaded));
   }
 }
