@@ -211,6 +211,19 @@ export class StoreTasks {
     this.#reviewAlarms(store, isNew);
   }
 
+  /** Frees space without waiting for a tick. Returns true while the sweep may still end an alarm. */
+  catchUp(): boolean {
+    const term = this.#establishedLeaderTerm();
+    if (term === undefined) return false;
+
+    const store = this.#deps.store();
+    this.#history.sample(store, this.#deps.clock.nowMs());
+    this.#lessor.tick();
+    this.#compact(store);
+    this.#reviewAlarms(store, term !== this.#leaderTerm);
+    return store.alarms().length > 0 && !store.isSwept;
+  }
+
   /** True if the command needs a cluster version that may be reached in a moment. */
   awaitsClusterVersion(data: Uint8Array): boolean {
     return this.#version.awaitsClusterVersion(data);

@@ -56,6 +56,16 @@ test('a program that closes right after its write has uploaded it, also after a 
   assert.equal(await keysIn(backup), 'ac');
 });
 
+test('close() takes an overdue full backup', async (t) => {
+  const { root, backup } = setUp(t);
+  const first = await write(join(root, 'data'), backup, 'a');
+  writeFileSync(join(root, 'key'), `${'cd'.repeat(32)}\n${'ab'.repeat(32)}`);
+  const second = await write(join(root, 'data'), backup, 'b');
+
+  assert.notEqual(second.cluster.status().backup?.lastFullMs, first.cluster.status().backup?.lastFullMs);
+  assert.equal(await keysIn(backup), 'ab');
+});
+
 test('a copy of a data directory leaves the timeline that the original has continued', async (t) => {
   const { root, backup } = setUp(t);
   await write(join(root, 'original'), backup, 'a');

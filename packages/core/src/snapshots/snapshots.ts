@@ -172,6 +172,18 @@ export class Snapshots {
     this.#isRequested = !this.#taker.active && !this.#receiver.active && this.#deps.state().appliedIndex > 0;
   }
 
+  /** Hurries a due snapshot, and returns true while it runs. A failure does not halt the stopping member. */
+  catchUp(): boolean {
+    const hasFailed = this.#uncountedBytes === undefined;
+    if (!hasFailed && this.#isDue()) this.#maybeTake();
+    if (!this.#taker.active) return false;
+
+    this.#isOnDemand = true;
+    this.#taker.liftRateLimit();
+    this.#deps.requestTurn();
+    return true;
+  }
+
   /** True while a snapshot from the leader is being received or loaded. */
   get isReceiving(): boolean {
     return this.#receiver.active;

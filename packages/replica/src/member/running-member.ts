@@ -51,6 +51,9 @@ const REPAIR_GRACE_MS = 60_000;
 const PROBE_GRACE_MS = 5_000;
 /** Milliseconds without progress after which shutdown gives up replacing lost files. The systemd unit must allow more. */
 const STALL_MS = 20_000;
+/** Milliseconds after its start by which a member has had time for its background tasks, so that close() skips them. */
+const BRIEF_RUN_MS = 60_000;
+const CATCH_UP_POLL_MS = 2;
 const LOCK_GONE =
   'its lock file is gone, so the directory was removed, moved or replaced, or another process has taken it';
 /**
@@ -105,6 +108,7 @@ export class RunningMember implements BareMember {
   readonly #fileCheck: FileCheck;
   /** Index of the log's last entry at the start. */
   readonly #startIndex: number;
+  readonly #startedAtMs: number = systemClock.nowMs();
   #settleStopped: (reason: Error | undefined) => void = () => {};
   /** Aborted when `stopped` resolves. */
   readonly #ended = new AbortController();
@@ -271,8 +275,28 @@ export class RunningMember implements BareMember {
     this.#driver.replica.drain(this.#endWait);
     await waitAtMost(timeoutMs, drained);
     if (backup !== undefined) await waitAtMost(leftMs(), new Promise<void>((resolve) => backup.finish(resolve)));
+    if (begunMs - this.#startedAtMs < BRIEF_RUN_MS) await this.#catchUp(leftMs);
     await this.#saveFiles();
     await this.#shutDown(this.door.fileLoss, leftMs());
+  }
+
+  /**
+   * Spends the rest of the timeout on a lone member's overdue background tasks. In a store that a script only ever opens
+   * for a moment, the history, the log and the backup would otherwise grow without end.
+   */
+  async #catchUp(leftMs: () => number): Promise<void> {
+    const { replica } = this.#driver;
+    if (replica.peers.length > 0) return;
+
+    try {
+      while (leftMs() > CATCH_UP_POLL_MS && replica.catchUp()) await sleep(CATCH_UP_POLL_MS);
+    } catch (error) {
+      this.#driver.haltOnError(error);
+    }
+
+    const backup = this.#backup;
+    if (backup === undefined || leftMs() <= CATCH_UP_POLL_MS) return;
+    await waitAtMost(leftMs(), new Promise<void>((resolve) => backup.catchUp(resolve)));
   }
 
   /** Replaces lost files while the data is still in memory, even after the timeout of close(). Halts the member if that fails. */

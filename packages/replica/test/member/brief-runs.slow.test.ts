@@ -1,0 +1,48 @@
+/** Tests a store that is always closed before its next tick, as by a short script. */
+import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { type MemberStore, open } from '../../src/index.js';
+
+const VALUE = 'x'.repeat(200_000);
+const OPTIONS = { heartbeatMs: 5_000, electionMs: 50_000, quotaBytes: 2 ** 21, snapshotLogBytesMin: 2 ** 20 };
+
+type Run = (script: (store: MemberStore) => Promise<unknown>) => Promise<void>;
+
+function setUp(t: TestContext): { readonly run: Run; readonly events: string[] } {
+  const dir = mkdtempSync(join(tmpdir(), 'quorate-brief-'));
+  t.after(() => rmSync(dir, { recursive: true }));
+
+  const events: string[] = [];
+  const run: Run = async (script) => {
+    const store = await open({ dir, ...OPTIONS, trace: { event: (name) => void events.push(name) } });
+    try {
+      await script(store);
+    } finally {
+      await store.close({ timeoutMs: 60_000 });
+    }
+  };
+  return { run, events };
+}
+
+test('brief runs compact the history and take snapshots', async (t) => {
+  const { run, events } = setUp(t);
+  for (let round = 0; round < 25; round += 1) await run(({ kv }) => kv.put('key', VALUE));
+
+  assert.ok(events.includes('history-compacted'));
+  assert.ok(events.includes('snapshot-end'));
+});
+
+test('a full store accepts writes again after a brief run has deleted its keys', async (t) => {
+  const { run } = setUp(t);
+  const keys = Array.from({ length: 12 }, (_, at) => `key-${at}`);
+  const fill = run(async ({ kv }) => {
+    for (const key of keys) await kv.put(key, VALUE);
+  });
+  await assert.rejects(fill, { code: 'no-space' });
+
+  await run(({ kv }) => Promise.all(keys.map((key) => kv.delete(key))));
+  await run(({ kv }) => kv.put('key', VALUE));
+});
