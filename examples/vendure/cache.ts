@@ -14,6 +14,7 @@ export class QuorateCache implements CacheStrategy {
   // Vendure waits only 50 ms for a session's write before it sends the next one. The adapter keeps
   // such writes in order, and `store.kv` does not.
   private readonly entries: KeyvStore;
+  private readonly writes = new Set<Promise<unknown>>();
 
   constructor(private readonly store: AnyStore) {
     this.entries = new KeyvStore(store, { prefix: 'vendure/cache/' });
@@ -26,10 +27,12 @@ export class QuorateCache implements CacheStrategy {
 
   async set(key: string, value: unknown, options: SetCacheKeyOptions = {}): Promise<void> {
     const { ttl, tags = [] } = options;
-    await Promise.all([
+    const write = Promise.all([
       this.entries.set(key, JSON.stringify(value), Math.min(ttl || TTL_MAX_MS, TTL_MAX_MS)),
       ...tags.map((tag) => this.store.kv.put(tagPrefix(tag) + key, key, { ttlMs: TTL_MAX_MS })),
     ]);
+    if (tags.length > 0) this.writes.add(write);
+    await write.finally(() => this.writes.delete(write));
   }
 
   async delete(key: string): Promise<void> {
@@ -38,6 +41,9 @@ export class QuorateCache implements CacheStrategy {
 
   /** A tag's keys are left to expire, or an entry that is being written could lose its tag. */
   async invalidateTags(tags: string[]): Promise<void> {
+    // The scan must see the tags of earlier calls that were not awaited.
+    await Promise.allSettled(this.writes);
+
     for (const tag of tags) {
       const keys: string[] = [];
       for await (const { value } of this.store.kv.scan({ prefix: tagPrefix(tag) })) {

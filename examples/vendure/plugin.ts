@@ -5,13 +5,14 @@ import { QuorateJobs } from './jobs.js';
 
 /** Keeps Vendure's jobs and cache in Quorate: `plugins: [quoratePlugin({ endpoints })]`. */
 export function quoratePlugin(options: ClientOptions): Type<unknown> {
-  // Calls must outlast an outage: Vendure only logs a failed write of a session, and then goes on
-  // reading the older session, which lacks the cart.
-  const store = new ClientStore(new Client({ callTimeoutMs: 5 * 60_000, ...options }));
+  let store: ClientStore | undefined;
 
   @VendurePlugin({
     compatibility: '^3.8.1',
     configuration(config) {
+      // Calls must outlast an outage: Vendure only logs a failed write of a session, and then goes
+      // on reading the older session, which lacks the cart.
+      store ??= new ClientStore(new Client({ callTimeoutMs: 5 * 60_000, ...options }));
       config.jobQueueOptions.jobQueueStrategy = new QuorateJobs(store);
       config.systemOptions.cacheStrategy = new QuorateCache(store);
       return config;
@@ -19,7 +20,9 @@ export function quoratePlugin(options: ClientOptions): Type<unknown> {
   })
   class QuoratePlugin {
     async onApplicationShutdown(): Promise<void> {
-      await store.close();
+      await store?.close();
+      // A script may populate the shop, close it, and bootstrap it again.
+      store = undefined;
     }
   }
 
