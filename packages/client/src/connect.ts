@@ -48,7 +48,8 @@ export async function connect(
   // `addresses.map(connect)` passes an index.
   const others = typeof second === 'object' ? second : undefined;
   const endpoints = typeof to === 'string' ? to.split(',').map((one) => one.trim()) : to;
-  const client = new Client(Array.isArray(endpoints) ? { ...others, endpoints } : (to as ClientOptions<Password>));
+  const first = Array.isArray(endpoints) ? { endpoints } : (to as ClientOptions<Password>);
+  const client = new Client(others ? { ...others, ...first } : first);
   try {
     await wireOf(client).calls.detectFeatures();
   } catch (error) {

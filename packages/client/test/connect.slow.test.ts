@@ -18,4 +18,6 @@ test('connect() uses the options after an address, and ignores the index of map(
   await using browser = await connectBrowser(servers.endpoints, { auth });
   await store.kv.put('a', 'b');
   assert.equal(String((await browser.kv.get('a'))?.value), 'b');
+  await using split = await connect({ endpoints: servers.endpoints } as never, { auth });
+  assert.equal(String((await split.kv.get('a'))?.value), 'b');
 });

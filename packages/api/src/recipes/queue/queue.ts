@@ -165,7 +165,6 @@ export class Queue<Type, Input = Type> {
   /** Adds a job. `added` is false if a job with this id already exists or was recently completed. */
   add(value: Input, options?: NewJobOptions): Promise<AddResult>;
   async add(value: Input, options?: NewJobOptions, third?: unknown): Promise<AddResult> {
-    const checked = checks.optionsOf('add', options, ADD_CHECKS);
     if (isObject(third) && !warnedStores.has(this.#store)) {
       warnedStores.add(this.#store);
       warnOfMistake(
@@ -174,6 +173,7 @@ export class Queue<Type, Input = Type> {
       );
     }
 
+    const checked = checks.optionsOf('add', options, ADD_CHECKS);
     const json = this.#encode('the value', value);
     const given = { json: typeof json === 'string' ? json : await json, options: checked };
     if (
