@@ -219,6 +219,7 @@ export class StoreTasks {
     const store = this.#deps.store();
     this.#history.sample(store, this.#deps.clock.nowMs());
     this.#lessor.tick();
+    this.#lessor.recordStop();
     this.#compact(store);
     this.#reviewAlarms(store, term !== this.#leaderTerm);
     return store.alarms().length > 0 && !store.isSwept;

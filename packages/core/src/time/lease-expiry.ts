@@ -33,6 +33,9 @@ import type { ClusterTime } from './cluster-time.js';
 /** A gap between ticks longer than this many heartbeat intervals means that the process was paused [E31]. */
 const PAUSE_HEARTBEATS = 3;
 
+/** Milliseconds since the last timestamp from which a stop is worth another. */
+const STOP_CHECKPOINT_MS = 100;
+
 export interface LessorOptions {
   readonly tickMs: number;
   readonly heartbeatTicks: number;
@@ -65,6 +68,7 @@ export class Lessor {
   #noGraceUpToMs = Number.NEGATIVE_INFINITY;
   /** Number of the current batch's entries that are in flight. */
   #entriesInFlight = 0;
+  #hasRecordedStop = false;
 
   constructor(options: LessorOptions, deps: LessorDependencies) {
     this.#options = options;
@@ -85,6 +89,15 @@ export class Lessor {
     this.#lastTickMs = nowMs;
     this.#term = term;
     this.#expireDueLeases(nowMs, 0);
+  }
+
+  /** Records the time at a stop. If every run ended before its first checkpoint, leases such as those of `once` would last for years. */
+  recordStop(): void {
+    const store = this.#deps.store();
+    const isStale = this.#deps.time.nowMs - store.timeMs >= STOP_CHECKPOINT_MS;
+    if (this.#hasRecordedStop || !isStale || store.nextLeaseDeadline() === undefined) return;
+    this.#hasRecordedStop = true;
+    this.#deps.propose([], () => {});
   }
 
   #wasPaused(nowMs: number): boolean {

@@ -35,6 +35,7 @@ export function warningTrace(clock: Clock): Tracer {
       reason === removedFailure.message || warn(hasLostFiles ? 'DIRECTORY' : 'MEMBER', 'halt', reason),
     'disk-hangs': () =>
       warn('DIRECTORY', 'hang', 'the disk of the data directory hangs, so this member stores nothing'),
+    'file-check-failed': ({ reason }) => warn('DIRECTORY', 'files', `a snapshot or a check of files failed: ${reason}`),
     'repair-begun': ({ reason }) => warn('MEMBER', 'repair', `this member repairs itself: ${reason}; ${SEE_DIFFERS}`),
     check: ({ result }) =>
       result === 'different' && warn('MEMBER', 'check', `the members' data differs; ${SEE_DIFFERS}`),

@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { type MemberStore, open } from '../../src/index.js';
 
 const VALUE = 'x'.repeat(200_000);
@@ -45,4 +46,12 @@ test('a full store accepts writes again after a brief run has deleted its keys',
 
   await run(({ kv }) => Promise.all(keys.map((key) => kv.delete(key))));
   await run(({ kv }) => kv.put('key', VALUE));
+});
+
+test("brief runs count towards a lease's time to live", async (t) => {
+  const { run } = setUp(t);
+  await run(({ leases }) => leases.grant(600, { id: 7n, keepAlive: false }));
+  // The time for which the store is open is the subject here.
+  for (let round = 0; round < 3; round += 1) await run((store) => store.ready().then(() => sleep(1_000)));
+  await run(async ({ leases }) => assert.ok((await leases.timeToLive(7n)).remainingSeconds <= 597));
 });
