@@ -166,7 +166,7 @@ class ReloadingSecureContext {
       this.get();
       const [expiry, day] = [this.#validity && nearExpiryOf(this.#validity), Math.floor(Date.now() / EXPIRY_CHECK_MS)];
       if (warned.day !== day) Object.assign(warned, { day, texts: new Set() });
-      const text = expiry && describeExpiry(expiry);
+      const text = expiry && `client ${JSON.stringify(this.commonName ?? '')}: ${describeExpiry(expiry)}`;
       if (text === undefined || warned.texts.has(text)) return;
       warned.texts.add(text);
       process.emitWarning(text, { code: 'QUORATE_CERTIFICATE' });
