@@ -64,7 +64,7 @@ groups:
           severity: warning
         annotations:
           summary: The cluster lists more members than are running
-          description: A member has gone without being removed, and counts towards the majority. Find it with `quorate status`, and remove it with `quorate member remove`. See docs/operating/membership.md#remove-a-member.
+          description: A missing member still counts towards the majority. Find it with `quorate status`. If its pod is Pending, `kubectl describe pod` says why. Use `quorate member remove` only if the member is gone for good. See docs/operating/membership.md#remove-a-member.
       # A rolling restart may move the leadership once for each member, so each restarted member raises the threshold by one.
       - alert: QuorateManyElections
         expr: |-
@@ -258,6 +258,20 @@ groups:
           severity: warning
         annotations:
           summary: 'A ready job of {{ or $labels.queue "some queue" }} has waited {{ $value | humanizeDuration }}'
+          description: The workers are too few, hang, or are at their rate limit. The queue's web page says which. See docs/operating/alerts.md#jobs-wait.
+      # A grouped job's age starts at its turn, so QuorateQueueBehind misses a backlog inside groups.
+      # The comparison exempts a busy queue without groups, and the median bridges moments without a ready job.
+      - alert: QuorateQueueGroupsBehind
+        expr: |-
+          max by (namespace, job, queue) (
+            quorate_queue_jobs{job="quorate",state="waiting"} > ignoring (state) quorate_queue_ready_jobs{job="quorate"}
+            and quantile_over_time(0.5, quorate_queue_ready_jobs{job="quorate"}[10m]) > 0
+          )
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $value }} jobs of {{ or $labels.queue "some queue" }} wait, and the workers have not caught up for 30 minutes'
           description: The workers are too few, hang, or are at their rate limit. The queue's web page says which. See docs/operating/alerts.md#jobs-wait.
       # The second condition covers a new queue, whose jobs may fail before its first scrape.
       - alert: QuorateQueueHasDeadLetters

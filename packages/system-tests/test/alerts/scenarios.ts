@@ -19,6 +19,8 @@ export interface Scenario {
 }
 
 const FAILED = 'quorate_queue_jobs{queue="mail",state="failed"}';
+const WAITING = 'quorate_queue_jobs{queue="mail",state="waiting"}';
+const READY = 'quorate_queue_ready_jobs{queue="mail"}';
 const UNATTENDED = 'quorate_queue_unattended_jobs{queue="mail"}';
 const CLUSTER = 'quorate_cluster_info{cluster_id="1"}';
 const SIZE = 'etcd_mvcc_db_total_size_in_bytes';
@@ -256,6 +258,14 @@ export const SCENARIOS: readonly Scenario[] = [
     change: () => ({ 'quorate_queue_oldest_ready_seconds{queue="mail"}': 1_000 }),
     warnings: ['QueueBehind'],
   },
+  {
+    name: 'workers are too few for the groups',
+    change: (_, minute) => ({ [WAITING]: 1_000, [READY]: minute % 20 === 0 ? 0 : 5 }),
+    warnings: ['QueueGroupsBehind'],
+    minutes: 60,
+  },
+  { name: 'a busy queue always has a few new jobs', change: () => ({ [WAITING]: 5, [READY]: 5 }), minutes: 60 },
+  { name: 'a group is postponed', change: () => ({ [WAITING]: 1_000, [READY]: 0 }), minutes: 60 },
   { name: 'queues are too many', change: () => ({ quorate_queues_omitted: 1 }), warnings: ['QueuesOmitted'] },
   {
     name: 'a job fails in an old queue',
