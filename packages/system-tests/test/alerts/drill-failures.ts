@@ -13,7 +13,7 @@ export interface Failure {
   readonly cure: (cluster: ExampleCluster, page: Page) => Promise<void>;
 }
 
-function crash(files: string): Failure['cause'] {
+export function crash(files: string): Failure['cause'] {
   return (cluster) => cluster.run(`kill -9 $(cat ${files}); wait $(cat ${files})`, { mayFail: true });
 }
 
@@ -24,11 +24,15 @@ function startAgain(diagnosis: RegExp): Failure['cure'] {
   };
 }
 
-/** Runs a worker until the queue has no job left that could run. */
-async function drain(cluster: ExampleCluster, name: string, handler: () => void): Promise<void> {
+export function connectTo(cluster: ExampleCluster): ReturnType<typeof connect> {
   const file = (base: string): string => path.join(cluster.folder, 'certificates', base);
   const tls = { caFile: file('ca.crt'), certFile: file('client.crt'), keyFile: file('client.key') };
-  const store = await connect({ endpoints: cluster.endpoints.map((endpoint) => `https://${endpoint}`), tls });
+  return connect({ endpoints: cluster.endpoints.map((endpoint) => `https://${endpoint}`), tls });
+}
+
+/** Runs a worker until the queue has no job left that could run. */
+async function drain(cluster: ExampleCluster, name: string, handler: () => void): Promise<void> {
+  const store = await connectTo(cluster);
   const queue = store.queue(name, { attempts: 1 });
   const stopping = new AbortController();
   const working = queue.work(handler, { signal: stopping.signal, onFailure: () => {} });

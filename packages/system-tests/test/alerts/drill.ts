@@ -7,10 +7,11 @@ import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { waitUntil } from '@quorate/testkit';
 import { ExampleCluster, MAY_MOUNT, Page } from '../processes/example-cluster.js';
+import { checkValues, showDashboard } from './drill-dashboard.js';
 import { FAILURES, type Failure } from './drill-failures.js';
 import { type Alert, type Pager, startPager } from './pager.js';
 import { type Query, startAlertmanager, startPrometheus } from './prometheus.js';
-import { DASHBOARD_QUERIES, pageOf, rulesOfChart, rulesOfManual, selectorsOf } from './shipped.js';
+import { DASHBOARD_QUERIES, pageOf, rulesOfChart, rulesOfManual } from './shipped.js';
 
 /** The divisor of all minutes and hours in the rules, and of the chart's scrape interval. The members run in real time. */
 const SPEED = 10;
@@ -106,22 +107,6 @@ async function rehearse(t: TestContext, query: Query, failure: Failure, team: Te
   pager.alerts.clear();
 }
 
-async function showDashboard(query: Query, { namespace, cluster }: Team): Promise<void> {
-  await cluster.run('quorate check');
-  for (const template of DASHBOARD_QUERIES) {
-    const expression = template
-      .replaceAll('$job', 'store')
-      .replaceAll('$namespace', namespace)
-      .replaceAll('$__rate_interval', '10m');
-    await waitUntil(async () => (await query(expression)).length > 0, `${expression} has data`);
-    // An aggregate hides its sources, so each selector also runs alone.
-    for (const selector of selectorsOf(expression)) {
-      for (const { metric } of await query(selector))
-        assert.ok(cluster.endpoints.includes(metric['instance'] ?? ''), selector);
-    }
-  }
-}
-
 test(`each failure reaches its own team, at ${SPEED} times the rules' speed`, async (t) => {
   assert.ok(MAY_MOUNT, 'the drill needs user namespaces, but `unshare -rm` fails');
   const teams = [await startTeam(t, 'shop'), await startTeam(t, 'bank')] as const;
@@ -133,8 +118,13 @@ test(`each failure reaches its own team, at ${SPEED} times the rules' speed`, as
     await t.test(failure.name, (step) => rehearse(step, query, failure, team, other));
   }
   for (const team of teams) {
-    await t.test(`the dashboard's ${DASHBOARD_QUERIES.length} queries show ${team.namespace} alone`, () =>
-      showDashboard(query, team),
+    await t.test(`the dashboard's ${DASHBOARD_QUERIES.length} queries show ${team.namespace} alone`, (step) =>
+      showDashboard(step, query, team.namespace, team.cluster),
     );
   }
+});
+
+test("the dashboard's values follow a busy cluster into an outage", async (t) => {
+  const team = await startTeam(t, 'shop');
+  await checkValues(t, await monitor(t, [team]), team.namespace, team.cluster);
 });

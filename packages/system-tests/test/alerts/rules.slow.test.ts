@@ -8,7 +8,7 @@ import { skipWithout } from '@quorate/testkit/common/tools';
 import { parse } from 'yaml';
 import { ROOT, Tool } from '../deploy/tools.js';
 import { healthy, SCENARIOS, type Scenario, type Scrape } from './scenarios.js';
-import { DASHBOARD_QUERIES, pageOf, RULES, rulesOfChart, rulesOfManual, selectorsOf } from './shipped.js';
+import { DASHBOARD_QUERIES, PANELS, pageOf, RULES, rulesOfChart, rulesOfManual, selectorsOf } from './shipped.js';
 
 /** Number of intervals between the scrapes of a scenario, however long it is. */
 const STEPS = 30;
@@ -112,4 +112,11 @@ test('each rule has a scenario, selects its job, and names the page that the man
 test('each query of the dashboard selects one cluster', () => {
   for (const selector of DASHBOARD_QUERIES.flatMap(selectorsOf))
     assert.match(selector, /\{job="\$job",namespace="\$namespace"/);
+});
+
+// Grafana's defaults are the last value of the time range, in green below 80.
+test('each single figure of the dashboard shows the present, in colours of its own', () => {
+  for (const { title, targets, fieldConfig } of PANELS.filter(({ type }) => type === 'stat')) {
+    assert.ok(targets[0]?.instant && fieldConfig.defaults.color, title);
+  }
 });

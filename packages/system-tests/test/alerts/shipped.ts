@@ -10,12 +10,15 @@ import { Page } from '../processes/example-cluster.js';
 const FILES = path.join(CHART, 'files');
 export const RULES: string = readFileSync(path.join(FILES, 'alerts.yaml'), 'utf8');
 
-const PANELS: readonly { readonly targets?: readonly { readonly expr: string }[] }[] = JSON.parse(
-  readFileSync(path.join(FILES, 'dashboard.json'), 'utf8'),
-).panels;
-export const DASHBOARD_QUERIES: readonly string[] = PANELS.flatMap(({ targets = [] }) =>
-  targets.map(({ expr }) => expr),
-);
+interface Panel {
+  readonly title: string;
+  readonly type: string;
+  readonly fieldConfig: { readonly defaults: { readonly color?: object } };
+  readonly targets: readonly { readonly expr: string; readonly instant?: boolean }[];
+}
+
+export const PANELS: readonly Panel[] = JSON.parse(readFileSync(path.join(FILES, 'dashboard.json'), 'utf8')).panels;
+export const DASHBOARD_QUERIES: readonly string[] = PANELS.flatMap(({ targets }) => targets.map(({ expr }) => expr));
 
 /** Returns the metrics of a query, each with its label matchers. */
 export function selectorsOf(query: string): readonly string[] {
