@@ -73,7 +73,7 @@ function clusterOf(voters: number, reachable: number, state: Health['state']): O
   } as unknown as Overview;
 }
 
-test('the sentence says how many members may fail', () => {
+test('the sentence says how many failures the cluster tolerates', () => {
   const ends = (
     [
       [3, 3, 'healthy'],
@@ -86,10 +86,10 @@ test('the sentence says how many members may fail', () => {
     healthSentence(clusterOf(voters, reachable, state)).replace('node2 has led for 3\u00a0h', ''),
   );
   assert.deepEqual(ends, [
-    ', and one member may fail.',
-    ', and two members may fail.',
-    ', and no member may fail.',
-    ', but no further member may fail.',
+    ', and the cluster tolerates one failure.',
+    ', and the cluster tolerates two failures.',
+    ', and the cluster tolerates no failure.',
+    ', but the cluster tolerates no further failure.',
     '. It is the only voter, so the cluster stops when it does.',
   ]);
 });
@@ -99,6 +99,6 @@ test('removing a running member from a degraded cluster warns of the lost quorum
   assert.match(quorumAfter(degraded, { contact: 'answering' } as MemberView, -1), /too few of them can be reached/);
   assert.match(
     quorumAfter(degraded, { contact: 'unreachable' } as MemberView, -1),
-    /2 voters with a quorum of 2, and no member may fail/,
+    /2 voters with a quorum of 2, and then tolerates no failure/,
   );
 });

@@ -286,20 +286,50 @@ test('the problems are the failed jobs and missed runs that the user may read, a
     void store.schedule(name, settings.pattern, () => {}, { onError, signal: stopping.signal });
   await waitUntil(() => onError.mock.callCount() === 1, 'the miss is reported');
   const seenBy = async (user: string): Promise<Row> => await (await page.logIn(user)).call('work/problems');
+  const others = { unattendedQueues: affected(), failedSchedules: affected() };
   assert.deepEqual(await seenBy('root'), {
+    ...others,
     failedJobs: 5,
     queues: affected('a/q', 'b/q'),
     schedules: affected('a/restarted', 'b/deserted'),
   });
   assert.deepEqual(await seenBy('anna'), {
+    ...others,
     failedJobs: 2,
     queues: affected('a/q'),
     schedules: affected('a/restarted'),
   });
-  assert.deepEqual(await seenBy('lister'), { failedJobs: 0, queues: affected(), schedules: affected() });
+  assert.deepEqual(await seenBy('lister'), { ...others, failedJobs: 0, queues: affected(), schedules: affected() });
   await store.scheduled('a/restarted').trigger();
   await waitUntil(async () => (await store.scheduled('a/restarted').status())?.runs.length === 2, 'the run ends');
   assert.deepEqual((await seenBy('anna')).schedules, affected());
+});
+
+test('waiting jobs without a worker and a failed latest run are problems until they are resolved', async (t) => {
+  const { store, page } = await runPage(t, { users: { lister: { 'quorate/queues/': 'read' } } });
+  const [root, lister] = [await page.logIn('root'), await page.logIn('lister')];
+  const stopping = new AbortController();
+  const { signal } = stopping;
+  t.after(() => stopping.abort());
+  const problems = async (user: PageClient = root): Promise<string> => {
+    const { unattendedQueues, failedSchedules } = await user.call('work/problems');
+    return [...unattendedQueues.names, ...failedSchedules.names].join();
+  };
+
+  await store.queue('deserted').add(0);
+  await store.queue('delayed').add(0, { delayMs: 600_000 });
+  await store.queue('paused').add(0);
+  await store.queue('paused').pause();
+  let isBroken = true;
+  void store.schedule('rates', '* * * * * *', () => assert.ok(!isBroken), { signal, onError: () => {} });
+  await waitUntil(async () => (await problems()) === 'deserted,rates', 'both are problems', { evidence: problems });
+  assert.equal(await problems(lister), '');
+
+  // The rate limit keeps the second job waiting beside an idle worker.
+  await store.queue('deserted').add(1);
+  void store.queue('deserted', { rateLimit: { count: 1, perMs: 600_000 } }).work(() => {}, { signal });
+  isBroken = false;
+  await waitUntil(async () => (await problems()) === '', 'no problem is left', { evidence: problems });
 });
 
 test("one group's jobs are listed, retried oldest first, and removed", async (t) => {

@@ -19,7 +19,7 @@ browserTest('the overview shows the next leader after the leader is killed', asy
   const leader = await site.leader();
   const member = site.cluster.members.find((one) => one !== leader) ?? leader;
   const page = await open('overview', { member });
-  await page.getByText(/^Healthy\. node\d has led for .*, and one member may fail\.$/).waitFor();
+  await page.getByText(/^Healthy\. node\d has led for .*, and the cluster tolerates one failure\.$/).waitFor();
   await page.locator('.cluster-chart canvas').first().waitFor();
   await waitUntil(async () => {
     await store.kv.put('overview/load', '');
@@ -31,7 +31,9 @@ browserTest('the overview shows the next leader after the leader is killed', asy
   await leader.kill();
   await page
     .getByText(
-      new RegExp(`^Needs attention\\. (?!${leader.name})node\\d has led for .*, but no further member may fail`),
+      new RegExp(
+        `^Needs attention\\. (?!${leader.name})node\\d has led for .*, but the cluster tolerates no further failure`,
+      ),
     )
     .waitFor();
   await page.getByText(`${leader.name} cannot be reached from ${member.name}`).waitFor();

@@ -271,7 +271,7 @@ browserTest('the overview leads to failed jobs and missed runs', async ({ t, sto
   await waitUntil(async () => (await queue.counts()).failed === 1, 'the job fails');
 
   const page = await open('overview');
-  const links = page.getByRole('list', { name: 'Failed jobs and missed runs' }).getByRole('link', { name });
+  const links = page.getByRole('list', { name: 'Problems of queues and schedules' }).getByRole('link', { name });
   await links.first().waitFor();
   await assertNoMarkup(page);
   if (mode === 'plain') await checkAccessibility(page);
@@ -281,3 +281,24 @@ browserTest('the overview leads to failed jobs and missed runs', async ({ t, sto
   await links.last().click();
   await page.getByLabel('Details').getByRole('listitem').getByText('Missed', { exact: true }).waitFor();
 });
+
+browserTest(
+  'a phone shows a queue without workers, a failing schedule and the column Failed',
+  async ({ t, store, open }) => {
+    await store.queue('a/invoices').add(1);
+    void store.schedule('a/rates', '* * * * * *', () => assert.fail('broken'), {
+      signal: signalOf(t),
+      onError: () => {},
+    });
+    await waitUntil(async () => (await store.scheduled('a/rates').status())?.runs[0], 'a run fails');
+
+    const page = await open('overview');
+    await page.setViewportSize({ width: 390, height: 844 });
+    await page.getByRole('link', { name: 'failed at the last run' }).waitFor();
+    await screenshot(page, 'stuck-work');
+
+    await page.getByRole('link', { name: 'waiting jobs and no worker' }).click();
+    await page.getByRole('columnheader', { name: 'Failed' }).waitFor();
+    await screenshot(page, 'stuck-queues');
+  },
+);

@@ -169,6 +169,10 @@ export interface WorkProblems {
   readonly queues: AffectedNames;
   /** The schedules that are overdue, or whose latest run was missed. */
   readonly schedules: AffectedNames;
+  /** The queues that are not paused, and have waiting jobs but no worker. */
+  readonly unattendedQueues: AffectedNames;
+  /** The schedules whose latest run failed. */
+  readonly failedSchedules: AffectedNames;
 }
 
 export type WorkCalls = {

@@ -1,4 +1,4 @@
-/** Finds failed jobs and missed runs for the overview. A healthy queue or schedule costs a few lookups, however many jobs it has. */
+/** Finds failed and stuck work for the overview. A healthy queue or schedule costs a few lookups, whatever its size. */
 import { parseRecord } from '@quorate/api/common';
 import {
   isMissed,
@@ -23,8 +23,10 @@ import { inSlices } from './slices.js';
 /** Max keys that are visited in the list of queues, and in that of schedules. */
 const KEYS_MAX = 20_000;
 /** Work of the lookups for one key. */
-const LOOKUPS_WORK = 32;
+const LOOKUPS_WORK = 96;
 const LISTED_NAMES_MAX = 3;
+
+type ScheduleProblems = Pick<WorkProblems, 'schedules' | 'failedSchedules'>;
 
 class Tally implements AffectedNames {
   count = 0;
@@ -56,22 +58,34 @@ export function countUnderPrefix({ door }: PageCallContext, prefix: string): num
   return result.kind === 'range' ? result.count : 0;
 }
 
-async function failedJobsOf(context: PageCallContext): Promise<Omit<WorkProblems, 'schedules'>> {
+/** Whether jobs wait without a worker, by the rule of the metric `quorate_queue_unattended_jobs`. */
+function isUnattended(context: PageCallContext, keys: QueueKeys): boolean {
+  const count = (prefix: string): number => countUnderPrefix(context, prefix);
+  const exemptions = [keys.workers, keys.of('claims', ''), keys.paused];
+  return exemptions.every((prefix) => count(prefix) === 0) && count(keys.of('jobs', '')) > count(keys.of('delays', ''));
+}
+
+async function queueProblemsOf(context: PageCallContext): Promise<Omit<WorkProblems, keyof ScheduleProblems>> {
   const queues = new Tally();
+  const unattendedQueues = new Tally();
   let failedJobs = 0;
   queues.isMore = await visitKeys(context, QUEUES_PREFIX, (key) => {
     const name = queueIn(key);
     if (name === undefined) return;
     const keys = new QueueKeys(name);
+    if (!mayRead(context, prefixInterval(keyOf(keys.prefix)))) return;
+
     const count = countUnderPrefix(context, keys.of('failed', ''));
-    if (count === 0 || !mayRead(context, prefixInterval(keyOf(keys.prefix)))) return;
     failedJobs += count;
-    queues.add(name);
+    if (count > 0) queues.add(name);
+    if (isUnattended(context, keys)) unattendedQueues.add(name);
   });
-  return { failedJobs, queues };
+  unattendedQueues.isMore = queues.isMore;
+  return { failedJobs, queues, unattendedQueues };
 }
 
-async function missedRunsOf(context: PageCallContext): Promise<AffectedNames> {
+async function scheduleProblemsOf(context: PageCallContext): Promise<ScheduleProblems> {
+  const failedSchedules = new Tally();
   const schedules = new Tally();
   const withoutProcesses: string[] = [];
   const isCut = await visitKeys(context, SCHEDULES_PREFIX, (key) => {
@@ -80,7 +94,9 @@ async function missedRunsOf(context: PageCallContext): Promise<AffectedNames> {
     const keys = keysOf(name);
     if (String(key) !== keys.settings || !mayRead(context, prefixInterval(keyOf(keys.prefix)))) return;
     const runs = context.door.store().get(keyOf(keys.runs));
-    if (runs !== undefined && isMissed(parseRuns(parseRecord(runs.value))?.[0])) schedules.add(name);
+    const latest = runs && parseRuns(parseRecord(runs.value))?.[0];
+    if (latest?.error !== undefined && !isMissed(latest)) failedSchedules.add(name);
+    if (isMissed(latest)) schedules.add(name);
     else if (withoutProcesses.length <= PAGE_ROWS && countUnderPrefix(context, keys.processes) === 0)
       withoutProcesses.push(name);
   });
@@ -88,11 +104,12 @@ async function missedRunsOf(context: PageCallContext): Promise<AffectedNames> {
   const rows = await rowsOf(withoutProcesses.slice(0, PAGE_ROWS), (name) => showSchedule(name, context), 2);
   for (const row of rows) if (row?.missedAt !== undefined) schedules.add(row.name);
   schedules.isMore = isCut || withoutProcesses.length > PAGE_ROWS;
-  return schedules;
+  failedSchedules.isMore = isCut;
+  return { schedules, failedSchedules };
 }
 
 export async function findProblems(context: PageCallContext): Promise<WorkProblems> {
   // The empty transaction waits until this member has all earlier writes.
   await context.store.txn().commit({ signal: context.signal });
-  return { ...(await failedJobsOf(context)), schedules: await missedRunsOf(context) };
+  return { ...(await queueProblemsOf(context)), ...(await scheduleProblemsOf(context)) };
 }

@@ -8,11 +8,11 @@ export function nameOf({ members }: Overview, id: string): string {
   return members.find((member) => member.id === id)?.name ?? id;
 }
 
-function mayFail(count: number): string {
-  return `${NUMBERS[count] ?? count} ${count > 1 ? 'members' : 'member'} may fail`;
+function tolerance(count: number): string {
+  return `tolerates ${NUMBERS[count] ?? count} ${count > 1 ? 'failures' : 'failure'}`;
 }
 
-/** Returns the sentence that follows the word for the state, such as "node2 has led for 3 h, and one member may fail." */
+/** Returns the sentence that follows the state: "node2 has led for 3 h, and the cluster tolerates one failure." */
 export function healthSentence(overview: Overview): string {
   const { health, leaderId, selfId, leaderships } = overview;
   const { state, voters, quorum, reachable } = health;
@@ -24,8 +24,8 @@ export function healthSentence(overview: Overview): string {
   const last = leaderships.at(-1);
   const led = `${nameOf(overview, leaderId)} ${last?.leaderId === leaderId ? `has led for ${formatAge(last.fromAgoMs)}` : 'leads'}`;
   if (voters === 1) return `${led}. It is the only voter, so the cluster stops when it does.`;
-  if (reachable < voters && reachable <= quorum) return `${led}, but no further member may fail.`;
-  return `${led}, and ${mayFail(reachable - quorum)}.`;
+  if (reachable < voters && reachable <= quorum) return `${led}, but the cluster tolerates no further failure.`;
+  return `${led}, and the cluster ${tolerance(reachable - quorum)}.`;
 }
 
 /** Describes how many failures the cluster can tolerate once `member` has left the voters or joined them. */
@@ -34,6 +34,6 @@ export function quorumAfter({ health }: Overview, member: MemberView, change: 1 
   const voters = health.voters + change;
   const quorum = Math.floor(voters / 2) + 1;
   const spare = health.reachable + (isUp ? change : 0) - quorum;
-  const result = spare < 0 ? 'too few of them can be reached for any write' : mayFail(spare);
+  const result = spare < 0 ? 'too few of them can be reached for any write' : `then ${tolerance(spare)}`;
   return `The cluster will have ${formatCount(voters, 'voter')} with a quorum of ${quorum}, and ${result}.`;
 }

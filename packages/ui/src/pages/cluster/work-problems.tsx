@@ -1,4 +1,4 @@
-/** The overview's lines on failed jobs and missed runs. They concern the applications, and do not change the cluster's health. */
+/** The overview's lines on failed and stuck work. They concern the applications, not the cluster's health. */
 import type { VNode } from 'preact';
 import { formatCount, formatNumber } from '../../common/format.js';
 import { useCall } from '../../common/resource.js';
@@ -40,13 +40,19 @@ function Line({ page, params, title, affected: { count, names, isMore } }: LineP
 
 export function WorkProblems(): VNode | null {
   const { data } = useCall('work/problems', {}, { everyMs: EVERY_MS });
-  if (data === undefined || data.queues.count + data.schedules.count === 0) return null;
-  const { failedJobs, queues, schedules } = data;
+  if (data === undefined) return null;
+  const { failedJobs, queues, schedules, unattendedQueues, failedSchedules } = data;
+  if ([queues, schedules, unattendedQueues, failedSchedules].every(({ count }) => count === 0)) return null;
+
+  const unattended = `${formatCount(unattendedQueues.count, 'queue has', 'queues have')} waiting jobs and no worker`;
+  const failedRuns = `${formatCount(failedSchedules.count, 'schedule')} failed at the last run`;
   const failed = `${formatCount(failedJobs, 'failed job')} in ${formatCount(queues.count, 'queue')}`;
   const missed = `${formatCount(schedules.count, 'schedule has', 'schedules have')} missed a run`;
   return (
-    <ul class="cluster-problems" aria-label="Failed jobs and missed runs">
+    <ul class="cluster-problems" aria-label="Problems of queues and schedules">
+      <Line page="queues" params={{ state: 'waiting' }} title={unattended} affected={unattendedQueues} />
       <Line page="queues" params={{ state: 'failed' }} title={failed} affected={queues} />
+      <Line page="schedules" title={failedRuns} affected={failedSchedules} />
       <Line page="schedules" title={missed} affected={schedules} />
     </ul>
   );

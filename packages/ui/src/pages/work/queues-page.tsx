@@ -48,7 +48,7 @@ function columnsOf(queues: readonly QueueRow[]): readonly Column<QueueRow>[] {
     { title: 'Queue', cell: ({ name }) => <KeyText value={name} /> },
     { title: 'State', width: 104, cell: (queue) => <QueueState queue={queue} /> },
     { title: 'Jobs', width: 160, needs: 'wide', cell: (queue) => <Bar queue={queue} max={max} /> },
-    { ...countColumn('failed'), needs: 'medium' },
+    countColumn('failed'),
     countColumn('waiting'),
     { ...countColumn('running'), needs: 'medium' },
     { ...countColumn('delayed'), needs: 'wide' },
