@@ -71,6 +71,7 @@ export const CLUSTER_SCHEMAS: Parts = {
       backup: { type: 'object', description: 'BackupStatus in the API reference.' },
       fileDamage: { type: 'object', description: 'FileDamage in the API reference.' },
       slowSyncMs: NUMBER,
+      expiringCertificates: arrayOf(object({ file: STRING, expireAt: STRING, isUrgent: BOOLEAN })),
       connectedTo: arrayOf(INTEGER),
       givesWay: STRING,
       lacksJoinAddress: BOOLEAN,

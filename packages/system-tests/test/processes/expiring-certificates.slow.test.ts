@@ -1,11 +1,13 @@
 /** Tests that everything that holds a certificate warns before it expires. */
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { test } from 'node:test';
 import { Client } from '@quorate/client';
 import { open } from '@quorate/replica';
 import { EtcdServers, freePorts, QUORATE_ETCD, TestCa } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
+import { PageClient } from '@quorate/testkit/servers/page-calls';
 
 test('an embedded member and the clients of one process each warn once, from 14 days before', async (t) => {
   const { mock } = t.mock.method(process, 'emitWarning', () => {});
@@ -27,7 +29,7 @@ for (const [days, code] of [
   [1, 0],
   [10 / 1440, 1],
 ] as const) {
-  test(`status --strict names a certificate ${code ? 'in its last quarter, and fails' : 'that is short but new, and passes'}`, async (t) => {
+  test(`status --strict and the overview name a certificate ${code ? 'in its last quarter, as a problem' : 'that is short but new, as advice'}`, async (t) => {
     const ca = new TestCa(t);
     const { certFile, keyFile } = ca.issue('server', 'server', undefined, days);
     const flags = { 'cert-file': certFile, 'key-file': keyFile };
@@ -37,5 +39,13 @@ for (const [days, code] of [
     const status = await quorate(['status', '--strict', '-e', servers.endpoints.join(), '--cacert', ca.caFile]);
     assert.match(status.out + status.err, /the certificate server\.crt of \S+ is valid only until/);
     assert.equal(status.code, code);
+
+    const stream = await new PageClient(`${servers.endpoints[0]}/ui/`, {}, { ca: readFileSync(ca.caFile) }).stream(
+      'stream',
+    );
+    const { health, problems } = (await stream.next()).overview;
+    stream.close();
+    assert.match(problems[0].title, /^the certificate server\.crt of \S+ is valid only until/);
+    assert.equal(health.state, code ? 'degraded' : 'healthy');
   });
 }
