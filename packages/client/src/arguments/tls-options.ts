@@ -1,6 +1,7 @@
 /** TLS connection options. */
 
 import { readFileSync } from 'node:fs';
+import { clearInterval, setInterval } from 'node:timers';
 import { type ConnectionOptions, createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
 import { describeValue, type OptionChecks } from '@quorate/api/arguments';
 import { messageOf } from '@quorate/api/common';

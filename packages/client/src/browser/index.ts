@@ -67,7 +67,8 @@ export async function connect(
   // `addresses.map(connect)` passes an index.
   const others = typeof second === 'object' ? second : undefined;
   const listed = typeof to === 'string' ? to.split(',') : to;
-  const options = { ...others, ...(Array.isArray(listed) ? { endpoints: listed } : listed) };
+  const first = Array.isArray(listed) ? { endpoints: listed } : listed;
+  const options = others ? { ...others, ...first } : first;
   const { endpoints } = options as HttpOptions;
   if (!Array.isArray(endpoints) || endpoints.length === 0) throw invalidRequest('connect needs an address');
   const addresses = endpoints.map((one: string) => {
