@@ -213,6 +213,13 @@ export class ContinuousBackup {
     this.finish(finished);
   }
 
+  /** Whether catchUp() has more to upload than entries without writes, which the next start finds in its log. */
+  get isOverdue(): boolean {
+    const { backlog, replica } = this.#context;
+    const isPastUpload = replica.snapshots.index > this.#progress.uploadedIndex;
+    return this.#uploader?.isCatchingUp === true || backlog.pendingMs > 0 || isPastUpload;
+  }
+
   stop(): void {
     if (this.#isStopped) return;
     const { trace, replica } = this.#context;

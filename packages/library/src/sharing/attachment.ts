@@ -38,6 +38,7 @@ export class Attachment {
   readonly file: SocketFile;
   /** The error message of the last host, until there is a new host. */
   outageReason: string | undefined;
+  #closeTimeoutMs: number | undefined;
   readonly #options: OpenOptions;
   readonly #closing = new AbortController();
   readonly #supervision: Promise<void>;
@@ -75,7 +76,8 @@ export class Attachment {
   }
 
   /** Detaches from the host, or stops the member. Waits for a takeover that has begun. Safe to call twice. */
-  async close(): Promise<void> {
+  async close(timeoutMs?: number): Promise<void> {
+    this.#closeTimeoutMs = timeoutMs;
     this.#closing.abort();
     await this.#supervision;
   }
@@ -87,7 +89,7 @@ export class Attachment {
       this.#role = present;
       if (this.outageReason !== undefined) warn(`${this.#options.dir} has a host again. ${AFTER_OUTAGE_WARNING}`);
       this.outageReason = undefined;
-      const stop = onAbort(signal, () => void present.close());
+      const stop = onAbort(signal, () => void present.close(this.#closeTimeoutMs));
       const error = await present.ended;
       stop();
       this.#role = undefined;

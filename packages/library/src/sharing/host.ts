@@ -23,6 +23,9 @@ const SOCKET_CHECK_INTERVAL_MS = 1_000;
 /** Matches the start of an HTTP/1 request. A gRPC (HTTP/2) connection starts with `PRI`. */
 const HTTP_1 = /^(?:GET|POST|PUT|DELETE) /;
 
+/** Milliseconds that a closing member gets for its last upload. */
+const CLOSE_MS = 5_000;
+
 const VERSION_WAIT_MS = 2_000;
 const VERSION_POLL_MS = 5;
 
@@ -69,7 +72,8 @@ export class Host {
 
   /** Opens the member. Rejects like open() if the directory is in use. */
   static async start(options: OpenOptions, file: SocketFile): Promise<Host> {
-    const host = new Host(await openMember(options, { mayAttach: true }), options, file);
+    const hasSuccessor = (): boolean => host.#hasGuests;
+    const host: Host = new Host(await openMember({ ...options, hasSuccessor }, { mayAttach: true }), options, file);
     try {
       await host.#awaitVersion(memberSettings(options).clusterVersionMax);
       await host.#listen();
@@ -86,9 +90,14 @@ export class Host {
     return this.#member.cluster.status().backup;
   }
 
-  async close(): Promise<void> {
+  get #hasGuests(): boolean {
+    return [...this.#sockets].some((socket) => this.#guests.has(socket));
+  }
+
+  /** `timeoutMs` can only lengthen the member's time, and only while no guest waits. */
+  async close(timeoutMs: number = 0): Promise<void> {
     await this.#stopServing();
-    await this.#member.close();
+    await this.#member.close({ timeoutMs: Math.max(CLOSE_MS, this.#hasGuests ? 0 : timeoutMs) });
     await this.ended;
   }
 

@@ -40,7 +40,7 @@ class AttachedStore extends ClientStore implements SharedStore {
   override async close(...given: Parameters<ClientStore['close']>): Promise<void> {
     // The client closes first, because it needs a host to release its locks.
     await super.close(...given);
-    await this.#attachment.close();
+    await this.#attachment.close(given[0]?.timeoutMs);
   }
 }
 

@@ -4,6 +4,7 @@ import { renameSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { test } from 'node:test';
 import { pathToFileURL } from 'node:url';
+import { ContinuousBackup } from '@quorate/backup';
 import { waitUntil } from '@quorate/testkit';
 import { Scene } from './support.js';
 
@@ -50,4 +51,17 @@ test('the signal ends the wait for a bucket that cannot be read, and the next ho
   const restored = await scene.open({ ...options, signal: later.signal });
   later.abort();
   assert.equal(String((await restored.kv.get('a'))?.value), 'b');
+});
+
+test('a host leaves overdue work to a waiting guest, and the last process does it', async (t) => {
+  const { mock } = t.mock.method(ContinuousBackup.prototype, 'catchUp');
+  const scene = new Scene(t);
+  const backup = { url: pathToFileURL(path.join(scene.root, 'bucket')).href };
+  const [host, guest] = [await scene.open({ backup }), await scene.open({ backup })];
+  await host.close();
+  assert.equal(mock.callCount(), 0);
+
+  await guest.kv.put('a', 'b');
+  await guest.close({ timeoutMs: 60_000 });
+  assert.equal(mock.callCount(), 1);
 });

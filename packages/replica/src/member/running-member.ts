@@ -54,6 +54,8 @@ const STALL_MS = 20_000;
 /** Milliseconds after its start by which a member has had time for its background tasks, so that close() skips them. */
 const BRIEF_RUN_MS = 60_000;
 const CATCH_UP_POLL_MS = 2;
+/** Milliseconds that close() waits to upload entries without writes, such as its own timestamp. The bucket may be down. */
+const BOOKKEEPING_UPLOAD_MS = 300;
 const LOCK_GONE =
   'its lock file is gone, so the directory was removed, moved or replaced, or another process has taken it';
 /**
@@ -286,7 +288,7 @@ export class RunningMember implements BareMember {
    */
   async #catchUp(leftMs: () => number): Promise<void> {
     const { replica } = this.#driver;
-    if (replica.peers.length > 0) return;
+    if (replica.peers.length > 0 || this.#options.hasSuccessor?.() === true) return;
 
     try {
       while (leftMs() > CATCH_UP_POLL_MS && replica.catchUp()) await sleep(CATCH_UP_POLL_MS);
@@ -296,7 +298,8 @@ export class RunningMember implements BareMember {
 
     const backup = this.#backup;
     if (backup === undefined || leftMs() <= CATCH_UP_POLL_MS) return;
-    await waitAtMost(leftMs(), new Promise<void>((resolve) => backup.catchUp(resolve)));
+    const caughtUp = new Promise<void>((resolve) => backup.catchUp(resolve));
+    await waitAtMost(Math.min(leftMs(), backup.isOverdue ? Infinity : BOOKKEEPING_UPLOAD_MS), caughtUp);
   }
 
   /** Replaces lost files while the data is still in memory, even after the timeout of close(). Halts the member if that fails. */

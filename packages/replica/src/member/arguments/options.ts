@@ -207,6 +207,8 @@ export interface OpenOptions extends Partial<Tuning> {
   ) => Promise<void>;
   /** Whether the server was told to stop. It closes its member only after its connections. @internal */
   readonly isStopping?: () => boolean;
+  /** Whether another process waits to take the directory over, so that close() leaves overdue work to it. @internal */
+  readonly hasSuccessor?: () => boolean;
   /** The validity of the certificates of the server's client port, for the status. @internal */
   readonly clientCertificate?: () => Validity | undefined;
   /**
@@ -373,6 +375,7 @@ const OPEN_CHECKS: FieldChecks<OpenOptions> = {
   join: checks.optional(checks.callback()),
   beforeBootstrap: checks.optional(checks.callback()),
   clientCertificate: checks.optional(checks.callback()),
+  hasSuccessor: checks.optional(checks.callback()),
   isStopping: checks.optional(checks.callback()),
   locate: checks.optional(checks.callback()),
   heartbeatMs: checks.optional(checks.integer(TICKS_PER_HEARTBEAT_MIN, 60_000)),
