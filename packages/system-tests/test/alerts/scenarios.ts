@@ -264,7 +264,7 @@ export const SCENARIOS: readonly Scenario[] = [
     warnings: ['QueueGroupsBehind'],
     minutes: 60,
   },
-  { name: 'a busy queue always has a few new jobs', change: () => ({ [WAITING]: 5, [READY]: 5 }), minutes: 60 },
+  { name: 'a busy queue always has a few new jobs', change: () => ({ [WAITING]: 20, [READY]: 5 }), minutes: 60 },
   { name: 'a group is postponed', change: () => ({ [WAITING]: 1_000, [READY]: 0 }), minutes: 60 },
   { name: 'queues are too many', change: () => ({ quorate_queues_omitted: 1 }), warnings: ['QueuesOmitted'] },
   {
