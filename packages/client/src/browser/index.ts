@@ -67,7 +67,7 @@ export async function connect(
   // `addresses.map(connect)` passes an index.
   const others = typeof second === 'object' ? second : undefined;
   const listed = typeof to === 'string' ? to.split(',') : to;
-  const first = Array.isArray(listed) ? { endpoints: listed } : listed;
+  const first = Array.isArray(listed) ? { endpoints: listed } : (to as HttpOptions<Password>);
   const options = others ? { ...others, ...first } : first;
   const { endpoints } = options as HttpOptions;
   if (!Array.isArray(endpoints) || endpoints.length === 0) throw invalidRequest('connect needs an address');
