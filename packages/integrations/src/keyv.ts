@@ -32,6 +32,8 @@ export class KeyvStore {
   /** The number of Keyv 6 instances that use this store. */
   #keyv6Count = 0;
   #hasWarnedOfSize = false;
+  /** The namespace of the latest call, with its key prefix. */
+  #latest = { name: '', prefix: '/' };
   /** Callback that on() runs after a Keyv 6 has checked which methods this store has. */
   #afterInspection: (() => void) | undefined;
 
@@ -150,7 +152,9 @@ export class KeyvStore {
 
   /** Returns the key prefix of the key's namespace. The name is escaped, so that no namespace's prefix contains another's. */
   #namespacePrefixOf(key: string): string {
-    return `${encodeURIComponent(this.#namespaceOf(key) ?? '')}/`;
+    const name = this.#namespaceOf(key) ?? '';
+    if (name !== this.#latest.name) this.#latest = { name, prefix: `${encodeURIComponent(name)}/` };
+    return this.#latest.prefix;
   }
 
   /**
@@ -158,6 +162,7 @@ export class KeyvStore {
    * then throws.
    */
   #namespaceOf(key: string): string | undefined {
+    if (this.#namespaces.length <= 1) return this.namespace;
     const distinct = new Set(this.#namespaces);
     const owners = distinct.size > 1 ? [...distinct].filter((one) => key.startsWith(`${one}:`)) : [this.namespace];
     if (owners.length !== 1) {

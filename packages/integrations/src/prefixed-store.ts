@@ -52,9 +52,8 @@ export class PrefixedStore {
   /**
    * Runs a write. The adapted libraries do not retry, so after a lost response this retries once if the store does not deduplicate writes.
    */
-  async write<Result>(send: WriteAttempt<Result>, repeat: WriteAttempt<Result> = send): Promise<Result> {
-    const store = await this.store;
-    return (await withFallback(store, {}, (_, isRepeated) => (isRepeated ? repeat : send)(store), 1)).result;
+  async write<Result>(send: WriteAttempt<Result>): Promise<Result> {
+    return (await sendTo(await this.store, send)).result;
   }
 
   get(key: string): Promise<Buffer | undefined> {
@@ -78,7 +77,7 @@ export class PrefixedStore {
     // The caller may reuse its bytes while the write waits.
     const value = typeof given === 'string' ? given : checks.bytes('value', given);
     const put: WriteAttempt<Created> = ({ kv }) => kv.put(this.prefix + key, value, ttlOptions(ttlMs));
-    const send = (): Promise<boolean> => this.write(put, repeat).then(({ created }) => !created);
+    const send = async (): Promise<boolean> => !(await sendTo(await this.store, put, repeat)).result.created;
     return this.order.write(key, { extent: EXTENT.all, value, send });
   }
 
@@ -99,6 +98,14 @@ export class PrefixedStore {
       yield [key.toString().slice(this.prefix.length), value];
     }
   }
+}
+
+function sendTo<Result>(
+  store: Store,
+  send: WriteAttempt<Result>,
+  repeat: WriteAttempt<Result> = send,
+): Promise<{ readonly result: Result }> {
+  return withFallback(store, {}, (_, isRepeated) => (isRepeated ? repeat : send)(store), 1);
 }
 
 function warnOfRejection(prefix: string, error: unknown): void {
