@@ -206,7 +206,13 @@ describe('backpressure on responses', () => {
     assert.equal(server.grpc.stats().calls, streams);
   });
 
-  it('messages of a client that does not read the responses to them wait', async () => {
+  it('messages of a client that does not read the responses to them wait', async (t) => {
+    // A waiting response counts with its whole block of the Buffer pool. A block of 64 KiB would hold all 100.
+    const { poolSize } = Buffer;
+    t.after(() => (Buffer.poolSize = poolSize));
+    Buffer.poolSize = 8192;
+    for (let used = 0; used <= poolSize; used += 2048) Buffer.allocUnsafe(2048);
+
     await start({ callQueueBytesHigh: 1000 });
     const client = await connect(NO_WINDOW);
     client.send(headers(1, requestFields('Chat')));
