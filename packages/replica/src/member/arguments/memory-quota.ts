@@ -21,8 +21,8 @@ const HISTORY_BYTES_MAX: number = 64 * MiB;
 const RESERVE_BYTES: number = 256 * MiB;
 const SHARE = 0.5;
 const HEAP_RESERVE_BYTES: number = 64 * MiB;
-/** Bytes of the old generation that the program itself needs. */
-const OLD_RESERVE_BYTES: number = 16 * MiB;
+/** Bytes of the old generation that the program itself needs: 15 MiB at rest, and room for requests. */
+const OLD_RESERVE_BYTES: number = 20 * MiB;
 const HEAP_BYTES_MIN: number = 8 * MiB;
 const HEAP_SHARE = 0.45;
 /**
