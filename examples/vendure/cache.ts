@@ -31,18 +31,27 @@ export class QuorateCache implements CacheStrategy {
       this.entries.set(key, JSON.stringify(value), Math.min(ttl || TTL_MAX_MS, TTL_MAX_MS)),
       ...tags.map((tag) => this.store.kv.put(tagPrefix(tag) + key, key, { ttlMs: TTL_MAX_MS })),
     ]);
-    if (tags.length > 0) this.writes.add(write);
-    await write.finally(() => this.writes.delete(write));
+    await this.track(write);
   }
 
   async delete(key: string): Promise<void> {
-    await this.entries.delete(key);
+    await this.track(this.entries.delete(key));
+  }
+
+  /** Resolves when the writes that were called so far have ended. */
+  async settled(): Promise<void> {
+    await Promise.allSettled(this.writes);
+  }
+
+  private async track(write: Promise<unknown>): Promise<void> {
+    this.writes.add(write);
+    await write.finally(() => this.writes.delete(write));
   }
 
   /** A tag's keys are left to expire, or an entry that is being written could lose its tag. */
   async invalidateTags(tags: string[]): Promise<void> {
     // The scan must see the tags of earlier calls that were not awaited.
-    await Promise.allSettled(this.writes);
+    await this.settled();
 
     for (const tag of tags) {
       const keys: string[] = [];

@@ -14,7 +14,15 @@ export function quoratePlugin(options: ClientOptions): Type<unknown> {
       // on reading the older session, which lacks the cart.
       store ??= new ClientStore(new Client({ callTimeoutMs: 5 * 60_000, ...options }));
       config.jobQueueOptions.jobQueueStrategy = new QuorateJobs(store);
-      config.systemOptions.cacheStrategy = new QuorateCache(store);
+      const cache = new QuorateCache(store);
+      config.systemOptions.cacheStrategy = cache;
+
+      // Vendure responds after 50 ms even if a session's write is pending. The customer's next
+      // request could then reach another server, and read the session without its cart.
+      config.apiOptions.apolloServerPlugins = [
+        ...config.apiOptions.apolloServerPlugins,
+        { requestDidStart: async () => ({ willSendResponse: () => cache.settled() }) },
+      ];
       return config;
     },
   })
