@@ -7,6 +7,16 @@ interface Timer {
   readonly callback: () => void;
 }
 
+/** The store whose time the clock keeps. */
+export interface TimedStore {
+  /** Returns the next lease deadline. */
+  nextExpiryMs(): number;
+  /** Ends the overdue leases. */
+  expire(): void;
+  /** Returns whether a watch is still reading the history. */
+  isCatchingUp(): boolean;
+}
+
 /** Longest delay, in milliseconds, of a timer that fires automatically. The clock advances by itself to fire such a timer. */
 const AUTO_FIRE_MS_MAX = 100;
 /** The clock assumes that all pending work is done once the event loop has been idle for this many iterations in a row. */
@@ -19,28 +29,25 @@ function blockForMillisecond(): void {
 
 export class TestClock implements Clock {
   readonly #startDateMs: number;
-  readonly #expiry: { readonly nextMs: () => number; readonly expire: () => void };
+  readonly #store: TimedStore;
   readonly #isBusy: () => boolean;
   readonly #timers = new Set<Timer>();
   #nowMs = 0;
   /** Counter that the clock uses to detect idleness. Every event that may trigger further asynchronous work increments the counter. */
   #activity = 0;
+  /** Number of unsettled promises that were given to holdFor(). */
+  #holds = 0;
   #advancing: Promise<void>;
 
   /**
-   * The clock does not advance until the `ready` promise resolves. The clock calls `expiry.nextMs` to find the next lease deadline, and
-   * `expiry.expire` to end overdue leases. `isBusy` returns whether a handler runs that the clock must wait for.
+   * The clock does not advance until the `ready` promise resolves. `isBusy` returns whether a handler runs that the
+   * clock must wait for.
    */
-  constructor(
-    startDateMs: number,
-    ready: Promise<unknown>,
-    expiry: { readonly nextMs: () => number; readonly expire: () => void },
-    isBusy: () => boolean,
-  ) {
+  constructor(startDateMs: number, ready: Promise<unknown>, store: TimedStore, isBusy: () => boolean) {
     this.#isBusy = isBusy;
     this.#startDateMs = startDateMs;
     this.#advancing = ready.then(() => {});
-    this.#expiry = expiry;
+    this.#store = store;
   }
 
   nowMs(): number {
@@ -65,6 +72,12 @@ export class TestClock implements Clock {
     this.#activity += 1;
   }
 
+  holdFor(work: Promise<unknown>): void {
+    const release = (): void => void (this.#holds -= 1);
+    this.#holds += 1;
+    work.then(release, release);
+  }
+
   /** Advances the clock. Resolves after all timers and lease expiries due by then have run. */
   advance(byMs: number): Promise<void> {
     if (!(byMs >= 0)) throw new RangeError(`the clock moves by 0 ms or more, not by ${byMs}`);
@@ -77,7 +90,7 @@ export class TestClock implements Clock {
     await this.#drain();
     for (let waitedMs = 0; ; ) {
       const next = this.#next();
-      const leaseMs = this.#expiry.nextMs();
+      const leaseMs = this.#store.nextExpiryMs();
       const atMs = Math.min(next?.atMs ?? Infinity, leaseMs);
       const isBusy = this.#isBusy();
       // The clock cannot just stand still: the handler may itself wait for a timer, or hang until its time limit.
@@ -90,7 +103,7 @@ export class TestClock implements Clock {
       if (!isBusy && atMs > endMs) break;
       waitedMs = 0;
       this.#nowMs = Math.max(this.#nowMs, atMs);
-      if (leaseMs <= this.#nowMs) this.#expiry.expire();
+      if (leaseMs <= this.#nowMs) this.#store.expire();
       else if (next !== undefined) {
         this.#timers.delete(next);
         next.callback();
@@ -111,7 +124,7 @@ export class TestClock implements Clock {
   async #drain(): Promise<void> {
     for (let quiet = 0, seen = this.#activity; quiet < IDLE_ITERATIONS; quiet += 1) {
       await nextIteration();
-      if (seen !== this.#activity) {
+      if (seen !== this.#activity || this.#holds > 0 || this.#store.isCatchingUp()) {
         seen = this.#activity;
         quiet = 0;
       }

@@ -39,6 +39,11 @@ export interface MovableClock extends Clock {
 /** A test clock to which simulated processes report their activity. */
 export interface ActivityClock extends MovableClock {
   noteActivity(): void;
+  /**
+   * Keeps the clock still until `work` settles. The store spreads a large read over many event loop iterations, which
+   * would otherwise look idle. The simulator's clock lacks this method, because its members need time to respond.
+   */
+  holdFor?(work: Promise<unknown>): void;
 }
 
 export class TestProcess implements Backend {
@@ -141,13 +146,13 @@ export class TestProcess implements Backend {
   }
 
   range(request: MessageInit<RangeRequest>, call: CallOptions): Promise<RangeResult> {
-    return this.#call(false, call, () => this.#backend.range(request, {}));
+    return this.#call(false, call, () => this.#holdingClock(this.#backend.range(request, {})));
   }
 
   txn(request: MessageInit<TxnRequest>, call: CallOptions): Promise<TxnResult> {
     const { success = [], failure = [] } = request;
     const isWrite = [...success, ...failure].some(({ requestRange }) => requestRange === undefined);
-    return this.#call(isWrite, call, () => this.#backend.txn(request, {}));
+    return this.#call(isWrite, call, () => this.#holdingClock(this.#backend.txn(request, {})));
   }
 
   compact(revision: number, call: CallOptions): Promise<void> {
@@ -160,6 +165,11 @@ export class TestProcess implements Backend {
       await this.#awake;
       yield batch;
     }
+  }
+
+  #holdingClock<Result>(work: Promise<Result>): Promise<Result> {
+    this.#time.holdFor?.(work);
+    return work;
   }
 
   /** Simulates a call's round trip to the store, with delay and loss. */

@@ -1,7 +1,7 @@
 /** The parts that all simulated processes of a test store share: a member in memory, a clock and a source of random numbers. */
 import type { Member } from '../member/interface/api.js';
 import { Standalone } from '../member/standalone.js';
-import { TestClock } from './test-clock.js';
+import { TestClock, type TimedStore } from './test-clock.js';
 import type { ActivityClock, TestNetwork, TestProcess } from './test-process.js';
 
 export interface TestStoreOptions extends TestNetwork {
@@ -35,11 +35,12 @@ export function testWorld({ seed = 1, startDate, awaitHandlers, ...network }: Te
   const loaded = import('@quorate/api/cron');
   const handlers: TestWorld['handlers'] = awaitHandlers === true ? new Map() : undefined;
   const isBusy = (): boolean => handlers !== undefined && [...handlers.values()].some(({ isRunning }) => isRunning);
-  const expiry = {
-    nextMs: (): number => member.store().nextLeaseDeadline() ?? Infinity,
-    expire: (): boolean => member.expire(),
+  const store: TimedStore = {
+    nextExpiryMs: () => member.store().nextLeaseDeadline() ?? Infinity,
+    expire: () => member.expire(),
+    isCatchingUp: () => member.hasWatchWork,
   };
-  const clock: TestClock = new TestClock(startDate?.getTime() ?? START_DATE_MS, loaded, expiry, isBusy);
+  const clock: TestClock = new TestClock(startDate?.getTime() ?? START_DATE_MS, loaded, store, isBusy);
   const member = new Standalone(
     'test',
     '',

@@ -111,6 +111,11 @@ export class Standalone implements BareMember {
     return this.#store;
   }
 
+  /** Whether watchers get more of the history in the next event loop iteration. */
+  get hasWatchWork(): boolean {
+    return this.#pollRequested;
+  }
+
   ready(): Promise<void> {
     return Promise.resolve();
   }
