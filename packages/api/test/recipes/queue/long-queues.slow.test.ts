@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { JobError, op, Store } from '@quorate/api';
 import { testStore } from '@quorate/replica/test-store';
-import { waitUntil } from '@quorate/testkit';
 import { Backlog } from '../../../src/recipes/queue/dispatch/backlog.js';
 import { PAGE_JOBS, shortenPages } from './short-pages.js';
 
@@ -45,10 +44,9 @@ for (const [shape, optionsOf] of Object.entries(BACKLOGS)) {
       const store = testStore();
       for (let job = 0; job < jobs; job += 1) await store.queue('q').add(job, optionsOf(job, jobs));
       const worker = store.another();
-      const [keysRead, before] = [keysReadBy(t, worker), counts.length];
+      const keysRead = keysReadBy(t, worker);
       void worker.queue('q').work(() => new Promise(() => counts.push(keysRead())));
-      // The store sorts a long queue in slices, which take real time.
-      await waitUntil(() => store.clock.advance(10).then(() => counts.length > before), 'the first job');
+      await store.clock.advance(10);
     }
     assert.ok(counts.length === 2 && counts[0] === counts[1] && (counts[0] ?? 0) < 100, counts.join());
   });
@@ -116,7 +114,7 @@ test('a long group that is busy hides no other group, and its jobs are not read'
   const [worker, started] = [store.another(), new Set<unknown>()];
   const keysRead = keysReadBy(t, worker);
   void worker.queue('q').work(({ value }) => new Promise(() => started.add(value)), { parallel: 8 });
-  await waitUntil(() => store.clock.advance(10).then(() => started.size >= 3), 'three jobs start');
+  await store.clock.advance(10);
   assert.deepEqual([started, keysRead() < 300], [new Set([0, 'other', 'plain']), true]);
 });
 
@@ -126,7 +124,8 @@ test('the store sorts a queue a bounded number of times, however long the queue 
   const ranges = t.mock.method(Store.backendOf(store), 'range').mock;
   let done = 0;
   void store.queue('q').work(() => (done += 1), { parallel: 8 });
-  await waitUntil(() => store.clock.advance(10).then(() => done === 800), 'all jobs are done');
+  await store.clock.advance(10);
+  assert.equal(done, 800);
   assert.ok(ranges.calls.filter(({ arguments: [request] }) => request.sortTarget === 'CREATE').length < 40);
 });
 
@@ -240,14 +239,16 @@ test('an urgent job does not wait until the jobs that have just fallen due are r
   const store = testStore();
   const [queue, started] = [store.queue('q'), [] as unknown[]];
   await queue.addMany(Array.from({ length: 1_000 }, (_, value) => ({ value, delayMs: 5_000 })));
-  void store
-    .another({ delayMs: 10 })
-    .queue('q')
-    .work(({ value }) => started.push(value));
-  await waitUntil(() => store.clock.advance(50).then(() => started.length > 0), 'the first job');
-  await queue.add('urgent', { priority: 1 });
-  await store.clock.advance(150);
-  assert.ok(started.includes('urgent'), started.join());
+
+  // The first job adds the urgent one. A test that polled for that moment would miss it, because the network's short
+  // timers move the clock meanwhile.
+  await using worker = store.another({ delayMs: 10 });
+  void worker.queue('q').work(async ({ value }) => {
+    if (started.push(value) === 1) await queue.add('urgent', { priority: 1 });
+  });
+
+  await store.clock.advance(5_200);
+  assert.ok(started.slice(0, 5).includes('urgent'), started.join());
 });
 
 test('groups with backlogs take turns with the unread jobs of a long queue', async () => {
@@ -256,7 +257,7 @@ test('groups with backlogs take turns with the unread jobs of a long queue', asy
   for (const group of 'abcdefghijkl') await queue.addMany(Array.from({ length: 10 }, () => ({ value: group, group })));
   for (let job = 0; job < 40; job += 1) await queue.add('.');
   void queue.work(({ value }) => new Promise((resolve) => store.clock.after(100, () => resolve(started.push(value)))));
-  await waitUntil(() => store.clock.advance(100).then(() => started.length >= 64), 'two rounds');
+  await store.clock.advance(6_400);
   const round = (from: number, to: number): string => started.slice(from, to).toSorted().join('');
   assert.deepEqual([round(0, 52), round(52, 64)], [`${'.'.repeat(40)}abcdefghijkl`, 'abcdefghijkl']);
 });
