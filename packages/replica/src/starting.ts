@@ -4,7 +4,7 @@ export { declareRoot } from './embedded/declared-auth.js';
 export { checks, invalidArgument } from './member/arguments/kinds.js';
 export { restoredToken, type StaticIds } from './member/arguments/member-ids.js';
 export { machineMemory } from './member/arguments/memory-quota.js';
-export { type MemberSettings, memberSettings, openOptions } from './member/arguments/options.js';
+export { type HostCallbacks, type MemberSettings, memberSettings, openOptions } from './member/arguments/options.js';
 export { backupReader } from './member/backup/backup-reader.js';
 export { unusableDirectoryError } from './member/interface/data-directory.js';
 export { open } from './member/member.js';

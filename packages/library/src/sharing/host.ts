@@ -5,7 +5,12 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type BackupStatus, type OpenOptions, QuorateError } from '@quorate/replica';
 import { deferredErrorHandler } from '@quorate/replica/serving';
-import { memberSettings, open as openMember, unusableDirectoryError } from '@quorate/replica/starting';
+import {
+  type HostCallbacks,
+  memberSettings,
+  open as openMember,
+  unusableDirectoryError,
+} from '@quorate/replica/starting';
 import { TrustedEndpoint } from '@quorate/server/etcd/transport/trusted-endpoint';
 import type { TrustedHttpServer } from '@quorate/server/ui/trusted-http';
 import { HELLO } from './guest.js';
@@ -72,8 +77,8 @@ export class Host {
 
   /** Opens the member. Rejects like open() if the directory is in use. */
   static async start(options: OpenOptions, file: SocketFile): Promise<Host> {
-    const hasSuccessor = (): boolean => host.#hasGuests;
-    const host: Host = new Host(await openMember({ ...options, hasSuccessor }, { mayAttach: true }), options, file);
+    const callbacks: HostCallbacks = { hasSuccessor: () => host.#hasGuests };
+    const host: Host = new Host(await openMember({ ...options, ...callbacks }, { mayAttach: true }), options, file);
     try {
       await host.#awaitVersion(memberSettings(options).clusterVersionMax);
       await host.#listen();

@@ -205,12 +205,6 @@ export interface OpenOptions extends Partial<Tuning> {
     isAlone: boolean,
     mayRestore: boolean,
   ) => Promise<void>;
-  /** Whether the server was told to stop. It closes its member only after its connections. @internal */
-  readonly isStopping?: () => boolean;
-  /** Whether another process waits to take the directory over, so that close() leaves overdue work to it. @internal */
-  readonly hasSuccessor?: () => boolean;
-  /** The validity of the certificates of the server's client port, for the status. @internal */
-  readonly clientCertificate?: () => Validity | undefined;
   /**
    * Returns the current addresses of the cluster's members. Called periodically while this member has no leader.
    * Needed when two members change address at the same time, because neither can then notify the other.
@@ -257,8 +251,22 @@ const DEFAULTS: Omit<Tuning, 'historyBytesMax' | 'userLeasesMax'> = {
  */
 const TICKS_PER_HEARTBEAT_MIN = 5;
 
+/** Callbacks that a server or a shared directory adds to the options. They are not part of the public API. */
+export interface HostCallbacks {
+  /** Whether the server was told to stop. It closes its member only after its connections. */
+  readonly isStopping?: () => boolean;
+  /** Whether another process waits to take the directory over, so that close() leaves overdue work to it. */
+  readonly hasSuccessor?: () => boolean;
+  /** The validity of the certificates of the server's client port, for the status. */
+  readonly clientCertificate?: () => Validity | undefined;
+}
+
 /** Validated options with defaults filled in, plus the timeouts converted to Raft ticks. */
-export interface MemberSettings extends Omit<OpenOptions, keyof Tuning>, Tuning, Omit<QuotaOptions, keyof Tuning> {
+export interface MemberSettings
+  extends HostCallbacks,
+    Omit<OpenOptions, keyof Tuning>,
+    Tuning,
+    Omit<QuotaOptions, keyof Tuning> {
   /** The options that configure() can change, as they were given, without the defaults that depend on the quota. */
   readonly live: LiveOptions;
   readonly tickMs: number;
@@ -357,7 +365,7 @@ const TLS_CHECKS: FieldChecks<TlsOptions> = {
   plainAt: checks.optional(checks.listOf(address(1), 'a list of host:port')),
 };
 
-const OPEN_CHECKS: FieldChecks<OpenOptions> = {
+const OPEN_CHECKS: FieldChecks<OpenOptions & HostCallbacks> = {
   dir: directoryPath,
   name: checks.optional(memberName),
   peer: checks.optional(checks.record(PEER_CHECKS)),

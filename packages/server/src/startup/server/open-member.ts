@@ -3,7 +3,7 @@
 import type { BootstrapPeer } from '@quorate/core';
 import { waitAtMost } from '@quorate/io/node';
 import type { JoinRequest, JoinResult, Member, NewCluster, OpenOptions, PeerOptions } from '@quorate/replica';
-import { backupReader } from '@quorate/replica/starting';
+import { backupReader, type HostCallbacks } from '@quorate/replica/starting';
 import type { Address } from '../../config/address.js';
 import { type Config, memberOptions, runsAlone } from '../../config/settings.js';
 import type { HttpApi } from '../../http-api/api.js';
@@ -107,6 +107,7 @@ export async function openMember(
     return announceAndJoin(request, plan, api, checkRescued());
   };
   const options = { ...memberOptions(config), ...etcdOptions?.member } as Required<Pick<OpenOptions, GivenOption>>;
+  const callbacks: HostCallbacks = { clientCertificate: () => tls.clients?.expiry, isStopping: () => api.isStopping };
   const member = await modules.openMember({
     ...options,
     dir: raftStoreDir,
@@ -125,8 +126,7 @@ export async function openMember(
       modules.offersSample === true
         ? async () => {}
         : beforeBootstrap(config, { api, log, signal, hasEtcdFlags: etcdOptions !== undefined, checkRescued }),
-    clientCertificate: () => tls.clients?.expiry,
-    isStopping: () => api.isStopping,
+    ...callbacks,
     locate: (clusterId) => locateMembers(addresses, clusterId, { security, token }),
     ...(tls.members && { tls: tls.members.options }),
     // Advertise https URLs only if TLS is mandatory. Where TLS is optional, some clients may not support it, and https URLs in the member
