@@ -229,7 +229,7 @@ export class Offers {
     this.#store.clock.after(delayMs, () => this.#returnStale(), true);
   }
 
-  /** All offers go back together, so that no younger job overtakes a returned one. */
+  /** The offers go back together, so that they keep their order. Prefetched jobs stay, and may overtake them. */
   #returnStale(): void {
     this.#hasTimer = false;
     const waiting = [...this.#waitingOffers.values()].filter(({ isSpare }) => !isSpare);

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Store } from '@quorate/api';
 import { waitUntil } from '@quorate/testkit';
+import { disablePrefetch } from '@quorate/testkit/common/prefetch';
 import { STORES } from '../../stores.js';
 import { shortenPages } from './short-pages.js';
 
@@ -22,6 +23,7 @@ for (const kind of STORES) {
     const { keyValues } = await Store.backendOf(store).range(request, {});
     assert.equal(keyValues.length, jobs.length + (kind.name.includes('etcd') ? later.length : 0));
     const started: number[] = [];
+    disablePrefetch(other);
     void other.queue<number>('app/q').work(({ value }) => started.push(value));
     await waitUntil(() => started.length === jobs.length, 'the waiting jobs start');
     await queue.promote(later[30]?.id ?? '');

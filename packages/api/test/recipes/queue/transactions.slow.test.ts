@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { JobError, type Operation, op, type StoreError, when } from '@quorate/api';
 import { QUORATE_ETCD, waitUntil } from '@quorate/testkit';
+import { disablePrefetch } from '@quorate/testkit/common/prefetch';
 import { type Opened, openClients, openMember, STORES, type StoreKind } from '../../stores.js';
 
 async function addsMany({ store, other }: Opened): Promise<void> {
@@ -21,6 +22,7 @@ async function addsMany({ store, other }: Opened): Promise<void> {
   );
   assert.equal((await queue.get(results[7]?.id ?? ''))?.value, 7);
   const started: unknown[] = [];
+  disablePrefetch(other);
   void other.queue('app/many').work(({ value }) => started.push(value), { parallel: 1 });
   await waitUntil(() => started.length === 232, 'the waiting jobs start', { timeoutMs: 180_000 });
   assert.deepEqual([started, (await queue.counts()).delayed], [['a', 'b', ...numbers], 75]);
