@@ -21,6 +21,11 @@ export interface TimedStore {
 const AUTO_FIRE_MS_MAX = 100;
 /** The clock assumes that all pending work is done once the event loop has been idle for this many iterations in a row. */
 const IDLE_ITERATIONS = 4;
+/**
+ * Maximum event loop iterations for which one advance waits for large reads. Each iteration reads a slice or more.
+ * Without a limit, a program that reads a large range in a loop would stop the clock for ever.
+ */
+const HELD_ITERATIONS_MAX = 2_000;
 
 /** Lets at least a millisecond of real time pass. A timer would not do, because the test may have installed fake timers. */
 function blockForMillisecond(): void {
@@ -37,6 +42,8 @@ export class TestClock implements Clock {
   #activity = 0;
   /** Number of unsettled promises that were given to holdFor(). */
   #holds = 0;
+  /** Event loop iterations for which the current advance has waited for large reads. */
+  #heldIterations = 0;
   #advancing: Promise<void>;
 
   /**
@@ -87,6 +94,7 @@ export class TestClock implements Clock {
   }
 
   async #advance(endMs: number): Promise<void> {
+    this.#heldIterations = 0;
     await this.#drain();
     for (let waitedMs = 0; ; ) {
       const next = this.#next();
@@ -124,7 +132,8 @@ export class TestClock implements Clock {
   async #drain(): Promise<void> {
     for (let quiet = 0, seen = this.#activity; quiet < IDLE_ITERATIONS; quiet += 1) {
       await nextIteration();
-      if (seen !== this.#activity || this.#holds > 0 || this.#store.isCatchingUp()) {
+      const isReading = this.#holds > 0 || this.#store.isCatchingUp();
+      if (seen !== this.#activity || (isReading && ++this.#heldIterations <= HELD_ITERATIONS_MAX)) {
         seen = this.#activity;
         quiet = 0;
       }

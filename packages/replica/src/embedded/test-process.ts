@@ -40,7 +40,7 @@ export interface MovableClock extends Clock {
 export interface ActivityClock extends MovableClock {
   noteActivity(): void;
   /**
-   * Keeps the clock still until `work` settles. The store spreads a large read over many event loop iterations, which
+   * Makes the clock wait for `work`. The store spreads a large read over many event loop iterations, which
    * would otherwise look idle. The simulator's clock lacks this method, because its members need time to respond.
    */
   holdFor?(work: Promise<unknown>): void;

@@ -55,6 +55,16 @@ test('advance() does not wait for the reads and watches of a paused process', as
   assert.equal(await calls, 1_000);
 });
 
+test('a loop of large reads does not stop the clock', async () => {
+  await using store = await largeStore();
+  let reads = 0;
+  const advancing = store.clock.advance(1_000);
+
+  for (; store.clock.nowMs() === 0 && reads < 5_000; reads += 1) await store.kv.range({ prefix: 'k/' });
+  assert.equal(store.clock.nowMs(), 1_000);
+  await advancing;
+});
+
 test('advance() runs all jobs of a long queue', async () => {
   await using store = testStore();
   await store.queue('q').addMany(Array.from({ length: 8_000 }, (_, value) => ({ value })));
