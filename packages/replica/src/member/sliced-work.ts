@@ -4,7 +4,7 @@
  * Each event loop iteration runs slices until its time budget is used up. Clients take turns, one slice at a time. If a client
  * has several tasks, those tasks take turns too.
  */
-import { realSetImmediate, systemClock } from '@quorate/io/node';
+import { nextIteration, systemClock } from '@quorate/io/node';
 
 /**
  * Bounds for the milliseconds that long-running tasks may use per event loop iteration. Within the bounds, the tasks get as much time as
@@ -77,7 +77,7 @@ export class SlicedWork {
   #schedule(): void {
     if (this.#isScheduled || (this.#firstSlices === 0 && this.#tasks.size === 0)) return;
     this.#isScheduled = true;
-    realSetImmediate(this.#runSlices);
+    void nextIteration().then(this.#runSlices);
   }
 
   readonly #runSlices = (): void => {

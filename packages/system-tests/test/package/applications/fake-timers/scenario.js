@@ -16,6 +16,11 @@ export async function scenario() {
   for await (const { type } of other.watch({ key: 'a', startRevision: revision })) if (types.push(type) === 2) break;
   assert.deepEqual(types, ['put', 'delete']);
 
+  const large = testStore();
+  for (let key = 0; key < 2_000; key += 1) await large.kv.put(`k/${key}`, '');
+  assert.equal((await large.kv.range({ prefix: 'k/' })).keyValues.length, 2_000);
+  await large.close();
+
   const stop = new AbortController();
   const scheduled = other.schedule('tidy', '* * * * *', () => stop.abort('ran'), { signal: stop.signal });
   await other.clock.advance(60_000);
