@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { connect, op } from '@quorate/client';
 import { EtcdServers, QUORATE_ETCD, waitUntil } from '@quorate/testkit';
-import { disablePrefetch } from '@quorate/testkit/common/prefetch';
+import { disablePrefetch } from '@quorate/testkit/common/dispatch-requests';
 import { Programs } from '../processes/programs.js';
 
 async function storesOf(t: TestContext, release: '0.6.0' | '0.7.0' | '0.8.0' | '0.9.0' | '0.10.0' | '0.11.0') {
@@ -34,6 +34,7 @@ test('a worker of 0.7.0 leaves the jobs of a group to those that keep their orde
 for (const release of ['0.6.0', '0.7.0', '0.8.0', '0.9.0', '0.10.0', '0.11.0'] as const)
   test(`workers of ${release} and of this release run the jobs of both once, however the jobs were added`, async (t) => {
     const { old, ours } = await storesOf(t, release);
+    // The mixed round comes first, because prefetching stays off once a lone worker has run.
     for (const [round, workers] of [[old, ours], [old], [ours]].entries()) {
       if (workers.length === 1) workers.forEach(disablePrefetch);
       const [theirs, queue] = [old.queue<string>(`q${round}`), ours.queue<string>(`q${round}`)];

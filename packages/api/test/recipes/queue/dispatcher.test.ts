@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Store } from '@quorate/api';
 import { type TestStore, testStore } from '@quorate/replica/test-store';
-import type { DispatchWorker } from '../../../src/store/backend.js';
+import { overrideRequests } from '@quorate/testkit/common/dispatch-requests';
 import { clientOf, PLACES, wait } from './fleet.js';
 
 test('sixteen idle workers take turns, and make two writes for a job between them', async (t) => {
@@ -102,19 +102,10 @@ test('a job whose offer has lapsed does not go back to the frozen worker while t
   assert.equal(runs.length, 8);
 });
 
-const older = (worker: DispatchWorker): DispatchWorker => ({
-  ...worker,
-  receive: (response, ask) => worker.receive(response, (request) => ask({ ...request, declined: [] })),
-});
-
 /** Returns a process whose workers decline no offers, like those of release 0.8.0. */
 function olderClientOf(member: TestStore): TestStore {
   const client = clientOf(member);
-  const backend = Store.backendOf(client);
-  const { dispatch = assert.fail } = backend;
-  Object.assign(backend, {
-    dispatch: (worker: DispatchWorker, signal: AbortSignal) => dispatch(older(worker), signal),
-  });
+  assert.ok(overrideRequests(client, { declined: [] }));
   return client;
 }
 

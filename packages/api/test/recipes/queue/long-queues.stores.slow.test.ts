@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Store } from '@quorate/api';
 import { waitUntil } from '@quorate/testkit';
-import { disablePrefetch } from '@quorate/testkit/common/prefetch';
+import { disablePrefetch } from '@quorate/testkit/common/dispatch-requests';
 import { STORES } from '../../stores.js';
 import { shortenPages } from './short-pages.js';
 

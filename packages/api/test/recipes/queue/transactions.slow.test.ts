@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { JobError, type Operation, op, type StoreError, when } from '@quorate/api';
 import { QUORATE_ETCD, waitUntil } from '@quorate/testkit';
-import { disablePrefetch } from '@quorate/testkit/common/prefetch';
+import { disablePrefetch } from '@quorate/testkit/common/dispatch-requests';
 import { type Opened, openClients, openMember, STORES, type StoreKind } from '../../stores.js';
 
 async function addsMany({ store, other }: Opened): Promise<void> {
