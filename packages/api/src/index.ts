@@ -1,5 +1,6 @@
 /**
- * The Store interface, and the recipes built on it, such as locks and barriers. `Backend` hides whether the store is remote or embedded.
+ * The Store interface, and the recipes built on it, such as locks and barriers. `Backend` hides whether the store is
+ * remote or embedded.
  */
 export type { CallOptions } from './arguments/call-options.js';
 export {

@@ -37,7 +37,10 @@ function checkCallback<Result>(name: string, value: unknown): LockedWork<Result>
   return checks.callback<LockedWork<Result>>()(name, value);
 }
 
-/** Throws if options are passed after the callback. The mistake is easy to make, because Store.lead() does take its options last. */
+/**
+ * Throws if options are passed after the callback. The mistake is easy to make, because Store.lead() does take its
+ * options last.
+ */
 function checkArgumentOrder(method: string, given: readonly unknown[]): void {
   const workAt = given.findIndex((argument) => typeof argument === 'function');
   if (workAt !== -1 && given.slice(workAt + 1).some((argument) => argument !== undefined)) {
@@ -45,7 +48,10 @@ function checkArgumentOrder(method: string, given: readonly unknown[]): void {
   }
 }
 
-/** A shared key-value store with locks, elections, queues and other recipes. Every failed call rejects with a StoreError. */
+/**
+ * A shared key-value store with locks, elections, queues and other recipes. Every failed call rejects with a
+ * StoreError.
+ */
 export abstract class Store extends BasicStore implements AsyncDisposable {
   static {
     addCallerStacks(Store.prototype);
@@ -60,8 +66,8 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
   }
 
   /**
-   * Returns a typed handle for one key. Use `value(key)` for bytes, `value(key).text()` for strings, `value(key).json()` for JSON, and
-   * `value(key, schema)` for JSON validated by any Standard Schema library.
+   * Returns a typed handle for one key. Use `value(key)` for bytes, `value(key).text()` for strings,
+   * `value(key).json()` for JSON, and `value(key, schema)` for JSON validated by any Standard Schema library.
    */
   value(key: Bytes): BytesValue;
   value<Input, Output>(key: Bytes, schema: Schema<Input, Output>): Value<Input, Output>;
@@ -79,22 +85,24 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
   }
 
   /**
-   * Runs `work` as a serializable transaction, and returns its result. `work` sees one revision and its own writes, which are applied
-   * together when it returns. If another write has changed what it read, `work` runs again, so it must have no other effects. If it throws,
-   * nothing is written. `work` and its helpers must use the store only through `tx`.
+   * Runs `work` as a serializable transaction, and returns its result. `work` sees one revision and its own writes,
+   * which are applied together when it returns. If another write has changed what it read, `work` runs again, so it
+   * must have no other effects. If it throws, nothing is written. `work` and its helpers must use the store only
+   * through `tx`.
    *
-   * `deadlineMs` covers all runs. After a call with `once` has written, a repetition does not run `work`, and returns the first result from its JSON.
+   * `deadlineMs` covers all runs. After a call with `once` has written, a repetition does not run `work`, and returns
+   * the first result from its JSON.
    */
   async transact<Result>(work: (tx: Tx) => Result | PromiseLike<Result>, options?: TransactOptions): Promise<Result> {
     return await transact(this, work, options);
   }
 
   /**
-   * Acquires the lock, runs `work`, and releases the lock. If `work` is omitted, the call returns the lock, for use with `await using` or
-   * `release()`.
+   * Acquires the lock, runs `work`, and releases the lock. If `work` is omitted, the call returns the lock, for use
+   * with `await using` or `release()`.
    *
-   * A process that pauses for too long loses the lock. To be safe, pass the lock as the `fence` option of each write, and use the lock's
-   * `signal` to abort other work.
+   * A process that pauses for too long loses the lock. To be safe, pass the lock as the `fence` option of each write,
+   * and use the lock's `signal` to abort other work.
    */
   lock<Result>(name: string, work: LockedWork<Result>): Promise<Result>;
   lock<Result>(name: string, options: LockOptions, work: LockedWork<Result>): Promise<Result>;
@@ -102,8 +110,8 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
   async lock<Result>(name: string, ...given: readonly unknown[]): Promise<Result | Lock> {
     checkArgumentOrder('lock', given);
     const [options, work] = typeof given[0] === 'function' ? [undefined, given[0]] : given;
-    // Reject a callback argument that is explicitly undefined. Treating that argument as omitted would return a lock that the caller does
-    // not know to release.
+    // Reject a callback argument that is explicitly undefined. Treating that argument as omitted would return a lock
+    // that the caller does not know to release.
     const callback = given.length < 2 && work === undefined ? undefined : checkCallback<Result>('work', work);
     const held = await WAIT_TRACING.run({ kind: 'lock', name }, () =>
       lock(this, name, options as LockOptions | undefined),
@@ -128,8 +136,8 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
   /**
    * Resolves when `count` processes have reached the barrier. To leave the barrier, call release() on the result.
    *
-   * In a loop, use a new name for each iteration. A barrier stays open after the processes have passed, so a fast process could pass the
-   * same barrier again without waiting.
+   * In a loop, use a new name for each iteration. A barrier stays open after the processes have passed, so a fast
+   * process could pass the same barrier again without waiting.
    */
   async barrier(name: string, options: BarrierOptions): Promise<Lock> {
     return (
@@ -138,10 +146,11 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
   }
 
   /**
-   * Joins the election `name` and runs `work` whenever this process becomes the leader. `work` gets a `signal` that is aborted when
-   * leadership is lost.
+   * Joins the election `name` and runs `work` whenever this process becomes the leader. `work` gets a `signal` that is
+   * aborted when leadership is lost.
    *
-   * The call resolves when `work` finishes without having lost leadership. Aborting `options.signal` also resolves the call.
+   * The call resolves when `work` finishes without having lost leadership. Aborting `options.signal` also resolves the
+   * call.
    */
   async lead(name: string, work: LeaderWork, options?: LeadOptions): Promise<void> {
     await this.task(lead(this, name, work, options));
@@ -153,8 +162,8 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
   }
 
   /**
-   * Returns a channel, on which processes publish and subscribe. Use `channel(name)` for bytes, its `text()` or `json()`,
-   * or `channel(name, { schema })` for JSON validated by any Standard Schema library.
+   * Returns a channel, on which processes publish and subscribe. Use `channel(name)` for bytes, its `text()` or
+   * `json()`, or `channel(name, { schema })` for JSON validated by any Standard Schema library.
    */
   channel(name: string): BytesChannel;
   channel<Input, Output>(name: string, options: { readonly schema: Schema<Input, Output> }): Channel<Input, Output>;
@@ -173,8 +182,8 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
   }
 
   /**
-   * Allows `count` calls in `perMs` milliseconds, or until the time `resetAt`, counted over all processes. With `perMs`, prefer
-   * `algorithm: 'token-bucket'`, whose size is constant.
+   * Allows `count` calls in `perMs` milliseconds, or until the time `resetAt`, counted over all processes. With
+   * `perMs`, prefer `algorithm: 'token-bucket'`, whose size is constant.
    */
   async rateLimit(name: string, options: RateLimitOptions | FixedWindowOptions): Promise<RateLimitResult> {
     return await rateLimit(this, name, options);
@@ -198,7 +207,9 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
     return await schedules(this, options);
   }
 
-  /** Returns an in-memory Map of the keys under a prefix, kept up to date by a watch. Reads are local and synchronous. */
+  /**
+   * Returns an in-memory Map of the keys under a prefix, kept up to date by a watch. Reads are local and synchronous.
+   */
   cache(options: CacheOptions): Promise<Cache<Buffer>>;
   cache<Input, Output>(options: CacheOptions, schema: Schema<Input, Output>): Promise<Cache<Output>>;
   async cache<Input, Output>(

@@ -39,11 +39,12 @@ export function testBounds(opened: () => Opened): void {
 
   test('wrong bounds are refused before anything is sent', async () => {
     const { kv } = opened().store;
-    for (const min of [0.5, Number.NaN, -Infinity, '0', null, 1n])
+    for (const min of [0.5, Number.NaN, -Infinity, '0', null, 1n]) {
       await assert.rejects(kv.increment('app/bounds/wrong', { min: min as never }), {
         kind: 'invalid',
         message: /^min is .*; allowed: an integer/,
       });
+    }
     await assert.rejects(kv.increment('app/bounds/wrong', { min: 0 }), { kind: 'invalid', message: /by is missing/ });
     const crossed = { kind: 'invalid', message: /min is 2, and max is 1/ };
     await assert.rejects(kv.increment('app/bounds/wrong', { min: 2, max: 1 }), crossed);

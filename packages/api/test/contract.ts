@@ -1,4 +1,7 @@
-/** Checks that every store implementation returns the same results and errors for the same calls, with and without users. */
+/**
+ * Checks that every store implementation returns the same results and errors for the same calls, with and without
+ * users.
+ */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { op, type Store, StoreError, type TxnResult, when } from '@quorate/api';
@@ -56,7 +59,8 @@ export function testContract(kind: StoreKind): void {
       const found = await store.kv.get('app/a', { deadlineMs: 5_000 });
       assert.deepEqual([found?.value, found?.version, found?.lease], [Buffer.from([255, 0]), 2, 0n]);
       assert.equal((await store.kv.get('app/a', { revision: first.revision }))?.value.toString(), 'one');
-      // After a serializable read, `store` would stop writing at the leader, and no later test would meet a follower's lag.
+      // After a serializable read, `store` would stop writing at the leader, and no later test would meet a follower's
+      // lag.
       assert.equal(await opened.root.kv.get('app/nothing', { consistency: 'serializable' }), undefined);
     });
 
@@ -82,8 +86,9 @@ export function testContract(kind: StoreKind): void {
     });
 
     test('short work that reads the key of its lock keeps the lock', async () => {
-      for (let round = 0; round < 5; round += 1)
+      for (let round = 0; round < 5; round += 1) {
         assert.match(await store.lock('app/short', ({ key }) => key), /^app\/short\//);
+      }
     });
 
     testTransactions(() => opened);
@@ -343,7 +348,8 @@ export function testContract(kind: StoreKind): void {
       stop.abort();
       assert.equal((await next).done, true);
       const { revision } = await store.kv.put('app/x', '1');
-      // Compacting the same revision twice must succeed, because in real use an automatic compaction may get there first.
+      // Compacting the same revision twice must succeed, because in real use an automatic compaction may get there
+      // first.
       for (const _ of [1, 2]) await opened.root.kv.compact(revision);
       // This read makes a follower apply the compaction.
       await store.kv.get('app/x');

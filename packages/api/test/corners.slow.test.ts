@@ -286,7 +286,8 @@ for (const mode of MODES) {
         await store.queue('q').add(1, { id: 'a', delayMs: 60_000 });
         await store.kv.put('b', '', { once: 'r', ttlMs: 60_000 });
       }
-      // The repeated writes above must create only two leases: one for key b, and one for the record that remembers the `once` id.
+      // The repeated writes above must create only two leases: one for key b, and one for the record that remembers the
+      // `once` id.
       assert.equal((await store.leases.list()).length, before + 2);
       await store.clock.advance(6_000);
       assert.equal(await session.get(), undefined);

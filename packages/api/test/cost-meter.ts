@@ -18,7 +18,9 @@ export const WITH_TIMERS: Counted = [
   /^grpc_server_msg_received_total(?!.*"(?:Status|Dispatch)").* (\d+)$/gm,
   /^etcd_server_proposals_committed_total (\d+)$/gm,
 ];
-/** Renewals and the entries that note the date are left out too, because a call on a slow machine would always meet one. */
+/**
+ * Renewals and the entries that note the date are left out too, because a call on a slow machine would always meet one.
+ */
 const WITHOUT_TIMERS: Counted = [
   /^grpc_server_msg_received_total(?!.*"(?:Status|Dispatch|LeaseKeepAlive)").* (\d+)$/gm,
   /^etcd_server_apply_duration_seconds_count.*op="(?:Put|Txn|DeleteRange|LeaseGrant|LeaseRevoke)".* (\d+)$/gm,

@@ -1,4 +1,7 @@
-/** Measures the tables of docs/reference/costs.md, and compares them with the page. With `REWRITE=1`, it writes the page. */
+/**
+ * Measures the tables of docs/reference/costs.md, and compares them with the page. With `REWRITE=1`, it writes the
+ * page.
+ */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
@@ -122,10 +125,11 @@ async function jobRows(t: TestContext): Promise<Rows> {
         running.pop()?.();
         while ((await claims.next()).value?.events.length === 0);
       });
-    if (rows.length === 1)
+    if (rows.length === 1) {
       rows.push(
         await lowest('`add()`, and a worker starts the job', () => start().then((cost) => end().then(() => cost))),
       );
+    }
     rows.push(await lowest(name, () => start().then(end)));
     stop.abort();
     await working;

@@ -1,4 +1,6 @@
-/** Runs the endless programs in `examples/`, and kills processes meanwhile. guide.slow.test.ts runs the other examples. */
+/**
+ * Runs the endless programs in `examples/`, and kills processes meanwhile. guide.slow.test.ts runs the other examples.
+ */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -43,7 +45,9 @@ class Together {
     return await ended;
   }
 
-  /** For each output line that matches `pattern`, returns the number of the process that printed it, in output order. */
+  /**
+   * For each output line that matches `pattern`, returns the number of the process that printed it, in output order.
+   */
   saying(pattern: RegExp): readonly number[] {
     return this.lines.flatMap((line) => (pattern.test(line) ? [Number(/process (\d)/.exec(line)?.[1])] : []));
   }
@@ -74,8 +78,8 @@ async function survivesItsLeader(together: Together, numbers: readonly number[])
   await waitUntil(
     () => together.saying(/ leads$/).at(-1) !== first && others.every((number) => hasCounted(number, before)),
   );
-  // A killed process may have incremented the counter without printing the new value. The printed values may therefore have gaps, but no
-  // duplicates.
+  // A killed process may have incremented the counter without printing the new value. The printed values may therefore
+  // have gaps, but no duplicates.
   const counts = together.counts();
   assert.equal(new Set(counts).size, counts.length);
   assert.ok(Math.max(...counts) <= counts.length + 1, 'numbers are missing');

@@ -1,4 +1,7 @@
-/** Runs the guide's smaller programs as somebody would who has copied them: after an outage, and with long and odd input. */
+/**
+ * Runs the guide's smaller programs as somebody would who has copied them: after an outage, and with long and odd
+ * input.
+ */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';

@@ -1,8 +1,8 @@
 /**
  * Tests the programs in `examples/`, and the pages that show them.
  *
- * A program states each line of its output in a comment that begins with `=>`. A page shows a program as a link to its file, followed by a
- * code block. With `REWRITE=1`, this test copies the files into those blocks.
+ * A program states each line of its output in a comment that begins with `=>`. A page shows a program as a link to its
+ * file, followed by a code block. With `REWRITE=1`, this test copies the files into those blocks.
  */
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
@@ -61,8 +61,8 @@ const WEB_SERVERS: Readonly<Record<string, (url: string) => Promise<void>>> = {
 const SCRIPTS = EXAMPLES.filter((file) => ![...ENDLESS, NESTJS].includes(file) && WEB_SERVERS[file] === undefined);
 
 /**
- * Runs the programs in the given directories one after the other, which is ten times faster than a process for each. The output of each
- * ends with a form feed. With `STORE`, the runner empties that cluster after each program.
+ * Runs the programs in the given directories one after the other, which is ten times faster than a process for each.
+ * The output of each ends with a form feed. With `STORE`, the runner empties that cluster after each program.
  */
 const RUNNER = `
   import { pathToFileURL } from 'node:url';

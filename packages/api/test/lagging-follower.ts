@@ -1,4 +1,7 @@
-/** Three members, one of which gets the leader's entries late. A client that reads there without a quorum misses recent writes. */
+/**
+ * Three members, one of which gets the leader's entries late. A client that reads there without a quorum misses recent
+ * writes.
+ */
 import { Client } from '@quorate/client';
 import { QUORATE_ETCD, waitUntil } from '@quorate/testkit';
 import { STEADY_FLAGS } from '@quorate/testkit/processes/etcd-servers';

@@ -14,7 +14,9 @@ function snippetOf(page: string): string {
   return /```ts\n([^]*?)```/.exec(text)?.[1] ?? assert.fail(`${page} has no code`);
 }
 
-/** Makes each adapter for `source`, sees a call of each fail, prints `down`, and repeats the calls until they succeed. */
+/**
+ * Makes each adapter for `source`, sees a call of each fail, prints `down`, and repeats the calls until they succeed.
+ */
 const ADAPTERS = `
   import assert from 'node:assert/strict';
   import { setTimeout as sleep } from 'node:timers/promises';

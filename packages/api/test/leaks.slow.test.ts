@@ -23,7 +23,9 @@ LogWindow.prototype.compactTo = () => Infinity;
 const PARALLEL = 20;
 /** A leaked promise with its callbacks takes about 300 bytes. */
 const ROUND_BYTES_MAX = 200;
-/** Compiled code and pools grow for a while, and a leak never stops. So a call fails only if it grows in each attempt. */
+/**
+ * Compiled code and pools grow for a while, and a leak never stops. So a call fails only if it grows in each attempt.
+ */
 const ATTEMPTS = 10;
 
 /** Returns the bytes of the heap and the buffers, without compiled code. */

@@ -17,8 +17,8 @@ function logIn(store: Store): ReturnType<Store['rateLimit']> {
   return store.rateLimit('app/login/1', { count: 5, perMs: 60_000 });
 }
 
-// Skip the browser client, and etcd without users. These test programs use only the common store interface, and other tests already check
-// that interface on those stores.
+// Skip the browser client, and etcd without users. These test programs use only the common store interface, and other
+// tests already check that interface on those stores.
 for (const kind of STORES.filter(({ name }) => !/etcd$|browser/.test(name))) {
   describe(`programs on ${kind.name}`, { skip: kind.skip }, () => {
     let opened: Opened;
@@ -137,8 +137,9 @@ for (const kind of STORES.filter(({ name }) => !/etcd$|browser/.test(name))) {
           { parallel: 3, signal: stopping.signal },
         ),
       );
-      while ((await mails.failed()).length === 0 || sent.length < 10)
+      while ((await mails.failed()).length === 0 || sent.length < 10) {
         await new Promise((resolve) => setTimeout(resolve, 2));
+      }
       stopping.abort();
       await Promise.all(working);
       assert.deepEqual(sent.toSorted(), 'abcdefghij'.split(''));

@@ -1,6 +1,7 @@
 /**
- * Stores for testing the common interface: an embedded member, a shared directory, clients of Quorate and etcd, and the in-memory test
- * store. Most exist in two modes. With users, a client connects over TLS as a user who may read and write only the keys below `app/`.
+ * Stores for testing the common interface: an embedded member, a shared directory, clients of Quorate and etcd, and the
+ * in-memory test store. Most exist in two modes. With users, a client connects over TLS as a user who may read and
+ * write only the keys below `app/`.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -21,8 +22,8 @@ export type Mode = (typeof MODES)[number];
 export interface Opened {
   readonly store: Store;
   /**
-   * A second client of the same store, which plays the role of another process. For an in-process store, this may be the same object as
-   * `store`.
+   * A second client of the same store, which plays the role of another process. For an in-process store, this may be
+   * the same object as `store`.
    */
   readonly other: Store;
   /** A client that may do everything. */
@@ -98,7 +99,10 @@ async function securedMember(ca: TestCa): Promise<Partial<Parameters<typeof open
   return { peer, tls: { certFile, keyFile, caFile: ca.caFile }, auth: { rootPassword: PASSWORD } };
 }
 
-/** Opens a shared directory twice. With users, the directory has them from an earlier open(), and both stores may do everything. */
+/**
+ * Opens a shared directory twice. With users, the directory has them from an earlier open(), and both stores may do
+ * everything.
+ */
 function openShared(mode: Mode): Promise<Opened> {
   return CleanUp.around(async (cleanUp) => {
     const dir = mkdtempSync(path.join(tmpdir(), 'quorate-store-'));
@@ -141,7 +145,10 @@ async function serve(
   return { reach, root: cleanUp.closes(await connect({ ...reach, auth: { user: 'root', password: PASSWORD } })) };
 }
 
-/** Adds a user who may read and write the keys with these prefixes, through a role of the same name. Returns the user's credentials. */
+/**
+ * Adds a user who may read and write the keys with these prefixes, through a role of the same name. Returns the user's
+ * credentials.
+ */
 export async function addUser(
   { client: { auth } }: ClientStore,
   user: string,
@@ -186,7 +193,10 @@ function openAtLaggingFollower(): Promise<Opened> {
   });
 }
 
-/** Opens the browser client in Node.js, which provides every API that the client needs. It has no TLS, because fetch() takes no test CA. */
+/**
+ * Opens the browser client in Node.js, which provides every API that the client needs. It has no TLS, because fetch()
+ * takes no test CA.
+ */
 function openBrowserClients(mode: Mode): Promise<Opened> {
   return CleanUp.around(async (cleanUp) => {
     const { reach, root } = await serve(cleanUp, QUORATE_ETCD, mode);

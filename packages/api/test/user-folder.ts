@@ -10,8 +10,8 @@ const PROGRAMS = path.join(ROOT, 'packages', 'server', 'dist', 'programs');
 export const QUORATE: string = path.join(PROGRAMS, 'quorate.js');
 
 /**
- * Creates a temporary directory in which `quorate` is installed, and returns its path. `packages` lists further dependencies to take from
- * this repository, such as express.
+ * Creates a temporary directory in which `quorate` is installed, and returns its path. `packages` lists further
+ * dependencies to take from this repository, such as express.
  */
 export function userFolder(packages: readonly string[] = []): string {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-user-'));

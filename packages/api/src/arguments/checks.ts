@@ -1,8 +1,8 @@
 /**
  * The checks of the arguments of all public functions, in this package, the member and the client.
  *
- * A check takes an argument's name and value. It returns the value, or throws an error that gives the name, the value and what is allowed.
- * Lists and objects are returned as copies, so that the caller cannot change them afterwards.
+ * A check takes an argument's name and value. It returns the value, or throws an error that gives the name, the value
+ * and what is allowed. Lists and objects are returned as copies, so that the caller cannot change them afterwards.
  */
 import { copyPooled, encodePooled } from '../common/byte-pool.js';
 import { ON_PROGRESS } from '../common/progress.js';
@@ -114,7 +114,10 @@ export class Checks {
     };
   }
 
-  /** An AbortSignal, recognized by its shape: it may come from a polyfill, and callers often pass the AbortController instead. */
+  /**
+   * An AbortSignal, recognized by its shape: it may come from a polyfill, and callers often pass the AbortController
+   * instead.
+   */
   readonly signal: Check<AbortSignal> = this.kind("an AbortSignal, such as an AbortController's signal", (value) => {
     const { aborted, addEventListener, removeEventListener } = (value ?? {}) as Partial<AbortSignal>;
     return (
@@ -132,7 +135,10 @@ export class Checks {
     };
   }
 
-  /** A string or a Uint8Array, returned as it is. The error gives only the type of a wrong value, which may be a secret to store. */
+  /**
+   * A string or a Uint8Array, returned as it is. The error gives only the type of a wrong value, which may be a secret
+   * to store.
+   */
   readonly textOrBytes: Check<Bytes> = (name, value) => {
     if (typeof value === 'string' || (isUint8Array(value) && !isDetached(value))) return value;
     const advice = typeof value === 'object' && !isBytes(value) ? '; JSON.stringify() makes a string of an object' : '';
@@ -144,14 +150,20 @@ export class Checks {
     throw this.#invalid(`${name} is ${describeType(value)}; allowed: a Uint8Array`);
   };
 
-  /** Like textOrBytes, but not empty: etcd has no empty key, and an empty start of a range would mean "from the first key". */
+  /**
+   * Like textOrBytes, but not empty: etcd has no empty key, and an empty start of a range would mean "from the first
+   * key".
+   */
   readonly nonEmptyKey: Check<Bytes> = (name, value) => {
     if (!isBytes(value)) throw this.invalidValue(name, value, BYTES_DESCRIPTION);
     if (value.length === 0) throw this.#invalid(`${name} is empty; allowed: at least one byte`);
     return value;
   };
 
-  /** Returns the bytes without copying an array. The caller must encode its request before the application can run again. */
+  /**
+   * Returns the bytes without copying an array. The caller must encode its request before the application can run
+   * again.
+   */
   readonly sharedBytes: Check<Uint8Array> = (name, value) => asBytes(this.textOrBytes(name, value));
 
   readonly sharedKey: Check<Uint8Array> = (name, value) => asBytes(this.nonEmptyKey(name, value));
@@ -162,8 +174,8 @@ export class Checks {
   readonly key: Check<Uint8Array> = (name, value) => toOwnedBytes(this.nonEmptyKey(name, value));
 
   /**
-   * Checks the options of the function named `method`. An option that is set to undefined stays in the copy, because selection.ts refuses
-   * undefined for options that select keys.
+   * Checks the options of the function named `method`. An option that is set to undefined stays in the copy, because
+   * selection.ts refuses undefined for options that select keys.
    */
   optionsOf<Options extends object>(method: string, given: unknown, table: OptionChecks<Options>): Options {
     const checked: Record<string | symbol, unknown> = {};
@@ -182,12 +194,16 @@ export class Checks {
     return checked as Options;
   }
 
-  /** An object without unknown fields. Errors name a field by its path, which starts with the object's name unless that is empty. */
+  /**
+   * An object without unknown fields. Errors name a field by its path, which starts with the object's name unless that
+   * is empty.
+   */
   record<Fields extends object>(shape: FieldChecks<Fields>): Check<Fields> {
     const fields = this.lenientRecord(shape);
     return (name, value) => {
-      if (isObject(value))
+      if (isObject(value)) {
         this.#refuseUnknown(name === '' ? 'there is no option' : `${name}: there is no option`, value, shape);
+      }
       return fields(name, value);
     };
   }
@@ -196,8 +212,9 @@ export class Checks {
   lenientRecord<Fields extends object>(shape: FieldChecks<Fields>): Check<Fields> {
     const names = Object.keys(shape) as (keyof Fields & string)[];
     return (path, value) => {
-      if (!isObject(value))
+      if (!isObject(value)) {
         throw this.invalidValue(path || 'the argument', value, `an object with ${names.join(', ')}`);
+      }
       const fields: Partial<Fields> = {};
       // Each field is read once, so that a getter cannot return another value after the check.
       for (const name of names) {
@@ -215,8 +232,9 @@ export class Checks {
   }
 
   #refuseUnknown(problem: string, given: object, known: object): void {
-    for (const name in given)
+    for (const name in given) {
       if (!Object.hasOwn(known, name)) throw this.unknownName(problem, name, Object.keys(known));
+    }
   }
 }
 

@@ -1,6 +1,6 @@
 /**
- * Describes how a facade (`Client`, `member.kv`) differs from the common Store API: its error class, and the options that it adds or lacks.
- * The facades can thus use the same Kv, Txn, watch and leases as every other store.
+ * Describes how a facade (`Client`, `member.kv`) differs from the common Store API: its error class, and the options
+ * that it adds or lacks. The facades can thus use the same Kv, Txn, watch and leases as every other store.
  */
 import { StoreError } from '../common/errors.js';
 import type { Check, OptionChecks } from './checks.js';
@@ -14,7 +14,10 @@ export class Dialect {
   readonly #tableOf: (owner: string, table: AnyOptionChecks) => AnyOptionChecks;
   readonly #tables = new Map<string, AnyOptionChecks>();
 
-  /** `tableOf` takes a method's name and common options, and returns the facade's options for it. It is called once for each method. */
+  /**
+   * `tableOf` takes a method's name and common options, and returns the facade's options for it. It is called once for
+   * each method.
+   */
   constructor(
     errorOf: (error: StoreError) => StoreError,
     tableOf: (owner: string, table: AnyOptionChecks) => AnyOptionChecks,

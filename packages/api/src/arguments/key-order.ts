@@ -33,7 +33,10 @@ export function successorOf(key: Uint8Array): Uint8Array {
   return next;
 }
 
-/** Returns the part of a range that remains after the key `last` in the given sort order, or undefined if no key can follow. */
+/**
+ * Returns the part of a range that remains after the key `last` in the given sort order, or undefined if no key can
+ * follow.
+ */
 export function rangeAfter(range: KeyRange, last: Uint8Array | undefined, isDescending: boolean): KeyRange | undefined {
   if (last === undefined || last.length === 0) return range;
   const [span, id] = [spanOf(range), keyIdOf(last)];

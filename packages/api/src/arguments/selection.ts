@@ -1,8 +1,9 @@
 /**
  * Options that select keys: `key`, `prefix`, or `from` and `to`.
  *
- * Reads and watches default to all keys. Deletes and conditions require an explicit selection; use `{ prefix: '' }` for all keys. A field
- * set to undefined is rejected. Otherwise a typo such as `{ prefix: config.prefx }` would select too many keys.
+ * Reads and watches default to all keys. Deletes and conditions require an explicit selection; use `{ prefix: '' }` for
+ * all keys. A field set to undefined is rejected. Otherwise a typo such as `{ prefix: config.prefx }` would select too
+ * many keys.
  */
 import { copyPooled } from '../common/byte-pool.js';
 import { invalid } from '../common/errors.js';
@@ -10,7 +11,10 @@ import type { OptionChecks } from './checks.js';
 import { checks } from './store-checks.js';
 import { type Bytes, isBytes } from './values.js';
 
-/** One key, all keys with a prefix, or all keys from `from` (default: the first key) up to but not including `to` (default: no end). */
+/**
+ * One key, all keys with a prefix, or all keys from `from` (default: the first key) up to but not including `to`
+ * (default: no end).
+ */
 export type KeySelection =
   | { readonly key: Bytes; readonly prefix?: undefined; readonly from?: undefined; readonly to?: undefined }
   | { readonly prefix: Bytes; readonly key?: undefined; readonly from?: undefined; readonly to?: undefined }
@@ -43,8 +47,8 @@ interface Excluded {
 export type Known<Given> = string extends keyof Given ? never : keyof Given;
 
 /**
- * The key selection fields (`key`, `prefix`, `from`, `to`) that the given type declares as required. Optional fields are left out, because
- * they are checked at run time.
+ * The key selection fields (`key`, `prefix`, `from`, `to`) that the given type declares as required. Optional fields
+ * are left out, because they are checked at run time.
  */
 type Present<Given> = {
   [Name in Known<Given> & Field]-?: object extends Pick<Given, Name> ? never : Name;
@@ -68,7 +72,9 @@ export type SelectingKeys<Given> = Bytes | Selecting<Given, KeySelection>;
 /** A key range as it appears in etcd requests. */
 export interface KeyRange {
   readonly key: Uint8Array;
-  /** Exclusive end of the range. An empty array selects only `key`. A single zero byte means that the range has no end. */
+  /**
+   * Exclusive end of the range. An empty array selects only `key`. A single zero byte means that the range has no end.
+   */
   readonly rangeEnd: Uint8Array;
 }
 
@@ -90,8 +96,8 @@ const FIELDS = Object.keys(SELECTION_CHECKS) as readonly Field[];
 /**
  * Converts validated options to a key range.
  *
- * `withoutFields` applies if the options select no keys, that is, if they have no `key`, `prefix`, `from` or `to`. With 'every key', the
- * result covers all keys. With 'refused', the function throws.
+ * `withoutFields` applies if the options select no keys, that is, if they have no `key`, `prefix`, `from` or `to`. With
+ * 'every key', the result covers all keys. With 'refused', the function throws.
  */
 export function rangeOf(method: string, options: SelectionOptions, withoutFields: 'every key' | 'refused'): KeyRange {
   const given = FIELDS.filter((field) => field in options);
@@ -117,7 +123,9 @@ export function rangeOf(method: string, options: SelectionOptions, withoutFields
   return { key: from === undefined || from.length === 0 ? ZERO_BYTE : from, rangeEnd: to ?? ZERO_BYTE };
 }
 
-/** Converts the validated options of a read to a key range. No key sorts before an empty `to`, so that range is empty. */
+/**
+ * Converts the validated options of a read to a key range. No key sorts before an empty `to`, so that range is empty.
+ */
 export function readRangeOf(method: string, options: SelectionOptions): KeyRange {
   if (options.to?.length !== 0) return rangeOf(method, options, 'every key');
   const { key } = rangeOf(method, { ...options, to: ZERO_BYTE }, 'every key');
@@ -137,8 +145,8 @@ export function rangeOfKeys(method: string, keys: unknown): KeyRange {
 
 /** Returns the range of all keys that start with the prefix. */
 export function prefixRange(prefix: Uint8Array): KeyRange {
-  // Compute the end of the range, which is the smallest key after all keys with this prefix. To do so, increment the last byte that is
-  // below 0xff and drop the bytes after it.
+  // Compute the end of the range, which is the smallest key after all keys with this prefix. To do so, increment the
+  // last byte that is below 0xff and drop the bytes after it.
   const last = prefix.findLastIndex((byte) => byte < 0xff);
   if (last < 0) return prefix.length === 0 ? EVERY_KEY : { key: prefix, rangeEnd: ZERO_BYTE };
   const end = copyPooled(prefix.subarray(0, last + 1));

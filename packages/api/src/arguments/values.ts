@@ -46,7 +46,10 @@ export function isBytes(value: unknown): value is Bytes {
   return typeof value === 'string' || isUint8Array(value);
 }
 
-/** True if the array's buffer was transferred to another thread. Such an array looks empty, and an empty prefix would select every key. */
+/**
+ * True if the array's buffer was transferred to another thread. Such an array looks empty, and an empty prefix would
+ * select every key.
+ */
 export function isDetached(array: Uint8Array): boolean {
   if (array.length > 0) return false;
   try {

@@ -3,7 +3,10 @@
 /** The exponent is limited, because 0 times Infinity is not a number. */
 const EXPONENT_MAX = 64;
 
-/** Returns the pause that follows `retries` earlier pauses: `firstMs` at first, then `factor` times the last, up to `maxMs`. */
+/**
+ * Returns the pause that follows `retries` earlier pauses: `firstMs` at first, then `factor` times the last, up to
+ * `maxMs`.
+ */
 export function backoffMs(retries: number, firstMs: number, maxMs: number, factor: number = 2): number {
   return Math.min(firstMs * factor ** Math.min(retries, EXPONENT_MAX), maxMs);
 }

@@ -10,7 +10,8 @@ export interface Bounds {
 }
 
 /**
- * Shares one deadline across several requests. Call the returned function before each request to get the remaining time and the signal.
+ * Shares one deadline across several requests. Call the returned function before each request to get the remaining time
+ * and the signal.
  */
 export function shareDeadline(clock: Clock, { deadlineMs, signal }: Bounds): () => Bounds {
   const endMs = clock.nowMs() + (deadlineMs ?? Infinity);
@@ -29,8 +30,8 @@ type BoundsError = new (
 ) => StoreError;
 
 /**
- * Runs `work`, and rejects on timeout or abort. The work itself is not cancelled, and must reject instead of throwing. It may call
- * `restart` to reset the timeout.
+ * Runs `work`, and rejects on timeout or abort. The work itself is not cancelled, and must reject instead of throwing.
+ * It may call `restart` to reset the timeout.
  *
  * The timeout or abort error includes `outcome`, which tells the caller whether the request may have been applied.
  */

@@ -1,6 +1,6 @@
 /**
- * Memory for the keys and values of requests. Small arrays share a slab, as Node.js's Buffers do, because an ArrayBuffer of its own costs
- * ten times as much as the rest of a small request's encoding.
+ * Memory for the keys and values of requests. Small arrays share a slab, as Node.js's Buffers do, because an
+ * ArrayBuffer of its own costs ten times as much as the rest of a small request's encoding.
  */
 
 const SLAB_BYTES = 8 * 1024;

@@ -17,11 +17,16 @@ export interface CallFailure extends ErrorStatus {
    */
   readonly stage: 'unsent' | 'sent' | 'answered';
   readonly cause?: unknown;
-  /** Whether the store has recorded this error under the write's request id, so that no attempt at the write is applied. */
+  /**
+   * Whether the store has recorded this error under the write's request id, so that no attempt at the write is applied.
+   */
   readonly isFinal?: boolean;
   /** Milliseconds after which the server may take the request, from its `retry-after`. */
   readonly retryAfterMs?: number | undefined;
-  /** Whether the client has other endpoints, or a voter has served it before. A learner is then most likely a member that is still joining. */
+  /**
+   * Whether the client has other endpoints, or a voter has served it before. A learner is then most likely a member
+   * that is still joining.
+   */
   readonly expectsVoter?: boolean;
 }
 

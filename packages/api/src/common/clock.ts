@@ -7,8 +7,8 @@ export interface Clock {
   /** Milliseconds since 1970. */
   dateMs(): number;
   /**
-   * Calls `callback` after `delayMs`. Returns a function that cancels the timer. If `isIdle` is true, the timer does not keep the process
-   * alive.
+   * Calls `callback` after `delayMs`. Returns a function that cancels the timer. If `isIdle` is true, the timer does
+   * not keep the process alive.
    */
   after(delayMs: number, callback: () => void, isIdle?: boolean): () => void;
 }

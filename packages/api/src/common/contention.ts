@@ -1,9 +1,10 @@
 /**
  * Retries an optimistic write, which reads first and commits only if nothing that it read has changed.
  *
- * If n callers change one key and all retry at once, each round has one winner, which makes n² attempts. So after a conflict, the callers
- * of one store queue for in-process locks on their keys (local-locks.ts). Only one caller of each process then competes, and processes
- * avoid each other by random backoff. Locks and backoff only save attempts: the commit's conditions alone make a write correct.
+ * If n callers change one key and all retry at once, each round has one winner, which makes n² attempts. So after a
+ * conflict, the callers of one store queue for in-process locks on their keys (local-locks.ts). Only one caller of each
+ * process then competes, and processes avoid each other by random backoff. Locks and backoff only save attempts: the
+ * commit's conditions alone make a write correct.
  */
 import { type Bounds, bounded } from './bounds.js';
 import { type Clock, pause } from './clock.js';
@@ -16,22 +17,28 @@ export const CONFLICT: unique symbol = Symbol('conflict');
 export interface OptimisticWrite<Result> {
   readonly remaining: () => Bounds;
   /**
-   * Makes one attempt, which must fail on timeout or abort. Just before its commit, it gives `mayCommit` the keys that it has both read and
-   * changed. If that returns false, the attempt ends as a conflict.
+   * Makes one attempt, which must fail on timeout or abort. Just before its commit, it gives `mayCommit` the keys that
+   * it has both read and changed. If that returns false, the attempt ends as a conflict.
    */
   attempt(mayCommit: (names: readonly string[]) => boolean): Promise<Result | typeof CONFLICT>;
-  /** Returns the error for a write that ran out of time because of conflicts. `hotKey` is the key for which it had to wait, if any. */
+  /**
+   * Returns the error for a write that ran out of time because of conflicts. `hotKey` is the key for which it had to
+   * wait, if any.
+   */
   contentionError(hotKey: string | undefined): Error;
 }
 
-/** Milliseconds after which a local lock is released by force. Its holder may hang, always conflict, or wait for the next caller. */
+/**
+ * Milliseconds after which a local lock is released by force. Its holder may hang, always conflict, or wait for the
+ * next caller.
+ */
 const LOCK_HOLD_MS_MAX = 1_000;
 const PAUSE_MS_MAX = 100;
 /** The longest pause after a conflict, as a multiple of the attempt's duration. */
 const PAUSE_FACTOR = 2;
 /**
- * The probability of an idle gap after a commit, and the gap's length as a multiple of the attempt's duration. A process whose callers
- * commit without a gap would starve a slower process, and would never notice.
+ * The probability of an idle gap after a commit, and the gap's length as a multiple of the attempt's duration. A
+ * process whose callers commit without a gap would starve a slower process, and would never notice.
  */
 const GAP_CHANCE = 1 / 16;
 const GAP_FACTOR = 4;
@@ -115,8 +122,9 @@ export class ConflictRetrier {
       if ((error as StoreError).outcome === 'unknown') throw error;
     } finally {
       stopTimer?.();
-      if (lockedAtMs !== undefined)
+      if (lockedAtMs !== undefined) {
         queue.recordHoldTime(Math.min(clock.nowMs() - lockedAtMs + gapMs, LOCK_HOLD_MS_MAX));
+      }
       void this.#pause(gapMs).then(lock.release);
     }
     return CONFLICT;

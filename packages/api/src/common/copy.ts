@@ -1,14 +1,19 @@
 /** Deep copies of application data. */
 import { tagOf } from './json.js';
 
-/** True for a plain object: an object literal (even one from another realm, such as node:vm) or an object without a prototype. */
+/**
+ * True for a plain object: an object literal (even one from another realm, such as node:vm) or an object without a
+ * prototype.
+ */
 export function isPlain(value: unknown): value is Record<string, unknown> {
   if (tagOf(value) !== 'Object') return false;
   const prototype: unknown = Object.getPrototypeOf(value);
   return prototype === null || Object.getPrototypeOf(prototype) === null;
 }
 
-/** Whether a copy would lose something: a getter, a hidden field such as `toJSON`, or the state of a subclass of Array. */
+/**
+ * Whether a copy would lose something: a getter, a hidden field such as `toJSON`, or the state of a subclass of Array.
+ */
 function isUncopyable(value: object): boolean {
   // Array.prototype is itself an array, in every realm.
   if (Array.isArray(value)) return !Array.isArray(Object.getPrototypeOf(value));
@@ -19,7 +24,10 @@ function isUncopyable(value: object): boolean {
   });
 }
 
-/** Returns a frozen value itself if no part of it can change, because programs compare constants with `===`. Otherwise freezes the copy. */
+/**
+ * Returns a frozen value itself if no part of it can change, because programs compare constants with `===`. Otherwise
+ * freezes the copy.
+ */
 function preserveFrozen(value: object, copy: object): object {
   const isConstant =
     (Array.isArray(value) || isPlain(value)) &&
@@ -34,20 +42,26 @@ interface SchemaInput {
 }
 
 /**
- * Whether a transform has turned a stored string, number or boolean into the value, as in `(name) => PLANS[name]`. Such a value is a shared
- * constant, not a default.
+ * Whether a transform has turned a stored string, number or boolean into the value, as in `(name) => PLANS[name]`. Such
+ * a value is a shared constant, not a default.
  */
 function isMappedFromPrimitive({ stored }: SchemaInput): boolean {
   return stored !== undefined && typeof stored !== 'object';
 }
 
 /**
- * Copies plain objects, arrays, maps, sets, dates and bytes. Instances of other classes are shared, as they may have private state. For a
- * schema's output, which has an `origin`, frozen objects stay frozen, and constants and custom objects are shared too.
+ * Copies plain objects, arrays, maps, sets, dates and bytes. Instances of other classes are shared, as they may have
+ * private state. For a schema's output, which has an `origin`, frozen objects stay frozen, and constants and custom
+ * objects are shared too.
  */
 export function copyOf<Type>(value: Type, origin?: SchemaInput, copies: Map<unknown, unknown> = new Map()): Type {
-  if (typeof value !== 'object' || value === null || (origin && (isMappedFromPrimitive(origin) || isUncopyable(value))))
+  if (
+    typeof value !== 'object' ||
+    value === null ||
+    (origin && (isMappedFromPrimitive(origin) || isUncopyable(value)))
+  ) {
     return value;
+  }
   if (copies.has(value)) return copies.get(value) as Type;
   const copy = shallowCopyOf(value);
   if (copy === undefined) return value;
@@ -64,8 +78,8 @@ export function copyOf<Type>(value: Type, origin?: SchemaInput, copies: Map<unkn
       Reflect.set(copy, field, copyOf(item, inner, copies));
     }
   }
-  // Remove the finished copy from `copies`, because the map exists only to detect cycles. As a result, an object that two fields share is
-  // copied twice.
+  // Remove the finished copy from `copies`, because the map exists only to detect cycles. As a result, an object that
+  // two fields share is copied twice.
   copies.delete(value);
   return (origin && Object.isFrozen(value) ? preserveFrozen(value, copy) : copy) as Type;
 }

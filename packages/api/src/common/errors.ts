@@ -13,11 +13,12 @@ export type Outcome = 'rejected' | 'unknown' | 'invalid';
 /**
  * The kinds of errors, for a `switch`:
  * - `invalid`: an argument is wrong. The message names the argument and says what is allowed.
- * - `conflict`: another client wrote first or holds the lock. Read again, or wait. With the code `out-of-bounds`, an increment would
- *   pass its `min` or `max`.
+ * - `conflict`: another client wrote first or holds the lock. Read again, or wait. With the code `out-of-bounds`, an
+ *   increment would pass its `min` or `max`.
  * - `lock-lost`: the lock of a fenced write has ended. Nothing was written.
  * - `unavailable`: no member could carry out the request. Nothing was written: try again.
- * - `outcome-unknown`: no response came in time, so a write may have been applied. Read to check, or retry if the write used `once`.
+ * - `outcome-unknown`: no response came in time, so a write may have been applied. Read to check, or retry if the write
+ *   used `once`.
  * - `denied`: the user lacks the permission, or gave a wrong password.
  * - `no-space`: the store has reached its quota. Delete keys and compact.
  * - `cancelled`: the caller's signal ended the call. Nothing was written.
@@ -35,7 +36,10 @@ export type ErrorKind =
 /** The precise cause of an error. Each code belongs to one broad category, the error's `kind`. */
 export type AnyErrorCode = ErrorKind | keyof typeof KINDS;
 
-/** The kind of each code. The compiler requires a row for every code of a member, because QuorateError extends StoreError. */
+/**
+ * The kind of each code. The compiler requires a row for every code of a member, because QuorateError extends
+ * StoreError.
+ */
 const KINDS = {
   invalid: 'invalid',
   'invalid-argument': 'invalid',
@@ -105,8 +109,8 @@ export class StoreError extends Error {
 
 const IS_STORE_ERROR = Symbol.for('quorate.StoreError');
 
-// A process may hold several copies of this class: Next.js bundles one for pages and one for route handlers. `instanceof StoreError`
-// therefore accepts the errors of every copy.
+// A process may hold several copies of this class: Next.js bundles one for pages and one for route handlers.
+// `instanceof StoreError` therefore accepts the errors of every copy.
 Object.defineProperty(StoreError.prototype, IS_STORE_ERROR, { value: true });
 Object.defineProperty(StoreError, Symbol.hasInstance, {
   value(this: unknown, error: unknown): boolean {
@@ -123,14 +127,20 @@ export function invalid(message: string, cause?: unknown): StoreError {
   return new StoreError('invalid-argument', 'invalid', message, cause === undefined ? undefined : { cause });
 }
 
-/** @internal Returns the protocol's code for the error of a write that was not applied, whether a server or an embedded member refused it. */
+/**
+ * @internal Returns the protocol's code for the error of a write that was not applied, whether a server or an embedded
+ * member refused it.
+ */
 export function refusalIn(error: unknown): RefusalCode | undefined {
   if (!(error instanceof StoreError) || error.outcome === 'unknown') return undefined;
   if (error.code === 'request-too-large') return 'RequestTooLarge';
   return error.code === 'configuration-refused' ? refusalOfInvalid(error.message) : error.refusal;
 }
 
-/** @internal Whether a request was refused for its size or its number of operations. A server may have lower limits than etcd's defaults. */
+/**
+ * @internal Whether a request was refused for its size or its number of operations. A server may have lower limits than
+ * etcd's defaults.
+ */
 export function isTooLarge(error: unknown): boolean {
   const refusal = refusalIn(error);
   return refusal === 'RequestTooLarge' || refusal === 'TooManyOps';

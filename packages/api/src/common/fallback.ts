@@ -1,6 +1,6 @@
 /**
- * Retries a write that lost its response and had no request id: with etcd, in a browser, or below cluster version 7. Only the backend
- * retries a deduplicated write, because a retry from a higher layer would get a new request id
+ * Retries a write that lost its response and had no request id: with etcd, in a browser, or below cluster version 7.
+ * Only the backend retries a deduplicated write, because a retry from a higher layer would get a new request id
  * (docs/internals/decisions/0041-client-sessions.md).
  */
 import { type Bounds, shareDeadline } from './bounds.js';
@@ -10,10 +10,14 @@ import { StoreError } from './errors.js';
 /** A global symbol, because a framework adapter and its store may come from different bundles. */
 const DEDUPLICATED = Symbol.for('quorate.numbered');
 
-/** Tags the error of a deduplicated write, which the backend has already retried, so that withFallback() does not retry it. */
+/**
+ * Tags the error of a deduplicated write, which the backend has already retried, so that withFallback() does not retry
+ * it.
+ */
 export function tagAsDeduplicated(error: unknown): unknown {
-  if (error instanceof StoreError && error.outcome === 'unknown')
+  if (error instanceof StoreError && error.outcome === 'unknown') {
     Object.defineProperty(error, DEDUPLICATED, { value: true });
+  }
   return error;
 }
 
@@ -25,7 +29,10 @@ export interface FallbackResult<Result> {
   readonly remaining: () => Bounds;
 }
 
-/** Runs a write that is safe to repeat, and retries if its outcome is unknown. If no retry succeeds, throws the first attempt's error. */
+/**
+ * Runs a write that is safe to repeat, and retries if its outcome is unknown. If no retry succeeds, throws the first
+ * attempt's error.
+ */
 export async function withFallback<Result>(
   { clock, callTimeoutMs }: { readonly clock: Clock; readonly callTimeoutMs?: number | undefined },
   call: Bounds,

@@ -1,8 +1,8 @@
 /** Async generators that stop promptly when the consumer exits its loop, even in the middle of an await. */
 
 /**
- * Wraps a generator so that its return() first calls the given callback. The callback must interrupt any await in the generator. Otherwise
- * return() would block until the generator's next yield.
+ * Wraps a generator so that its return() first calls the given callback. The callback must interrupt any await in the
+ * generator. Otherwise return() would block until the generator's next yield.
  */
 export function withReturnHook<Item>(
   generator: AsyncGenerator<Item, void, undefined>,

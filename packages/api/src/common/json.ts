@@ -2,8 +2,8 @@
 import { invalid, messageOf } from './errors.js';
 
 /**
- * Returns the built-in type name of a value, such as `Map`. Unlike `instanceof`, this also works for values from another realm, such as a
- * node:vm context.
+ * Returns the built-in type name of a value, such as `Map`. Unlike `instanceof`, this also works for values from
+ * another realm, such as a node:vm context.
  */
 export function tagOf(value: unknown): string {
   return Object.prototype.toString.call(value).slice(8, -1);
@@ -12,8 +12,8 @@ export function tagOf(value: unknown): string {
 const SERIALIZABLE = new Set(['Object', 'Array', 'Number', 'String', 'Boolean']);
 
 /**
- * Describes a value that JSON cannot represent, for example as "an invalid Date". Returns undefined if JSON can represent the value.
- * `original` is the value before toJSON() was called.
+ * Describes a value that JSON cannot represent, for example as "an invalid Date". Returns undefined if JSON can
+ * represent the value. `original` is the value before toJSON() was called.
  */
 function describeUnserializable(original: unknown, value: unknown): string | undefined {
   if (typeof value === 'number') return Number.isFinite(value) ? undefined : String(value);

@@ -1,24 +1,32 @@
 /**
  * In-process locks on names, such as keys, which serialize the conflicting callers of one store.
  *
- * A caller waits in the queue of its busiest name only, so 300 customers who pay one shop do not block their own accounts. At the front of
- * that queue it requests the locks of all its names, and runs when their earlier holders have released them.
+ * A caller waits in the queue of its busiest name only, so 300 customers who pay one shop do not block their own
+ * accounts. At the front of that queue it requests the locks of all its names, and runs when their earlier holders have
+ * released them.
  *
- * A name has one queue for callers with a deadline and one for those without, and the two alternate. Load shedding never removes a caller
- * without a deadline, so in one queue those callers would starve the others until long after a burst. A caller without a deadline first
- * lets the earlier ones with a deadline finish, so that it does not halve their rate.
+ * A name has one queue for callers with a deadline and one for those without, and the two alternate. Load shedding
+ * never removes a caller without a deadline, so in one queue those callers would starve the others until long after a
+ * burst. A caller without a deadline first lets the earlier ones with a deadline finish, so that it does not halve
+ * their rate.
  */
 
-/** The weight of the newest sample in the moving averages. They start at 0, so that one stalled commit does not shed a whole burst. */
+/**
+ * The weight of the newest sample in the moving averages. They start at 0, so that one stalled commit does not shed a
+ * whole burst.
+ */
 const WEIGHT = 1 / 8;
 /** An overloaded queue rejects a new caller whose expected wait exceeds this fraction of its timeout. */
 const WAIT_SHARE_MAX = 0.8;
 /**
- * The fraction of its timeout that a caller of an overloaded queue must have left to start. The margin keeps a process pause from causing
- * an unknown outcome.
+ * The fraction of its timeout that a caller of an overloaded queue must have left to start. The margin keeps a process
+ * pause from causing an unknown outcome.
  */
 const TIME_LEFT_SHARE_MIN = 0.05;
-/** The number of callers at the front of a queue among which the next one is chosen, and the number of times that one can be overtaken. */
+/**
+ * The number of callers at the front of a queue among which the next one is chosen, and the number of times that one
+ * can be overtaken.
+ */
 const OVERTAKES_MAX = 8;
 
 function movingAverage(meanMs: number, tookMs: number): number {
@@ -26,8 +34,8 @@ function movingAverage(meanMs: number, tookMs: number): number {
 }
 
 /**
- * The callers that wait for one lock, with the timings for load shedding. If an overloaded queue served everybody, each caller would reach
- * the front just before its deadline, and none would see the response to its commit.
+ * The callers that wait for one lock, with the timings for load shedding. If an overloaded queue served everybody, each
+ * caller would reach the front just before its deadline, and none would see the response to its commit.
  */
 export class LocalWaitQueue<Caller = unknown> {
   /** The lock's name. Undefined for the private queue of a caller that locks nothing. */
@@ -35,7 +43,10 @@ export class LocalWaitQueue<Caller = unknown> {
   /** The callers in the order of their arrival. */
   readonly callers: Set<Caller> = new Set();
   #meanHoldMs = 0;
-  /** The longest recent hold time. The holders of a semaphore may release together, and the mean then hides the long gaps. */
+  /**
+   * The longest recent hold time. The holders of a semaphore may release together, and the mean then hides the long
+   * gaps.
+   */
   #peakHoldMs = 0;
   #meanCommitMs = 0;
   /** The longest timeout that has expired in this queue, in milliseconds. */
@@ -69,8 +80,9 @@ export class LocalWaitQueue<Caller = unknown> {
   }
 
   /**
-   * Returns the delay after which a rejected caller tries to join a second and last time. The current holder may be the last slow one, so
-   * the delay lets it finish, and later holders correct the estimate. The minimum makes a caller that retries at once yield.
+   * Returns the delay after which a rejected caller tries to join a second and last time. The current holder may be the
+   * last slow one, so the delay lets it finish, and later holders correct the estimate. The minimum makes a caller that
+   * retries at once yield.
    */
   recheckDelayMs(timeoutMs: number): number {
     return Math.max(1, Math.min(timeoutMs / 100, 100), Math.min(2 * this.#peakHoldMs, timeoutMs / 3));
@@ -82,14 +94,17 @@ export class LocalWaitQueue<Caller = unknown> {
     return leftMs > Math.max(TIME_LEFT_SHARE_MIN * timeoutMs, 2 * this.#meanHoldMs);
   }
 
-  /** Whether a commit can expect its response in time. Without overload, a small chance is enough, so that a burst is served whole. */
+  /**
+   * Whether a commit can expect its response in time. Without overload, a small chance is enough, so that a burst is
+   * served whole.
+   */
   mayCommit(timeoutMs: number, leftMs: number): boolean {
     return leftMs > (this.#isOverloadedFor(timeoutMs) ? 2 : 1 / 8) * this.#meanCommitMs;
   }
 
   /**
-   * Estimates count only after a caller with a similar deadline has run out of time. The first holders of a burst are its slowest, so an
-   * earlier estimate would refuse callers that the queue can serve.
+   * Estimates count only after a caller with a similar deadline has run out of time. The first holders of a burst are
+   * its slowest, so an earlier estimate would refuse callers that the queue can serve.
    */
   #isOverloadedFor(timeoutMs: number): boolean {
     return this.#longestExpiredMs > WAIT_SHARE_MAX * timeoutMs;
@@ -123,7 +138,10 @@ export class LocalLocks {
     return this.#releases.has(name);
   }
 
-  /** Returns promises for the completion of earlier callers with a deadline. A caller without one awaits them before it queues. */
+  /**
+   * Returns promises for the completion of earlier callers with a deadline. A caller without one awaits them before it
+   * queues.
+   */
   earlierWithDeadline(names: readonly string[]): readonly Promise<void>[] {
     return names.flatMap((name) => this.#completions.get(name) ?? []);
   }
@@ -179,7 +197,10 @@ export class LocalLocks {
     return leave;
   }
 
-  /** Prefers a caller whose other locks are free. Otherwise this queue's lock would be idle while the first caller waits for another. */
+  /**
+   * Prefers a caller whose other locks are free. Otherwise this queue's lock would be idle while the first caller waits
+   * for another.
+   */
   #pickNextWaiter(queue: LocalWaitQueue<LocalLockWaiter>): LocalLockWaiter | undefined {
     const blocked: LocalLockWaiter[] = [];
     for (const caller of queue.callers) {

@@ -19,8 +19,8 @@ const NAME_LENGTH_MIN = 3;
 const NAME_LENGTH_MAX = 64;
 
 /**
- * Returns the known name closest to `name`, ignoring case and underscores. Returns undefined if even the closest name differs in over a
- * third of the characters.
+ * Returns the known name closest to `name`, ignoring case and underscores. Returns undefined if even the closest name
+ * differs in over a third of the characters.
  */
 export function nearest(name: string, known: readonly string[]): string | undefined {
   if (name.length < NAME_LENGTH_MIN || name.length > NAME_LENGTH_MAX) return undefined;

@@ -1,6 +1,6 @@
 /**
- * The byte array type used in results. In Node.js it is Buffer. In browsers it is a Uint8Array that adds Buffer's toString(), equals() and
- * compare().
+ * The byte array type used in results. In Node.js it is Buffer. In browsers it is a Uint8Array that adds Buffer's
+ * toString(), equals() and compare().
  */
 
 const encoder = new TextEncoder();

@@ -1,7 +1,7 @@
 /**
- * Gives an idle timeout to the library's internal requests, whose size the caller cannot choose. The client then limits the time without
- * traffic, not the total time: on a slow link, each retry would discard what has arrived, and none would finish. An explicit `deadlineMs`
- * still limits the total time.
+ * Gives an idle timeout to the library's internal requests, whose size the caller cannot choose. The client then limits
+ * the time without traffic, not the total time: on a slow link, each retry would discard what has arrived, and none
+ * would finish. An explicit `deadlineMs` still limits the total time.
  */
 
 /** The key is a symbol, so that it passes through the options of public calls without being one of them. */
@@ -26,7 +26,10 @@ export function onProgressOf(options: {
 /** Number of retries in which every byte is progress, so that a long read outlasts a restart of its member. */
 const FREE_RETRIES = 2;
 
-/** Filters progress reports. After FREE_RETRIES, a retry must get further than before, because a proxy may cut each at the same byte. */
+/**
+ * Filters progress reports. After FREE_RETRIES, a retry must get further than before, because a proxy may cut each at
+ * the same byte.
+ */
 export function onlyNewProgress(listener: OnProgress): OnProgress {
   let [mostBytes, retries] = [0, 0];
   return (bytes) => {

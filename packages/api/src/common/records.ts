@@ -1,9 +1,11 @@
 /**
- * Reads the JSON records that recipes keep in keys. Any client can write such a key, so a record is untrusted input: its size is limited
- * before it is parsed, and only fields of the expected type are passed on.
+ * Reads the JSON records that recipes keep in keys. Any client can write such a key, so a record is untrusted input:
+ * its size is limited before it is parsed, and only fields of the expected type are passed on.
  */
 
-/** Size limit of a record about a process or a schedule's runs. Ten runs with the longest errors take about half of it. */
+/**
+ * Size limit of a record about a process or a schedule's runs. Ten runs with the longest errors take about half of it.
+ */
 export const RECORD_BYTES_MAX: number = 64 * 1024;
 /** Longer texts of a record are cut to this length. */
 export const TEXT_CHARS_MAX = 1_000;
@@ -45,7 +47,9 @@ export function truncateText(text: string, charsMax: number = TEXT_CHARS_MAX): s
   return text.slice(0, charsMax).split('').join('');
 }
 
-/** Copies the fields that have the right type. Returns undefined if one of the `needed` fields is missing or mistyped. */
+/**
+ * Copies the fields that have the right type. Returns undefined if one of the `needed` fields is missing or mistyped.
+ */
 export function fieldsOf<Value>(
   record: unknown,
   fields: FieldTypes<Value>,
@@ -90,8 +94,9 @@ export function outlineOf(text: string, field: string): JsonOutline {
       parts += 1;
       depth = Math.max(depth, level);
     } else if (char === ',' || char === '}' || char === ']') {
-      if (level === 1 && from !== undefined)
+      if (level === 1 && from !== undefined) {
         [span, spanParts, from] = [{ from, to: at }, parts - partsBefore, undefined];
+      }
       if (char === ',') parts += 1;
       else level -= 1;
     }

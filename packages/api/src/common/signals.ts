@@ -4,14 +4,17 @@ import { StoreError } from './errors.js';
 const noop = (): void => {};
 
 /**
- * The listeners of each signal, which share one event listener. Thousands of calls may wait on one signal, and addEventListener() takes
- * time in proportion to the number of event listeners, and warns about more than 10.
+ * The listeners of each signal, which share one event listener. Thousands of calls may wait on one signal, and
+ * addEventListener() takes time in proportion to the number of event listeners, and warns about more than 10.
  */
 const listenersBySignal = new WeakMap<AbortSignal, SharedListeners>();
 
 interface SharedListeners {
   readonly listeners: Set<() => void>;
-  /** The event listener. It cannot find its signal in `this`, which is another object if the signal is a proxy or a wrapper. */
+  /**
+   * The event listener. It cannot find its signal in `this`, which is another object if the signal is a proxy or a
+   * wrapper.
+   */
   readonly notify: () => void;
 }
 
@@ -36,7 +39,10 @@ function createSharedListeners(signal: AbortSignal): SharedListeners {
   return shared;
 }
 
-/** Calls the listener once on abort, or immediately if the signal is already aborted. Returns a function that unsubscribes. */
+/**
+ * Calls the listener once on abort, or immediately if the signal is already aborted. Returns a function that
+ * unsubscribes.
+ */
 export function onAbort(signal: AbortSignal | undefined, listener: () => void): () => void {
   if (signal === undefined) return noop;
   if (signal.aborted) {
@@ -66,7 +72,10 @@ function wasAborted(signal: AbortSignal): boolean {
   return Reflect.get<AbortSignal, 'aborted'>(AbortSignal.prototype, 'aborted', signal);
 }
 
-/** The prototype of the signals that checkOnRead() patches. Sharing it costs much less than defining two properties on each signal. */
+/**
+ * The prototype of the signals that checkOnRead() patches. Sharing it costs much less than defining two properties on
+ * each signal.
+ */
 const CHECKED_SIGNAL_PROTOTYPE: object = Object.create(AbortSignal.prototype, {
   aborted: {
     configurable: true,
@@ -102,15 +111,18 @@ export interface LinkedSignal {
   readonly signal: AbortSignal;
   /** Aborts the signal. */
   abort(reason?: unknown): void;
-  /** Unsubscribes from the source signals. AbortSignal.any() has no way to unsubscribe, so it leaks memory if a source lives long. */
+  /**
+   * Unsubscribes from the source signals. AbortSignal.any() has no way to unsubscribe, so it leaks memory if a source
+   * lives long.
+   */
   end(): void;
 }
 
 /**
  * Returns a signal that aborts when any source signal does.
  *
- * Each read of the `aborted` property checks the sources again, instead of waiting for their abort events. A lease's signal needs this
- * after a process pause: the lease may already have expired although its timer has not fired yet.
+ * Each read of the `aborted` property checks the sources again, instead of waiting for their abort events. A lease's
+ * signal needs this after a process pause: the lease may already have expired although its timer has not fired yet.
  */
 export function linkSignals(...given: readonly (AbortSignal | undefined)[]): LinkedSignal {
   const controller = new AbortController();

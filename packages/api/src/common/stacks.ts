@@ -1,9 +1,9 @@
 /**
- * Adds the caller's frames to the stack trace of a rejection. Most errors are made in a callback of a socket, a timer or a member's main
- * loop, whose stack has no frame of the application.
+ * Adds the caller's frames to the stack trace of a rejection. Most errors are made in a callback of a socket, a timer
+ * or a member's main loop, whose stack has no frame of the application.
  *
- * V8 can name the async functions that await a promise while a handler of that promise runs. The stack is therefore captured only once a
- * call has failed.
+ * V8 can name the async functions that await a promise while a handler of that promise runs. The stack is therefore
+ * captured only once a call has failed.
  */
 import { STORE_CLOSED, StoreError } from './errors.js';
 
@@ -11,8 +11,9 @@ import { STORE_CLOSED, StoreError } from './errors.js';
 const thrownErrors = new WeakSet<StoreError>();
 
 /**
- * Returns the error to throw to the caller, or a copy if another caller has it. Call this after an `await`, or in a promise's handler.
- * `mayBeFromCallback` says that the caller's own callback may have thrown the error, which must then come back as the same object.
+ * Returns the error to throw to the caller, or a copy if another caller has it. Call this after an `await`, or in a
+ * promise's handler. `mayBeFromCallback` says that the caller's own callback may have thrown the error, which must then
+ * come back as the same object.
  */
 export function withCallerStack(error: unknown, mayBeFromCallback: boolean = false): unknown {
   if (!(error instanceof StoreError) || (mayBeFromCallback && error === STORE_CLOSED)) return error;
@@ -45,8 +46,8 @@ function isCallback(value: unknown): boolean {
 }
 
 /**
- * Makes the promises of a prototype's own methods reject through withCallerStack(). That costs one more promise for each call, so the
- * `hot` methods catch their errors themselves.
+ * Makes the promises of a prototype's own methods reject through withCallerStack(). That costs one more promise for
+ * each call, so the `hot` methods catch their errors themselves.
  */
 export function addCallerStacks<Methods extends object>(methods: Methods, ...hot: readonly (keyof Methods)[]): void {
   for (const [name, { value: method }] of Object.entries(Object.getOwnPropertyDescriptors(methods))) {

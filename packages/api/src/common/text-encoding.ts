@@ -2,7 +2,8 @@
 
 export function encodingOf(head: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-16be' {
   const [first, second] = head;
-  // Without a byte order mark, a zero among the first two bytes reveals UTF-16. This assumes that the first character is ASCII.
+  // Without a byte order mark, a zero among the first two bytes reveals UTF-16. This assumes that the first character
+  // is ASCII.
   if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return 'utf-16le';
   if ((first === 0xfe && second === 0xff) || (first === 0 && second !== 0)) return 'utf-16be';
   return 'utf-8';

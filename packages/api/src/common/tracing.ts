@@ -1,4 +1,7 @@
-/** Publishes calls, lock waits, jobs and scheduled runs on the tracing channels of `node:diagnostics_channel`. docs/guide/tracing.md lists them. */
+/**
+ * Publishes calls, lock waits, jobs and scheduled runs on the tracing channels of `node:diagnostics_channel`.
+ * docs/guide/tracing.md lists them.
+ */
 import type * as Diagnostics from 'node:diagnostics_channel';
 
 // Loaded at run time, because a static import would fail in browsers.

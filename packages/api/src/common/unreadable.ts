@@ -1,4 +1,7 @@
-/** Builds the error message for an unreadable file. It hides a path that looks like a key, since people paste secrets in place of paths. */
+/**
+ * Builds the error message for an unreadable file. It hides a path that looks like a key, since people paste secrets in
+ * place of paths.
+ */
 
 const SECRET_KEY_PATTERN = /-----BEGIN|^[\da-f]{64}$|^[\w+/-]{43}=$/im;
 /** Base64 of any length. Few paths have capitals, small letters and digits, but neither a dot nor a dash. */

@@ -1,6 +1,7 @@
 /**
- * Batches small writes of one kind into a transaction, because a request's overhead costs a member more than such a write. A write is sent
- * at once unless another is in flight. It then waits for the writes that follow in the same iteration of the event loop.
+ * Batches small writes of one kind into a transaction, because a request's overhead costs a member more than such a
+ * write. A write is sent at once unless another is in flight. It then waits for the writes that follow in the same
+ * iteration of the event loop.
  */
 import type { Bounds } from './bounds.js';
 import { StoreError } from './errors.js';
@@ -57,7 +58,10 @@ export class WriteBatcher<Item, Result> {
     void this.#sendBatch(writes);
   }
 
-  /** Browsers lack setImmediate(), and a test may have replaced it. Each response flushes too, so no write depends on it. */
+  /**
+   * Browsers lack setImmediate(), and a test may have replaced it. Each response flushes too, so no write depends on
+   * it.
+   */
   #flushSoon(): void {
     if (this.#isFlushScheduled) return;
     this.#isFlushScheduled = true;

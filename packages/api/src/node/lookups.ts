@@ -1,8 +1,8 @@
 /**
  * Looks up host names for sockets, with one pending lookup for each name.
  *
- * Node.js runs only two lookups at a time, and cannot cancel one. While a name server is down, every dial would add a lookup that outlasts
- * the dial's timeout, and the application's own lookups would wait behind the growing backlog.
+ * Node.js runs only two lookups at a time, and cannot cancel one. While a name server is down, every dial would add a
+ * lookup that outlasts the dial's timeout, and the application's own lookups would wait behind the growing backlog.
  */
 import dns, { type LookupAddress } from 'node:dns';
 import type { LookupFunction } from 'node:net';
@@ -23,8 +23,8 @@ export const sharedLookup: LookupFunction = (name, options, callback) => {
 };
 
 /**
- * Returns a DNS lookup that rotates the name's addresses by `dials`, the number of earlier connection attempts. A frozen machine still
- * accepts connections, so a socket would otherwise never try the other addresses.
+ * Returns a DNS lookup that rotates the name's addresses by `dials`, the number of earlier connection attempts. A
+ * frozen machine still accepts connections, so a socket would otherwise never try the other addresses.
  */
 export function rotatingLookup(dials: number): LookupFunction {
   const rotated = (found: readonly LookupAddress[]): LookupAddress[] => {

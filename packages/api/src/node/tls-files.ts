@@ -1,6 +1,6 @@
 /**
- * Reads certificates and keys for members, commands and clients. Each error names the file and the cause, because OpenSSL's own messages
- * name neither. This module needs Node.js, so the package's main entry point does not export it.
+ * Reads certificates and keys for members, commands and clients. Each error names the file and the cause, because
+ * OpenSSL's own messages name neither. This module needs Node.js, so the package's main entry point does not export it.
  */
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 
@@ -22,7 +22,10 @@ const PURPOSES: Readonly<Record<CertificatePurpose, { readonly id: string; reado
   clientAuth: { id: '1.3.6.1.5.5.7.3.2', der: '06082b06010505070302' },
 };
 
-/** Returns the certificates of a PEM file, at least one. Throws if one is damaged, because Node.js would skip it silently. */
+/**
+ * Returns the certificates of a PEM file, at least one. Throws if one is damaged, because Node.js would skip it
+ * silently.
+ */
 export function parseCertificates(file: TlsFile): readonly [X509Certificate, ...X509Certificate[]] {
   const text = file.content.toString('latin1');
   const blocks = text.match(CERTIFICATE) ?? [];
@@ -37,8 +40,9 @@ export function parseCertificates(file: TlsFile): readonly [X509Certificate, ...
     }
   });
   if (first !== undefined) return [first, ...others];
-  if (text.includes('PRIVATE KEY-----'))
+  if (text.includes('PRIVATE KEY-----')) {
     throw unusableFileError(file, 'it holds a private key in place of a certificate');
+  }
   throw unusableFileError(file, describeWrongEncoding(text, 'x509') ?? 'it holds no certificate in PEM');
 }
 
@@ -52,15 +56,16 @@ export function parsePrivateKey(file: TlsFile, passphrase?: string): KeyObject {
       throw unusableFileError(file, passphrase === undefined ? advice : 'the passphrase is wrong', cause);
     }
     if (text.includes('PRIVATE KEY-----')) throw unusableFileError(file, 'the key is truncated or damaged', cause);
-    if (text.includes('CERTIFICATE-----'))
+    if (text.includes('CERTIFICATE-----')) {
       throw unusableFileError(file, 'it holds a certificate in place of a key', cause);
+    }
     throw unusableFileError(file, describeWrongEncoding(text, 'pkey') ?? 'it holds no private key in PEM', cause);
   }
 }
 
 /**
- * Returns the certificates of `cert`, and throws unless `key` belongs to the first. OpenSSL accepts a key of another algorithm, and then
- * fails every handshake.
+ * Returns the certificates of `cert`, and throws unless `key` belongs to the first. OpenSSL accepts a key of another
+ * algorithm, and then fails every handshake.
  */
 export function checkKeyPair(cert: TlsFile, key: TlsFile, passphrase?: string): ReturnType<typeof parseCertificates> {
   const chain = parseCertificates(cert);
@@ -74,8 +79,8 @@ export function allowsPurpose(certificate: X509Certificate, purpose: Certificate
 }
 
 /**
- * Explains why the other side will refuse the certificate in the file `name`. Returns undefined if the certificate is valid for the
- * purpose.
+ * Explains why the other side will refuse the certificate in the file `name`. Returns undefined if the certificate is
+ * valid for the purpose.
  */
 export function describeWrongPurpose(
   name: string,
@@ -87,10 +92,11 @@ export function describeWrongPurpose(
 }
 
 /**
- * Returns a CA in the PEM form that makes OpenSSL end a chain there, as etcd does with every certificate of its CA file.
+ * Returns a CA in the PEM form that makes OpenSSL end a chain there, as etcd does with every certificate of its CA
+ * file.
  *
- * OpenSSL ends a chain only at a root, or at a certificate with trust settings. The option `allowPartialTrustChain` is not enough:
- * tls.createServer() drops it, and Node.js 22 has it only from 22.9 on.
+ * OpenSSL ends a chain only at a root, or at a certificate with trust settings. The option `allowPartialTrustChain` is
+ * not enough: tls.createServer() drops it, and Node.js 22 has it only from 22.9 on.
  */
 export function trustAnchorOf(authority: X509Certificate): string {
   if (authority.subject === authority.issuer) return authority.toString();
@@ -109,7 +115,10 @@ export function parseTrustAnchors(file: TlsFile): string {
   return parseCertificates(file).map(trustAnchorOf).join('');
 }
 
-/** Returns conversion advice for a file in UTF-16, DER or PKCS #12. `command` is the `openssl` subcommand that converts the file. */
+/**
+ * Returns conversion advice for a file in UTF-16, DER or PKCS #12. `command` is the `openssl` subcommand that converts
+ * the file.
+ */
 function describeWrongEncoding(text: string, command: string): string | undefined {
   if (text.includes('-\0-\0-\0')) return 'it is in UTF-16: save the file as UTF-8';
   // DER begins with a SEQUENCE, and the version number is an INTEGER of one byte.

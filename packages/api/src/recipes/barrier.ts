@@ -1,11 +1,11 @@
 /**
  * Barriers: processes wait for each other.
  *
- * Each arriving process writes a key with a lease, and the barrier opens when `count` keys exist. Every process watches all changes in
- * order, so it sees the barrier open even if some processes leave right afterwards.
+ * Each arriving process writes a key with a lease, and the barrier opens when `count` keys exist. Every process watches
+ * all changes in order, so it sees the barrier open even if some processes leave right afterwards.
  *
- * The barrier stays open as long as `count` keys exist, so a restarted process can pass again. In a loop, use a new barrier name for each
- * iteration.
+ * The barrier stays open as long as `count` keys exist, so a restarted process can pass again. In a loop, use a new
+ * barrier name for each iteration.
  */
 
 import type { OptionChecks } from '../arguments/checks.js';
@@ -34,8 +34,8 @@ export async function barrier(store: BasicStore, name: string, options: BarrierO
     mayWait: holdOptions.waitMs !== 0,
   };
   return await withWaitTimeout(store, checks.name('name', name), holdOptions, async (signal, onWaiting) => {
-    // Mark this process as waiting before its first request. If `waitMs` runs out, the error is then `conflict` even if the store has not
-    // responded yet.
+    // Mark this process as waiting before its first request. If `waitMs` runs out, the error is then `conflict` even if
+    // the store has not responded yet.
     if (holdOptions.deadlineMs === undefined) onWaiting(NOT_ARRIVED_MESSAGE);
     for (;;) {
       const arrival = { ...holdOptions, waitMs: settings.mayWait ? Infinity : 0, signal };
@@ -53,7 +53,8 @@ interface BarrierSettings {
 }
 
 /**
- * Waits until enough processes have arrived at the barrier. On failure, deletes the key that marks this process's arrival.
+ * Waits until enough processes have arrived at the barrier. On failure, deletes the key that marks this process's
+ * arrival.
  *
  * Returns false if that key has disappeared in the meantime. The process must then rejoin the barrier.
  */
@@ -67,8 +68,8 @@ async function waitUntilOpen(
   const own = keyIdOf(octets(arrived.key));
   let isOpen = false;
   try {
-    // Follow the barrier's keys from the revision at which this process arrived. The current keys are not enough: the barrier may have
-    // opened meanwhile, and some processes may already have left.
+    // Follow the barrier's keys from the revision at which this process arrived. The current keys are not enough: the
+    // barrier may have opened meanwhile, and some processes may already have left.
     for await (const { state } of follow(store, { prefix: `${name}/` }, { signal, revision: arrived.revision })) {
       if (state.get(own)?.createRevision !== arrived.revision) return false;
       isOpen = state.size >= settings.count && queueOf(name, state.values()).length >= settings.count;

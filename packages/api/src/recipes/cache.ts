@@ -19,8 +19,8 @@ export interface CacheOptions {
   /** Key prefix to cache. The prefix is stripped from the cache's keys. */
   readonly prefix: Bytes;
   /**
-   * Timeout in milliseconds for the initial read. `Infinity` waits until the store is reachable. Default: fails after 10,000 ms without
-   * receiving data.
+   * Timeout in milliseconds for the initial read. `Infinity` waits until the store is reachable. Default: fails after
+   * 10,000 ms without receiving data.
    */
   readonly deadlineMs?: number;
   /** Stops updating the cache when aborted. */
@@ -34,7 +34,10 @@ const DEADLINE_MS = 10_000;
 /** Pause between the reads of a cache whose user has lost the permission. */
 const DENIED_PAUSE_MS = 2_000;
 
-/** A read-only, in-memory Map of the keys under a prefix. A watch applies changes shortly after they happen in the store. */
+/**
+ * A read-only, in-memory Map of the keys under a prefix. A watch applies changes shortly after they happen in the
+ * store.
+ */
 export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable {
   readonly #store: BasicStore;
   readonly #prefix: Uint8Array;
@@ -113,8 +116,8 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
   }
 
   /**
-   * Resolves when the cache contains every write that was acknowledged before this call. The deadline (`deadlineMs`, default 10,000)
-   * applies to the whole wait.
+   * Resolves when the cache contains every write that was acknowledged before this call. The deadline (`deadlineMs`,
+   * default 10,000) applies to the whole wait.
    */
   async current(options?: CallOptions): Promise<void> {
     const call = checks.optionsOf('current', options, CALL_OPTION_CHECKS);
@@ -141,8 +144,9 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
       ...call,
     });
     const lastPut = keyValues[0]?.modRevision ?? 0;
-    // The cache is up to date if it has reached the store's revision. It is also up to date if it has seen the latest put and has as many
-    // keys as the store. Any later change would be a deletion, and a cache that missed a deletion would have more keys than the store.
+    // The cache is up to date if it has reached the store's revision. It is also up to date if it has seen the latest
+    // put and has as many keys as the store. Any later change would be a deletion, and a cache that missed a deletion
+    // would have more keys than the store.
     const isCurrent = (): boolean =>
       this.#revision >= revision || (this.#revision >= lastPut && this.#keyCount === count && this.#revision > 0);
     // Revisions go back only in a restore, after which the cache must read all keys again.
@@ -194,7 +198,10 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
     }
   }
 
-  /** Yields the keys' changes. A permission that is lost after the first read may be granted again, so the cache keeps retrying. */
+  /**
+   * Yields the keys' changes. A permission that is lost after the first read may be granted again, so the cache keeps
+   * retrying.
+   */
   async *#changes(signal: AbortSignal, onProgress?: OnProgress): AsyncGenerator<FollowedChange, void, undefined> {
     const onDoubt = (mayBeStale: boolean): void => {
       this.#mayBeStale = mayBeStale;

@@ -11,11 +11,14 @@ export interface Codec<Input, Output> {
   decode(bytes: Uint8Array): Output | Promise<Output>;
   /** Value to use when the key does not exist. */
   absent?(): Promise<Output | undefined>;
-  /** Validates an already decoded value, and rejects if decode() could never return that value. Only some codecs have this method. */
+  /**
+   * Validates an already decoded value, and rejects if decode() could never return that value. Only some codecs have
+   * this method.
+   */
   checkOutput?(value: unknown): Promise<void>;
   /**
-   * Rejects an update whose new value copies an already transformed field from the old value. The next read would transform that field a
-   * second time. `old` is the decoded old value, and `next` is the encoded new value.
+   * Rejects an update whose new value copies an already transformed field from the old value. The next read would
+   * transform that field a second time. `old` is the decoded old value, and `next` is the encoded new value.
    */
   checkUpdate?(old: unknown, next: Bytes): Promise<void>;
 }
@@ -57,11 +60,11 @@ export function asJson<Type>(): Codec<Type, Type> {
 }
 
 /**
- * A JSON codec that validates with a schema. The codec stores values untransformed and applies the schema's transforms on each read, so
- * that no value is transformed twice.
+ * A JSON codec that validates with a schema. The codec stores values untransformed and applies the schema's transforms
+ * on each read, so that no value is transformed twice.
  *
- * A write validates the value after a round trip through JSON, because serialization can change a value. For example, a Date becomes a
- * string.
+ * A write validates the value after a round trip through JSON, because serialization can change a value. For example, a
+ * Date becomes a string.
  */
 export function schemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec<Input, Output> {
   if (typeof (schema as Partial<Schema> | null)?.['~standard']?.validate !== 'function') {
@@ -78,7 +81,8 @@ export function schemaCodec<Input, Output>(schema: Schema<Input, Output>): Codec
       await check(JSON.parse(json));
       return json;
     },
-    // A schema puts the same default object into every value. A reader who changed that object would change all other records.
+    // A schema puts the same default object into every value. A reader who changed that object would change all other
+    // records.
     decode: async (bytes) => {
       const stored = parseJson(bytes);
       return copyOf(await check(stored), { stored });
@@ -108,7 +112,8 @@ type JsonSchemas = Record<'input' | 'output', (options: { readonly target: strin
 
 /**
  * Whether the schema's input and output types are the same, according to Standard JSON Schema.
- * If the types differ (a schema that converts strings to numbers, say), the schema cannot be used to validate its own output.
+ * If the types differ (a schema that converts strings to numbers, say), the schema cannot be used to validate its own
+ * output.
  */
 function acceptsItsOutput(schema: Schema<unknown, unknown>): boolean {
   const { jsonSchema } = schema['~standard'] as { readonly jsonSchema?: JsonSchemas };
@@ -120,8 +125,8 @@ function acceptsItsOutput(schema: Schema<unknown, unknown>): boolean {
       JSON.stringify(jsonSchema.output(options), dropStrictKeywords)
     );
   } catch {
-    // The conversion to JSON Schema throws for a schema with a transform. A transform may change the type, so report the input and output
-    // types as different.
+    // The conversion to JSON Schema throws for a schema with a transform. A transform may change the type, so report
+    // the input and output types as different.
     return false;
   }
 }
@@ -129,8 +134,8 @@ function acceptsItsOutput(schema: Schema<unknown, unknown>): boolean {
 /**
  * A replacer for JSON.stringify() that drops `required` and `additionalProperties: false` from a JSON Schema.
  *
- * Use it when comparing a schema's input and output types. These two keywords can differ even without a transform, because parsing adds
- * defaults and strips unknown fields.
+ * Use it when comparing a schema's input and output types. These two keywords can differ even without a transform,
+ * because parsing adds defaults and strips unknown fields.
  */
 function dropStrictKeywords(keyword: string, value: unknown): unknown {
   if (keyword === 'required' && Array.isArray(value)) return undefined;

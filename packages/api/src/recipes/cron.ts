@@ -21,8 +21,8 @@ export function parseCron(pattern: string, timeZone: string): Cron {
 }
 
 /**
- * Returns an untrusted pattern's next time after each date, or the reason why it is not evaluated. Takes a few milliseconds at most,
- * whereas parseCron() may take seconds for a short pattern that never matches.
+ * Returns an untrusted pattern's next time after each date, or the reason why it is not evaluated. Takes a few
+ * milliseconds at most, whereas parseCron() may take seconds for a short pattern that never matches.
  */
 export function storedTimesAfter(
   pattern: string,
@@ -30,8 +30,9 @@ export function storedTimesAfter(
   datesMs: readonly number[],
 ): readonly (number | undefined)[] | string {
   const years = pattern.trim().split(/\s+/)[6] ?? '';
-  if (pattern.length >= TEXT_CHARS_MAX || years.length > YEAR_CHARS_MAX)
+  if (pattern.length >= TEXT_CHARS_MAX || years.length > YEAR_CHARS_MAX) {
     return 'the pattern is too long to compute its next run';
+  }
   try {
     const times = new Cron(pattern, { timezone: timeZone });
     const isDate = times.getOnce() !== null;

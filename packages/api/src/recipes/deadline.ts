@@ -15,8 +15,8 @@ export interface Deadline {
 }
 
 /**
- * Starts a timer that aborts `controller` after `deadlineMs`. The result's clear() method cancels the timer. The `callName` argument is the
- * name of the call, for the error message.
+ * Starts a timer that aborts `controller` after `deadlineMs`. The result's clear() method cancels the timer. The
+ * `callName` argument is the name of the call, for the error message.
  */
 export function startDeadline(
   store: BasicStore,

@@ -1,15 +1,15 @@
 /**
  * Detects fields that update() would transform twice.
  *
- * Example: a schema converts a stored field from seconds to milliseconds. The update callback receives milliseconds but must return
- * seconds. If the callback copies the field unchanged, every update converts the field again.
+ * Example: a schema converts a stored field from seconds to milliseconds. The update callback receives milliseconds but
+ * must return seconds. If the callback copies the field unchanged, every update converts the field again.
  */
 
 type Path = readonly string[];
 
 /**
- * Returns the path of a field that the schema would transform twice, or undefined if there is none. This happens when an update copies an
- * already transformed field from the old value into the new JSON.
+ * Returns the path of a field that the schema would transform twice, or undefined if there is none. This happens when
+ * an update copies an already transformed field from the old value into the new JSON.
  */
 export async function findDoubleTransform(
   old: unknown,
@@ -21,15 +21,17 @@ export async function findDoubleTransform(
   if (suspects.length === 0) return undefined;
   try {
     // The schema changed each suspect field. Report a suspect only if both conditions hold:
-    // - A second parse of the input (`again`) gives the field the same value as in `output`. This rules out randomly generated values.
-    // - A parse of the output (`further`) changes the field once more. This rules out transforms that are safe to repeat, such as trimming.
+    // - A second parse of the input (`again`) gives the field the same value as in `output`. This rules out randomly
+    //   generated values.
+    // - A parse of the output (`further`) changes the field once more. This rules out transforms that are safe to
+    //   repeat, such as trimming.
     const [again, further] = [await parse(json), await parse(JSON.stringify(output))];
     return suspects.find(
       (path) => valueAt(again, path) === valueAt(output, path) && valueAt(further, path) !== valueAt(output, path),
     );
   } catch {
-    // The schema rejects its own output as input, so there is nothing to report. Ordinary validation already catches a field that is copied
-    // from the output.
+    // The schema rejects its own output as input, so there is nothing to report. Ordinary validation already catches a
+    // field that is copied from the output.
     return undefined;
   }
 }

@@ -1,8 +1,8 @@
 /**
  * Leader election: one process leads, and another takes over when the leader dies.
  *
- * Candidates queue up as they do for a lock, and each key's value is the candidate's name. The key layout matches etcd's
- * `concurrency.Election`.
+ * Candidates queue up as they do for a lock, and each key's value is the candidate's name. The key layout matches
+ * etcd's `concurrency.Election`.
  */
 import { CALL_OPTION_CHECKS } from '../arguments/call-options.js';
 import type { OptionChecks } from '../arguments/checks.js';
@@ -25,7 +25,10 @@ type Turn = Lock;
 export interface LeadOptions extends Omit<HoldOptions, 'waitMs'> {
   /** Name by which others see this process. Default: its host and process ID. */
   readonly as?: string;
-  /** Timeout in milliseconds for joining the election initially. It does not limit the wait to become leader. Default: no limit. */
+  /**
+   * Timeout in milliseconds for joining the election initially. It does not limit the wait to become leader. Default:
+   * no limit.
+   */
   readonly deadlineMs?: number;
 }
 
@@ -55,8 +58,8 @@ const LEADER_CHECKS: OptionChecks<LeaderOptions> = CALL_OPTION_CHECKS;
 const CAUSES_MAX = 8;
 
 /**
- * Runs `work` each time this process becomes the leader. Resolves if `work` finishes before leadership is lost. Also resolves if the
- * signal is aborted or the store is closed.
+ * Runs `work` each time this process becomes the leader. Resolves if `work` finishes before leadership is lost. Also
+ * resolves if the signal is aborted or the store is closed.
  *
  * If `work` throws, the call rejects with that error. Errors after an abort or a loss of leadership are ignored.
  */
@@ -83,18 +86,20 @@ export async function lead(store: BasicStore, name: string, work: LeaderWork, op
   deadline.throwIfMissed();
 }
 
-/** Runs `work` for one period of leadership. Returns false if leadership was lost and the caller should campaign again. */
+/**
+ * Runs `work` for one period of leadership. Returns false if leadership was lost and the caller should campaign again.
+ */
 async function leadOnce(store: BasicStore, leadership: Hold, work: LeaderWork, signal: AbortSignal): Promise<boolean> {
   const controller = linkSignals(leadership.signal, signal);
   try {
-    // Do not start `work` if the signal is already aborted. The signal would fire no further `abort` event, so `work` could wait forever
-    // for one.
+    // Do not start `work` if the signal is already aborted. The signal would fire no further `abort` event, so `work`
+    // could wait forever for one.
     if (controller.signal.aborted) return signal.aborted;
     await work({ ...leadership, signal: controller.signal });
     return signal.aborted || !leadership.signal.aborted;
   } catch (error) {
-    // A `lock-lost` error can mean that leadership was lost, or that `work` lost an unrelated lock. To tell which, check whether this
-    // leader's key still exists.
+    // A `lock-lost` error can mean that leadership was lost, or that `work` lost an unrelated lock. To tell which,
+    // check whether this leader's key still exists.
     if (isLockLost(error) && !(await isHeld(store, leadership, controller.signal))) controller.abort(error);
     // Ignore errors after an abort: callbacks often throw when their signal fires.
     if (!controller.signal.aborted) throw error;

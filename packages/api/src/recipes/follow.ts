@@ -1,9 +1,10 @@
 /**
  * Yields the current state of a key range, then every change. Recipes that track keys build on this module.
  *
- * The module reads the keys, then watches from the next revision. After a compaction or a restore, it reads the keys again. After an
- * outage, it compares its copy with the store, unless the cluster still has a known data directory. The reason: a server without a volume
- * starts empty under its old cluster id, and a script may refill it up to the old revision.
+ * The module reads the keys, then watches from the next revision. After a compaction or a restore, it reads the keys
+ * again. After an outage, it compares its copy with the store, unless the cluster still has a known data directory. The
+ * reason: a server without a volume starts empty under its old cluster id, and a script may refill it up to the old
+ * revision.
  */
 
 import type { Selecting, SelectionOptions } from '../arguments/selection.js';
@@ -25,8 +26,8 @@ export interface FollowedChange {
   /** Revision up to which the state is complete. */
   readonly revision: number;
   /**
-   * The watch events since the previous result. Undefined if this result comes from a full read of the keys, as happens at the start and
-   * after a compaction or a restore.
+   * The watch events since the previous result. Undefined if this result comes from a full read of the keys, as happens
+   * at the start and after a compaction or a restore.
    */
   readonly events: readonly WatchEvent[] | undefined;
 }
@@ -120,8 +121,8 @@ function matchesStore(state: FollowedKeys, read: RangeResult | undefined): boole
 }
 
 /**
- * Whether two reads of a key saw the same write. The revision is not enough, because a store that was restored or refilled reuses
- * revisions.
+ * Whether two reads of a key saw the same write. The revision is not enough, because a store that was restored or
+ * refilled reuses revisions.
  */
 export function isSameWrite(one: KeyValue | undefined, other: KeyValue | undefined): boolean {
   if (one === undefined || other === undefined) return one === other;

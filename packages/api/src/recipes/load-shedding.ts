@@ -1,6 +1,6 @@
 /**
- * Load shedding for locks: keeps excess callers out of an overloaded wait queue. Otherwise every waiter would reach the front just as it
- * times out, and the lock would pass to waiters that are leaving.
+ * Load shedding for locks: keeps excess callers out of an overloaded wait queue. Otherwise every waiter would reach the
+ * front just as it times out, and the lock would pass to waiters that are leaving.
  */
 import { pause } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';
@@ -9,7 +9,10 @@ import { cancelledError, linkSignals } from '../common/signals.js';
 import { withCallerStack } from '../common/stacks.js';
 import type { BasicStore } from '../store/basic-store.js';
 
-/** A hold time above this fraction of a waiter's timeout is an outlier, which says nothing about the next holders' speed. */
+/**
+ * A hold time above this fraction of a waiter's timeout is an outlier, which says nothing about the next holders'
+ * speed.
+ */
 const HOLD_SHARE_MAX = 1 / 4;
 
 interface Waiters {
@@ -22,8 +25,8 @@ interface Waiters {
 const WAITERS = new WeakMap<BasicStore, Map<string, Waiters>>();
 
 /**
- * Runs `wait`, unless this process's earlier waiters show that the lock will not be free within `limitMs`. `wait` gets the milliseconds of
- * that limit which are already spent.
+ * Runs `wait`, unless this process's earlier waiters show that the lock will not be free within `limitMs`. `wait` gets
+ * the milliseconds of that limit which are already spent.
  */
 export async function withLoadShedding<Result>(
   store: BasicStore,
@@ -44,12 +47,13 @@ export async function withLoadShedding<Result>(
   }
   const waiters = all.get(name) ?? { queue: new LocalWaitQueue(name), lastAcquiredMs: clock.nowMs() };
   const { queue } = waiters;
-  if (!queue.mayJoin(limitMs - spentMs))
+  if (!queue.mayJoin(limitMs - spentMs)) {
     throw new StoreError(
       'conflict',
       'rejected',
       `${name}: too many callers are waiting to acquire it within ${limitMs} ms`,
     );
+  }
   WAITERS.set(store, all.set(name, waiters));
   queue.callers.add(wait);
   try {

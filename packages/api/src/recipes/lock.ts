@@ -11,7 +11,10 @@ import { encodeParticipant } from './participant.js';
 import { acquire, HOLD_CHECKS, type Hold, type HoldOptions } from './wait-queue.js';
 import type { WaitQueueEntry } from './wait-queue-entry.js';
 
-/** A lock held by this process. `signal` is aborted before another process can acquire the lock. Call `release()` to unlock. */
+/**
+ * A lock held by this process. `signal` is aborted before another process can acquire the lock. Call `release()` to
+ * unlock.
+ */
 export interface Lock extends Hold {}
 
 export type LockOptions = HoldOptions;

@@ -1,6 +1,6 @@
 /**
- * Writes that may use the space that a full store keeps in reserve. A worker must take a lease and claim a job before it can delete the
- * job, so it could otherwise never drain a backlog that fills the quota.
+ * Writes that may use the space that a full store keeps in reserve. A worker must take a lease and claim a job before
+ * it can delete the job, so it could otherwise never drain a backlog that fills the quota.
  *
  * A write sets `useReserve` only after it has been refused, because a cluster below version 5 rejects that flag.
  */

@@ -34,22 +34,25 @@ export function isTransient(error: unknown): boolean {
 }
 
 /**
- * Whether a watch has failed because it cannot continue from its revision: that revision is compacted, or belongs to a cluster that a
- * restore has replaced. The watcher must then read the keys again.
+ * Whether a watch has failed because it cannot continue from its revision: that revision is compacted, or belongs to a
+ * cluster that a restore has replaced. The watcher must then read the keys again.
  */
 export function isHistoryGap(error: unknown): boolean {
   if (!(error instanceof StoreError)) return false;
   return error.code === 'compacted' || error.refusal === 'ClusterIdMismatch';
 }
 
-/** Whether the error is transient or reports a full store (`no-space`). Use this for background work that can wait indefinitely. */
+/**
+ * Whether the error is transient or reports a full store (`no-space`). Use this for background work that can wait
+ * indefinitely.
+ */
 export function isRetryable(error: unknown): boolean {
   return isTransient(error) || (error instanceof StoreError && error.kind === 'no-space');
 }
 
 /**
- * Retries `work` with backoff until it succeeds; `work` must be idempotent. Returns undefined once the signal is aborted, and rethrows
- * errors that are not transient.
+ * Retries `work` with backoff until it succeeds; `work` must be idempotent. Returns undefined once the signal is
+ * aborted, and rethrows errors that are not transient.
  */
 export async function retryUntilAborted<Result>(
   store: BasicStore,

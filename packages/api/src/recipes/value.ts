@@ -28,9 +28,11 @@ import { callHook, warn } from './retry.js';
 
 export interface Initial<Output> {
   /**
-   * Value to use when the key does not exist. Each read returns a deep copy of this value; only class instances inside it are not copied.
+   * Value to use when the key does not exist. Each read returns a deep copy of this value; only class instances inside
+   * it are not copied.
    *
-   * The value is validated if the schema supports Standard JSON Schema and has no transforms. An invalid value makes the read reject.
+   * The value is validated if the schema supports Standard JSON Schema and has no transforms. An invalid value makes
+   * the read reject.
    */
   readonly initial: Output;
 }
@@ -40,7 +42,9 @@ export interface FollowSettings {
   readonly signal?: AbortSignal;
   /** Timeout in milliseconds for reading the current value; it does not limit the wait for changes. Default: none. */
   readonly deadlineMs?: number;
-  /** Called for each value that fails decoding or validation; the value is skipped. Default: emits a process warning. */
+  /**
+   * Called for each value that fails decoding or validation; the value is skipped. Default: emits a process warning.
+   */
   readonly onError?: (error: unknown) => void;
 }
 
@@ -63,10 +67,11 @@ export interface ValueParts {
 }
 
 /**
- * A key with a typed value. `Input` is the type that you write, and `Output` is the type that you read. The two types differ if the schema
- * transforms values or adds defaults.
+ * A key with a typed value. `Input` is the type that you write, and `Output` is the type that you read. The two types
+ * differ if the schema transforms values or adds defaults.
  *
- * `Absent` is the type that get() returns for a missing key: `undefined`, or `never` if an initial value takes the missing key's place.
+ * `Absent` is the type that get() returns for a missing key: `undefined`, or `never` if an initial value takes the
+ * missing key's place.
  */
 export class Value<Input, Output = Input, Absent = undefined> {
   static {
@@ -115,12 +120,13 @@ export class Value<Input, Output = Input, Absent = undefined> {
   }
 
   /**
-   * Atomically replaces the value with the result of `change(old)`, and returns the written value. If another client writes the key in
-   * between, `change` is called again. Rejects if the key does not exist and has no initial value.
+   * Atomically replaces the value with the result of `change(old)`, and returns the written value. If another client
+   * writes the key in between, `change` is called again. Rejects if the key does not exist and has no initial value.
    *
    * With a schema:
    * - `change` receives the schema's output type but must return its input type, so `change` must undo any transforms.
-   * - Fields that the schema strips are lost, because the result replaces the whole value. Use `z.looseObject()` to keep them.
+   * - Fields that the schema strips are lost, because the result replaces the whole value. Use `z.looseObject()` to
+   *   keep them.
    *
    * With the `once` option:
    * - update() returns the key's current value instead of the written value, unless that read fails.
@@ -134,8 +140,8 @@ export class Value<Input, Output = Input, Absent = undefined> {
     const attempt: OptimisticWrite<Output>['attempt'] = async (mayCommit) => {
       const found = await this.#store.kv.get(this.#key, left());
       // Check for the marker key, which exists if an update with this `once` id was already applied.
-      // Read the marker after the value. Otherwise a delayed earlier attempt could commit between the two reads, and the callback would be
-      // run on a value that is already updated.
+      // Read the marker after the value. Otherwise a delayed earlier attempt could commit between the two reads, and
+      // the callback would be run on a value that is already updated.
       const applied = checked.once && (await writes.appliedAt(checked.once, [op.put(this.#key, '')], left()));
       if (applied) return await this.#resultOfRepeatedUpdate(applied, left);
       const { next, written } = await this.#applyChange(found, make);
@@ -148,8 +154,8 @@ export class Value<Input, Output = Input, Absent = undefined> {
       } as PutOptions);
       if (!succeeded) return CONFLICT;
       if (checked.once === undefined) return written;
-      // The store may have skipped this write, because an earlier write had the same `once` id. Read the key again to return the value
-      // that is really stored. An error of that read would wrongly say that nothing was written.
+      // The store may have skipped this write, because an earlier write had the same `once` id. Read the key again to
+      // return the value that is really stored. An error of that read would wrongly say that nothing was written.
       return ((await this.get(left()).catch(() => undefined)) as Output | undefined) ?? written;
     };
     const contentionError = (): StoreError => {
@@ -160,8 +166,8 @@ export class Value<Input, Output = Input, Absent = undefined> {
   }
 
   /**
-   * Yields the current value, then every change. When the key is missing or deleted, yields the initial value, or nothing if there is no
-   * initial value. Ends when the signal is aborted or the store is closed.
+   * Yields the current value, then every change. When the key is missing or deleted, yields the initial value, or
+   * nothing if there is no initial value. Ends when the signal is aborted or the store is closed.
    */
   follow(options?: FollowSettings): AsyncGenerator<Output, void, undefined> {
     return abortableGenerator((left) => this.#follow(options, left));
@@ -193,8 +199,8 @@ export class Value<Input, Output = Input, Absent = undefined> {
   }
 
   /**
-   * Returns the result for an update whose `once` id was already used: the key's current value. If the key has since been deleted, returns
-   * the value that the original update wrote at `revision`.
+   * Returns the result for an update whose `once` id was already used: the key's current value. If the key has since
+   * been deleted, returns the value that the original update wrote at `revision`.
    */
   async #resultOfRepeatedUpdate(revision: number, left: () => Bounds): Promise<Output> {
     const current = await this.#decode(await this.#store.kv.get(this.#key, left()));

@@ -1,8 +1,9 @@
 /**
- * A process's entry in a lock's wait queue: a key `<name>/<lease ID in hex>` that is attached to that lease. The application gets a Hold
- * once the entry holds the lock.
+ * A process's entry in a lock's wait queue: a key `<name>/<lease ID in hex>` that is attached to that lease. The
+ * application gets a Hold once the entry holds the lock.
  *
- * Most locks are released within milliseconds, and their signal is never read. So the signal and the key's watch are created lazily.
+ * Most locks are released within milliseconds, and their signal is never read. So the signal and the key's watch are
+ * created lazily.
  */
 import { textOf } from '../arguments/values.js';
 import { StoreError } from '../common/errors.js';
@@ -22,19 +23,23 @@ export interface Hold extends AsyncDisposable {
   /**
    * This signal fires in three cases:
    * - The lock is released.
-   * - The lock's lease expires. The signal fires before another process can take over, unless this process is paused (see lock.ts).
+   * - The lock's lease expires. The signal fires before another process can take over, unless this process is paused
+   *   (see lock.ts).
    * - Someone else deletes the lock's key. The signal fires shortly afterwards.
    */
   readonly signal: AbortSignal;
   /**
-   * Releases the lock, so that the next waiter takes over. If the store is unreachable, the handover happens when the lease expires
-   * (`ttlMs`). The call is idempotent and never rejects.
+   * Releases the lock, so that the next waiter takes over. If the store is unreachable, the handover happens when the
+   * lease expires (`ttlMs`). The call is idempotent and never rejects.
    */
   release(): Promise<void>;
 }
 
 const RELEASED_ERROR = new StoreError('lock-lost', 'rejected', 'the lock was released');
-/** Delay before a lock holder starts watching for the deletion of its key. Most locks are released sooner and never need the watch. */
+/**
+ * Delay before a lock holder starts watching for the deletion of its key. Most locks are released sooner and never need
+ * the watch.
+ */
 const WATCH_DELAY_MS = 1_000;
 const NO_LIMIT = {};
 
@@ -69,7 +74,10 @@ export class WaitQueueEntry {
     this.#lease = lease;
   }
 
-  /** The reason why the lock may be lost, or undefined. Closing the store does not count, because the lease lasts for a while. */
+  /**
+   * The reason why the lock may be lost, or undefined. Closing the store does not count, because the lease lasts for a
+   * while.
+   */
   get lossReason(): unknown {
     if (this.#deletionError !== undefined) return this.#deletionError;
     return this.#abortReason === undefined ? reasonOf(this.leaseSignal) : RELEASED_ERROR;
@@ -97,14 +105,18 @@ export class WaitQueueEntry {
     return this.toHandle();
   }
 
-  /** Returns the application's handle to the lock. All properties are the object's own and need no `this`, so copies and proxies work. */
+  /**
+   * Returns the application's handle to the lock. All properties are the object's own and need no `this`, so copies and
+   * proxies work.
+   */
   toHandle(): Hold {
     const { name, key, revision, release } = this;
     const lease = this.#lease;
     const signalOf = (): AbortSignal => this.signal;
     let shownKey: string | undefined;
     const firstKey = (): string => {
-      // After the release, the real key may belong to the next holder, which a late write of the application must not hit.
+      // After the release, the real key may belong to the next holder, which a late write of the application must not
+      // hit.
       if (this.#released !== undefined) return `${key}.released`;
       lease.isExposed = true;
       return key;
@@ -164,8 +176,8 @@ export class WaitQueueEntry {
     this.#controller?.end();
     if (lost !== undefined) return;
     try {
-      // If the application has seen the lease id, it may have attached other keys. Revoking the lease then deletes them together with the
-      // lock key, so that the next holder finds none of them.
+      // If the application has seen the lease id, it may have attached other keys. Revoking the lease then deletes them
+      // together with the lock key, so that the next holder finds none of them.
       const { isExposed } = lease;
       const compare = [when.createRevision(this.#keyBytes, '=', this.revision)];
       const success = isExposed ? [] : [{ requestDeleteRange: { key: this.#keyBytes } }];
@@ -199,8 +211,8 @@ export async function discardLease(store: BasicStore, { granted }: PooledLease):
 }
 
 /**
- * Returns true once one of `keys` is deleted after the revision `seen`. Returns false if the signal is aborted first, or after a
- * compaction or a restore. Several keys must begin with `prefix`.
+ * Returns true once one of `keys` is deleted after the revision `seen`. Returns false if the signal is aborted first,
+ * or after a compaction or a restore. Several keys must begin with `prefix`.
  */
 export async function waitForDeletion(
   store: BasicStore,

@@ -1,13 +1,13 @@
 /**
  * The wait queue underlying locks, semaphores and elections.
  *
- * Each participant writes a key `<name>/<lease ID in hex>`, attached to that lease (wait-queue-entry.ts). The participants with the oldest
- * keys are the holders. If a process dies, its key is deleted when the lease expires. The layout matches etcd's `concurrency` package, so
- * Go programs and `etcdctl lock` share the same queue.
+ * Each participant writes a key `<name>/<lease ID in hex>`, attached to that lease (wait-queue-entry.ts). The
+ * participants with the oldest keys are the holders. If a process dies, its key is deleted when the lease expires. The
+ * layout matches etcd's `concurrency` package, so Go programs and `etcdctl lock` share the same queue.
  *
- * The write that joins the queue also counts the keys ahead, so a free lock needs no other request. A waiter asks its member to report when
- * the waiter becomes a holder (watch/wait-queues.ts in @quorate/store). etcd cannot do that: there a waiter reads the entries just ahead,
- * and reads again when one of them is deleted.
+ * The write that joins the queue also counts the keys ahead, so a free lock needs no other request. A waiter asks its
+ * member to report when the waiter becomes a holder (watch/wait-queues.ts in @quorate/store). etcd cannot do that:
+ * there a waiter reads the entries just ahead, and reads again when one of them is deleted.
  */
 import { CALL_OPTION_CHECKS } from '../arguments/call-options.js';
 import type { OptionChecks } from '../arguments/checks.js';
@@ -36,8 +36,8 @@ export interface HoldOptions {
   /** Maximum milliseconds to wait for other processes before rejecting with `conflict`. Default: no limit. */
   readonly waitMs?: number;
   /**
-   * Timeout in milliseconds for acquiring the lock, not for holding it. Default: no limit. The error is `conflict` if the time ran out
-   * while waiting for other processes, or `timeout` if the store did not respond.
+   * Timeout in milliseconds for acquiring the lock, not for holding it. Default: no limit. The error is `conflict` if
+   * the time ran out while waiting for other processes, or `timeout` if the store did not respond.
    */
   readonly deadlineMs?: number;
   /** Ends the wait when aborted. */
@@ -54,11 +54,16 @@ const TTL_MS = 10_000;
 
 /** Maximum time that a cancelled call waits for its key to be removed from the wait queue. */
 const ABANDON_TIMEOUT_MS = 100;
-/** Milliseconds for which waiters read the queue themselves after a server turned out to lack lock notifications. It may be upgraded. */
+/**
+ * Milliseconds for which waiters read the queue themselves after a server turned out to lack lock notifications. It may
+ * be upgraded.
+ */
 const NOTIFICATION_RETRY_MS = 60_000;
 const NO_NOTIFICATIONS_UNTIL = new WeakMap<BasicStore, number>();
 
-/** Releases a lock that is no longer needed, or leaves the lock's queue of waiters. Waits at most ABANDON_TIMEOUT_MS. */
+/**
+ * Releases a lock that is no longer needed, or leaves the lock's queue of waiters. Waits at most ABANDON_TIMEOUT_MS.
+ */
 export async function abandon(store: BasicStore, hold: Pick<Hold, 'release'>): Promise<void> {
   const done = new AbortController();
   const released = hold.release().finally(() => done.abort(null));
@@ -128,8 +133,8 @@ export function acquire(
 /**
  * Runs `work` until it finishes, the caller aborts, or the time runs out (`waitMs` or `deadlineMs`, less `spentMs`).
  *
- * `work` can call `onWaiting(description)` to say what it is waiting for. If the time runs out after that call, the error is a `conflict`
- * that includes the description.
+ * `work` can call `onWaiting(description)` to say what it is waiting for. If the time runs out after that call, the
+ * error is a `conflict` that includes the description.
  */
 export async function withWaitTimeout<Result>(
   store: BasicStore,
@@ -137,7 +142,8 @@ export async function withWaitTimeout<Result>(
   { waitMs = Infinity, deadlineMs = Infinity, signal, spentMs = 0 }: HoldOptions & { readonly spentMs?: number },
   work: (signal: AbortSignal, onWaiting: (forWhat: string) => void) => Promise<Result>,
 ): Promise<Result> {
-  // `waitMs: 0` means "try once". Do not treat it as a timeout of 0 ms, because even one attempt needs a round trip to the store.
+  // `waitMs: 0` means "try once". Do not treat it as a timeout of 0 ms, because even one attempt needs a round trip to
+  // the store.
   const limitMs = Math.min(waitMs === 0 ? Infinity : waitMs, deadlineMs);
   const controller = signal === undefined && limitMs === Infinity ? undefined : linkSignals(signal, store.closing);
   const deadline = controller && startDeadline(store, name, controller, Math.ceil(limitMs - spentMs));
@@ -183,8 +189,9 @@ function joinQueue(store: BasicStore, settings: JoinSettings, signal: AbortSigna
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
       // Anybody may revoke an idle lease, or spoil it by attaching a key that this user cannot write.
-      if (idle !== undefined && !signal.aborted && (needsNewLease(error) || error.kind === 'denied'))
+      if (idle !== undefined && !signal.aborted && (needsNewLease(error) || error.kind === 'denied')) {
         return await attempt(undefined);
+      }
       // A key that was written goes away with its lease, so the application has nothing to check.
       throw error.outcome === 'unknown'
         ? new StoreError('unavailable', 'rejected', error.message, { cause: error })
@@ -201,7 +208,10 @@ function needsNewLease(error: unknown): boolean {
   return error instanceof StoreError && (error.code === 'lease-not-found' || error.kind === 'lock-lost');
 }
 
-/** Writes the key of a new queue entry. A failure revokes the lease, because the key may have been written or may be written later. */
+/**
+ * Writes the key of a new queue entry. A failure revokes the lease, because the key may have been written or may be
+ * written later.
+ */
 async function writeEntry(
   store: BasicStore,
   { name, value, retriesOnOutage }: JoinSettings,
@@ -224,14 +234,17 @@ async function writeEntry(
   } catch (error) {
     const discarded = discardLease(store, lease);
     // The next attempt must not find this attempt's key ahead, so it waits for the revocation.
-    if (retriesOnOutage && isTransient(error))
+    if (retriesOnOutage && isTransient(error)) {
       await bounded(store.clock, { signal }, 'rejected', () => discarded).catch(() => {});
+    }
     await abandon(store, { release: () => discarded });
     throw error;
   }
 }
 
-/** The keys below a name that begin with a hexadecimal digit. Most of an application's own keys are outside this range. */
+/**
+ * The keys below a name that begin with a hexadecimal digit. Most of an application's own keys are outside this range.
+ */
 function queueRangeOf(name: string): KeyRange {
   return { key: checks.key('key', `${name}/0`), rangeEnd: checks.key('key', `${name}/g`) };
 }
@@ -242,7 +255,10 @@ interface WaitSettings {
   readonly onWaiting: (forWhat: string) => void;
 }
 
-/** Waits until the entry is among the first `holdersMax` in the queue. Returns false if its key is lost or the signal is aborted first. */
+/**
+ * Waits until the entry is among the first `holdersMax` in the queue. Returns false if its key is lost or the signal is
+ * aborted first.
+ */
 async function waitUntilHolder(
   store: BasicStore,
   entry: WaitQueueEntry,
@@ -257,7 +273,10 @@ async function waitUntilHolder(
   return (await retryUntilAborted(store, signal, check)) === true;
 }
 
-/** Returns true when the member reports that the entry holds the lock. After any other outcome, the caller must read the queue. */
+/**
+ * Returns true when the member reports that the entry holds the lock. After any other outcome, the caller must read the
+ * queue.
+ */
 async function waitForNotification(
   store: BasicStore,
   entry: WaitQueueEntry,
@@ -281,7 +300,8 @@ async function waitForNotification(
       if (event === undefined) continue;
       const { key, version } = event.keyValue;
       if (event.type !== 'put' || textOf(key) !== entry.key) return false;
-      // A lock notification has version 0. A real put event means that the server ignored `holdersMax` and opened an ordinary watch.
+      // A lock notification has version 0. A real put event means that the server ignored `holdersMax` and opened an
+      // ordinary watch.
       if (version !== 0) NO_NOTIFICATIONS_UNTIL.set(store, store.clock.nowMs() + NOTIFICATION_RETRY_MS);
       return version === 0;
     }
@@ -318,7 +338,9 @@ async function readUntilHolder(
   return false;
 }
 
-/** Reads the keys of up to `count` entries just ahead of `entry`. `ahead` is undefined if the entry's own key is gone. */
+/**
+ * Reads the keys of up to `count` entries just ahead of `entry`. `ahead` is undefined if the entry's own key is gone.
+ */
 async function readEntriesAhead(
   store: BasicStore,
   entry: WaitQueueEntry,

@@ -1,8 +1,8 @@
 /**
  * The interface that a Store is built on, implemented by an embedded member, a network client or a test store.
  *
- * Requests are etcd messages whose arguments are already validated and copied. Failures are StoreErrors. The options of a call are the
- * caller's validated options, and may have more fields than their type names.
+ * Requests are etcd messages whose arguments are already validated and copied. Failures are StoreErrors. The options of
+ * a call are the caller's validated options, and may have more fields than their type names.
  */
 import type {
   Compare,
@@ -59,7 +59,9 @@ export interface TxnResult {
   readonly succeeded: boolean;
   /** Results of the operations that ran, in order. */
   readonly results: readonly OperationResult[];
-  /** True if this transaction was skipped, because one with the same `once` id had already run. `results` is then empty. */
+  /**
+   * True if this transaction was skipped, because one with the same `once` id had already run. `results` is then empty.
+   */
   readonly repeated?: boolean;
 }
 
@@ -79,8 +81,8 @@ export interface WatchEvent {
   /** The pair after the change. For a delete only `key` and `modRevision` are set. */
   readonly keyValue: KeyValue;
   /**
-   * The key-value pair before the change. Undefined unless the watch has the `previous` option. Also undefined if the key is new or its
-   * previous revision was compacted.
+   * The key-value pair before the change. Undefined unless the watch has the `previous` option. Also undefined if the
+   * key is new or its previous revision was compacted.
    */
   readonly previous: KeyValue | undefined;
 }
@@ -99,15 +101,19 @@ export interface WatchSettings {
   readonly previous: boolean;
   readonly noPut: boolean;
   readonly noDelete: boolean;
-  /** Makes the watch report when a waiter gets the lock, as `holders_max` of WatchCreateRequest describes. Only recipes set it. */
+  /**
+   * Makes the watch report when a waiter gets the lock, as `holders_max` of WatchCreateRequest describes. Only recipes
+   * set it.
+   */
   readonly holdersMax?: number;
   /** Lets the backend leave out the values. Only recipes set it. */
   readonly keysOnly?: boolean;
   /** Lets the backend end the watch as compacted, instead of copying a batch with more events. @internal */
   readonly eventsMax?: number;
   /**
-   * Called with true when the watch has lost its connection to the store, which may come back with other data at the same revisions. Called
-   * with false, before the next batch, if the cluster still has one of its data directories. @internal
+   * Called with true when the watch has lost its connection to the store, which may come back with other data at the
+   * same revisions. Called with false, before the next batch, if the cluster still has one of its data
+   * directories. @internal
    */
   readonly onDoubt?: ((isInDoubt: boolean) => void) | undefined;
   /**
@@ -134,7 +140,9 @@ export interface GrantedLease {
   /** Aborted when the lease is lost. If the lease expires, the signal is aborted before the store deletes the lease. */
   readonly signal: AbortSignal;
   stopKeepAlive(): void;
-  /** Undoes stopKeepAlive(). Returns false, and does nothing, if the lease has ended or its next renewal is already due. */
+  /**
+   * Undoes stopKeepAlive(). Returns false, and does nothing, if the lease has ended or its next renewal is already due.
+   */
   resumeKeepAlive(): boolean;
 }
 
@@ -178,8 +186,8 @@ export interface PlainPutOptions extends CallOptions {
 }
 
 /**
- * Cheaper ways to do what range() and txn() can do, for a backend that has them. `get`, `put` and `putIf` receive the caller's own keys and
- * values, and must copy or encode them before returning.
+ * Cheaper ways to do what range() and txn() can do, for a backend that has them. `get`, `put` and `putIf` receive the
+ * caller's own keys and values, and must copy or encode them before returning.
  */
 export interface FastPaths {
   get?(
@@ -203,8 +211,8 @@ export interface DispatchWorker extends Pick<DispatchRequest, 'queue' | 'lease' 
 
 export interface Backend extends FastPaths {
   /**
-   * Connects a worker with a dispatcher in a member. Resolves when the signal is aborted, or when the worker should connect again. Rejects
-   * if the member does not dispatch this queue.
+   * Connects a worker with a dispatcher in a member. Resolves when the signal is aborted, or when the worker should
+   * connect again. Rejects if the member does not dispatch this queue.
    * @internal
    */
   readonly dispatch?: ((worker: DispatchWorker, signal: AbortSignal) => Promise<void>) | undefined;
@@ -216,13 +224,16 @@ export interface Backend extends FastPaths {
   readonly leases: LeaseBackend;
   /** The deadline in milliseconds of a call that has none of its own. Default: none. */
   readonly callTimeoutMs?: number | undefined;
-  /** Returns the store's size, the history's part of that size, and the quota, which is not positive if none is known. @internal */
+  /**
+   * Returns the store's size, the history's part of that size, and the quota, which is not positive if none is
+   * known. @internal
+   */
   quota?(call: CallOptions): Promise<{ bytesUsed: number; historyBytes?: number; bytesMax: number }>;
   /** Returns the second in which a revision was made, in milliseconds since 1970, if the store knows it. @internal */
   dateOf?(revision: number, call: CallOptions): Promise<number | undefined>;
   /**
-   * Returns a value that changes whenever a read is served by another member, or by a restarted one. Without it, every read of a scan or a
-   * transaction is linearizable.
+   * Returns a value that changes whenever a read is served by another member, or by a restarted one. Without it, every
+   * read of a scan or a transaction is linearizable.
    * @internal
    */
   readSource?(): unknown;
@@ -232,8 +243,8 @@ export interface Backend extends FastPaths {
   txn(request: MessageInit<TxnRequest>, call: CallOptions): Promise<TxnResult>;
   compact(revision: number, call: CallOptions): Promise<void>;
   /**
-   * Yields an empty batch once the watch has begun, and then every change once, also across lost connections. When `settings.signal` is
-   * aborted, the generator must end and free its resources, even if nobody reads it any more.
+   * Yields an empty batch once the watch has begun, and then every change once, also across lost connections. When
+   * `settings.signal` is aborted, the generator must end and free its resources, even if nobody reads it any more.
    */
   watch(range: KeyRange, settings: WatchSettings): AsyncGenerator<WatchBatch, void, undefined>;
 }

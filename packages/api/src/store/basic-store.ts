@@ -20,7 +20,10 @@ const CLEANUP_TIMEOUT_MS = 2_000;
 const DRAINING_SHARE = 0.9;
 
 export interface CloseOptions {
-  /** Longest wait for running jobs and for the release of locks, in milliseconds. Default: 30,000 for jobs, then 2,000 for the rest. */
+  /**
+   * Longest wait for running jobs and for the release of locks, in milliseconds. Default: 30,000 for jobs, then 2,000
+   * for the rest.
+   */
   readonly timeoutMs?: number;
 }
 
@@ -77,7 +80,9 @@ export class BasicStore {
     return this.#draining.signal;
   }
 
-  /** Registers a running job, and returns its result. close() keeps the whole store usable until the job ends. @internal */
+  /**
+   * Registers a running job, and returns its result. close() keeps the whole store usable until the job ends. @internal
+   */
   async running<Result>(job: Promise<Result>): Promise<Result> {
     this.#runningJobs += 1;
     try {
@@ -104,8 +109,8 @@ export class BasicStore {
   }
 
   /**
-   * Registers `work` as a background task that close() waits for, and returns `work`. The task must stop once the `closing` signal is
-   * aborted.
+   * Registers `work` as a background task that close() waits for, and returns `work`. The task must stop once the
+   * `closing` signal is aborted.
    * @internal
    */
   task<Result>(work: Promise<Result>): Promise<Result> {
@@ -125,8 +130,8 @@ export class BasicStore {
   }
 
   /**
-   * Lets running jobs finish, then stops background tasks and releases locks, so that other processes need not wait for the leases to
-   * expire. A second call waits for the first.
+   * Lets running jobs finish, then stops background tasks and releases locks, so that other processes need not wait for
+   * the leases to expire. A second call waits for the first.
    */
   protected async leave(reason: unknown, timeoutMs?: number): Promise<void> {
     const checked = checkTimeout('timeoutMs', timeoutMs);
@@ -163,8 +168,8 @@ export class BasicStore {
   }
 
   /**
-   * Reports changes: `for await (const event of store.watch({ prefix: 'jobs/' }))`. Without options it watches every key. The watch starts
-   * when you iterate it.
+   * Reports changes: `for await (const event of store.watch({ prefix: 'jobs/' }))`. Without options it watches every
+   * key. The watch starts when you iterate it.
    */
   watch<Given extends Selecting<Given, StoreWatchOptions>>(options?: Given): StoreWatch {
     return new StoreWatch(this.#backend, options);

@@ -13,19 +13,24 @@ export interface IncrementBounds {
 }
 
 /**
- * Returns the values that an increment may store. A bound applies only to a change towards it, so that a program can refill a stock that is
- * below its `min`.
+ * Returns the values that an increment may store. A bound applies only to a change towards it, so that a program can
+ * refill a stock that is below its `min`.
  */
 export function boundsFor(by: number, { min, max }: IncrementBounds): IncrementBounds {
-  if (min !== undefined && max !== undefined && min > max)
+  if (min !== undefined && max !== undefined && min > max) {
     throw invalid(`min is ${min}, and max is ${max}; allowed: a min that is at most max`);
+  }
   return { min: by < 0 ? min : undefined, max: by > 0 ? max : undefined };
 }
 
-/** Returns an increment's amount. With the default of 1, a lone `min` could never apply, and a sale would add to its stock. */
+/**
+ * Returns an increment's amount. With the default of 1, a lone `min` could never apply, and a sale would add to its
+ * stock.
+ */
 export function amountFor(by: number | undefined, { min, max }: IncrementBounds): number {
-  if (by === undefined && min !== undefined && max === undefined)
+  if (by === undefined && min !== undefined && max === undefined) {
     throw invalid('min limits only a decrement, and by is missing; allowed: a negative by, such as -1');
+  }
   return by ?? 1;
 }
 
@@ -44,7 +49,10 @@ export function amountOf({ value }: Put): number {
   return value === undefined ? Number.NaN : Number(textOf(value));
 }
 
-/** Returns the range for the sum of two increments of a key. The sum is refused if either would be, when one ran after the other. */
+/**
+ * Returns the range for the sum of two increments of a key. The sum is refused if either would be, when one ran after
+ * the other.
+ */
 export function boundsOfSum(first: Put, second: Put): IncrementBounds {
   const by = amountOf(second);
   const tighter = (name: keyof IncrementBounds, choose: (...bounds: number[]) => number): number | undefined => {

@@ -1,4 +1,7 @@
-/** Shared counters. While a write to a key is in flight, further increments from this process are batched into the next write. */
+/**
+ * Shared counters. While a write to a key is in flight, further increments from this process are batched into the next
+ * write.
+ */
 
 import type { CallOptions } from '../arguments/call-options.js';
 import { StoreError } from '../common/errors.js';
@@ -26,9 +29,11 @@ export class Counters {
 
   /** Increments a counter and returns its new value. Calls with options are not batched. */
   async add(key: Uint8Array, by: number, options: Omit<IncrementOptions, 'by'>): Promise<number> {
-    // A batch is sent in one caller's async context, so a transaction would miss its function's increment, or see those of others.
-    if (isInTransactionScope() || Object.values(options).some((option) => option !== undefined))
+    // A batch is sent in one caller's async context, so a transaction would miss its function's increment, or see those
+    // of others.
+    if (isInTransactionScope() || Object.values(options).some((option) => option !== undefined)) {
       return await this.#write(key, by, options);
+    }
     const id = keyIdOf(key);
     const waiting = this.#waiting.get(id);
     return await new Promise((resolve, reject) => {
@@ -75,7 +80,8 @@ export class Counters {
 }
 
 /**
- * Runs an increment, append or merge and returns the new value. A repeated call with the same `once` id returns the first call's result.
+ * Runs an increment, append or merge and returns the new value. A repeated call with the same `once` id returns the
+ * first call's result.
  */
 export async function runUpdate(
   writes: TxnSender,

@@ -1,6 +1,6 @@
 /**
- * Sends a transaction with extended puts (extended-puts.ts) to a server that lacks them. The client reads their keys, computes the values, and
- * writes standard puts on the condition that those keys are unchanged.
+ * Sends a transaction with extended puts (extended-puts.ts) to a server that lacks them. The client reads their keys,
+ * computes the values, and writes standard puts on the condition that those keys are unchanged.
  */
 import type { MessageInit, PutRequest, TxnRequest } from '@quorate/proto';
 import { isWithin, parseBounds } from '@quorate/proto/counter-bounds';
@@ -39,7 +39,8 @@ export interface ValueCopy {
 /**
  * Computes the new value for an increment, append or merge.
  *
- * Invalid input throws even in a transaction branch that would not run, because the client cannot know in advance which branch will run.
+ * Invalid input throws even in a transaction branch that would not run, because the client cannot know in advance which
+ * branch will run.
  */
 function computeValue(put: Put, present: KeyValue | undefined): Uint8Array | undefined {
   const computation = COMPUTATIONS[put.change ?? 'SET'];
@@ -68,7 +69,10 @@ function mapOperations(
   return { compare, success: success.map(own), failure: failure.map(own) };
 }
 
-/** Adds the values that the client has computed to a transaction's results, and appends each operation that has run to `ran`. */
+/**
+ * Adds the values that the client has computed to a transaction's results, and appends each operation that has run to
+ * `ran`.
+ */
 function withComputedValues(
   operations: readonly Operation[],
   results: readonly OperationResult[],
@@ -106,7 +110,10 @@ export class EmulatedWrite {
   readonly #note: ValueCopy | undefined;
   readonly #extendedPuts: readonly Operation[];
   readonly #keys: readonly Uint8Array[];
-  /** The lease granted for each TTL, while no key has it. Keys with the same TTL share it, and so expire in one revision. */
+  /**
+   * The lease granted for each TTL, while no key has it. Keys with the same TTL share it, and so expire in one
+   * revision.
+   */
   readonly #unusedLeases = new Map<number, bigint>();
 
   constructor(backend: Backend, leases: Leases, { request, extended, note, remaining }: ExtendedWrite) {
@@ -119,7 +126,10 @@ export class EmulatedWrite {
     this.#keys = this.#extendedPuts.map(({ requestPut }) => requestPut?.key ?? new Uint8Array(0));
   }
 
-  /** Retries without the local locks of contention.ts: against a stream of other writes, one attempt at a time would commit less. */
+  /**
+   * Retries without the local locks of contention.ts: against a stream of other writes, one attempt at a time would
+   * commit less.
+   */
   async run(): Promise<TxnResult> {
     try {
       for (let attempts = 1; ; attempts += 1) {
@@ -130,8 +140,8 @@ export class EmulatedWrite {
         if (signal?.aborted === true) throw cancelledError(signal);
       }
     } catch (error) {
-      // If the outcome is unknown, the write may still be applied later and need its leases. Let those leases expire instead of revoking
-      // them.
+      // If the outcome is unknown, the write may still be applied later and need its leases. Let those leases expire
+      // instead of revoking them.
       if (!(error instanceof StoreError) || error.outcome === 'unknown') this.#unusedLeases.clear();
       throw error;
     } finally {
@@ -172,16 +182,17 @@ export class EmulatedWrite {
     }
     const ran: Operation[] = [];
     const [inner] = withComputedValues([{ requestTxn: this.#request }], written.results, values, ran);
-    for (const one of ran)
+    for (const one of ran) {
       if (plain.get(one)?.requestPut?.lease !== undefined) this.#unusedLeases.delete(one.requestPut?.ttlMs ?? 0);
+    }
     return inner?.kind === 'txn'
       ? { revision: written.revision, succeeded: inner.succeeded, results: inner.results }
       : undefined;
   }
 
   /**
-   * Reads the keys of the extended puts. A bound counts only in a branch that runs, so a request with bounds also gets a dry run, which finds
-   * the operations that its conditions reach.
+   * Reads the keys of the extended puts. A bound counts only in a branch that runs, so a request with bounds also gets
+   * a dry run, which finds the operations that its conditions reach.
    */
   async #read(): Promise<{
     readonly present: ReadonlyMap<Operation, KeyValue | undefined>;
@@ -202,12 +213,15 @@ export class EmulatedWrite {
     return { present: new Map(this.#extendedPuts.map((one, at) => [one, found[at]])), reached };
   }
 
-  /** Converts an extended put to a standard one. An increment, append or merge of an existing key keeps the key's lease. */
+  /**
+   * Converts an extended put to a standard one. An increment, append or merge of an existing key keeps the key's lease.
+   */
   async #toStandardPut(put: Put, present: KeyValue | undefined, value: Uint8Array | undefined): Promise<Operation> {
     const { key, prevKv, ttlMs = 0 } = put;
     if (value !== undefined && present !== undefined) return { requestPut: { key, prevKv, value, ignoreLease: true } };
-    if (ttlMs > 0 && !this.#unusedLeases.has(ttlMs))
+    if (ttlMs > 0 && !this.#unusedLeases.has(ttlMs)) {
       this.#unusedLeases.set(ttlMs, (await this.#leases.unused({ ttlMs, keepAlive: false, ...this.#remaining() })).id);
+    }
     return { requestPut: { key, prevKv, value: value ?? put.value, lease: this.#unusedLeases.get(ttlMs) } };
   }
 

@@ -1,9 +1,10 @@
 /**
- * Extensions to etcd's put request: server-computed values (increment, append, merge) and per-key TTLs. The extensions need Quorate at
- * cluster version 3 or later, and the bounds of an increment need version 9.
+ * Extensions to etcd's put request: server-computed values (increment, append, merge) and per-key TTLs. The extensions
+ * need Quorate at cluster version 3 or later, and the bounds of an increment need version 9.
  *
- * An extended request sets both `lease` and `ignoreLease`. A server without the extensions rejects that combination, without side effects.
- * The client then computes the values locally and writes them with compare-and-swap (emulated-write.ts).
+ * An extended request sets both `lease` and `ignoreLease`. A server without the extensions rejects that combination,
+ * without side effects. The client then computes the values locally and writes them with compare-and-swap
+ * (emulated-write.ts).
  */
 
 import type { MessageInit, TxnRequest } from '@quorate/proto';
@@ -48,7 +49,8 @@ export class ExtendedPuts {
   /**
    * Like Backend.txn(), but emulates Quorate's extensions to `put` on the client if the server lacks them.
    *
-   * `note` asks for a computed value to be copied to other keys. No server can do that, so a call with `note` is always emulated.
+   * `note` asks for a computed value to be copied to other keys. No server can do that, so a call with `note` is always
+   * emulated.
    */
   async txn(request: MessageInit<TxnRequest>, call: CallOptions, note?: ValueCopy): Promise<TxnResult> {
     if (!hasExtensions(request)) return await this.#backend.txn(request, call);

@@ -1,7 +1,8 @@
 /**
  * Adds three things to every backend:
  * - Its requests are published on the channel `quorate.call`. Without a subscriber, a request passes with one check.
- * - A call that close() interrupts fails with `stopped` instead of `cancelled`, which then always means that the caller aborted the call.
+ * - A call that close() interrupts fails with `stopped` instead of `cancelled`, which then always means that the caller
+ *   aborted the call.
  * - A request from inside a transaction's function is reported to that transaction (transaction-scope.ts).
  */
 import type { MessageInit, RangeRequest, TxnRequest } from '@quorate/proto';
@@ -21,7 +22,10 @@ function rangeEventOf({ key, rangeEnd }: MessageInit<RangeRequest>): CallEvent {
   return eventOf((rangeEnd?.length ?? 0) === 0 ? 'get' : 'range', key);
 }
 
-/** A put or deletion with `fence` or `once` is sent as a transaction, so a transaction with one write is traced as that write. */
+/**
+ * A put or deletion with `fence` or `once` is sent as a transaction, so a transaction with one write is traced as that
+ * write.
+ */
 function txnEventOf({ success = [], failure = [] }: MessageInit<TxnRequest>): CallEvent {
   const [write, another] = [...success, ...failure].filter(({ requestRange }) => requestRange === undefined);
   if (another !== undefined) return { operation: 'txn' };
@@ -38,7 +42,10 @@ type TracedSender = <Result>(
   send: () => Promise<Result>,
 ) => Promise<Result>;
 
-/** Returns a function that traces a request, and rejects with STORE_CLOSED if closing the store has cancelled the request. */
+/**
+ * Returns a function that traces a request, and rejects with STORE_CLOSED if closing the store has cancelled the
+ * request.
+ */
 function tracedSender(closed: AbortSignal): TracedSender {
   return (event, call, send) => {
     const mapped = (): ReturnType<typeof send> =>
@@ -55,7 +62,10 @@ export function instrumentBackend(backend: Backend): Backend {
   const [get, remove] = [backend.get?.bind(backend), backend.delete?.bind(backend)];
   const [put, putIf] = [backend.put?.bind(backend), backend.putIf?.bind(backend)];
   const run = tracedSender(closed);
-  /** Like run(), and reports the request to the enclosing transactions. `request` is false outside a transaction's function. */
+  /**
+   * Like run(), and reports the request to the enclosing transactions. `request` is false outside a transaction's
+   * function.
+   */
   const runObserved = <Result extends AnyResult>(
     request: MessageInit<TxnRequest> | false,
     event: CallEvent | false,

@@ -17,8 +17,8 @@ export type { DeleteResult, PutResult } from './backend.js';
 
 export interface ReadOptions extends CallOptions {
   /**
-   * A `linearizable` read (the default) sees every write acknowledged before it began. A `serializable` read sees one member's possibly
-   * stale state.
+   * A `linearizable` read (the default) sees every write acknowledged before it began. A `serializable` read sees one
+   * member's possibly stale state.
    */
   readonly consistency?: 'linearizable' | 'serializable';
 }

@@ -54,8 +54,8 @@ const FIRST_PAGE_KEYS = 32;
 /** Intended size of a page in bytes. */
 const PAGE_BYTES = 1024 * 1024;
 /**
- * A write with the `once` option saves one of these texts if it creates or deletes its key. A retry with the same `once` id reads the text
- * to report the original outcome.
+ * A write with the `once` option saves one of these texts if it creates or deletes its key. A retry with the same
+ * `once` id reads the text to report the original outcome.
  */
 const CREATED = 'created';
 const DELETED = 'deleted';
@@ -92,7 +92,10 @@ export class Kv {
     }
   }
 
-  /** Reads any number of keys at one revision. The results are in the order of the keys, with undefined for a missing key. */
+  /**
+   * Reads any number of keys at one revision. The results are in the order of the keys, with undefined for a missing
+   * key.
+   */
   async getMany(keys: readonly Bytes[], options?: GetOptions): Promise<(KeyValue | undefined)[]> {
     const checked = this.#dialect.options('getMany', options, GET_CHECKS);
     const all = this.#dialect.check(keysOf, 'keys', keys);
@@ -124,7 +127,8 @@ export class Kv {
       const direct = allowsFastPath(checked) ? this.#backend.put?.(key, value, checked) : undefined;
       if (direct !== undefined) return await direct;
     } catch (error) {
-      // Fall back to a transaction if the extension is missing: etcd may have replaced Quorate at the client's endpoints.
+      // Fall back to a transaction if the extension is missing: etcd may have replaced Quorate at the client's
+      // endpoints.
       if (!lacksExtension(error)) throw withCallerStack(error);
     }
     try {
@@ -145,7 +149,10 @@ export class Kv {
     return { revision, created: succeeded };
   }
 
-  /** Writes a value only if the key's modRevision equals `expectedModRevision`. Pass 0 to require that the key does not exist. */
+  /**
+   * Writes a value only if the key's modRevision equals `expectedModRevision`. Pass 0 to require that the key does not
+   * exist.
+   */
   async compareAndSet(key: Bytes, expectedModRevision: number, value: Bytes, options?: PutOptions): Promise<SetResult> {
     const checked = this.#checkPut('compareAndSet', key, value, options);
     this.#dialect.check(checks.count, 'expectedModRevision', expectedModRevision);
@@ -154,8 +161,8 @@ export class Kv {
   }
 
   /**
-   * Adds to a number, which is stored as text. A key that does not exist counts as 0. Returns the new number, or rejects with the code
-   * `out-of-bounds` if the number would pass `min` or `max`.
+   * Adds to a number, which is stored as text. A key that does not exist counts as 0. Returns the new number, or
+   * rejects with the code `out-of-bounds` if the number would pass `min` or `max`.
    */
   async increment(key: Bytes, options?: IncrementOptions): Promise<number> {
     const { by, ...call } = checks.optionsOf('increment', options, INCREMENT_CHECKS);
@@ -169,8 +176,8 @@ export class Kv {
   }
 
   /**
-   * Applies a JSON Merge Patch (RFC 7396): `merge('users/7', { city: 'Oslo', phone: null })` sets `city` and removes `phone`. A missing key
-   * counts as {}. Returns the new value.
+   * Applies a JSON Merge Patch (RFC 7396): `merge('users/7', { city: 'Oslo', phone: null })` sets `city` and removes
+   * `phone`. A missing key counts as {}. Returns the new value.
    */
   async merge(key: Bytes, patch: JsonPatch, options?: UpdateOptions): Promise<unknown> {
     const { ttlMs, ...call } = checks.optionsOf('merge', options, UPDATE_CHECKS);
@@ -198,7 +205,8 @@ export class Kv {
   }
 
   /**
-   * Discards history before `revision`. An already compacted revision is not an error, because automatic compaction may have come first.
+   * Discards history before `revision`. An already compacted revision is not an error, because automatic compaction may
+   * have come first.
    */
   async compact(revision: number, options?: CallOptions): Promise<void> {
     const before = this.#dialect.check(checks.count, 'revision', revision);
@@ -220,7 +228,8 @@ export class Kv {
     const sortOrder = sort && (sort.descending === true ? 'DESCEND' : 'ASCEND');
     const rest = rangeAfter(selected, after as Uint8Array | undefined, sortOrder === 'DESCEND');
     if (rest === undefined) {
-      // The empty page still needs a revision. etcd denies an empty range to every user but root, so this read asks for one key.
+      // The empty page still needs a revision. etcd denies an empty range to every user but root, so this read asks for
+      // one key.
       const probe = this.#backend.range({ key: selected.key, revision, serializable, countOnly: true }, options);
       return probe.then((result) => ({ ...result, count: 0 }));
     }
@@ -304,7 +313,9 @@ function checkSortOptions(method: string, { sort, descending, after }: RangeOpti
   if (after !== undefined && sort.by !== 'key') throw invalid(`${method} takes after only in the order of the keys`);
 }
 
-/** Checks a key. The error gives only the type of a wrong key, which may be a value that was passed in the wrong place. */
+/**
+ * Checks a key. The error gives only the type of a wrong key, which may be a value that was passed in the wrong place.
+ */
 function checkWriteKey(name: string, key: unknown): Bytes {
   return checks.nonEmptyKey(name, checks.textOrBytes(name, key));
 }

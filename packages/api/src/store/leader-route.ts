@@ -1,6 +1,7 @@
 /**
- * Decides whether a client's write goes to the leader or to its preferred endpoint, the member that serves its reads and watches
- * (docs/internals/decisions/0044-fewest-round-trips.md). This file has no sockets, so that the simulator can run it.
+ * Decides whether a client's write goes to the leader or to its preferred endpoint, the member that serves its reads
+ * and watches (docs/internals/decisions/0044-fewest-round-trips.md). This file has no sockets, so that the simulator
+ * can run it.
  */
 import { backoffMs } from '../common/backoff.js';
 import type { Clock } from '../common/clock.js';
@@ -8,9 +9,15 @@ import type { Clock } from '../common/clock.js';
 /** Initial backoff in milliseconds between searches for the leader within one term. It doubles each time. */
 const SEARCH_BACKOFF_MS = 1_000;
 const SEARCH_BACKOFF_MS_MAX = 60_000;
-/** Milliseconds for which all writes use the preferred endpoint after one had to, because each switch of connection delays writes. */
+/**
+ * Milliseconds for which all writes use the preferred endpoint after one had to, because each switch of connection
+ * delays writes.
+ */
 const PIN_MS = 1_000;
-/** Milliseconds without a response from the leader after which the preferred endpoint is asked whether that member still leads. */
+/**
+ * Milliseconds without a response from the leader after which the preferred endpoint is asked whether that member still
+ * leads.
+ */
 const STALL_MS = 100;
 
 export interface FoundLeader<Link> {
@@ -22,9 +29,14 @@ export interface FoundLeader<Link> {
 export interface RouteDependencies<Link> {
   readonly clock: Pick<Clock, 'nowMs' | 'after'>;
   readonly preferred: Link;
-  /** Asks the preferred endpoint for the leader, which may be that endpoint. Resolves with undefined if writes should not go there. */
+  /**
+   * Asks the preferred endpoint for the leader, which may be that endpoint. Resolves with undefined if writes should
+   * not go there.
+   */
   findLeader(): Promise<FoundLeader<Link> | undefined>;
-  /** Resolves with false if the preferred endpoint is unreachable, or reports that this link's member is not the leader. */
+  /**
+   * Resolves with false if the preferred endpoint is unreachable, or reports that this link's member is not the leader.
+   */
   isLeader(link: Link): Promise<boolean>;
   /** Closes a link once its writes have ended. */
   retire(link: Link): void;
@@ -61,9 +73,9 @@ export class LeaderRoute<Link> {
   /** Calls `attempt`, now or when earlier writes have ended. No write waits for the search for the leader. */
   send(needsPreferred: boolean, attempt: Attempt<Link>): void {
     const link = this.#linkFor(needsPreferred);
-    if (this.#queuedWrites.length > 0 || (this.#inFlight > 0 && link !== this.#activeLink))
+    if (this.#queuedWrites.length > 0 || (this.#inFlight > 0 && link !== this.#activeLink)) {
       this.#queuedWrites.push({ needsPreferred, attempt });
-    else this.#start(link, attempt);
+    } else this.#start(link, attempt);
     if (this.#leader === undefined && !needsPreferred) this.#search();
   }
 
@@ -72,7 +84,10 @@ export class LeaderRoute<Link> {
     this.#pinnedUntilMs = this.#deps.clock.nowMs() + PIN_MS;
   }
 
-  /** Forgets the leader when a response has a newer term. A deposed leader forwards writes, so nothing else reveals the extra hop. */
+  /**
+   * Forgets the leader when a response has a newer term. A deposed leader forwards writes, so nothing else reveals the
+   * extra hop.
+   */
   observeTerm(term: number): void {
     if (term <= this.#term) return;
     this.#term = term;
@@ -136,7 +151,10 @@ export class LeaderRoute<Link> {
     });
   }
 
-  /** If writes stall, asks the preferred endpoint who leads. A partitioned leader still responds to pings, while its writes time out. */
+  /**
+   * If writes stall, asks the preferred endpoint who leads. A partitioned leader still responds to pings, while its
+   * writes time out.
+   */
   #scheduleStallCheck(): void {
     if (this.#isStallCheckPending || this.#inFlight === 0 || this.#activeLink === this.#deps.preferred) return;
     const [deps, link, endedCount] = [this.#deps, this.#activeLink, this.#endedCount];

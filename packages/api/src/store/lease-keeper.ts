@@ -1,9 +1,10 @@
 /**
- * Keeps this process's leases alive by renewing each after a third of its TTL. Every backend wraps its lease requests in this class.
+ * Keeps this process's leases alive by renewing each after a third of its TTL. Every backend wraps its lease requests
+ * in this class.
  *
- * Each lease has an abort signal that fires before the store can expire the lease. The signal's deadline is just under one TTL, counted
- * from when the last successful grant or renewal request was sent. A timer alone would fire late after a process pause, so reading
- * `signal.aborted` also checks the deadline.
+ * Each lease has an abort signal that fires before the store can expire the lease. The signal's deadline is just under
+ * one TTL, counted from when the last successful grant or renewal request was sent. A timer alone would fire late after
+ * a process pause, so reading `signal.aborted` also checks the deadline.
  */
 import type { CallOptions } from '../arguments/call-options.js';
 import type { Clock } from '../common/clock.js';
@@ -16,8 +17,8 @@ import type { GrantCall, GrantedLease, LeaseBackend, TimeToLive } from './backen
 const RENEWALS_PER_TTL = 3;
 const RETRIES_PER_TTL = 20;
 /**
- * This process treats a lease as valid for only this fraction of its TTL. The rest is a margin for clock drift between this process and the
- * leader.
+ * This process treats a lease as valid for only this fraction of its TTL. The rest is a margin for clock drift between
+ * this process and the leader.
  */
 const VALID_TTL_FRACTION = 0.99;
 /** Milliseconds between two checks for leases that have expired while the machine was suspended. */
@@ -35,7 +36,10 @@ type GrantResult = Pick<GrantedLease, 'id' | 'ttlSeconds'>;
 
 /** The lease requests that a backend provides. */
 export interface LeaseCalls extends Omit<LeaseBackend, 'grant'> {
-  /** Grants a lease. May call `onSend` before each attempt, so that the time spent connecting does not count against the lease. */
+  /**
+   * Grants a lease. May call `onSend` before each attempt, so that the time spent connecting does not count against the
+   * lease.
+   */
   grant(ttlSeconds: number, id: bigint, call: GrantCall, onSend: () => void): Promise<GrantResult>;
   /** Renews a lease in the background, and may give up after `timeoutMs`. Default: keepAliveOnce(). */
   renew?(id: bigint, timeoutMs: number): Promise<number>;
@@ -98,7 +102,9 @@ export class LeaseKeeper implements LeaseBackend {
     };
   }
 
-  /** Revokes a lease without aborting its signal. If the request fails, the signal is aborted when the lease expires. */
+  /**
+   * Revokes a lease without aborting its signal. If the request fails, the signal is aborted when the lease expires.
+   */
   async revoke(id: bigint, call: CallOptions): Promise<void> {
     const lease = this.#leases.get(id);
     if (lease !== undefined) this.#stopRenewing(lease);
@@ -115,8 +121,9 @@ export class LeaseKeeper implements LeaseBackend {
     const [lease, requestedMs] = [this.#leases.get(id), this.#clock.nowMs()];
     const found = await this.#calls.timeToLive(id, options);
     // Another process may have renewed the lease.
-    if (lease !== undefined && found.remainingSeconds > 0)
+    if (lease !== undefined && found.remainingSeconds > 0) {
       this.#updateExpiry(lease, requestedMs, found.remainingSeconds);
+    }
     return found;
   }
 
@@ -230,7 +237,10 @@ export class LeaseKeeper implements LeaseBackend {
     lease.stopEndTimer = this.#clock.after(Math.max(0, lease.endsMs - this.#clock.nowMs()), check, true);
   }
 
-  /** Polls for expired leases. Timers stop while Linux is suspended, so a lease's own timers may fire long after the machine wakes. */
+  /**
+   * Polls for expired leases. Timers stop while Linux is suspended, so a lease's own timers may fire long after the
+   * machine wakes.
+   */
   #scheduleSuspendCheck(): void {
     if (this.#calls.isElsewhere === undefined || this.#leases.size === 0) return;
     const check = (): void => {

@@ -1,11 +1,12 @@
 /**
- * Lends leases to locks, and takes them back for the next lock. A free lock then needs no grant, only a put and a delete.
+ * Lends leases to locks, and takes them back for the next lock. A free lock then needs no grant, only a put and a
+ * delete.
  *
- * A lease comes back only if it has no key, if every write with that lease got a response, and if the application does not know the lease.
- * Any other lease is revoked, so that a delayed write cannot affect a later lock.
+ * A lease comes back only if it has no key, if every write with that lease got a response, and if the application does
+ * not know the lease. Any other lease is revoked, so that a delayed write cannot affect a later lock.
  *
- * An idle lease is not renewed and does not keep the process alive. It is lent again only until its next renewal would be due, so a held
- * lock always survives a pause of two thirds of its TTL.
+ * An idle lease is not renewed and does not keep the process alive. It is lent again only until its next renewal would
+ * be due, so a held lock always survives a pause of two thirds of its TTL.
  */
 import type { CallOptions } from '../arguments/call-options.js';
 import { systemClock } from '../common/clock.js';
@@ -26,7 +27,10 @@ export class PooledLease {
   readonly hexId: string;
   /** Whether a cleanup has found the lease idle since it was last lent. */
   wasSeenIdle = false;
-  /** Whether the application has read a key that names this lease. It may attach keys to the lease, or write that key at any time. */
+  /**
+   * Whether the application has read a key that names this lease. It may attach keys to the lease, or write that key at
+   * any time.
+   */
   isExposed = false;
   #rejectPending: ((reason: unknown) => void) | undefined;
 
@@ -37,7 +41,10 @@ export class PooledLease {
     granted.signal.addEventListener('abort', () => this.#rejectPending?.(granted.signal.reason), { once: true });
   }
 
-  /** Waits for the one request under way, and rejects if the lease is lost first. This is cheaper than a signal for each request. */
+  /**
+   * Waits for the one request under way, and rejects if the lease is lost first. This is cheaper than a signal for each
+   * request.
+   */
   unlessLost<Result>(request: Promise<Result>): Promise<Result> {
     return new Promise((resolve, reject) => {
       this.#rejectPending = reject;
@@ -97,7 +104,10 @@ export class LeasePool {
     }
   }
 
-  /** Takes back a lease whose renewals have been stopped. Returns false if the store is closing: the caller must then revoke the lease. */
+  /**
+   * Takes back a lease whose renewals have been stopped. Returns false if the store is closing: the caller must then
+   * revoke the lease.
+   */
   giveBack(lease: PooledLease): boolean {
     if (this.#store.closing.aborted) return false;
     lease.wasSeenIdle = false;

@@ -28,8 +28,8 @@ export interface Lease extends AsyncDisposable {
   /** TTL granted by the store, in seconds. May be longer than requested. */
   readonly ttlSeconds: number;
   /**
-   * Aborted when the lease is lost. If the lease expires, the signal is aborted before the store deletes the lease's keys. Pass this
-   * signal to any work that depends on the lease.
+   * Aborted when the lease is lost. If the lease expires, the signal is aborted before the store deletes the lease's
+   * keys. Pass this signal to any work that depends on the lease.
    */
   readonly signal: AbortSignal;
   /** Returns the lease's remaining time. */
@@ -87,11 +87,11 @@ export class Leases {
   }
 
   /**
-   * Like grant(), but reports an error whose outcome is `unknown` as `rejected` (nothing changed). This is safe: even if the lease was
-   * granted, it has no keys and simply expires.
+   * Like grant(), but reports an error whose outcome is `unknown` as `rejected` (nothing changed). This is safe: even
+   * if the lease was granted, it has no keys and simply expires.
    *
-   * Call this method only before your operation's first write. After a write, `rejected` would wrongly tell the application that nothing
-   * changed.
+   * Call this method only before your operation's first write. After a write, `rejected` would wrongly tell the
+   * application that nothing changed.
    * @internal
    */
   async unused(options: GrantOptions & { readonly ttlMs: number }): Promise<Lease> {
@@ -119,7 +119,10 @@ export class Leases {
     return await this.#backend.timeToLive(this.#dialect.check(checks.leaseId, 'id', id), { ...call, keys });
   }
 
-  /** Returns the IDs of all leases. Beyond a million, or fewer with a small heap, Quorate omits those of keys with `ttlMs`. */
+  /**
+   * Returns the IDs of all leases. Beyond a million, or fewer with a small heap, Quorate omits those of keys with
+   * `ttlMs`.
+   */
   async list(options?: CallOptions): Promise<readonly bigint[]> {
     return await this.#backend.list(this.#dialect.options('list', options, CALL_OPTION_CHECKS));
   }

@@ -16,10 +16,16 @@ export interface LimitCheck {
 
 type Change = 'TAKE_SLOT' | 'TAKE_TOKEN';
 
-/** The calls that are still allowed, or the negated milliseconds to wait. Undefined if the store lacks this kind of check. */
+/**
+ * The calls that are still allowed, or the negated milliseconds to wait. Undefined if the store lacks this kind of
+ * check.
+ */
 type LimitResult = number | undefined;
 
-/** Maximum number of checks in one transaction. With larger batches, the client and the member would mostly wait for each other. */
+/**
+ * Maximum number of checks in one transaction. With larger batches, the client and the member would mostly wait for
+ * each other.
+ */
 export const BATCH_CHECKS_MAX = 32;
 
 export class LimitChecks {

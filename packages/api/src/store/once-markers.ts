@@ -4,12 +4,13 @@
  *     quorate/once/RANGES#ID     the scoped marker, open to every user who has the same permission on all RANGES.
  *     quorate/once/ID/DIGEST     the shared marker, which needs a permission on `quorate/once/`.
  *
- * RANGES lists the keys that the write changes, as `KEY` or `FROM|TO`, with commas between them. A `%` and two hexadecimal digits replace
- * each separator inside a key or the id.
+ * RANGES lists the keys that the write changes, as `KEY` or `FROM|TO`, with commas between them. A `%` and two
+ * hexadecimal digits replace each separator inside a key or the id.
  *
- * Release 0.3.0 knows only the shared marker. A caller who may use that marker reads and writes both, so that a write is also applied once
- * if one attempt comes from a process of that release. If the caller may not use the scoped marker, or if the request is too large with two
- * markers, the write has the shared marker alone. It is then the request that release 0.3.0 sends, and fits wherever that one did.
+ * Release 0.3.0 knows only the shared marker. A caller who may use that marker reads and writes both, so that a write
+ * is also applied once if one attempt comes from a process of that release. If the caller may not use the scoped
+ * marker, or if the request is too large with two markers, the write has the shared marker alone. It is then the
+ * request that release 0.3.0 sends, and fits wherever that one did.
  */
 import { type KeySpan, spanOf } from '../arguments/key-order.js';
 import { isTooLarge, StoreError } from '../common/errors.js';
@@ -23,7 +24,10 @@ type ChangedRange = readonly Uint8Array[];
 
 const substituteKeys = new WeakMap<Operation, ChangedRange>();
 
-/** Uses `key` instead of the operation's keys in the name of its `once` marker. A retry would not find a marker named after random keys. */
+/**
+ * Uses `key` instead of the operation's keys in the name of its `once` marker. A retry would not find a marker named
+ * after random keys.
+ */
 export function withMarkerKey(key: string, operation: Operation): Operation {
   substituteKeys.set(operation, [octets(key)]);
   return operation;
@@ -31,7 +35,8 @@ export function withMarkerKey(key: string, operation: Operation): Operation {
 
 export class OnceMarkers {
   /**
-   * False once the store has denied a request only because of the shared marker. Every further denial would add a line to the audit log.
+   * False once the store has denied a request only because of the shared marker. Every further denial would add a line
+   * to the audit log.
    */
   #mayUseSharedMarker = true;
 

@@ -68,13 +68,19 @@ export const when: Conditions = {
 };
 
 export interface PutSettings {
-  /** Lease to attach the key to; the key is deleted when the lease ends. Default: none, which detaches any existing lease. */
+  /**
+   * Lease to attach the key to; the key is deleted when the lease ends. Default: none, which detaches any existing
+   * lease.
+   */
   readonly lease?: bigint;
   /** Whether to keep the key's current lease. The key must exist. Default: false. */
   readonly keepLease?: boolean;
   /** Whether to return the previous key-value pair. Default: false. */
   readonly previous?: boolean;
-  /** Time to live of the key in milliseconds. Cannot be combined with `lease` or `keepLease`. Rounded up to seconds on etcd. */
+  /**
+   * Time to live of the key in milliseconds. Cannot be combined with `lease` or `keepLease`. Rounded up to seconds on
+   * etcd.
+   */
   readonly ttlMs?: number;
 }
 
@@ -86,8 +92,8 @@ export const PUT_CHECKS: OptionChecks<PutSettings> = {
 };
 
 /**
- * Turns unknown or conflicting put options into a compile error. A conflict between fields that the caller's type declares as optional is
- * caught only at run time.
+ * Turns unknown or conflicting put options into a compile error. A conflict between fields that the caller's type
+ * declares as optional is caught only at run time.
  */
 type Putting<Given> = [Given] extends [
   | { readonly lease: bigint; readonly keepLease: true }
@@ -98,15 +104,18 @@ type Putting<Given> = [Given] extends [
 
 export interface UpdateSettings {
   /**
-   * Time to live in milliseconds. Applies only if this write creates the key; an existing key keeps its expiry. On etcd, the time is
-   * rounded up to seconds.
+   * Time to live in milliseconds. Applies only if this write creates the key; an existing key keeps its expiry. On
+   * etcd, the time is rounded up to seconds.
    */
   readonly ttlMs?: number | undefined;
 }
 
 const UPDATE_CHECKS: OptionChecks<UpdateSettings> = { ttlMs: PUT_CHECKS.ttlMs };
 
-/** Settings of an increment. One that would pass a bound fails with the code `out-of-bounds`, and its transaction writes nothing. */
+/**
+ * Settings of an increment. One that would pass a bound fails with the code `out-of-bounds`, and its transaction writes
+ * nothing.
+ */
 export interface IncrementSettings extends UpdateSettings {
   /** Lowest value at which a decrement may end. Default: none. */
   readonly min?: number | undefined;
@@ -153,7 +162,10 @@ export interface Operations {
   readonly range: <Given extends Selecting<Given, RangeSettings>>(settings?: Given) => Operation;
   /** Writes a value. */
   readonly put: <Given extends PutSettings>(key: Bytes, value: Bytes, settings?: Given & Putting<Given>) => Operation;
-  /** Adds `by`, default 1, to a number that is stored as text. A missing key counts as 0. `by` may be one of the settings, as in `kv.increment()`. */
+  /**
+   * Adds `by`, default 1, to a number that is stored as text. A missing key counts as 0. `by` may be one of the
+   * settings, as in `kv.increment()`.
+   */
   readonly increment: {
     (key: Bytes, settings: IncrementSettings & { readonly by?: number }): Operation;
     (key: Bytes, by?: number, settings?: IncrementSettings): Operation;
@@ -184,7 +196,8 @@ export const op: Operations = {
   put: (one, value, given) =>
     putOf(checks.key('key', one), checks.bytes('value', value), checks.optionsOf('put', given, PUT_CHECKS)),
   increment: (one: Bytes, second?: number | IncrementSettings, third?: IncrementSettings) => {
-    // A promise that was not awaited, or an instance of a class for money, must fail as an amount, and not pass as empty settings.
+    // A promise that was not awaited, or an instance of a class for money, must fail as an amount, and not pass as
+    // empty settings.
     const { by: amount, ...settings } =
       isPlain(second) && third === undefined
         ? checks.optionsOf('increment', second, INCREMENT_BY_CHECKS)
@@ -216,7 +229,8 @@ export function putOf(
 }
 
 /**
- * Returns one increment that does what two of the same key would do in sequence. Only the first can create the key, so its `ttlMs` counts.
+ * Returns one increment that does what two of the same key would do in sequence. Only the first can create the key, so
+ * its `ttlMs` counts.
  */
 export function mergeIncrements(
   { requestPut: first = {} }: Operation,
@@ -238,10 +252,11 @@ export function checkLifetime({ lease, keepLease, ttlMs }: PutSettings): void {
 }
 
 /**
- * Put fields that make etcd reject a put: etcd forbids `lease` together with `ignoreLease`, while Quorate accepts the pair here.
+ * Put fields that make etcd reject a put: etcd forbids `lease` together with `ignoreLease`, while Quorate accepts the
+ * pair here.
  *
- * The client adds the pair to every put that uses Quorate's `ttlMs` or `change` extension. Otherwise, a server without these extensions
- * would accept the put and silently ignore the extension.
+ * The client adds the pair to every put that uses Quorate's `ttlMs` or `change` extension. Otherwise, a server without
+ * these extensions would accept the put and silently ignore the extension.
  */
 const REJECTED_BY_ETCD = { lease: 1n, ignoreLease: true } as const;
 

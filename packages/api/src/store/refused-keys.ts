@@ -49,8 +49,9 @@ function duplicatesIn(branch: readonly Operation[]): readonly string[] {
   }
   for (const [at, operation] of branch.entries()) {
     if (duplicates.length > 0) break;
-    for (const span of spansOf(operation, 'requestDeleteRange'))
+    for (const span of spansOf(operation, 'requestDeleteRange')) {
       for (const [id, other] of putAt) if (other !== at && contains(span, id)) duplicates.push(id);
+    }
   }
   return duplicates;
 }

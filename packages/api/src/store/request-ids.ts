@@ -1,20 +1,26 @@
 /**
- * The caller's side of client sessions: gives each write a request id for deduplication, and decides whether a failed write is sent again
- * (docs/internals/decisions/0041-client-sessions.md). The client, an embedded member and the simulator all run this code, so it has no
- * sockets and no timers.
+ * The caller's side of client sessions: gives each write a request id for deduplication, and decides whether a failed
+ * write is sent again (docs/internals/decisions/0041-client-sessions.md). The client, an embedded member and the
+ * simulator all run this code, so it has no sockets and no timers.
  */
 import { NONCE_BOUND, type RequestId } from '@quorate/proto/request-ids';
 import type { Clock } from '../common/clock.js';
 
 /**
- * Idle milliseconds after which a new session begins. The store expires a session after twice as long, and using an expired one would cost
- * a round trip.
+ * Idle milliseconds after which a new session begins. The store expires a session after twice as long, and using an
+ * expired one would cost a round trip.
  */
 const IDLE_MS_MAX = 300_000;
-/** Milliseconds until request ids are tried again at a server that does not support them. The time doubles with each refusal. */
+/**
+ * Milliseconds until request ids are tried again at a server that does not support them. The time doubles with each
+ * refusal.
+ */
 const PROBE_MS = 100;
 const PROBE_MS_MAX = 60_000;
-/** Maximum new sessions for one write. A store that refuses more is out of session capacity, so the write goes without a request id. */
+/**
+ * Maximum new sessions for one write. A store that refuses more is out of session capacity, so the write goes without a
+ * request id.
+ */
 const RENEWALS_MAX = 2;
 
 /** The failure of one attempt, classified for the retry decision. */
@@ -77,7 +83,10 @@ export class RequestIdIssuer {
   #lastUsedMs = 0;
   /** The cluster's wall-clock time minus this machine's, as learned from a `session-lost` error. */
   #offsetMs = 0;
-  /** Current backoff, or 0 unless the last request id was refused as unsupported. Until `#probeDueMs`, writes then go without one. */
+  /**
+   * Current backoff, or 0 unless the last request id was refused as unsupported. Until `#probeDueMs`, writes then go
+   * without one.
+   */
   #probeMs = 0;
   #probeDueMs = Number.NEGATIVE_INFINITY;
   /** Whether the cluster is known to support request ids. */
@@ -135,7 +144,10 @@ export class RequestIdIssuer {
 
 /** The retry state of one write. Its attempts run one at a time. */
 export class DeduplicatedWrite {
-  /** Whether an attempt may have been applied. The write then keeps its request id, and only the store's response settles its outcome. */
+  /**
+   * Whether an attempt may have been applied. The write then keeps its request id, and only the store's response
+   * settles its outcome.
+   */
   isOutcomeUnknown = false;
   readonly #issuer: RequestIdIssuer;
   readonly #nonce: number;

@@ -25,7 +25,10 @@ export function shouldTryOtherMember(failure: CallFailure, { expectsVoter }: Ret
   return isLocal && (passes === 'soon' || expectsVoter || failure.expectsVoter === true);
 }
 
-/** Returns whether a failed call may be sent again without a request id. A write qualifies only if it was certainly not applied. */
+/**
+ * Returns whether a failed call may be sent again without a request id. A write qualifies only if it was certainly not
+ * applied.
+ */
 function mayRepeat(failure: CallFailure, call: RetryContext): boolean {
   const isTransient =
     REFUSALS[refusalOf(failure)].retry === 'soon' ||
@@ -65,7 +68,10 @@ export function decideRetry(failure: CallFailure, call: RetryContext): RetryDeci
   return { verdict, failure: isAccurate ? failure : preserveUnknownOutcome(write, failure) };
 }
 
-/** Gives the failure an unknown outcome if an earlier attempt may have been applied. A refused retry must not read as "not applied". */
+/**
+ * Gives the failure an unknown outcome if an earlier attempt may have been applied. A refused retry must not read as
+ * "not applied".
+ */
 export function preserveUnknownOutcome(write: DeduplicatedWrite | undefined, failure: CallFailure): CallFailure {
   if (write?.isOutcomeUnknown !== true) return failure;
   if (failure.stage !== 'answered') return { ...failure, stage: 'sent' };
@@ -73,7 +79,10 @@ export function preserveUnknownOutcome(write: DeduplicatedWrite | undefined, fai
   return { grpcCode: GRPC_CODES.UNAVAILABLE, message, stage: 'sent' };
 }
 
-/** Whether a call may give up on an unresponsive member. A call that nobody would retry keeps waiting: the member may only be paused. */
+/**
+ * Whether a call may give up on an unresponsive member. A call that nobody would retry keeps waiting: the member may
+ * only be paused.
+ */
 export function mayAbandonMember(stage: CallFailure['stage'], call: RetryContext): boolean {
   const isRepeated = call.isRepeatable || call.isRepeatedByCaller || call.write?.isDeduplicated === true;
   return stage === 'unsent' || isRepeated;

@@ -1,7 +1,7 @@
 /**
- * A series of reads at one revision: the pages of a scan, or the reads of a transaction. The first is linearizable. The member that has
- * served it has the revision, and the permissions of that moment, so the later reads need no quorum there
- * (docs/internals/decisions/0044-fewest-round-trips.md).
+ * A series of reads at one revision: the pages of a scan, or the reads of a transaction. The first is linearizable. The
+ * member that has served it has the revision, and the permissions of that moment, so the later reads need no quorum
+ * there (docs/internals/decisions/0044-fewest-round-trips.md).
  */
 import type { MessageInit, RangeRequest } from '@quorate/proto';
 import type { Bounds } from '../common/bounds.js';
@@ -10,14 +10,20 @@ import type { Backend, RangeResult } from './backend.js';
 
 /** Maximum number of ranges in one request. This is etcd's default limit on the operations of a transaction. */
 export const REQUEST_RANGES_MAX = 128;
-/** Milliseconds after which a read asks for a quorum again. A member that is cut off would otherwise never learn of a revoked permission. */
+/**
+ * Milliseconds after which a read asks for a quorum again. A member that is cut off would otherwise never learn of a
+ * revoked permission.
+ */
 const QUORUM_READ_INTERVAL_MS = 1_000;
 
 export type RangeData = Omit<RangeResult, 'revision'>;
 type Send<Result> = (revision: number, isSerializable: boolean) => Promise<Result>;
 
 export class RevisionReads {
-  /** The revision of all reads. 0 lets the first read take the newest, and no other may begin before that read has ended. */
+  /**
+   * The revision of all reads. 0 lets the first read take the newest, and no other may begin before that read has
+   * ended.
+   */
   revision: number;
   readonly #backend: Backend;
   readonly #isSerializable: boolean;
@@ -63,7 +69,10 @@ export class RevisionReads {
   }
 }
 
-/** A member that lags may lack the revision, or a permission that was just granted. A linearizable read makes it catch up. */
+/**
+ * A member that lags may lack the revision, or a permission that was just granted. A linearizable read makes it catch
+ * up.
+ */
 function ignoreLagError(error: unknown): undefined {
   if (!(error instanceof StoreError) || (error.code !== 'future-revision' && error.kind !== 'denied')) throw error;
 }

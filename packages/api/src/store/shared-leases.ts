@@ -3,7 +3,10 @@ import { type Bounds, bounded } from '../common/bounds.js';
 import type { Clock } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';
 
-/** A period that expires by either clock: the monotonic clock stops while the machine is suspended, and the wall clock can be set back. */
+/**
+ * A period that expires by either clock: the monotonic clock stops while the machine is suspended, and the wall clock
+ * can be set back.
+ */
 export class Period {
   readonly #clock: Clock;
   readonly #monotonicEndMs: number;
@@ -33,7 +36,8 @@ export class SharedLeases {
   #current: SharedLease | undefined;
 
   /**
-   * `lifetimeMsMin` is the minimum lifetime, in milliseconds, of a key attached to one of the shared leases. The maximum is twice as long.
+   * `lifetimeMsMin` is the minimum lifetime, in milliseconds, of a key attached to one of the shared leases. The
+   * maximum is twice as long.
    */
   constructor(grant: (ttlMs: number) => Promise<bigint>, clock: Clock, lifetimeMsMin: number) {
     this.#grant = grant;
@@ -42,12 +46,13 @@ export class SharedLeases {
   }
 
   /**
-   * Calls `write` with the current shared lease. If that lease no longer exists, retries once with a new lease. The `remaining` callback
-   * returns the caller's remaining timeout and abort signal.
+   * Calls `write` with the current shared lease. If that lease no longer exists, retries once with a new lease. The
+   * `remaining` callback returns the caller's remaining timeout and abort signal.
    */
   async use<Result>(remaining: () => Bounds, write: (lease: bigint) => Promise<Result>): Promise<Result> {
     const shared = this.#currentOrNew();
-    // Apply the caller's timeout and abort signal only to this wait. The request for the lease must go on, because other callers share it.
+    // Apply the caller's timeout and abort signal only to this wait. The request for the lease must go on, because
+    // other callers share it.
     const lease = await bounded(this.#clock, remaining(), 'rejected', () => shared.lease);
     try {
       return await write(lease);

@@ -1,8 +1,9 @@
 /**
- * Detects whether a request comes from inside a transaction's function. Browsers lack AsyncLocalStorage, so nothing is detected there.
+ * Detects whether a request comes from inside a transaction's function. Browsers lack AsyncLocalStorage, so nothing is
+ * detected there.
  *
- * Before Node.js 24, an enabled AsyncLocalStorage slows every promise of the process. It is therefore enabled only while such a function
- * runs.
+ * Before Node.js 24, an enabled AsyncLocalStorage slows every promise of the process. It is therefore enabled only
+ * while such a function runs.
  */
 import type * as AsyncHooks from 'node:async_hooks';
 import type { MessageInit, TxnRequest } from '@quorate/proto';
@@ -25,14 +26,20 @@ interface Scope {
 let scopes: AsyncHooks.AsyncLocalStorage<Scope | undefined> | undefined;
 let openScopes = 0;
 
-/** This file also runs in browsers, and Node.js 22.2 lacks getBuiltinModule(). So the backends for Node.js hand the class in. */
+/**
+ * This file also runs in browsers, and Node.js 22.2 lacks getBuiltinModule(). So the backends for Node.js hand the
+ * class in.
+ */
 export function setAsyncLocalStorage(Storage: typeof AsyncHooks.AsyncLocalStorage | undefined): void {
   scopes ??= Storage && new Storage();
 }
 
 setAsyncLocalStorage(globalThis.process?.getBuiltinModule?.('node:async_hooks')?.AsyncLocalStorage);
 
-/** Returns the scope of the innermost running transaction. Skipping finished scopes keeps a loop of transactions from building a chain. */
+/**
+ * Returns the scope of the innermost running transaction. Skipping finished scopes keeps a loop of transactions from
+ * building a chain.
+ */
 function currentScope(): Scope | undefined {
   let scope = openScopes === 0 ? undefined : scopes?.getStore();
   while (scope !== undefined && scope.observer === undefined) scope = scope.outer;
@@ -71,8 +78,9 @@ export function isInTransactionScope(): boolean {
 /** Returns the observers of this store's transactions that enclose the caller. */
 export function observersOf({ closed }: Backend): readonly Observer[] {
   const observers: Observer[] = [];
-  for (let scope = currentScope(); scope !== undefined; scope = scope.outer)
+  for (let scope = currentScope(); scope !== undefined; scope = scope.outer) {
     if (scope.closed === closed && scope.observer !== undefined) observers.push(scope.observer);
+  }
   return observers;
 }
 

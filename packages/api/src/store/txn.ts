@@ -17,8 +17,8 @@ export const COMMIT_CHECKS: OptionChecks<CommitOptions> = { ...CALL_OPTION_CHECK
 const OPERATIONS = ['requestPut', 'requestRange', 'requestDeleteRange', 'requestTxn'] as const;
 
 /**
- * A transaction: `store.txn().when(when.absent('a')).do(op.put('a', '1')).otherwise(op.get('a')).commit()`. You may call each method
- * several times. Only commit() sends the transaction.
+ * A transaction: `store.txn().when(when.absent('a')).do(op.put('a', '1')).otherwise(op.get('a')).commit()`. You may
+ * call each method several times. Only commit() sends the transaction.
  */
 export class Txn {
   static {
@@ -56,9 +56,9 @@ export class Txn {
   }
 
   /**
-   * Sends the transaction. It is skipped if a transaction with the same `once` id has already run. The result then has `repeated: true`, an
-   * empty `results` list, and the original transaction's `succeeded` and `revision`. A transaction whose condition was false does not use up
-   * its id, unless `otherwise()` writes.
+   * Sends the transaction. It is skipped if a transaction with the same `once` id has already run. The result then has
+   * `repeated: true`, an empty `results` list, and the original transaction's `succeeded` and `revision`. A transaction
+   * whose condition was false does not use up its id, unless `otherwise()` writes.
    */
   async commit(options?: CommitOptions): Promise<TxnResult> {
     const checked = this.#dialect.options('commit', options, COMMIT_CHECKS);

@@ -36,7 +36,10 @@ const WATCH_CHECKS: OptionChecks<WatchOptions> = {
 
 /** Options of `store.watch()`. */
 export interface StoreWatchOptions extends WatchOptions {
-  /** Timeout in milliseconds for establishing the watch once iteration starts; it does not limit the wait for events. Default: none. */
+  /**
+   * Timeout in milliseconds for establishing the watch once iteration starts; it does not limit the wait for events.
+   * Default: none.
+   */
   readonly deadlineMs?: number;
 }
 
@@ -44,12 +47,16 @@ const STORE_WATCH_CHECKS: OptionChecks<StoreWatchOptions> = { ...WATCH_CHECKS, .
 
 type Batches = AsyncGenerator<WatchBatch, void, undefined>;
 
-/** The reason with which a watch aborts its backend's signal. Without a reason, each abort would build an error with a stack. */
+/**
+ * The reason with which a watch aborts its backend's signal. Without a reason, each abort would build an error with a
+ * stack.
+ */
 const ENDED = 'the watch has ended';
 
 /**
- * The events of `store.watch()`, which can be iterated only once. The watch ends when you leave the loop, call close(), or leave the scope
- * of an `await using` declaration. It resumes after a lost connection without missing or repeating events.
+ * The events of `store.watch()`, which can be iterated only once. The watch ends when you leave the loop, call close(),
+ * or leave the scope of an `await using` declaration. It resumes after a lost connection without missing or repeating
+ * events.
  */
 export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
   readonly #backend: Pick<Backend, 'clock' | 'closed' | 'watch'>;
@@ -87,7 +94,10 @@ export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
     return this.#nextRevision;
   }
 
-  /** Yields the events in batches of whole revisions, instead of one by one. Use either this method or the iteration of single events. */
+  /**
+   * Yields the events in batches of whole revisions, instead of one by one. Use either this method or the iteration of
+   * single events.
+   */
   batches(): Batches {
     return this.#iterate((batch) => [batch]);
   }

@@ -1,8 +1,9 @@
 /**
  * Fenced writes (`fence`) and idempotent writes (`once`). Both add conditions to the write's transaction.
  *
- * A fenced write requires that the lock's key still has its original create revision. That condition fails after the lock is lost. An
- * idempotent write requires that no marker key exists for its `once` id, and creates that marker key in the same transaction.
+ * A fenced write requires that the lock's key still has its original create revision. That condition fails after the
+ * lock is lost. An idempotent write requires that no marker key exists for its `once` id, and creates that marker key
+ * in the same transaction.
  */
 import type { CallOptions } from '../arguments/call-options.js';
 import type { OptionChecks } from '../arguments/checks.js';
@@ -27,13 +28,13 @@ export interface Fence {
 
 export interface Guards {
   /**
-   * A lock or leadership that the write depends on. If it is no longer held, the store rejects the write with `lock-lost`.
-   * Passing `undefined` disables this check, just like omitting the option.
+   * A lock or leadership that the write depends on. If it is no longer held, the store rejects the write with
+   * `lock-lost`. Passing `undefined` disables this check, just like omitting the option.
    */
   readonly fence?: Fence;
   /**
-   * Idempotency key, such as a request id. For at least ten minutes, repeating the write with the same id has no effect. The id is scoped
-   * to the keys written, so writes to different keys can share an id.
+   * Idempotency key, such as a request id. For at least ten minutes, repeating the write with the same id has no
+   * effect. The id is scoped to the keys written, so writes to different keys can share an id.
    */
   readonly once?: string;
 }
@@ -60,8 +61,8 @@ export interface Transaction {
   readonly success: readonly Operation[];
   readonly failure: readonly Operation[];
   /**
-   * A result to save, so that a retry of this write can return the same result. It is stored in the marker key, which records that the
-   * write's `once` id was used.
+   * A result to save, so that a retry of this write can return the same result. It is stored in the marker key, which
+   * records that the write's `once` id was used.
    * - `text`: the string to save, or an operation that computes the value to save.
    * - `when`: an optional condition. If the condition is false, no result is saved.
    */
@@ -73,7 +74,10 @@ export interface Transaction {
 /** The saved result of an earlier write, returned when a write with the same `once` id is repeated. */
 export interface FirstWrite {
   readonly revision: number;
-  /** The text that the original write saved for its retries (`Transaction.note`). Empty if the condition `note.when` was false. */
+  /**
+   * The text that the original write saved for its retries (`Transaction.note`). Empty if the condition `note.when` was
+   * false.
+   */
   readonly note: string;
   /** The result that the original write saved for its retries, as bytes. Used for increment, append and merge. */
   readonly value: Buffer;
@@ -85,7 +89,9 @@ export interface GuardedResult extends TxnResult {
 
 /** Minimum time in milliseconds for which the store remembers a `once` id. */
 const ONCE_RETENTION_MS = 600_000;
-/** The first character of a `once` marker key's value: '1' if the transaction's conditions were true, and '0' otherwise. */
+/**
+ * The first character of a `once` marker key's value: '1' if the transaction's conditions were true, and '0' otherwise.
+ */
 const [TRUE, FALSE] = ['1', '0'];
 
 /** Sends a transaction with its `fence` and `once` options. */
@@ -126,12 +132,18 @@ export class Writes implements TxnSender {
       .then(({ revision, results }) => nestedResultOf(results, revision) ?? lockLost());
   }
 
-  /** Returns the revision at which the operations were applied with this `once` id, or undefined if they were not applied. */
+  /**
+   * Returns the revision at which the operations were applied with this `once` id, or undefined if they were not
+   * applied.
+   */
   async appliedAt(once: string, operations: readonly Operation[], call: CallOptions): Promise<number | undefined> {
     return (await this.lookUp(once, operations, call)).first?.revision;
   }
 
-  /** Returns the store's revision, and the write that has applied the operations with this `once` id, if there is one. @internal */
+  /**
+   * Returns the store's revision, and the write that has applied the operations with this `once` id, if there is
+   * one. @internal
+   */
   async lookUp(
     once: string,
     operations: readonly Operation[],
@@ -143,7 +155,8 @@ export class Writes implements TxnSender {
   }
 
   /**
-   * Makes this store's further writes with the fence fail, although its key may still exist. Returns a function that undoes the revocation.
+   * Makes this store's further writes with the fence fail, although its key may still exist. Returns a function that
+   * undoes the revocation.
    */
   revoke(fence: Fence): () => void {
     const name = nameOf(fence);
@@ -151,7 +164,10 @@ export class Writes implements TxnSender {
     return () => void this.#revokedFences.delete(name);
   }
 
-  /** A revoked fence becomes one that no key matches. Its write is still sent, because its `once` id may show an earlier success. */
+  /**
+   * A revoked fence becomes one that no key matches. Its write is still sent, because its `once` id may show an earlier
+   * success.
+   */
   #unlessRevoked(fence: Fence): Fence {
     const isRevoked = this.#revokedFences.size > 0 && this.#revokedFences.has(nameOf(fence));
     return isRevoked ? { key: fence.key, revision: Number.MAX_SAFE_INTEGER } : fence;
@@ -171,8 +187,8 @@ export class Writes implements TxnSender {
     const marked = (text: string): readonly Operation[] => markers.map((marker) => op.put(marker, text, { lease }));
     const noted = marked(`${TRUE}${typeof note?.text === 'string' ? note.text : ''}`);
     const ifTrue = note?.when === undefined ? noted : [op.txn([note.when], noted, marked(TRUE))];
-    // Record the `once` id in the transaction's failure branch only if that branch modifies keys. A branch that only reads is safe to
-    // repeat.
+    // Record the `once` id in the transaction's failure branch only if that branch modifies keys. A branch that only
+    // reads is safe to repeat.
     const ifFalse = failure.some(isWrite) ? marked(FALSE) : [];
     const guarded = this.#extendedPuts.txn(
       {
@@ -188,8 +204,8 @@ export class Writes implements TxnSender {
     );
     const { revision: now, results } = await guarded.catch(async (error: unknown) => {
       if (!(error instanceof StoreError) || error.kind !== 'invalid') throw error;
-      // This may be a retry that is invalid only because the first attempt succeeded. Before reporting the error, look for the marker key
-      // that a successful attempt leaves for its `once` id.
+      // This may be a retry that is invalid only because the first attempt succeeded. Before reporting the error, look
+      // for the marker key that a successful attempt leaves for its `once` id.
       const lookup = await this.#read(markers, remaining());
       if (markerIn(lookup.results) !== undefined) return lookup;
       throw error;
@@ -198,8 +214,9 @@ export class Writes implements TxnSender {
     if (inner !== undefined) {
       return { ...inner, results: inner.results.slice((inner.succeeded ? ifTrue : ifFalse).length) };
     }
-    // The write was skipped for one of two reasons: its `once` id was already used, or the lock in its `fence` option is lost.
-    // Check the `once` id first. A retry of a write that succeeded must not fail just because the lock has since been released.
+    // The write was skipped for one of two reasons: its `once` id was already used, or the lock in its `fence` option
+    // is lost. Check the `once` id first. A retry of a write that succeeded must not fail just because the lock has
+    // since been released.
     const marker = markerIn(results) ?? lockLost();
     const first = firstWriteOf(marker);
     return { revision: first.revision, succeeded: textOf(marker.value).startsWith(TRUE), results: [], first };

@@ -1,4 +1,6 @@
-/** Tests bounded increments, quotas and hot keys on the virtual clock. bounds-contract.ts has what holds at every store. */
+/**
+ * Tests bounded increments, quotas and hot keys on the virtual clock. bounds-contract.ts has what holds at every store.
+ */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { type Backend, op, type Store, type StoreError, Writes, when } from '@quorate/api';
@@ -82,8 +84,9 @@ test('at an older cluster, a bound holds although its branch is chosen only afte
   const older: Backend = {
     ...backend,
     async txn(request, call) {
-      if (boundedIncrementsIn(request).length > 0)
+      if (boundedIncrementsIn(request).length > 0) {
         throw new Refusal('configuration-refused', 'rejected', 'this needs cluster version 9');
+      }
       const result = await backend.txn(request, call);
       if ((await store.kv.get('open')) === undefined) await store.kv.put('open', '');
       return result;
@@ -138,24 +141,27 @@ test('checks that share a request keep their own counts, and a reset by deletion
 test('a wrong resetAt gets an error that says what is allowed', async () => {
   await using store = testStore();
   const nowMs = store.clock.dateMs();
-  for (const resetAt of ['2040-01-01', new Date(Number.NaN), Infinity, null, nowMs * 1_000, nowMs / 1_000, HOUR_MS])
+  for (const resetAt of ['2040-01-01', new Date(Number.NaN), Infinity, null, nowMs * 1_000, nowMs / 1_000, HOUR_MS]) {
     await assert.rejects(store.rateLimit('a', { count: 1, resetAt: resetAt as never }), {
       kind: 'invalid',
       message: /^resetAt is .*allowed: .*since 1970/,
     });
-  for (const other of [{ perMs: 1 }, { algorithm: 'token-bucket' }])
+  }
+  for (const other of [{ perMs: 1 }, { algorithm: 'token-bucket' }]) {
     await assert.rejects(
       store.rateLimit('a', { count: 1, resetAt: nowMs, ...other } as never),
       /cannot combine resetAt with perMs/,
     );
+  }
 });
 
 test('a period or a reset time that keeps changing causes one warning', async (t) => {
   const warnings = warningsOf(t);
   await using store = testStore();
   for (let call = 0; call < 30; call++) {
-    for (const perMs of [1_000, 10_000, MINUTE_MS, HOUR_MS, DAY_MS])
+    for (const perMs of [1_000, 10_000, MINUTE_MS, HOUR_MS, DAY_MS]) {
       await store.rateLimit('fixed', { count: 5, perMs });
+    }
     await store.rateLimit(`user-${call}`, { count: 5, perMs: HOUR_MS + call });
     await store.rateLimit(`user-${call}`, { count: 5, resetAt: store.clock.dateMs() + HOUR_MS + call });
   }
@@ -234,8 +240,9 @@ test('op.increment() takes its amount as an argument or as a setting, and never 
     new Date(),
     Buffer.from('2'),
     Object.create({ valueOf: () => 2 }),
-  ])
+  ]) {
     assert.throws(() => op.increment('n', wrong as never), { kind: 'invalid' });
+  }
   assert.throws(() => op.increment('n', 1, { by: 2 } as never), { kind: 'invalid' });
   assert.throws(() => op.increment('n', { by: 2 } as never, { max: 3 }), { kind: 'invalid' });
 });

@@ -1,4 +1,7 @@
-/** Tests edge cases of recipes: reused barriers, deadlines, rejected fencing tokens, short rate limits and misplaced arguments. */
+/**
+ * Tests edge cases of recipes: reused barriers, deadlines, rejected fencing tokens, short rate limits and misplaced
+ * arguments.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type TestStore, testStore } from '@quorate/replica/test-store';

@@ -1,4 +1,7 @@
-/** Calls the functions of the guide's transactions with equal, empty, negative and repeated input, on a network that loses responses. */
+/**
+ * Calls the functions of the guide's transactions with equal, empty, negative and repeated input, on a network that
+ * loses responses.
+ */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
@@ -15,7 +18,10 @@ const AMOUNTS = [1, 2, 3, 5, 7, 10, 20, 60, 1_000, 0, -5, 0.1, NaN, Infinity, 2 
 type Example = (...given: readonly unknown[]) => Promise<unknown>;
 type Pick = <Item>(items: readonly Item[]) => Item;
 
-/** Returns a function of an example. The example's code is taken up to its last function, without the lines that set up a store. */
+/**
+ * Returns a function of an example. The example's code is taken up to its last function, without the lines that set up
+ * a store.
+ */
 function exampleOf(file: string, name: string, store: Store): Example {
   const text = readFileSync(new URL(`../../../../../examples/basics/${file}`, import.meta.url), 'utf8');
   const definitions = text.slice(0, text.lastIndexOf('\n}') + 2).replaceAll(/^(import|await|const store) .*/gm, '');

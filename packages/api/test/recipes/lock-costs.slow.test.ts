@@ -1,4 +1,7 @@
-/** Counts the requests, keys and events that locks and semaphores cost. The member's own work is counted in the store's tests. */
+/**
+ * Counts the requests, keys and events that locks and semaphores cost. The member's own work is counted in the store's
+ * tests.
+ */
 import assert from 'node:assert/strict';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import { Store } from '@quorate/api';

@@ -13,7 +13,10 @@ function sleep(store: TestStore, delayMs: number): Promise<void> {
   return new Promise((resolve) => void store.clock.after(delayMs, resolve));
 }
 
-/** Makes the store's next transaction fail with an unknown outcome. Returns a function that delivers the transaction after all. */
+/**
+ * Makes the store's next transaction fail with an unknown outcome. Returns a function that delivers the transaction
+ * after all.
+ */
 function delayNextWrite(t: TestContext, store: Store): () => Promise<unknown> {
   const backend = Store.backendOf(store);
   const send = backend.txn.bind(backend);

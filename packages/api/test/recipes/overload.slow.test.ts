@@ -1,4 +1,7 @@
-/** Offers a key, a lock and a semaphore more calls than they can serve, on the virtual clock. Overload may cost only the surplus. */
+/**
+ * Offers a key, a lock and a semaphore more calls than they can serve, on the virtual clock. Overload may cost only the
+ * surplus.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Store, StoreError } from '@quorate/api';
@@ -65,7 +68,9 @@ async function offer(stores: readonly Store[], calls: number, forMs: number, cal
   return await Promise.all(endings);
 }
 
-/** Runs `load` beside transactions on other keys. Returns the load's result, and the mean time of those transactions. */
+/**
+ * Runs `load` beside transactions on other keys. Returns the load's result, and the mean time of those transactions.
+ */
 async function measured<Result>(
   processes: number,
   load: (stores: readonly Store[]) => Promise<Result>,
@@ -110,8 +115,9 @@ for (const [name, call] of Object.entries(CALLS)) {
         assert.ok(Math.min(confirmed.length, 2 * late) > 0.8 * capacity, figures);
         assert.ok(unknown < endings.length / 100, figures);
         assert.ok(othersMs <= 2 * usualMs, figures);
-        for (const { kind, message } of endings)
+        for (const { kind, message } of endings) {
           if (kind !== 'ok' && kind !== 'outcome-unknown') assert.match(message, /busy/);
+        }
       }
     });
   }

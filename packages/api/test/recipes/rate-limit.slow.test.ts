@@ -1,4 +1,6 @@
-/** Tests rate limits in a store that is full and with a count that changes, and the token bucket in every kind of store. */
+/**
+ * Tests rate limits in a store that is full and with a count that changes, and the token bucket in every kind of store.
+ */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { Store } from '@quorate/api';
@@ -62,8 +64,9 @@ test('quotas leave room for other writes, and a full store still refuses a call 
   const check = (name: string, count = 3) => store.rateLimit(name, { count, resetAt });
   await Promise.all([check('known'), check('lowered')]);
   const addNames = async (): Promise<void> => {
-    for (let round = 0; round < 100; round++)
+    for (let round = 0; round < 100; round++) {
       await Promise.all(Array.from({ length: 100 }, (_, name) => check(`caller-${round}-${name}`)));
+    }
   };
   await assert.rejects(addNames, { kind: 'no-space', message: /use fewer names/ });
   assert.equal((await check('known')).remaining, 1);
@@ -91,8 +94,9 @@ test('a client changes to the bucket as soon as its server is upgraded, and so s
   t.mock.method(backend, 'txn', () => Promise.reject(refusal), { times: 1 });
   assert.equal((await store.rateLimit('a', BUCKET)).allowed, true);
   const allowed: boolean[] = [];
-  for (const client of [store.another(), store.another(), store])
+  for (const client of [store.another(), store.another(), store]) {
     allowed.push((await client.rateLimit('a', BUCKET)).allowed);
+  }
   assert.deepEqual(allowed, [true, true, false]);
 });
 
@@ -303,8 +307,9 @@ for (const way of ['sliding-window', 'token-bucket', 'checked by the client'] as
       [10, 15],
     ]) {
       const allowed: boolean[] = [];
-      for (let call = 0; call < 3; call++)
+      for (let call = 0; call < 3; call++) {
         for (const period of seconds) allowed.push(await allows(seconds.join(), 2, period * 1_000));
+      }
       assert.deepEqual(allowed, [true, true, true, true, false, false], seconds.join());
     }
   });

@@ -18,7 +18,10 @@ function withAnotherId(door: MemberDoor): MemberDoor {
   });
 }
 
-/** Starts two clusters behind one address, which leads to the first until restore() is called. The second has lower revisions. */
+/**
+ * Starts two clusters behind one address, which leads to the first until restore() is called. The second has lower
+ * revisions.
+ */
 async function twoClusters(t: TestContext) {
   const [first, second] = [await runEtcd(t), await runEtcd(t, { door: withAnotherId })];
   for (let count = 0; count < 50; count += 1) await first.member.kv.put('other', '');

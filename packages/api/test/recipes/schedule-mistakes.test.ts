@@ -51,8 +51,9 @@ test('a name may be used again after an abort, after its last run, and in anothe
 
 test('a question mark in a day field causes no warning', async (t) => {
   const [store, warnings] = [testStore(), warningsOf(t)];
-  for (const [at, pattern] of ['0 3 ? * *', '0 3 * * ?', '0 0 3 ? * *', '0 0 3 * * ?', '0 0 3 * * ? *'].entries())
+  for (const [at, pattern] of ['0 3 ? * *', '0 3 * * ?', '0 0 3 ? * *', '0 0 3 * * ?', '0 0 3 * * ? *'].entries()) {
     await start(store, `s${at}`, pattern);
+  }
   assert.deepEqual(warnings, []);
   await store.close();
 });

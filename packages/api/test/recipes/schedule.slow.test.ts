@@ -317,8 +317,13 @@ test('a schedule without processes reports the first time that it has missed', a
 
 test('nested names and values that are not understood disturb no schedule', async () => {
   const store = testStore();
-  for (const key of ['last', 'run/ab', ...['begun', 'runs', 'trigger', 'processes/1'].map((own) => `.schedule/${own}`)])
+  for (const key of [
+    'last',
+    'run/ab',
+    ...['begun', 'runs', 'trigger', 'processes/1'].map((own) => `.schedule/${own}`),
+  ]) {
     await store.kv.put(`quorate/schedules/a/${key}`, key.endsWith('s') ? '[null]' : '{');
+  }
   const names = ['a', 'a/last', 'a/run', 'a/run/b'];
   const ran: string[] = [];
   for (const name of names) void store.schedule(name, '* * * * *', () => ran.push(name));

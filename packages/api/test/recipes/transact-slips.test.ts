@@ -1,4 +1,7 @@
-/** Tests which calls in a transaction's function cause a warning. transact-contract.ts has the mistakes that stop a transaction. */
+/**
+ * Tests which calls in a transaction's function cause a warning. transact-contract.ts has the mistakes that stop a
+ * transaction.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate as nextIteration } from 'node:timers/promises';
@@ -9,7 +12,10 @@ type Work = (tx: Tx, store: TestStore, sum: Value<number, number, never>) => Pro
 
 const added = (old: number): number => old + 1;
 
-/** Runs a function several times, and returns the warnings that name one of its keys. Other test files may share this process. */
+/**
+ * Runs a function several times, and returns the warnings that name one of its keys. Other test files may share this
+ * process.
+ */
 async function warningsOf(work: Work, calls: number = 2): Promise<readonly string[]> {
   const warnings: string[] = [];
   const listener = ({ message }: Error): unknown =>
@@ -19,8 +25,9 @@ async function warningsOf(work: Work, calls: number = 2): Promise<readonly strin
   await nextIteration();
   process.on('warning', listener);
   try {
-    for (let call = 0; call < calls; call++)
+    for (let call = 0; call < calls; call++) {
       await store.transact((tx) => work(tx, store, store.value('slips/sum').json({ initial: 0 })));
+    }
     await store.clock.advance(10);
   } finally {
     process.off('warning', listener);
@@ -93,11 +100,12 @@ test('a mistake causes its warning after any number of correct calls', async () 
 test('a repeated run may write outside the transaction after any number of calls', async () => {
   await using store = testStore();
   const writers = [store.another(), store];
-  for (let call = 0; call <= 120; call++)
+  for (let call = 0; call <= 120; call++) {
     await store.transact(async (tx) => {
       tx.put('copy', (await tx.get('count'))?.value ?? '');
       if (call === 120) await writers.shift()?.kv.increment('count');
     });
+  }
   assert.equal(await store.value('copy').json().get(), 2);
 });
 

@@ -16,13 +16,14 @@ test("descending ranges equal etcd's, with limits, past revisions and large dele
   t.after(() => Promise.all(both.map((one) => one.close())));
   let latest = 0;
   const write = async (operations: readonly Operation[]): Promise<void> => {
-    for (const { store } of both)
+    for (const { store } of both) {
       latest = (
         await store
           .txn()
           .do(...operations)
           .commit()
       ).revision;
+    }
   };
   const fill = (from: number) => write(Array.from({ length: 125 }, (_, at) => op.put(name(from + at), `${latest}`)));
   for (let from = 0; from < KEYS; from += 125) await fill(from);

@@ -107,8 +107,9 @@ for (const [event, isElsewhere, uptimeSeconds, timerCount, abortCount] of [
     const keeper = new LeaseKeeper({ nowMs: () => 0, dateMs: Date.now, after }, calls);
     const ids = [1n, 2n, 3n];
     let aborts = 0;
-    for (const id of ids)
+    for (const id of ids) {
       (await keeper.grant(1.05, { id, keepAlive: false })).signal.addEventListener('abort', () => (aborts += 1));
+    }
     const fire = (): void => {
       assert.equal(timers.size, timerCount);
       const [callback] = timers;

@@ -1,4 +1,7 @@
-/** A write with `once` has as much room as a request with a single marker, and needs a permission on only one of its markers. */
+/**
+ * A write with `once` has as much room as a request with a single marker, and needs a permission on only one of its
+ * markers.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { op, when } from '@quorate/api';

@@ -1,4 +1,7 @@
-/** Type checks for typical uses of the interface. installed.slow.test.ts compiles this file against the installed package. */
+/**
+ * Type checks for typical uses of the interface. installed.slow.test.ts compiles this file against the installed
+ * package.
+ */
 import { type AnyStore, type JobHandler, op, open, type Schema, when } from 'quorate';
 import { type AnyStore as AnyClientStore, connect } from 'quorate/client';
 import { type AnyStore as AnyTestStore, testStore } from 'quorate/testing';

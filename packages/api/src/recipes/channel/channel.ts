@@ -75,8 +75,8 @@ export class Channel<Input, Output = Input> {
   }
 
   /**
-   * Once this call has resolved, the listener gets every later message once, in the same order as all other subscribers,
-   * or `onGap` is called. The next message waits for a promise that the listener returns.
+   * Once this call has resolved, the listener gets every later message once, in the same order as all other
+   * subscribers, or `onGap` is called. The next message waits for a promise that the listener returns.
    */
   async subscribe(
     listener: (message: Output, name: string) => unknown,
@@ -128,8 +128,9 @@ export class BytesChannel extends Channel<Bytes, Buffer> {
 
 /** Implements Store.channel(). */
 export function channel(store: BasicStore, name: string, options: unknown): BytesChannel | Channel<unknown> {
-  if (Object(options)['~standard'] !== undefined)
+  if (Object(options)['~standard'] !== undefined) {
     throw invalid('give the schema as an option: channel(name, { schema })');
+  }
   const { schema } = checks.optionsOf<{ schema?: Schema }>('channel', options, { schema: standardSchema });
   return schema === undefined ? new BytesChannel(store, name) : new Channel(store, name, schemaCodec(schema));
 }

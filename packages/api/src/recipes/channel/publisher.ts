@@ -81,8 +81,9 @@ export class Publisher {
       settle(new StoreError(code, call.isSent ? 'unknown' : 'rejected', text, signal && { cause: signal.reason }));
     const expire = (): void => giveUp('timeout', `the store did not confirm the message within ${deadlineMs} ms`);
     if (deadlineMs !== Infinity) call.stopTimer = clock.after(deadlineMs, expire);
-    if (signal !== undefined)
+    if (signal !== undefined) {
       stopListening = onAbort(signal, () => giveUp('cancelled', 'the caller aborted this call'));
+    }
     return call;
   }
 

@@ -21,7 +21,10 @@ export interface PreparedJob {
   readonly success: readonly Operation[];
   /** True if the write must not check the job's deduplication key (dedup-keys.ts). */
   readonly skipsDedupKey?: true;
-  /** True if the job's caller may retry it apart from the others in its write. Otherwise the first job's deduplication key covers all. */
+  /**
+   * True if the job's caller may retry it apart from the others in its write. Otherwise the first job's deduplication
+   * key covers all.
+   */
   readonly hasOwnCaller?: true;
 }
 
@@ -70,8 +73,9 @@ function jobKeysOf(keys: QueueKeys, id: string): readonly string[] {
 }
 
 /**
- * Adds one job. A producer's user may have permissions only on the job's own keys, and none on deduplication keys (dedup-keys.ts). The
- * fallback is `withExplicitId`: the job as if the caller had chosen its id, so that the worker remembers the id when the job is done.
+ * Adds one job. A producer's user may have permissions only on the job's own keys, and none on deduplication keys
+ * (dedup-keys.ts). The fallback is `withExplicitId`: the job as if the caller had chosen its id, so that the worker
+ * remembers the id when the job is done.
  */
 export async function addJob(
   store: BasicStore,
@@ -91,7 +95,10 @@ export async function addJob(
   return result as AddResult;
 }
 
-/** Adds the jobs of several callers, with random ids, in one transaction. Each caller gets an error that names its own job. */
+/**
+ * Adds the jobs of several callers, with random ids, in one transaction. Each caller gets an error that names its own
+ * job.
+ */
 export async function addBatched(
   store: BasicStore,
   keys: QueueKeys,
@@ -111,8 +118,8 @@ export async function addBatched(
 }
 
 /**
- * Adds jobs with different ids in one transaction. Unlike commit(), the write does not use the space that a full store reserves for
- * workers.
+ * Adds jobs with different ids in one transaction. Unlike commit(), the write does not use the space that a full store
+ * reserves for workers.
  */
 export async function addJobs(
   store: BasicStore,
@@ -140,7 +147,9 @@ export async function addJobs(
   });
 }
 
-/** Writes one nested transaction for each job whose id the caller chose, and a last one for all jobs with random ids. */
+/**
+ * Writes one nested transaction for each job whose id the caller chose, and a last one for all jobs with random ids.
+ */
 async function write(
   store: BasicStore,
   keys: QueueKeys,
@@ -156,10 +165,11 @@ async function write(
     });
   const random = jobs.filter(({ token }) => token === undefined);
   const ids = random.filter(({ hasOwnCaller }, at) => at === 0 || hasOwnCaller).map(({ id }) => id);
-  if (ids.length === 0)
+  if (ids.length === 0) {
     return await withFallback(BasicStore.backendOf(store), call, (bounds, isRetry) =>
       send(store, explicitIdParts(isRetry), bounds),
     );
+  }
   const [dedupKeys, names] = [DedupKeys.of(store, keys.name), ids.map((id) => keys.dedupKey(id))];
   const compare = [...names, ...ids.map((id) => keys.of('jobs', id))].map((key) => when.absent(key));
   const writeWithDedupKeys = (): Promise<FallbackResult<readonly PartResult[]>> => {

@@ -14,10 +14,15 @@ export type HandlerOutcome =
 /** Why the handler's signal was aborted: the worker is stopping (`stop`), or it has lost the claim (`loss`). */
 export type Interruption = 'none' | 'stop' | 'loss';
 
-/** `excused-if-retryable` counts only for a job with a single attempt, which applications choose for work that must not be repeated. */
+/**
+ * `excused-if-retryable` counts only for a job with a single attempt, which applications choose for work that must not
+ * be repeated.
+ */
 type Rule = 'failed' | 'excused' | 'excused-if-retryable';
 
-/** The rule for an unsuccessful attempt: one row for each outcome of the handler, and one column for each interruption. */
+/**
+ * The rule for an unsuccessful attempt: one row for each outcome of the handler, and one column for each interruption.
+ */
 const RULES: Record<HandlerOutcome, Record<Interruption, Rule>> = {
   'never started': { none: 'failed', stop: 'excused', loss: 'excused' },
   'postponed the job': { none: 'excused', stop: 'excused', loss: 'excused' },

@@ -1,6 +1,7 @@
 /**
- * One attempt at a claimed job. run() calls the handler under the job's time limit, and records one of three results: the job is done,
- * the attempt has failed, or the attempt does not count (attempt-rules.ts) and the job returns to the queue.
+ * One attempt at a claimed job. run() calls the handler under the job's time limit, and records one of three results:
+ * the job is done, the attempt has failed, or the attempt does not count (attempt-rules.ts) and the job returns to the
+ * queue.
  */
 
 import { backoffMs } from '../../common/backoff.js';
@@ -104,12 +105,18 @@ export class Attempt<Type> {
     this.#forgetRevokedFence?.();
   }
 
-  /** Call this when close() stops waiting for the handler. The end of the process would otherwise count as the job's crash. */
+  /**
+   * Call this when close() stops waiting for the handler. The end of the process would otherwise count as the job's
+   * crash.
+   */
   async abandon(): Promise<void> {
     if (this.#isExcused('outlasts close()')) await this.#worker.claims.deleteCrashMarker(this.claim);
   }
 
-  /** Rejects at the time limit without waiting for the handler, which may never end. Its later result and its writes are dropped. */
+  /**
+   * Rejects at the time limit without waiting for the handler, which may never end. Its later result and its writes are
+   * dropped.
+   */
   #callWithTimeout(): Promise<HandlerResult> {
     const { store, queue } = this.#worker;
     const timeoutMs = this.#job.timeoutMs ?? queue.timeoutMs;
@@ -122,7 +129,8 @@ export class Attempt<Type> {
           `the job has exceeded its time limit of ${timeoutMs} ms`,
         );
         reject(this.#timeoutError);
-        // The claim lasts until the failure is recorded, which an outage can delay. Writes with `fence: job` must fail from now on.
+        // The claim lasts until the failure is recorded, which an outage can delay. Writes with `fence: job` must fail
+        // from now on.
         const { id, revision } = this.claim;
         this.#forgetRevokedFence = BasicStore.writesOf(store).revoke({ key: queue.keys.of('claims', id), revision });
         this.#handlerSignal?.abort(this.#timeoutError);
@@ -137,8 +145,9 @@ export class Attempt<Type> {
     const stored = this.#job.value;
     const value = (queue.codec ? await queue.codec.decode(octets(JSON.stringify(stored))) : stored) as Type;
     // An aborted signal fires no further event, so a handler that started now could wait for ever.
-    if (this.#interruption !== 'none' || this.#timeoutError !== undefined)
+    if (this.#interruption !== 'none' || this.#timeoutError !== undefined) {
       throw new Error('the worker has lost the job, or is stopping');
+    }
     this.#handlerState = 'running';
     const completion = new CompletionWrites();
     const context = handlerContextOf(completion, () => this.#signalForHandler());
@@ -166,7 +175,9 @@ export class Attempt<Type> {
     return job;
   }
 
-  /** The handler may first ask for its signal after an abort, or after it has returned. The new signal then catches up. */
+  /**
+   * The handler may first ask for its signal after an abort, or after it has returned. The new signal then catches up.
+   */
   #signalForHandler(): AbortSignal {
     const hasTimedOut = this.#timeoutError !== undefined;
     this.#hasUsedSignal = true;
@@ -222,7 +233,9 @@ export class Attempt<Type> {
     return this.#fail(error, this.#number, 1).then(() => true);
   }
 
-  /** Records a failed attempt. `newFailures` is 0 if the handler was not called, because the job had no attempt left. */
+  /**
+   * Records a failed attempt. `newFailures` is 0 if the handler was not called, because the job had no attempt left.
+   */
   async #fail(error: unknown, attempt: number, newFailures: 0 | 1): Promise<void> {
     const { store, queue, claims, onFailure, hooks } = this.#worker;
     const { claim } = this;
@@ -270,7 +283,10 @@ function isAbort(error: unknown, signal: AbortSignal, depth = 0): boolean {
   return error === signal.reason || isClosed || isAbort(cause, signal, depth + 1);
 }
 
-/** An invalid completion fails the job for good: a retry would repeat the handler's work, and the store would refuse it again. */
+/**
+ * An invalid completion fails the job for good: a retry would repeat the handler's work, and the store would refuse it
+ * again.
+ */
 function withoutRetryIfInvalid(error: unknown, { repeatedKey }: CompletionWrites): unknown {
   if (!(error instanceof StoreError) || error.kind !== 'invalid') return error;
   const fault = repeatedKey === undefined ? 'is invalid' : `writes the key ${repeatedKey} twice`;

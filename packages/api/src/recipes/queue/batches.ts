@@ -6,7 +6,10 @@ import type { BasicStore } from '../../store/basic-store.js';
 import { type AddResult, addJobs, type PreparedJob } from './adding.js';
 import type { QueueKeys } from './keys.js';
 
-/** Maximum number of jobs, and of operations, in one transaction. etcd allows 128 operations, and the deduplication key needs a few. */
+/**
+ * Maximum number of jobs, and of operations, in one transaction. etcd allows 128 operations, and the deduplication key
+ * needs a few.
+ */
 const OPERATIONS_MAX = 100;
 /** Maximum bytes of jobs in one transaction, unless a single job has more. */
 const BYTES_MAX = 512 * 1024;
@@ -25,15 +28,19 @@ export async function addInBatches(
     try {
       results.push(...(await addJobs(store, keys, batch, left())));
     } catch (error) {
-      if (!isTooLarge(error) || batch.length === 1)
+      if (!isTooLarge(error) || batch.length === 1) {
         throw withProgress(error, results.length, batch.length, jobs.length);
+      }
       jobsMax = batch.length >> 1;
     }
   }
   return results;
 }
 
-/** Returns the first jobs that fit into a transaction. A transaction may write a key only once, so a repeated id begins the next. */
+/**
+ * Returns the first jobs that fit into a transaction. A transaction may write a key only once, so a repeated id begins
+ * the next.
+ */
 function batchOf(jobs: readonly PreparedJob[]): readonly PreparedJob[] {
   const ids = new Set<string>();
   let [operations, bytes] = [0, 0];
@@ -46,7 +53,10 @@ function batchOf(jobs: readonly PreparedJob[]): readonly PreparedJob[] {
   return jobs.slice(0, ids.size);
 }
 
-/** Adds to an error how many jobs were written. The outcome becomes `unknown`, because any other would say that nothing was written. */
+/**
+ * Adds to an error how many jobs were written. The outcome becomes `unknown`, because any other would say that nothing
+ * was written.
+ */
 function withProgress(error: unknown, done: number, sent: number, all: number): unknown {
   if (!(error instanceof StoreError) || (done === 0 && error.outcome !== 'unknown')) return error;
   const doubt = error.outcome === 'unknown' ? `, the next ${sent} may be` : '';

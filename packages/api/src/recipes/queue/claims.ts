@@ -35,7 +35,9 @@ export interface ChosenJob {
   readonly modRevision: number;
   /** The permit of the rate limit that the claim takes, or 0. */
   readonly permit: number;
-  /** True if the job is next in its group, and takes over the group lock from the job whose result is in the same write. */
+  /**
+   * True if the job is next in its group, and takes over the group lock from the job whose result is in the same write.
+   */
   readonly isSuccessor?: boolean;
 }
 
@@ -62,7 +64,10 @@ export interface FinishAndClaim extends DoneJob {
 
 /** Callbacks that let the write of a job's failure or completion also claim the worker's next job. */
 export interface NextJobCallbacks {
-  /** Chooses the next job, and removes this entry from `slots`. `allowSuccessor` is true if the write releases the job's group lock. */
+  /**
+   * Chooses the next job, and removes this entry from `slots`. `allowSuccessor` is true if the write releases the job's
+   * group lock.
+   */
   choose(allowSuccessor: boolean): ChosenJob | undefined;
   /** Gets the claim, or undefined if another worker has won the job. It is not called if the write has failed. */
   onClaimed(claim: Claim | undefined): void;
@@ -79,7 +84,10 @@ export class Claims {
   readonly slots: Map<Claim, NextJobCallbacks> = new Map();
   /** True once a request that claims jobs has failed with an unknown outcome. */
   #mayHaveUnknownClaims = false;
-  /** True once this worker may have run a postponed job. Until then, finishing a job only checks that it has no `postponed` marker. */
+  /**
+   * True once this worker may have run a postponed job. Until then, finishing a job only checks that it has no
+   * `postponed` marker.
+   */
   #expectsPostponed = false;
   readonly #store: BasicStore;
   readonly #keys: QueueKeys;
@@ -109,7 +117,10 @@ export class Claims {
     return { id, lease, runMode, crashes, modRevision: job.modRevision, permit: 0, revision, stored: job.value };
   }
 
-  /** Releases the claims whose responses were lost. Their jobs have not started, but the end of the lease would count as their crash. */
+  /**
+   * Releases the claims whose responses were lost. Their jobs have not started, but the end of the lease would count as
+   * their crash.
+   */
   async releaseUnknown(lease: Lease, known: ReadonlyMap<string, unknown>): Promise<void> {
     if (!this.#mayHaveUnknownClaims) return;
     const [prefix, { signal }] = [this.#keys.of('claims', ''), lease];
@@ -130,8 +141,8 @@ export class Claims {
   }
 
   /**
-   * Deletes jobs that are done, and claims the next ones in the same transaction. Returns the result of each claim, or undefined if the
-   * store has not confirmed all deletions.
+   * Deletes jobs that are done, and claims the next ones in the same transaction. Returns the result of each claim, or
+   * undefined if the store has not confirmed all deletions.
    */
   async finishAndTake(steps: readonly FinishAndClaim[]): Promise<readonly (Claim | undefined)[] | undefined> {
     const write = (lease: bigint): Promise<TxnResult> => {
@@ -150,7 +161,10 @@ export class Claims {
     return succeeded ? steps.map(({ next }, index) => claimIn(next, revision, results[index])) : undefined;
   }
 
-  /** Deletes a job that is done, and remembers its id. A worker that has lost its claim may still do so until another starts the job. */
+  /**
+   * Deletes a job that is done, and remembers its id. A worker that has lost its claim may still do so until another
+   * starts the job.
+   */
   async finish(done: DoneJob): Promise<void> {
     const { claim } = done;
     // The last write below has its operations in both branches, and so would carry the result record twice.
@@ -173,8 +187,9 @@ export class Claims {
   }
 
   /**
-   * Like finish(), with the handler's writes, whose puts may not use the store's reserved space. Rejects if the store refuses them, or if
-   * one of their conditions is false. Returns false if the job has changed, as it has when the write is repeated after a lost response.
+   * Like finish(), with the handler's writes, whose puts may not use the store's reserved space. Rejects if the store
+   * refuses them, or if one of their conditions is false. Returns false if the job has changed, as it has when the
+   * write is repeated after a lost response.
    */
   async finishWith(done: DoneJob, { conditions, operations, mayNeedSpace }: CompletionWrites): Promise<boolean> {
     const { claim } = done;
@@ -205,9 +220,9 @@ export class Claims {
   }
 
   /**
-   * Ends a claim without counting its attempt. The job then waits for `delayMs`. A `reason` goes into the `postponed` marker, whose
-   * revision sends the job to the back of the queue for later dispatchers too. The job itself is written again only to keep its count of
-   * crashes.
+   * Ends a claim without counting its attempt. The job then waits for `delayMs`. A `reason` goes into the `postponed`
+   * marker, whose revision sends the job to the back of the queue for later dispatchers too. The job itself is written
+   * again only to keep its count of crashes.
    */
   async release(claim: Claim, delayMs = 0, reason?: string): Promise<void> {
     const { id, stored, crashes } = claim;
@@ -231,8 +246,8 @@ export class Claims {
   }
 
   /**
-   * Deletes the marker by which the claim's end would count as a crash. The claim stays, because its handler still runs, and may yet
-   * finish.
+   * Deletes the marker by which the claim's end would count as a crash. The claim stays, because its handler still
+   * runs, and may yet finish.
    */
   async deleteCrashMarker(claim: Claim): Promise<void> {
     this.#excused.add(claim);
@@ -264,7 +279,8 @@ export class Claims {
       return await this.#writeIfClaimHeld(claim, [...moveOperations(job), ...ending], withStack);
     } catch (error) {
       if (!(error instanceof StoreError) || error.kind !== 'invalid') throw error;
-      // The job is close to the size limit. Without its error and times, and with few other keys, it needs less space than add() did.
+      // The job is close to the size limit. Without its error and times, and with few other keys, it needs less space
+      // than add() did.
       const bare = {
         ...job,
         error: undefined,
@@ -279,7 +295,9 @@ export class Claims {
     }
   }
 
-  /** Ends a claim whose result could not be recorded. The attempt counts as a crash, and the job waits for `delayMs`. */
+  /**
+   * Ends a claim whose result could not be recorded. The attempt counts as a crash, and the job waits for `delayMs`.
+   */
   async drop(claim: Claim, delayMs: number): Promise<void> {
     const { id } = claim;
     const delay = delayOperations(this.#store, this.#keys, id, delayMs);
@@ -299,14 +317,19 @@ export class Claims {
     });
   }
 
-  /** Calls `write` with the lease for `done` keys, which detect duplicate ids. Jobs with random ids need no such key. */
+  /**
+   * Calls `write` with the lease for `done` keys, which detect duplicate ids. Jobs with random ids need no such key.
+   */
   #withDoneLease(done: readonly DoneJob[], write: (lease: bigint) => Promise<TxnResult>): Promise<TxnResult> {
     const { doneLeases } = this.#queue;
     if (doneLeases === undefined || done.every(({ job }) => job.randomId === true)) return write(0n);
     return doneLeases.use(() => ({}), write);
   }
 
-  /** A write that grows the store may not use its reserved space, which the workers of all queues need to drain a full store. */
+  /**
+   * A write that grows the store may not use its reserved space, which the workers of all queues need to drain a full
+   * store.
+   */
   #write(compare: readonly Condition[], success: readonly Operation[], isGrowing: boolean): Promise<TxnResult> {
     if (!isGrowing) return commit(this.#store, compare, success);
     return BasicStore.writesOf(this.#store).run({ compare, success, failure: [] }, withIdleTimeout({}));
@@ -320,7 +343,8 @@ export class Claims {
   }
 
   /**
-   * Writes a job's result. The first try also claims the next job, as its last operation. With `done`, both are in a nested transaction.
+   * Writes a job's result. The first try also claims the next job, as its last operation. With `done`, both are in a
+   * nested transaction.
    */
   async #writeWithNextClaim(
     claim: Claim,
@@ -350,7 +374,10 @@ export class Claims {
     });
   }
 
-  /** Returns the operation that claims a job. Only the worker that wins the claim reads the job, so its value is sent once. */
+  /**
+   * Returns the operation that claims a job. Only the worker that wins the claim reads the job, so its value is sent
+   * once.
+   */
   #claimOperation(
     { id, lease, runMode, crashes, modRevision, permit, isSuccessor }: ChosenJob,
     done?: DoneJob,
@@ -397,12 +424,16 @@ export class Claims {
       ...(isRemembered ? [op.put(keys.of('done', id), job.token ?? '', { lease })] : []),
       ...this.#resultOperations(id, resultRecord),
       ...this.#releaseOperations(claim),
-      // If the group's next job is claimed too, that claim handles the group lock: a transaction may not both delete and put a key.
+      // If the group's next job is claimed too, that claim handles the group lock: a transaction may not both delete
+      // and put a key.
       ...dequeueOperations(keys, id, next?.isSuccessor ? { ...job, group: undefined } : job),
     ];
   }
 
-  /** Stores the result record. Without one, deletes the record of any earlier job with this id, which would be mistaken for this job's. */
+  /**
+   * Stores the result record. Without one, deletes the record of any earlier job with this id, which would be mistaken
+   * for this job's.
+   */
   #resultOperations(id: string, resultRecord: DoneJob['resultRecord']): readonly Operation[] {
     const { keys, keepDoneMs: ttlMs } = this.#queue;
     if (ttlMs === undefined) return [];
@@ -498,8 +529,8 @@ export class Claims {
 }
 
 /**
- * Returns the leases of a queue's `done` keys. Each is the lease of a key with `ttlMs`, which expires by the wall clock. A granted lease
- * would not count down while the store is closed.
+ * Returns the leases of a queue's `done` keys. Each is the lease of a key with `ttlMs`, which expires by the wall
+ * clock. A granted lease would not count down while the store is closed.
  */
 export function doneLeasesOf(store: BasicStore, keys: QueueKeys, rememberMs: number): SharedLeases {
   const grant = async (ttlMs: number): Promise<bigint> => {
@@ -525,7 +556,9 @@ export function delayOperations(store: BasicStore, keys: QueueKeys, id: string, 
   ];
 }
 
-/** Returns the operations for a job that leaves the queue: they delete its priority marker, and release its group lock. */
+/**
+ * Returns the operations for a job that leaves the queue: they delete its priority marker, and release its group lock.
+ */
 export function dequeueOperations(
   keys: QueueKeys,
   id: string,

@@ -1,14 +1,23 @@
-/** Batches the jobs that a worker finishes at the same moment into one transaction, which also claims their next jobs. It adds no delay. */
+/**
+ * Batches the jobs that a worker finishes at the same moment into one transaction, which also claims their next jobs.
+ * It adds no delay.
+ */
 import { StoreError } from '../../common/errors.js';
 import type { Claim, Claims, FinishAndClaim } from './claims.js';
 
-/** Maximum number of finished jobs in one transaction. Each rarely needs more than seven operations, and etcd allows 128. */
+/**
+ * Maximum number of finished jobs in one transaction. Each rarely needs more than seven operations, and etcd
+ * allows 128.
+ */
 const BATCH_JOBS_MAX = 16;
-/** Maximum bytes of finished jobs in one transaction. The next jobs, which the response carries, are probably as large. */
+/**
+ * Maximum bytes of finished jobs in one transaction. The next jobs, which the response carries, are probably as large.
+ */
 const BYTES_MAX = 256 * 1024;
 
 /**
- * The next job's claim, undefined if another worker has won that job, or 'apart' if finishing and claiming must be retried as two writes.
+ * The next job's claim, undefined if another worker has won that job, or 'apart' if finishing and claiming must be
+ * retried as two writes.
  */
 export type NextClaimResult = Claim | undefined | 'apart';
 

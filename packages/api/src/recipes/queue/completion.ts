@@ -5,8 +5,8 @@ import type { Condition, Operation } from '../../store/backend.js';
 import { checkedCondition, checkedOperation } from '../../store/txn.js';
 
 /**
- * The transaction that records a job as done. It commits after the handler has returned, and at most once for a job. If a condition is
- * false or the store refuses a write, nothing is written and the attempt fails.
+ * The transaction that records a job as done. It commits after the handler has returned, and at most once for a job. If
+ * a condition is false or the store refuses a write, nothing is written and the attempt fails.
  */
 export interface Completion {
   /** Adds conditions. */

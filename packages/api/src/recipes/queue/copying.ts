@@ -1,10 +1,13 @@
 /**
- * Rules for tools that copy or restore a queue's keys (keys.ts), or change many jobs. They preserve delays and the order within groups.
+ * Rules for tools that copy or restore a queue's keys (keys.ts), or change many jobs. They preserve delays and the
+ * order within groups.
  *
- * A group has a prefix, with a position key for each waiting job. The key that equals the prefix names the job that may run. Revisions
- * order the position keys, and values order those of one revision. A copy gets new revisions, so it must write them in their old order.
+ * A group has a prefix, with a position key for each waiting job. The key that equals the prefix names the job that may
+ * run. Revisions order the position keys, and values order those of one revision. A copy gets new revisions, so it must
+ * write them in their old order.
  *
- * A copy does not keep the order of ungrouped or failed jobs. Jobs that come back follow those that their group still has.
+ * A copy does not keep the order of ungrouped or failed jobs. Jobs that come back follow those that their group still
+ * has.
  */
 
 const GROUPS = '/.queue/groups/';
@@ -63,8 +66,9 @@ export function changeInOrder<Job extends { readonly group?: string | undefined 
 }
 
 /**
- * Returns the time at which a queue's job is due, in milliseconds since 1970, if the key is the job's delay. A delay has a lease, but no
- * owner who would write it again. A deleted delay must therefore come back with the rest of its time, or its job would start at once.
+ * Returns the time at which a queue's job is due, in milliseconds since 1970, if the key is the job's delay. A delay
+ * has a lease, but no owner who would write it again. A deleted delay must therefore come back with the rest of its
+ * time, or its job would start at once.
  */
 export function dueMsOf(past: {
   readonly key: Buffer | string;

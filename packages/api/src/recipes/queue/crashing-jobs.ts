@@ -1,8 +1,9 @@
 /**
  * Handles the jobs that have crashed so often that they must run alone (isolation.ts).
  *
- * A busy worker declines such a job, so that it gets healthy jobs, and any idle process can take the crashing one. The worker then drains
- * its process for one such job at a time, and accepts it again. A key in the store lets only one process drain for each job.
+ * A busy worker declines such a job, so that it gets healthy jobs, and any idle process can take the crashing one. The
+ * worker then drains its process for one such job at a time, and accepts it again. A key in the store lets only one
+ * process drain for each job.
  */
 import type { BasicStore } from '../../store/basic-store.js';
 import type { Lease } from '../../store/leases.js';
@@ -71,13 +72,14 @@ export class CrashingJobs {
       this.#target = { id, unlock: isolation.isIdle ? undefined : this.#lock(id, lease) };
       isolation.request(this.#worker);
     }
-    if (this.#target !== undefined && isolation.isDrainedFor(this.#worker) && this.#declined.delete(this.#target.id))
+    if (this.#target !== undefined && isolation.isDrainedFor(this.#worker) && this.#declined.delete(this.#target.id)) {
       this.#offers.accept(this.#target.id);
+    }
   }
 
   /**
-   * Begins to write the job's `clearing` key, and returns the function that deletes it. After an error, two processes may drain for one
-   * job.
+   * Begins to write the job's `clearing` key, and returns the function that deletes it. After an error, two processes
+   * may drain for one job.
    */
   #lock(id: string, lease: Lease): () => void {
     const store = this.#store;

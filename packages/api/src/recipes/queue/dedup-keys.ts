@@ -1,10 +1,10 @@
 /**
- * A producer writes a *deduplication key* together with jobs whose ids are random. If the response is lost, the key keeps a retry from
- * adding the jobs again, even if they are done by then. Otherwise the producer's next write deletes the key. A job with a random id thus
- * leaves no key behind, however many jobs there are.
+ * A producer writes a *deduplication key* together with jobs whose ids are random. If the response is lost, the key
+ * keeps a retry from adding the jobs again, even if they are done by then. Otherwise the producer's next write deletes
+ * the key. A job with a random id thus leaves no key behind, however many jobs there are.
  *
- * remove() must free a job's id, but a retry may still be on its way. It therefore writes the key a second time: version 1 stops every
- * write of the id, and a later version only the retry.
+ * remove() must free a job's id, but a retry may still be on its way. It therefore writes the key a second time:
+ * version 1 stops every write of the id, and a later version only the retry.
  */
 import type { Bounds } from '../../common/bounds.js';
 import { StoreError } from '../../common/errors.js';
@@ -16,14 +16,17 @@ import { firstKeyValueOf } from '../results.js';
 
 /** Shortest life in milliseconds of a deduplication key that is not deleted. The longest is twice as long. */
 const LIFETIME_MS = 300_000;
-/** Maximum number of old deduplication keys that a write deletes beyond the number that it adds. This cleans up after a burst. */
+/**
+ * Maximum number of old deduplication keys that a write deletes beyond the number that it adds. This cleans up after a
+ * burst.
+ */
 const DELETED_EXTRA = 3;
 
 const stores = new WeakMap<BasicStore, { readonly period: Period; readonly queues: Map<string, DedupKeys> }>();
 
 /**
- * Returns a function that limits the deadline of each retry of a write. A retry after the deduplication key expired would add the jobs
- * again.
+ * Returns a function that limits the deadline of each retry of a write. A retry after the deduplication key expired
+ * would add the jobs again.
  */
 export function retryLimiter(store: BasicStore): (bounds: Bounds) => Bounds {
   const period = new Period(store.clock, LIFETIME_MS);
@@ -66,13 +69,17 @@ export class DedupKeys {
   writeOperations(keys: readonly string[]): readonly Operation[] {
     const lease = this.#lease;
     const operations = this.#obsoleteKeys.splice(-keys.length - DELETED_EXTRA).map((spent) => op.delete(spent));
-    for (const key of keys)
+    for (const key of keys) {
       operations.push(op.put(key, '', lease === undefined ? { ttlMs: 2 * LIFETIME_MS } : { lease }));
+    }
     if (lease === undefined) operations.push(op.get(keys[0] as string));
     return operations;
   }
 
-  /** Reports that a write got its response at its first attempt. `last` is the result of the last operation of writeOperations(). */
+  /**
+   * Reports that a write got its response at its first attempt. `last` is the result of the last operation of
+   * writeOperations().
+   */
   confirm(keys: readonly string[], last: OperationResult | undefined): void {
     // The first key stays, because its lease would end with it.
     this.#obsoleteKeys.push(...(this.#lease === undefined ? keys.slice(1) : keys));

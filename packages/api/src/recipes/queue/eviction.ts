@@ -1,9 +1,11 @@
 /**
- * Deletes a queue's oldest results while the store is nearly full, so that they do not take the space of new jobs and other keys.
+ * Deletes a queue's oldest results while the store is nearly full, so that they do not take the space of new jobs and
+ * other keys.
  *
- * The history is compacted first, and results are evicted only if live data fills the store. Two old results are evicted for each new one,
- * because etcd counts a deleted result until a compaction, so its size does not show when enough have gone. A store that has filled up
- * anyway takes no job and so gets no result: there, a timer goes on deleting.
+ * The history is compacted first, and results are evicted only if live data fills the store. Two old results are
+ * evicted for each new one, because etcd counts a deleted result until a compaction, so its size does not show when
+ * enough have gone. A store that has filled up anyway takes no job and so gets no result: there, a timer goes on
+ * deleting.
  *
  * Nothing is evicted for the heap limit, or at an etcd that reports no quota.
  */
@@ -15,7 +17,10 @@ import { type QueueKeys, RESULTS } from './keys.js';
 
 /** Share of the quota in live data above which results are evicted. */
 const NEARLY_FULL = 0.8;
-/** Share of the quota above which a store that was full still refuses writes, and the share of the results evicted at each check then. */
+/**
+ * Share of the quota above which a store that was full still refuses writes, and the share of the results evicted at
+ * each check then.
+ */
 const STILL_FULL = 0.9;
 const STILL_FULL_SHARE = 1 / 8;
 /** Share of the quota above which the history of a store beyond STILL_FULL is worth a compaction. */
@@ -26,12 +31,20 @@ const PAUSE_MS = 1_000;
 const CHECK_BYTES = 128 * 1024;
 /** Number of the newest results that always stay, because their waiters may be about to read them. */
 const RETAINED_RESULTS_MIN = 16;
-/** Share of the quota that a queue's results may always take. If other keys or the history fill the store, deleting so few gains nothing. */
+/**
+ * Share of the quota that a queue's results may always take. If other keys or the history fill the store, deleting so
+ * few gains nothing.
+ */
 const RETAINED_QUOTA_SHARE = 0.03;
-/** Number of recent results from which the size of all is estimated, and the rough size of a result's key and records in bytes. */
+/**
+ * Number of recent results from which the size of all is estimated, and the rough size of a result's key and records in
+ * bytes.
+ */
 const SAMPLE_MAX = 256;
 const OVERHEAD_BYTES = 200;
-/** Smallest share of the results that are evicted at a time, because the store visits all results to find the oldest. */
+/**
+ * Smallest share of the results that are evicted at a time, because the store visits all results to find the oldest.
+ */
 const EVICTED_SHARE = 1 / 32;
 const EVICTED_MAX = 50_000;
 /** Maximum deletions in one transaction. etcd allows 128 operations. */
@@ -42,9 +55,14 @@ const WARNING_INTERVAL_MS = 60_000;
 export class Eviction {
   readonly #store: BasicStore;
   readonly #keys: QueueKeys;
-  /** Bytes of results since the last check. The first result causes a check, because a process may live for only a few jobs. */
+  /**
+   * Bytes of results since the last check. The first result causes a check, because a process may live for only a few
+   * jobs.
+   */
   #bytes = CHECK_BYTES;
-  /** Number of results to delete if the store is nearly full. Negative while an earlier eviction covers the new results. */
+  /**
+   * Number of results to delete if the store is nearly full. Negative while an earlier eviction covers the new results.
+   */
   #evictionsDue = 0;
   #sampled = 0;
   #meanBytes = 0;
@@ -123,16 +141,17 @@ export class Eviction {
     const deletions = keyValues.map(({ key, modRevision }) =>
       op.txn([when.modRevision(key, '=', modRevision)], [op.delete(key)]),
     );
-    for (let from = 0; from < deletions.length; from += BATCH_MAX)
+    for (let from = 0; from < deletions.length; from += BATCH_MAX) {
       await store
         .txn()
         .do(...deletions.slice(from, from + BATCH_MAX))
         .commit({ signal });
+    }
   }
 
   /**
-   * Prompts a compaction by deleting a key that never exists, with `useReserve`. Unlike compact(), this needs no root, and the leader
-   * considers slow watches.
+   * Prompts a compaction by deleting a key that never exists, with `useReserve`. Unlike compact(), this needs no root,
+   * and the leader considers slow watches.
    */
   async #requestCompaction(): Promise<void> {
     const request = { success: [op.delete(this.#keys.of(RESULTS, ''))], useReserve: true };

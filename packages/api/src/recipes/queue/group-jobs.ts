@@ -19,7 +19,10 @@ export async function queuedIdsOfGroup(store: BasicStore, groupPrefix: string, c
     .map(({ id }) => id);
 }
 
-/** Returns the ids of a group's jobs below `prefix`, oldest first. A job that has ended has no position key, so all jobs there are read. */
+/**
+ * Returns the ids of a group's jobs below `prefix`, oldest first. A job that has ended has no position key, so all jobs
+ * there are read.
+ */
 export async function endedIdsOf(
   store: BasicStore,
   prefix: string,
@@ -27,7 +30,8 @@ export async function endedIdsOf(
   call: CallOptions,
 ): Promise<string[]> {
   const jobs = [];
-  for await (const { key, value, createRevision } of store.kv.scan({ prefix, pageKeys: PAGE_KEYS, ...call }))
+  for await (const { key, value, createRevision } of store.kv.scan({ prefix, pageKeys: PAGE_KEYS, ...call })) {
     if (unparsedJobIn(value)?.group === group) jobs.push({ id: textOf(key).slice(prefix.length), createRevision });
+  }
   return jobs.toSorted((one, other) => one.createRevision - other.createRevision).map(({ id }) => id);
 }

@@ -51,7 +51,10 @@ export interface QueueCounts {
   readonly paused: boolean;
   /** Number of waiting jobs that could start now: they are first in their groups, and the queue is not paused. */
   readonly ready: number;
-  /** Milliseconds since the oldest ready job became ready. Absent if there is none. In a queue of over 250 jobs, a sample decides. */
+  /**
+   * Milliseconds since the oldest ready job became ready. Absent if there is none. In a queue of over 250 jobs, a
+   * sample decides.
+   */
   readonly oldestReadyMs?: number;
 }
 
@@ -69,7 +72,10 @@ export interface QueuedJob<Type> {
   readonly attempts?: number;
   /** The handler's return value, if the job is done. */
   readonly result?: unknown;
-  /** Message of the last error, also one that has postponed the job. A job that is done has one only if its result could not be kept. */
+  /**
+   * Message of the last error, also one that has postponed the job. A job that is done has one only if its result could
+   * not be kept.
+   */
   readonly error?: string;
   /** Up to 2 KB of the stack traces of that error and its causes, if it failed the attempt and the store had room. */
   readonly stack?: string;
@@ -144,7 +150,8 @@ export async function jobOf<Type>(
   const state = queued === undefined ? ended : claim ? 'running' : delay ? 'delayed' : 'waiting';
   const crashes = crashesOf({ alone, shared: undefined, claim }).alone;
   const { group, attempts, addedAt, failedAt, doneAt } = job;
-  // A worker of 0.9.0 rewrites a failed job, and leaves its `postponed` marker. An import writes the marker before the job's first version.
+  // A worker of 0.9.0 rewrites a failed job, and leaves its `postponed` marker. An import writes the marker before the
+  // job's first version.
   const isPostponed = queued && postponed && (queued.version === 1 || postponed.modRevision >= queued.modRevision);
   const error = isPostponed ? truncateText(textOf(postponed.value)) : errorOf(job);
   const optional = {
@@ -191,8 +198,9 @@ export async function* jobsOf<Type>(
       : idsOfGroup(store, keys, state, group, call));
     for (let from = 0; from < ids.length; from += READ_AHEAD) {
       const page = ids.slice(from, from + READ_AHEAD).map((id) => jobOf<Type>(store, keys, id, call));
-      for (const job of await Promise.all(page))
+      for (const job of await Promise.all(page)) {
         if (job?.state === state && (group === undefined || job.group === group)) yield job;
+      }
     }
   }
 }
@@ -205,8 +213,9 @@ async function idsOfGroup(
   group: string,
   call: CallOptions,
 ): Promise<string[]> {
-  if (state === 'failed' || state === 'done')
+  if (state === 'failed' || state === 'done') {
     return await endedIdsOf(store, keys.of(KEY_KIND_BY_STATE[state], ''), group, call);
+  }
   const ids = await queuedIdsOfGroup(store, keys.groupPrefix(group), call);
   if (state === 'waiting') return ids;
   const inState = new Set(await idsOf(store, keys, state, call));
@@ -256,12 +265,13 @@ function inGroupOrder(waiting: readonly RankedJob[], keys: QueueKeys, groups: re
   >();
   for (const { line: groupPrefix, id } of positions) {
     const [job, last] = [jobs.get(id), lastByGroup.get(groupPrefix)];
-    if (job !== undefined && last !== undefined)
+    if (job !== undefined && last !== undefined) {
       Object.assign(job, {
         priority: Math.min(job.priority, last.priority),
         position: last.position,
         round: last.round + 1,
       });
+    }
     // A job that is running or delayed is not listed, but takes the group's first round.
     lastByGroup.set(groupPrefix, job ?? last ?? { priority: Infinity, position: -1, round: 0 });
   }

@@ -1,6 +1,6 @@
 /**
- * Lets one job have its process to itself. When a process dies, any of its jobs may be the cause. A job that has crashed repeatedly
- * therefore runs alone, and only such a crash makes a job with several attempts fail for good.
+ * Lets one job have its process to itself. When a process dies, any of its jobs may be the cause. A job that has
+ * crashed repeatedly therefore runs alone, and only such a crash makes a job with several attempts fail for good.
  *
  * All workers of one store share an Isolation, whatever their queues. It goes through these phases:
  *
@@ -10,11 +10,14 @@ import type { Clock } from '../../common/clock.js';
 import type { BasicStore } from '../../store/basic-store.js';
 
 /**
- * Longest time in milliseconds that a job waits for the others to end, and that the others wait for it. Without a limit, a job that waits
- * for another job's result would stop its process for ever.
+ * Longest time in milliseconds that a job waits for the others to end, and that the others wait for it. Without a
+ * limit, a job that waits for another job's result would stop its process for ever.
  */
 const WAIT_MS_MAX = 300_000;
-/** Longest time in milliseconds that a drained process waits for the offer of its job, beyond the period of a rate limit. */
+/**
+ * Longest time in milliseconds that a drained process waits for the offer of its job, beyond the period of a rate
+ * limit.
+ */
 const OFFER_WAIT_MS = 10_000;
 /** Milliseconds between checks whether other jobs still use the time that they get after an isolated job. */
 const YIELD_CHECK_MS = 250;
@@ -135,7 +138,10 @@ export class Isolation {
     this.#enterPhase('cleared', waitMs > WAIT_MS_MAX ? OFFER_WAIT_MS : waitMs, () => this.#yield());
   }
 
-  /** Gives the other jobs as much time as they have waited. Twenty long jobs that crashed together would otherwise stop all others. */
+  /**
+   * Gives the other jobs as much time as they have waited. Twenty long jobs that crashed together would otherwise stop
+   * all others.
+   */
   #yield(untilMs = 2 * this.#clock.nowMs() - this.#closedSinceMs): void {
     this.#waiter = undefined;
     this.#holder = undefined;

@@ -1,4 +1,6 @@
-/** Reports when jobs leave a queue. All waiters of one store and queue share a watch, which ends with the last of them. */
+/**
+ * Reports when jobs leave a queue. All waiters of one store and queue share a watch, which ends with the last of them.
+ */
 import { textOf } from '../../arguments/values.js';
 import { backoffMs } from '../../common/backoff.js';
 import { isTooLarge } from '../../common/errors.js';
@@ -8,10 +10,15 @@ import { op } from '../../store/operations.js';
 import { isHistoryGap, isTransient, retryUntilAborted } from '../retry.js';
 import type { QueueKeys } from './keys.js';
 
-/** Milliseconds after which the jobs are read again. A read detects a frozen member much sooner than an idle watch does. */
+/**
+ * Milliseconds after which the jobs are read again. A read detects a frozen member much sooner than an idle watch does.
+ */
 const REREAD_MS = 1_000;
 const REREAD_MS_MAX = 8_000;
-/** Shortest pause in milliseconds for each awaited job, so that the rate of reads has a limit however many jobs there are. */
+/**
+ * Shortest pause in milliseconds for each awaited job, so that the rate of reads has a limit however many jobs there
+ * are.
+ */
 const REREAD_MS_PER_JOB = 2;
 /** Maximum jobs in one read. etcd allows 128 operations. */
 const READ_MAX = 100;
@@ -79,8 +86,9 @@ class JobEndWatcher {
       await this.#reread();
       if (!signal.aborted) await this.#watch(revision + 1);
     };
-    while (!signal.aborted)
+    while (!signal.aborted) {
       await retryUntilAborted(this.#store, signal, round, (error) => isTransient(error) || isHistoryGap(error));
+    }
   }
 
   async #reread(): Promise<void> {
@@ -90,8 +98,9 @@ class JobEndWatcher {
       const read = this.#store.txn().do(...some.map((key) => op.range({ key, countOnly: true })));
       try {
         const { results } = await read.commit({ signal: this.#ended.signal });
-        for (const [at, result] of results.entries())
+        for (const [at, result] of results.entries()) {
           if (result.kind === 'range' && result.count === 0) this.#wake(some[at] as string);
+        }
         keys.length -= some.length;
       } catch (error) {
         // The server may have lower limits than etcd's defaults.

@@ -8,7 +8,10 @@ export interface JobErrorOptions {
   readonly retry?: boolean;
   /** Pause before the next attempt in milliseconds. Default: the pause of the worker's queue. */
   readonly retryAfterMs?: number;
-  /** Postpones the job for this many milliseconds. That is no failure: the attempt does not count, and `onFailure` is not called. */
+  /**
+   * Postpones the job for this many milliseconds. That is no failure: the attempt does not count, and `onFailure` is
+   * not called.
+   */
   readonly postponeMs?: number;
   /** The error that led to this one. */
   readonly cause?: unknown;
@@ -25,8 +28,8 @@ const JOB_ERROR_CHECKS: OptionChecks<JobErrorOptions> = {
 const IS_JOB_ERROR = Symbol.for('quorate.JobError');
 
 /**
- * Fails a job for good, names the pause before its next attempt, or postpones it: `throw new JobError('no such account', { retry: false
- * })`.
+ * Fails a job for good, names the pause before its next attempt, or postpones it: `throw new JobError('no such
+ * account', { retry: false })`.
  */
 export class JobError extends Error {
   readonly retry: boolean;
@@ -36,8 +39,9 @@ export class JobError extends Error {
   constructor(message: string, options?: JobErrorOptions) {
     const { retry = true, retryAfterMs, postponeMs, cause } = checks.optionsOf('JobError', options, JOB_ERROR_CHECKS);
     if (!retry && retryAfterMs !== undefined) throw invalid('a JobError takes retry: false or retryAfterMs, not both');
-    if (postponeMs !== undefined && (!retry || retryAfterMs !== undefined))
+    if (postponeMs !== undefined && (!retry || retryAfterMs !== undefined)) {
       throw invalid('a JobError cannot combine postponeMs with retry: false or retryAfterMs');
+    }
     super(message, cause === undefined ? undefined : { cause });
     this.name = 'JobError';
     this.retry = retry;

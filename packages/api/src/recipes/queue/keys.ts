@@ -1,5 +1,6 @@
 /**
- * The keys of a queue. A job is ready to run when it has neither a claim nor a delay, and is not behind another job of its group.
+ * The keys of a queue. A job is ready to run when it has neither a claim nor a delay, and is not behind another job of
+ * its group.
  *
  *     <queue>/jobs/<id>      the job (StoredJob)
  *     <queue>/claims/<id>    the process that runs the job; ends with the worker's lease
@@ -7,7 +8,8 @@
  *     <queue>/failed/<id>    the job, after its last attempt has failed
  *     <queue>/done/<id>      the job's token, if it has one; kept for `rememberMs` to detect duplicate ids. A random id has none
  *
- * Processes of release 0.3.0 share a queue through the keys above. They ignore the keys below, and keep fields that they do not know.
+ * Processes of release 0.3.0 share a queue through the keys above. They ignore the keys below, and keep fields that
+ * they do not know.
  *
  *     <queue>/.queue/priority/<number>/<id>   the job's priority, unless it is 0
  *     <queue>/.queue/alone/<id>               put with each claim for which the job has its process to itself
@@ -24,9 +26,9 @@
  *     <queue>/.queue/permits/<perMs>/<n>      a recent start of a job, under a rate limit; expires (dispatch/permits.ts)
  *     <queue>/.queue/results/<id>             a finished job, with `keepDoneMs`; expires
  *
- * The first four are a job's *markers*. A dispatcher watches keys without their values, so it needs only a marker's name, revisions and
- * version. Recording a result deletes `alone` and `shared`: their versions therefore count the attempts that ended without a result
- * (*crashes*).
+ * The first four are a job's *markers*. A dispatcher watches keys without their values, so it needs only a marker's
+ * name, revisions and version. Recording a result deletes `alone` and `shared`: their versions therefore count the
+ * attempts that ended without a result (*crashes*).
  */
 import { textOf } from '../../arguments/values.js';
 import { decodeStrictUtf8, isNumber, outlineOf, truncateText } from '../../common/records.js';
@@ -55,7 +57,10 @@ export interface StoredJob {
   /** Milliseconds since 1970, by the worker's clock. */
   readonly failedAt?: number | undefined;
   readonly doneAt?: number | undefined;
-  /** The JSON of what the handler has returned. It is stored as a string, so that a record can be shown without parsing the result. */
+  /**
+   * The JSON of what the handler has returned. It is stored as a string, so that a record can be shown without parsing
+   * the result.
+   */
   readonly result?: string | undefined;
   /** Random text by which a repeated add() recognises its own job. Only a job with the caller's id has it. */
   readonly token?: string | undefined;
@@ -78,15 +83,18 @@ export function isGroup(value: unknown): boolean {
   return typeof value === 'string' && value !== '' && value.length <= GROUP_LENGTH_MAX && !/\p{Surrogate}/u.test(value);
 }
 
-/** Parses a stored job. Returns undefined for any other value, because applications may keep their own keys below a queue's name. */
+/**
+ * Parses a stored job. Returns undefined for any other value, because applications may keep their own keys below a
+ * queue's name.
+ */
 export function jobIn(bytes: Uint8Array): StoredJob | undefined {
   const text = textOf(bytes);
   return text.length > DEPTH_MAX && outlineOf(text, 'value').depth > DEPTH_MAX ? undefined : parseJob(text);
 }
 
 /**
- * Like jobIn(), but `value` is the value's JSON, which is not parsed. A parsed value can take thirty times the memory of its text, and
- * only a job's handler needs it.
+ * Like jobIn(), but `value` is the value's JSON, which is not parsed. A parsed value can take thirty times the memory
+ * of its text, and only a job's handler needs it.
  */
 export function unparsedJobIn(bytes: Uint8Array): (StoredJob & { readonly value: string }) | undefined {
   const text = textOf(bytes);
@@ -98,8 +106,8 @@ export function unparsedJobIn(bytes: Uint8Array): (StoredJob & { readonly value:
 }
 
 /**
- * Returns a job as it is stored. Workers before release 0.8.0 know no groups, and would run a group's jobs side by side. They skip a value
- * without the field `failures`, so a job with a group has another name for that field.
+ * Returns a job as it is stored. Workers before release 0.8.0 know no groups, and would run a group's jobs side by
+ * side. They skip a value without the field `failures`, so a job with a group has another name for that field.
  */
 export function textOfJob(valueJson: string, job: Omit<StoredJob, 'value'>): string {
   const fields = job.group === undefined ? job : { ...job, failures: undefined, failuresInGroup: job.failures };
@@ -118,15 +126,18 @@ function parseJob(text: string): StoredJob | undefined {
     if ('group' in job && !isGroup(job.group)) job.group = undefined;
     if ('result' in job && typeof job.result !== 'string') job.result = undefined;
     if ('token' in job && (typeof job.token !== 'string' || job.token.length > TOKEN_LENGTH_MAX)) job.token = undefined;
-    if ('error' in job)
+    if ('error' in job) {
       job.error = typeof job.error === 'string' ? truncateText(job.error) : 'the stored error is not a string';
+    }
     return job as StoredJob;
   } catch {
     return undefined;
   }
 }
 
-/** Returns the stack trace of the last failure. Release 0.11.0 leaves an older one in a job that it fails or retries. */
+/**
+ * Returns the stack trace of the last failure. Release 0.11.0 leaves an older one in a job that it fails or retries.
+ */
 export function stackOf({ stack, failedAt }: StoredJob): string | undefined {
   return typeof stack?.text === 'string' && stack.at === failedAt
     ? truncateText(stack.text, STACK_BYTES_MAX)
@@ -231,7 +242,10 @@ export class QueueKeys {
     return `${this.workers}${lease.toString(16)}`;
   }
 
-  /** Returns the value of a group's lock key whose job was removed while it ran. The value names the worker and the claim. */
+  /**
+   * Returns the value of a group's lock key whose job was removed while it ran. The value names the worker and the
+   * claim.
+   */
   retainedLockValue(lease: bigint, claimRevision: number): string {
     return `${this.worker(lease)} ${claimRevision}`;
   }

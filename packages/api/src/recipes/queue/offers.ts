@@ -1,4 +1,7 @@
-/** A worker's side of the dispatch protocol: finds a dispatcher, asks it for jobs, and holds its offers until slots take them. */
+/**
+ * A worker's side of the dispatch protocol: finds a dispatcher, asks it for jobs, and holds its offers until slots take
+ * them.
+ */
 import type { DispatchResponse, JobOffer, JobRevision } from '@quorate/proto';
 import { backoffMs, jittered } from '../../common/backoff.js';
 import { pause } from '../../common/clock.js';
@@ -7,14 +10,21 @@ import type { DispatchWorker, SendToDispatcher } from '../../store/backend.js';
 import { BasicStore } from '../../store/basic-store.js';
 import { dispatchLocally } from './dispatch/dispatcher.js';
 
-/** Milliseconds for which an offer waits for a free slot, unless it is prefetched. Another worker may be idle by then. */
+/**
+ * Milliseconds for which an offer waits for a free slot, unless it is prefetched. Another worker may be idle by then.
+ */
 const OFFER_HOLD_MS = 100;
 /** Pause in milliseconds before the member is asked again. It doubles with each failure. */
 const PAUSE_MS = 25;
 const PAUSE_MS_MAX = 5_000;
-/** Number of failures in a row after which a worker dispatches for itself. A proxy may forward only etcd's own services. */
+/**
+ * Number of failures in a row after which a worker dispatches for itself. A proxy may forward only etcd's own services.
+ */
 const FAILURES_MAX = 8;
-/** Milliseconds after which a member that has refused is asked again. It may have been upgraded, or have capacity by then. */
+/**
+ * Milliseconds after which a member that has refused is asked again. It may have been upgraded, or have capacity by
+ * then.
+ */
 const RETRY_AFTER_REFUSAL_MS = 600_000;
 
 export interface OffersDependencies {
@@ -68,7 +78,10 @@ export class Offers {
     this.#deps = deps;
   }
 
-  /** Keeps in touch with a dispatcher until the signal is aborted: the member's if possible, and else one in this process. */
+  /**
+   * Keeps in touch with a dispatcher until the signal is aborted: the member's if possible, and else one in this
+   * process.
+   */
   async follow(registration: WorkerRegistration, signal: AbortSignal): Promise<void> {
     const store = this.#store;
     const { dispatch } = BasicStore.backendOf(store);
@@ -95,7 +108,10 @@ export class Offers {
     }
   }
 
-  /** Returns the offer to use next. If there is none, asks for enough to fill `freeSlots`. A dispatcher in this process responds at once. */
+  /**
+   * Returns the offer to use next. If there is none, asks for enough to fill `freeSlots`. A dispatcher in this process
+   * responds at once.
+   */
   first(freeSlots: number): JobOffer | undefined {
     const link = this.#link;
     if (link !== undefined && this.#waitingOffers.size === 0 && freeSlots > link.wanted) {
@@ -115,7 +131,10 @@ export class Offers {
     return undefined;
   }
 
-  /** Removes an offer that a slot claims. Asks a remote dispatcher to prefetch another job, so that the slot knows its next job in time. */
+  /**
+   * Removes an offer that a slot claims. Asks a remote dispatcher to prefetch another job, so that the slot knows its
+   * next job in time.
+   */
   take({ id, follows }: JobOffer): void {
     const link = this.#link;
     if (link !== undefined && this.#waitingOffers.get(id)?.isSpare !== false) this.#requestOf(link).taken.push(id);
@@ -161,8 +180,9 @@ export class Offers {
   }
 
   async #followLocal(registration: WorkerRegistration, signal: AbortSignal): Promise<void> {
-    while (!signal.aborted)
+    while (!signal.aborted) {
       await this.#runStream(registration, false, signal, (worker) => dispatchLocally(this.#store, worker, signal));
+    }
   }
 
   async #runStream(
@@ -210,7 +230,8 @@ export class Offers {
 
   #hold(offer: JobOffer, isSpare: boolean): void {
     const { id, follows } = offer;
-    // A handler may run on for hours after its job was lost, as in an outage. The worker's other slots need jobs meanwhile.
+    // A handler may run on for hours after its job was lost, as in an outage. The worker's other slots need jobs
+    // meanwhile.
     if (this.#deps.isBusyWith(id)) this.decline(id);
     else if (follows === '') this.#waitingOffers.set(id, { offer, sinceMs: this.#store.clock.nowMs(), isSpare });
     else if (this.#deps.isBusyWith(follows)) this.#successors.set(id, offer);

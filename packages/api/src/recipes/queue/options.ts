@@ -14,22 +14,36 @@ export interface QueueOptions<Type, Input = Type> {
   readonly schema?: Schema<Input, Type>;
   /** Pause before a job that has failed is tried again, in milliseconds. Default: 10,000. */
   readonly retryAfterMs?: number;
-  /** Exponential backoff: the pause doubles with each further failure, up to this many milliseconds. Default: `retryAfterMs`. */
+  /**
+   * Exponential backoff: the pause doubles with each further failure, up to this many milliseconds. Default:
+   * `retryAfterMs`.
+   */
   readonly retryAfterMaxMs?: number;
   /** Maximum attempts per job. Jobs that use up their attempts are listed by failed(). Default: 5. */
   readonly attempts?: number;
-  /** Time limit of an attempt in milliseconds. The handler's signal is then aborted, and the attempt fails. Default: none. */
+  /**
+   * Time limit of an attempt in milliseconds. The handler's signal is then aborted, and the attempt fails. Default:
+   * none.
+   */
   readonly timeoutMs?: number;
   /**
    * How long workers keep the given `id` of a completed job for deduplication, in milliseconds. 0 frees the id at once.
    * Default: one hour.
    */
   readonly rememberMs?: number;
-  /** How long a job is kept after its last attempt has failed, in milliseconds. Default: until it is retried or removed. */
+  /**
+   * How long a job is kept after its last attempt has failed, in milliseconds. Default: until it is retried or removed.
+   */
   readonly keepFailedMs?: number;
-  /** How long a finished job and the result of its handler are kept, for get() and finished(), in milliseconds. Default: not at all. */
+  /**
+   * How long a finished job and the result of its handler are kept, for get() and finished(), in milliseconds. Default:
+   * not at all.
+   */
   readonly keepDoneMs?: number;
-  /** At most `count` jobs start in any `perMs` milliseconds, across all workers that have this option. Default: no limit. */
+  /**
+   * At most `count` jobs start in any `perMs` milliseconds, across all workers that have this option. Default: no
+   * limit.
+   */
   readonly rateLimit?: { readonly count: number; readonly perMs: number };
 }
 
@@ -50,15 +64,18 @@ export const QUEUE_CHECKS: OptionChecks<QueueOptions<unknown>> = {
 
 export interface JobSettings {
   /**
-   * An id for deduplication: adding another job with the same id has no effect. After the job is done, the id is remembered for at least
-   * `rememberMs` and at most twice as long. Default: a random UUID, which is not remembered.
+   * An id for deduplication: adding another job with the same id has no effect. After the job is done, the id is
+   * remembered for at least `rememberMs` and at most twice as long. Default: a random UUID, which is not remembered.
    */
   readonly id?: string;
   /** Delay in milliseconds before the job may start. On etcd, the delay is rounded up to whole seconds. */
   readonly delayMs?: number;
   /** An integer from -1,000,000 to 1,000,000. Jobs with a higher priority start first. Default: 0. */
   readonly priority?: number;
-  /** The jobs of one group run one at a time, in the order in which they were added. At most 256 characters. Default: no group. */
+  /**
+   * The jobs of one group run one at a time, in the order in which they were added. At most 256 characters. Default: no
+   * group.
+   */
   readonly group?: string;
   /** Maximum attempts for this job. Default: the `attempts` of the worker's queue. */
   readonly attempts?: number;
@@ -86,7 +103,10 @@ export const ADD_CHECKS: OptionChecks<NewJobOptions> = { ...CALL_OPTION_CHECKS, 
 
 export const NEW_JOB_CHECKS: OptionChecks<NewJob<unknown>> = { value: (_, value) => value, ...JOB_CHECKS };
 
-/** One attempt at a job. Pass this object as a write's `fence` option, so that the write fails if this worker has lost the job. */
+/**
+ * One attempt at a job. Pass this object as a write's `fence` option, so that the write fails if this worker has lost
+ * the job.
+ */
 export interface Job<Type> {
   readonly id: string;
   readonly value: Type;
@@ -95,8 +115,8 @@ export interface Job<Type> {
   /** The job's group, if it has one. */
   readonly group?: string;
   /**
-   * Time of `add()` or `prepare()` by the producer's clock, in milliseconds since 1970. Retries keep that time. A job from an old release
-   * may lack it, and so may a retried job at the size limit.
+   * Time of `add()` or `prepare()` by the producer's clock, in milliseconds since 1970. Retries keep that time. A job
+   * from an old release may lack it, and so may a retried job at the size limit.
    */
   readonly addedAt?: number;
   /** Key of this worker's claim on the job. */
@@ -105,7 +125,10 @@ export interface Job<Type> {
   readonly revision: number;
 }
 
-/** Job handler. `signal` is aborted when the worker loses its claim on the job or is stopping, and at the job's time limit. */
+/**
+ * Job handler. `signal` is aborted when the worker loses its claim on the job or is stopping, and at the job's time
+ * limit.
+ */
 export type JobHandler<Type> = (
   job: Job<Type>,
   context: { readonly signal: AbortSignal; readonly completion: Completion },
@@ -133,13 +156,19 @@ export interface WorkOptions<Type = unknown> {
   /** If this process dies, other workers take over its jobs after this many milliseconds. Default: 10,000. */
   readonly ttlMs?: number;
   /**
-   * Timeout in milliseconds for the first contact with the store. During later outages, the worker waits indefinitely. Default: no
-   * timeout.
+   * Timeout in milliseconds for the first contact with the store. During later outages, the worker waits indefinitely.
+   * Default: no timeout.
    */
   readonly deadlineMs?: number;
-  /** Abort this signal to stop the worker. If a handler throws because its own signal is aborted, the attempt does not count. */
+  /**
+   * Abort this signal to stop the worker. If a handler throws because its own signal is aborted, the attempt does not
+   * count.
+   */
   readonly signal?: AbortSignal;
-  /** Time in milliseconds from the worker's stop until the signals of its running jobs are aborted. May be Infinity. Default: 0. */
+  /**
+   * Time in milliseconds from the worker's stop until the signals of its running jobs are aborted. May be Infinity.
+   * Default: 0.
+   */
   readonly graceMs?: number;
   /** Called after a failed attempt has been recorded, and when a job is given up because it crashed its processes. */
   readonly onFailure?: (error: unknown, attempt: FailedAttempt<Type>) => unknown;

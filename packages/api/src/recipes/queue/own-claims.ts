@@ -1,6 +1,6 @@
 /**
- * Tracks which claims the store holds under this worker's lease, as the dispatcher reports them. The worker uses this to notice that a
- * running job has lost its claim, or that a claim was written although its response never arrived.
+ * Tracks which claims the store holds under this worker's lease, as the dispatcher reports them. The worker uses this
+ * to notice that a running job has lost its claim, or that a claim was written although its response never arrived.
  *
  * A report may arrive before or after the response to the worker's own write, so revisions decide which is newer.
  */
@@ -11,7 +11,10 @@ export class OwnClaims {
   #reportedRevision = 0;
   /** The revision of each reported claim that the worker has not ended, by job id. */
   readonly #active = new Map<string, number>();
-  /** The revision of each claim that ended before it was reported, by job id. The late report must not bring the claim back. */
+  /**
+   * The revision of each claim that ended before it was reported, by job id. The late report must not bring the claim
+   * back.
+   */
   readonly #endedBeforeReport = new Map<string, number>();
 
   /** Applies a dispatcher's response. Its first response lists all claims, and later ones list the changes. */

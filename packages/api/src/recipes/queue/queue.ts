@@ -1,8 +1,8 @@
 /**
  * Queues: each job is handled by one process, and is requeued if that process dies. keys.ts describes what is stored.
  *
- * If a worker is paused for too long, a second worker may run the same job at the same time. To be safe, a handler should stop when its
- * `signal` is aborted, and pass `fence: job` to its writes.
+ * If a worker is paused for too long, a second worker may run the same job at the same time. To be safe, a handler
+ * should stop when its `signal` is aborted, and pass `fence: job` to its writes.
  */
 
 import { CALL_OPTION_CHECKS, type CallOptions } from '../../arguments/call-options.js';
@@ -115,7 +115,10 @@ function orderedIds(count: number): readonly string[] {
   return Array.from({ length: count }, () => crypto.randomUUID()).toSorted();
 }
 
-/** `Input` is the type of the values that are added and stored. It differs from `Type`, which handlers get, if a schema transforms them. */
+/**
+ * `Input` is the type of the values that are added and stored. It differs from `Type`, which handlers get, if a schema
+ * transforms them.
+ */
 export class Queue<Type, Input = Type> {
   static {
     addCallerStacks(Queue.prototype);
@@ -190,8 +193,9 @@ export class Queue<Type, Input = Type> {
   }
 
   /**
-   * Adds any number of jobs, and returns one result for each. All values and options are checked first. The store checks a job's size when
-   * it is written, in a transaction of up to 100. If a later one fails, the error has the outcome `unknown` and says how many jobs are in the queue.
+   * Adds any number of jobs, and returns one result for each. All values and options are checked first. The store
+   * checks a job's size when it is written, in a transaction of up to 100. If a later one fails, the error has the
+   * outcome `unknown` and says how many jobs are in the queue.
    */
   async addMany(jobs: readonly NewJob<Input>[], options?: CallOptions): Promise<readonly AddResult[]> {
     const call = checks.optionsOf('addMany', options, CALL_OPTION_CHECKS);
@@ -208,8 +212,9 @@ export class Queue<Type, Input = Type> {
   }
 
   /**
-   * Returns an operation that adds a job, for a transaction or a completion: `txn.do(await queue.prepare(value))`. Its result is that of a
-   * nested transaction, whose `succeeded` is false if the id is known. The transaction's other operations run either way.
+   * Returns an operation that adds a job, for a transaction or a completion: `txn.do(await queue.prepare(value))`. Its
+   * result is that of a nested transaction, whose `succeeded` is false if the id is known. The transaction's other
+   * operations run either way.
    */
   async prepare(value: Input, options?: NewJobOptions): Promise<Operation> {
     const checked = checks.optionsOf('prepare', options, ADD_CHECKS);
@@ -220,17 +225,23 @@ export class Queue<Type, Input = Type> {
   }
 
   /**
-   * Processes jobs, up to `parallel` at a time, until the signal is aborted. A job is done when `handler` returns, and is retried later if
-   * `handler` throws. Resolves once the worker has stopped and its running jobs have finished.
+   * Processes jobs, up to `parallel` at a time, until the signal is aborted. A job is done when `handler` returns, and
+   * is retried later if `handler` throws. Resolves once the worker has stopped and its running jobs have finished.
    */
   work(handler: JobHandler<Type>, options?: WorkOptions<Input>): Promise<void>;
-  /** Processes jobs with a handler that uses no completion. A type that is derived from this method takes this signature. */
+  /**
+   * Processes jobs with a handler that uses no completion. A type that is derived from this method takes this
+   * signature.
+   */
   work(handler: JobWork<Type>, options?: WorkOptions<Input>): Promise<void>;
   async work(handler: JobHandler<Type>, options?: WorkOptions<Input>): Promise<void> {
     await this.#store.task(work(this.#store, this.#queue, handler, options as WorkOptions | undefined));
   }
 
-  /** Counts the jobs in each state, the ready jobs and the workers, and reports how long the oldest ready job has waited. */
+  /**
+   * Counts the jobs in each state, the ready jobs and the workers, and reports how long the oldest ready job has
+   * waited.
+   */
   async counts(options?: CallOptions): Promise<QueueCounts> {
     return await countsOf(this.#store, this.#keys, checks.optionsOf('counts', options, CALL_OPTION_CHECKS));
   }
@@ -246,8 +257,8 @@ export class Queue<Type, Input = Type> {
   }
 
   /**
-   * Waits until a job is done, has failed for good or is removed, and then returns what get() does. Only workers with `keepDoneMs` keep a
-   * result. Without `deadlineMs`, the wait has no limit.
+   * Waits until a job is done, has failed for good or is removed, and then returns what get() does. Only workers with
+   * `keepDoneMs` keep a result. Without `deadlineMs`, the wait has no limit.
    */
   async finished(id: string, options?: CallOptions): Promise<QueuedJob<Input> | undefined> {
     return await waitUntilFinished(
@@ -259,15 +270,18 @@ export class Queue<Type, Input = Type> {
   }
 
   /**
-   * Lists jobs: `for await (const job of queue.jobs({ state: 'failed' }))`. Waiting and delayed jobs come in the order in which they will
-   * start, and the others oldest first. `deadlineMs` applies to each request.
+   * Lists jobs: `for await (const job of queue.jobs({ state: 'failed' }))`. Waiting and delayed jobs come in the order
+   * in which they will start, and the others oldest first. `deadlineMs` applies to each request.
    */
   jobs(options?: JobsOptions): AsyncGenerator<QueuedJob<Input>, void, undefined> {
     const { state, group, ...call } = checks.optionsOf('jobs', options, JOBS_CHECKS);
     return jobsOf(this.#store, this.#keys, state === undefined ? JOB_STATES : [state], withIdleTimeout(call), group);
   }
 
-  /** Returns the jobs that failed on every attempt, oldest first. A group keeps its order if you retry them one after another. */
+  /**
+   * Returns the jobs that failed on every attempt, oldest first. A group keeps its order if you retry them one after
+   * another.
+   */
   async failed(options?: Omit<JobsOptions, 'state'>): Promise<readonly FailedJob<Input>[]> {
     const { group, ...call } = checks.optionsOf('failed', options, FAILED_CHECKS);
     const prefix = this.#keys.of('failed', '');
@@ -308,7 +322,10 @@ export class Queue<Type, Input = Type> {
     return (await this.#store.kv.delete(this.#keys.of('delays', checks.name('id', id)), call)).deleted > 0;
   }
 
-  /** Deletes a job in any state. A running job loses its claim, and its signal is aborted. Returns false if no job has this id. */
+  /**
+   * Deletes a job in any state. A running job loses its claim, and its signal is aborted. Returns false if no job has
+   * this id.
+   */
   async remove(id: string, options?: CallOptions): Promise<boolean> {
     const remaining = shareDeadline(this.#store.clock, checks.optionsOf('remove', options, CALL_OPTION_CHECKS));
     return await removeJob(this.#store, this.#keys, checks.name('id', id), remaining);
@@ -332,7 +349,10 @@ export class Queue<Type, Input = Type> {
     );
   }
 
-  /** Deletes all jobs and remembered ids, ends a pause, and takes the queue off the list of `store.queues()`. Workers keep running. */
+  /**
+   * Deletes all jobs and remembered ids, ends a pause, and takes the queue off the list of `store.queues()`. Workers
+   * keep running.
+   */
   async destroy(options?: CallOptions): Promise<void> {
     const remaining = shareDeadline(this.#store.clock, checks.optionsOf('destroy', options, CALL_OPTION_CHECKS));
     const keys = this.#keys;
@@ -358,8 +378,9 @@ export class Queue<Type, Input = Type> {
     );
     await commit(this.#store, [], [unregisterOperation(this.#store, keys.name)], [], remaining()).catch(
       (error: unknown) => {
-        if (!(error instanceof StoreError) || error.kind !== 'denied')
+        if (!(error instanceof StoreError) || error.kind !== 'denied') {
           throw errorAfterWrite('the jobs are deleted', error);
+        }
       },
     );
   }

@@ -1,16 +1,17 @@
 /**
- * Finds the jobs that could start now, for counts(), the metrics and the web page. The store has no index of ready jobs, so the cost is
- * bounded by reading a *sample*: the first jobs in the order of their ids.
+ * Finds the jobs that could start now, for counts(), the metrics and the web page. The store has no index of ready
+ * jobs, so the cost is bounded by reading a *sample*: the first jobs in the order of their ids.
  *
  * In a queue that is longer than the sample, the result is inexact in these cases:
- * - Grouped jobs that were added with a delay, and have not had their turn, may lower `ready` by their number. It is 0, without an age, if
- *   they outnumber the ready jobs and no job of the sample is ready.
- * - Without a worker, groups in which no job has had its turn count only within the first 4,000 jobs by group, but at least eight do.
- * - If the sample has no ready job, the age comes from a search for one, and is absent if about 20 steps find none. etcd sorts the jobs for
- *   each step, which can take a second at 50,000 jobs.
+ * - Grouped jobs that were added with a delay, and have not had their turn, may lower `ready` by their number. It is 0,
+ *   without an age, if they outnumber the ready jobs and no job of the sample is ready.
+ * - Without a worker, groups in which no job has had its turn count only within the first 4,000 jobs by group, but at
+ *   least eight do.
+ * - If the sample has no ready job, the age comes from a search for one, and is absent if about 20 steps find none.
+ *   etcd sorts the jobs for each step, which can take a second at 50,000 jobs.
  *
- * In any queue, the age is absent and `ready` may equal `waiting` if the user may not read all of `<queue>/.queue/`, the member is busy, or
- * the reads take over half of the call's deadline.
+ * In any queue, the age is absent and `ready` may equal `waiting` if the user may not read all of `<queue>/.queue/`,
+ * the member is busy, or the reads take over half of the call's deadline.
  */
 import type { CallOptions } from '../../arguments/call-options.js';
 import { type KeyRange, prefixRange } from '../../arguments/selection.js';
@@ -28,10 +29,15 @@ import { type ReadyJob, readySince } from './ready-since.js';
 const SAMPLE_JOBS = 250;
 /** Maximum requests that look for a ready job beyond the sample. */
 const READS_MAX = 64;
-/** Maximum number of reads of the groups' keys, and of keys in each. A read skips the rest of the group in which the previous one ended. */
+/**
+ * Maximum number of reads of the groups' keys, and of keys in each. A read skips the rest of the group in which the
+ * previous one ended.
+ */
 const GROUP_READS_MAX = 8;
 const POSITIONS_PER_READ_MAX = 500;
-/** Milliseconds for which a store reuses the ready jobs of a long queue. A producer may call counts() before each add(). */
+/**
+ * Milliseconds for which a store reuses the ready jobs of a long queue. A producer may call counts() before each add().
+ */
 const REUSE_MS = 1_000;
 
 interface Readiness {
@@ -52,8 +58,8 @@ interface Sample {
   readonly jobs: RangeResult;
   readonly ready: readonly ReadyJob[];
   /**
-   * Least number of ready jobs in the sample's whole range. A job that is both delayed and blocked by its group lowers it, unless the
-   * sample has the job.
+   * Least number of ready jobs in the sample's whole range. A job that is both delayed and blocked by its group lowers
+   * it, unless the sample has the job.
    */
   readonly readyMin: number;
 }
@@ -78,8 +84,9 @@ export async function countsOf(store: BasicStore, keys: QueueKeys, call: CallOpt
     const half = shareDeadline(clock, { ...call, ...(deadlineMs !== undefined && { deadlineMs: deadlineMs / 2 }) });
     found = await readinessOf(new QueueReader(store, keys, half), counts);
     // A concurrent call may have finished first. Replacing its entry would disturb the map's order.
-    if (found.isComplete && recent?.has(keys.prefix) === false)
+    if (found.isComplete && recent?.has(keys.prefix) === false) {
       recent.set(keys.prefix, { ...found, readMs: clock.nowMs() });
+    }
   }
   const { count, sinceMs } = found;
   const age = sinceMs !== undefined && { oldestReadyMs: Math.max(0, Math.round(clock.dateMs() - sinceMs)) };
@@ -97,13 +104,17 @@ function cacheOf(store: BasicStore): ReadinessCache {
   return recent;
 }
 
-/** Returns an incomplete result after a timeout, overload or denial, because a caller may need only the counts of the states. */
+/**
+ * Returns an incomplete result after a timeout, overload or denial, because a caller may need only the counts of the
+ * states.
+ */
 async function readinessOf(reader: QueueReader, counts: Omit<QueueCounts, 'ready'>): Promise<Readiness> {
   let count = counts.waiting;
   try {
     const all = prefixRange(octets(reader.keys.of('jobs', '')));
     const sample = await sampleOf(reader, all, SAMPLE_JOBS);
-    // Only a worker's dispatcher grants group locks, so without a worker a group's first job may still be marked as blocked.
+    // Only a worker's dispatcher grants group locks, so without a worker a group's first job may still be marked as
+    // blocked.
     const mayHaveUnlockedGroups = counts.workers === 0 && sample.readyMin < counts.waiting;
     const firsts = mayHaveUnlockedGroups ? await firstJobsOfUnlockedGroups(reader, counts.delayed > 0) : [];
     count = sample.readyMin + firsts.length;
@@ -112,17 +123,22 @@ async function readinessOf(reader: QueueReader, counts: Omit<QueueCounts, 'ready
     const sinceMs = await readySince(reader, [...ready, ...firsts], jobs.keyValues, revision);
     return { count, sinceMs, isComplete: true };
   } catch (error) {
-    if (!(error instanceof StoreError) || (error.kind !== 'denied' && !['timeout', 'busy'].includes(error.code)))
+    if (!(error instanceof StoreError) || (error.kind !== 'denied' && !['timeout', 'busy'].includes(error.code))) {
       throw error;
+    }
     return { count, isComplete: false };
   }
 }
 
-/** Reads the first jobs of a range below `jobs/`. The other prefixes have no more keys than that one, so the same limit covers the same ids. */
+/**
+ * Reads the first jobs of a range below `jobs/`. The other prefixes have no more keys than that one, so the same limit
+ * covers the same ids.
+ */
 async function sampleOf(reader: QueueReader, range: KeyRange, limit: number): Promise<Sample> {
   const { keys } = reader;
   const prefixes = [keys.of('jobs', ''), keys.of('claims', ''), keys.of('delays', ''), keys.behind('')];
-  // Moving a range bound to another prefix keeps the prefix's last byte: a slash, or the digit 0 for the end of the prefix.
+  // Moving a range bound to another prefix keeps the prefix's last byte: a slash, or the digit 0 for the end of the
+  // prefix.
   const stemBytes = octets(keys.of('jobs', '')).length - 1;
   const moved = (key: Uint8Array, prefix: string): Uint8Array =>
     new Uint8Array([...octets(prefix.slice(0, -1)), ...key.subarray(stemBytes)]);
@@ -139,7 +155,10 @@ async function sampleOf(reader: QueueReader, range: KeyRange, limit: number): Pr
   return { revision: jobs.revision, jobs, ready, readyMin: Math.max(ready.length, jobs.count - held.size - unseen) };
 }
 
-/** Halves the range of ids until a sample has a ready job. Counting a range is cheap, so a few such jobs are found among a million others. */
+/**
+ * Halves the range of ids until a sample has a ready job. Counting a range is cheap, so a few such jobs are found among
+ * a million others.
+ */
 async function search(reader: QueueReader, all: KeyRange, whole: Sample): Promise<Sample> {
   let [range, sample] = [all, whole];
   for (let reads = 0; reads < READS_MAX && sample.readyMin > 0 && sample.jobs.count > SAMPLE_JOBS; reads += 3) {
@@ -171,8 +190,9 @@ async function firstJobsOfUnlockedGroups(reader: QueueReader, hasDelays: boolean
     let groupPrefix: string | undefined;
     for (const position of keyValues) {
       groupPrefix = keys.groupPrefixIn(textOf(position.key));
-      if (groupPrefix !== undefined && groups.get(groupPrefix)?.push(position) === undefined)
+      if (groupPrefix !== undefined && groups.get(groupPrefix)?.push(position) === undefined) {
         groups.set(groupPrefix, [position]);
+      }
     }
     if (groupPrefix === undefined || count <= POSITIONS_PER_READ_MAX) break;
     key = prefixRange(octets(groupPrefix)).rangeEnd;

@@ -1,14 +1,15 @@
 /**
- * Finds out since when a job has been ready. The end of a delay or of a claim leaves nothing in the present keys, so a binary search of the
- * store's history finds the revision, which is then given a time.
+ * Finds out since when a job has been ready. The end of a delay or of a claim leaves nothing in the present keys, so a
+ * binary search of the store's history finds the revision, which is then given a time.
  *
  * The age is inexact in these cases:
- * - The job became ready before the history begins. The age may include its last delay, and counts from add() if no later job gives a time.
+ * - The job became ready before the history begins. The age may include its last delay, and counts from add() if no
+ *   later job gives a time.
  * - A group's first job was added while no worker ran. Its age starts again when the group gets its turn.
  * - A stopping worker has returned the job. The age may include that attempt.
- * - The store reports no dates of revisions: etcd, members up to release 0.9.0, and a shared directory's other processes. After a group's
- *   turn, a crash or retry(), the age counts from the next job that was added, and is 0 without one. After promote(), it counts from the
- *   time at which the job was due.
+ * - The store reports no dates of revisions: etcd, members up to release 0.9.0, and a shared directory's other
+ *   processes. After a group's turn, a crash or retry(), the age counts from the next job that was added, and is 0
+ *   without one. After promote(), it counts from the time at which the job was due.
  */
 import type { MessageInit, RangeRequest } from '@quorate/proto';
 import { textOf } from '../../arguments/values.js';
@@ -26,13 +27,16 @@ export interface ReadyJob {
   readonly id: string;
   /** A revision before which the job's present wait cannot have begun. */
   readonly revision: number;
-  /** The job's group with the position keys that were read, in key order. Set if the job is first there but lacks the group lock. */
+  /**
+   * The job's group with the position keys that were read, in key order. Set if the job is first there but lacks the
+   * group lock.
+   */
   readonly line?: { readonly prefix: string; readonly places: readonly KeyValue[] };
 }
 
 /**
- * Returns the wall-clock time at which the oldest of the jobs became ready. All are ready at `latest`. `sampled` are keys of any of the
- * queue's jobs.
+ * Returns the wall-clock time at which the oldest of the jobs became ready. All are ready at `latest`. `sampled` are
+ * keys of any of the queue's jobs.
  */
 export async function readySince(
   reader: QueueReader,
@@ -98,7 +102,10 @@ async function groupLockRevisionOf(reader: QueueReader, id: string): Promise<num
   return group === undefined ? 0 : ((await reader.get([reader.keys.groupPrefix(group)]))[0]?.modRevision ?? 0);
 }
 
-/** Returns the time at which a job's key was created. That time is unknown after retry(), which keeps the first `addedAt`. */
+/**
+ * Returns the time at which a job's key was created. That time is unknown after retry(), which keeps the first
+ * `addedAt`.
+ */
 async function addedAtOf(reader: QueueReader, { key, createRevision }: KeyValue): Promise<number | undefined> {
   const { keys } = reader;
   const id = textOf(key).slice(keys.of('jobs', '').length);

@@ -1,6 +1,6 @@
 /**
- * The list of the queues that exist: an empty key `quorate/queues/<name>/` for each. Producers and workers write the key. It only informs
- * people, so a queue also works for a user who may not write it.
+ * The list of the queues that exist: an empty key `quorate/queues/<name>/` for each. Producers and workers write the
+ * key. It only informs people, so a queue also works for a user who may not write it.
  */
 import { CALL_OPTION_CHECKS, type CallOptions } from '../../arguments/call-options.js';
 import type { OptionChecks } from '../../arguments/checks.js';
@@ -14,9 +14,13 @@ import { runOutsideTransactionScope } from '../../store/transaction-scope.js';
 import { commit } from '../reserve.js';
 
 export const QUEUES_PREFIX = 'quorate/queues/';
-/** Time in milliseconds after which a process writes a key again, because another process may have destroyed the queue. */
+/**
+ * Time in milliseconds after which a process writes a key again, because another process may have destroyed the queue.
+ */
 const REWRITE_MS = 60_000;
-/** Time in milliseconds until the next write after the store has denied one. Each denial adds a line to the audit log. */
+/**
+ * Time in milliseconds until the next write after the store has denied one. Each denial adds a line to the audit log.
+ */
 const RETRY_AFTER_DENIAL_MS = 3_600_000;
 
 export interface QueuesOptions extends CallOptions {
@@ -40,7 +44,8 @@ export async function register(store: BasicStore, name: string, call: CallOption
   if (lately.names.has(name)) return;
   lately.names.add(name);
   try {
-    // prepare() may run inside store.transact(). This write must not be reported as a mistaken call outside the transaction.
+    // prepare() may run inside store.transact(). This write must not be reported as a mistaken call outside the
+    // transaction.
     await runOutsideTransactionScope(() =>
       commit(store, [when.absent(keyOf(name))], [op.put(keyOf(name), '')], [], call),
     );

@@ -1,6 +1,6 @@
 /**
- * Removes a job. The handler of a running job may take a while to obey its signal, so the job retains its group lock meanwhile. The worker
- * releases that lock after the handler, and a dispatcher does so if the worker's lease ends.
+ * Removes a job. The handler of a running job may take a while to obey its signal, so the job retains its group lock
+ * meanwhile. The worker releases that lock after the handler, and a dispatcher does so if the worker's lease ends.
  */
 import type { CallOptions } from '../../arguments/call-options.js';
 import { StoreError } from '../../common/errors.js';
@@ -45,7 +45,8 @@ export async function removeJob(
   const write = (success: readonly Operation[]): Promise<TxnResult> => commit(store, compare, success, [], remaining());
   const { succeeded, results } = await write([...operations, freeIdOperation(keys.dedupKey(id))]).catch(
     (error: unknown) => {
-      // A full store without reserved space accepts only deletions. A deduplication key then keeps the id in use until it expires.
+      // A full store without reserved space accepts only deletions. A deduplication key then keeps the id in use until
+      // it expires.
       if (!(error instanceof StoreError) || error.kind !== 'no-space') throw error;
       return write(deletions);
     },

@@ -1,8 +1,8 @@
 /**
  * The records of finished jobs, for queues with `keepDoneMs`, and the wait for them.
  *
- * A job that nearly fills one write leaves no room for more: if it fails, it is stored without its error. Likewise, a worker keeps no
- * result if the completion fills the request.
+ * A job that nearly fills one write leaves no room for more: if it fails, it is stored without its error. Likewise, a
+ * worker keeps no result if the completion fills the request.
  */
 import type { CallOptions } from '../../arguments/call-options.js';
 import { describeValue } from '../../arguments/values.js';
@@ -17,12 +17,15 @@ import { jobOf, type QueuedJob } from './inspection.js';
 import { waitForJobEnd } from './job-end-watcher.js';
 import { type QueueKeys, type StoredJob, textOfJob, unparsedJobIn } from './keys.js';
 
-/** Maximum bytes of a record. A request of the default size then has room for the job's other keys, and for its completion. */
+/**
+ * Maximum bytes of a record. A request of the default size then has room for the job's other keys, and for its
+ * completion.
+ */
 const BYTES_MAX = 1024 * 1024;
 
 /**
- * Returns the record of a job whose handler has returned `result`. The work is done, so a result that cannot be kept must not fail the
- * job: the record then has an error in its place.
+ * Returns the record of a job whose handler has returned `result`. The work is done, so a result that cannot be kept
+ * must not fail the job: the record then has an error in its place.
  */
 export function recordOf(stored: Uint8Array, result: unknown, doneAt: number): Uint8Array {
   const { value, ...job } = unparsedJobIn(stored) ?? { value: 'null', failures: 0 };

@@ -1,6 +1,6 @@
 /**
- * Reads whose cost does not grow with a queue, for the web page. The store has no index of the jobs by age or by rank, so these reads look
- * through a *window*: a limited number of keys, in the order of their ids.
+ * Reads whose cost does not grow with a queue, for the web page. The store has no index of the jobs by age or by rank,
+ * so these reads look through a *window*: a limited number of keys, in the order of their ids.
  */
 import type { CallOptions } from '../../arguments/call-options.js';
 import { textOf } from '../../arguments/values.js';

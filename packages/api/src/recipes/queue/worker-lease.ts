@@ -61,7 +61,10 @@ export class WorkerLease {
     return this.#usableLease?.signal.aborted === false ? this.#usableLease : undefined;
   }
 
-  /** Holds a lease until the signal is aborted, and takes a new one whenever the lease is lost. `held` ends with each lease. */
+  /**
+   * Holds a lease until the signal is aborted, and takes a new one whenever the lease is lost. `held` ends with each
+   * lease.
+   */
   async keep(signal: AbortSignal, onLease: (lease: Lease, held: AbortSignal) => void): Promise<void> {
     const { store, queue, claims } = this.#deps;
     const { ttlMs } = this.#worker;

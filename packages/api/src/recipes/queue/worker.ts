@@ -1,6 +1,6 @@
 /**
- * A queue's worker. It claims the jobs that a dispatcher offers (offers.ts), and runs them in up to `parallel` *slots*. A slot that knows
- * its next job claims it in the transaction that records the last one's result.
+ * A queue's worker. It claims the jobs that a dispatcher offers (offers.ts), and runs them in up to `parallel` *slots*.
+ * A slot that knows its next job claims it in the transaction that records the last one's result.
  */
 import type { DispatchResponse, JobOffer } from '@quorate/proto';
 import { checks } from '../../arguments/store-checks.js';
@@ -61,7 +61,10 @@ export async function work<Type>(
   }
 }
 
-/** Number of crashes after which a job runs alone. One crash is too common a thing to slow all of a process's jobs down for. */
+/**
+ * Number of crashes after which a job runs alone. One crash is too common a thing to slow all of a process's jobs down
+ * for.
+ */
 const CRASHES_BEFORE_ISOLATION = 2;
 /** Shortest pause in milliseconds for a job whose result could not be recorded. */
 const UNRECORDED_DELAY_MS = 10_000;
@@ -78,10 +81,15 @@ class Worker<Type> implements IsolationWorker, OffersDependencies {
   readonly #crashingJobs: CrashingJobs;
   readonly #completions: CompletionBatcher;
   readonly #slots = new Set<Promise<void>>();
-  /** The jobs that slots are claiming, running or recording, by id. Isolation knows a job by the object that is kept here. */
+  /**
+   * The jobs that slots are claiming, running or recording, by id. Isolation knows a job by the object that is kept
+   * here.
+   */
   readonly #busy = new Map<string, object>();
   readonly #attempts = new Map<string, Attempt<Type>>();
-  /** The jobs with this worker's claim that no slot knows of, because a response was lost. No other worker can run them. */
+  /**
+   * The jobs with this worker's claim that no slot knows of, because a response was lost. No other worker can run them.
+   */
   readonly #orphanedClaims = new Set<string>();
   #failure: { readonly error: unknown } | undefined;
 
@@ -198,7 +206,10 @@ class Worker<Type> implements IsolationWorker, OffersDependencies {
     return choice && this.#take(choice);
   }
 
-  /** Advances the isolation of crashing jobs, and returns whether a job may start. If none may, the offers go back for other workers. */
+  /**
+   * Advances the isolation of crashing jobs, and returns whether a job may start. If none may, the offers go back for
+   * other workers.
+   */
   #updateIsolation(): boolean {
     const lease = this.#lease;
     if (lease !== undefined) this.#crashingJobs.advanceIsolation(lease);
@@ -240,7 +251,8 @@ class Worker<Type> implements IsolationWorker, OffersDependencies {
   }
 
   #mustRunAlone({ alone, shared }: JobOffer): boolean {
-    // The last attempt must run alone. A job with only one attempt does not run again, and so need not hold up the others.
+    // The last attempt must run alone. A job with only one attempt does not run again, and so need not hold up the
+    // others.
     return (
       alone + shared >=
       (this.#context.queue.attempts === CRASHES_BEFORE_ISOLATION
@@ -264,13 +276,15 @@ class Worker<Type> implements IsolationWorker, OffersDependencies {
     const choose = (allowSuccessor: boolean): ChosenJob | undefined => {
       claims.slots.delete(claim);
       // A job whose claim response was lost gets the slot first, or it would wait for the end of the backlog.
-      if (this.#orphanedClaims.size === 0)
+      if (this.#orphanedClaims.size === 0) {
         next = this.#choose(true, allowSuccessor ? this.#offers.successorOf(claim.id) : undefined);
+      }
       return next;
     };
     claims.slots.set(claim, { choose, onClaimed: (won) => (taken = won) });
     await this.#attempt(claim, async (done) => {
-      // The write below deletes the claim. The dispatcher's report of that deletion must not count as the loss of the job.
+      // The write below deletes the claim. The dispatcher's report of that deletion must not count as the loss of the
+      // job.
       this.#attempts.delete(claim.id);
       const chosen = choose(true);
       if (chosen !== undefined) taken = await this.#completions.add({ ...done, next: chosen });

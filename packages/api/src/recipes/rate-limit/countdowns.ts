@@ -1,6 +1,6 @@
 /**
- * Frozen compatibility code for a store without server-side rate limits. Recognizes a countdown: a limit whose caller passes the shrinking
- * time until a reset as `perMs`. countdowns.ts in @quorate/proto has the rules.
+ * Frozen compatibility code for a store without server-side rate limits. Recognizes a countdown: a limit whose caller
+ * passes the shrinking time until a reset as `perMs`. countdowns.ts in @quorate/proto has the rules.
  */
 import { arePeriodsNear, continuesCountdown, isSecondLimit } from '@quorate/proto/countdowns';
 import type { CallOptions } from '../../arguments/call-options.js';
@@ -8,11 +8,15 @@ import { textOf } from '../../arguments/values.js';
 import type { KeyValue } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
 
-/** Recorded in place of the count by the longer of two constant limits. Only a nearly equal period then counts as its countdown. */
+/**
+ * Recorded in place of the count by the longer of two constant limits. Only a nearly equal period then counts as its
+ * countdown.
+ */
 const FIXED_PERIOD_COUNT = 0;
 
 /**
- * Returns the suffix that records the count in a slot's value: a fraction so small that every release still parses the value as the TTL.
+ * Returns the suffix that records the count in a slot's value: a fraction so small that every release still parses the
+ * value as the TTL.
  */
 function countSuffix(count: number): string {
   return `.${'0'.repeat(17)}${count}`;
@@ -28,7 +32,10 @@ function slotsWithCount(slots: readonly KeyValue[], count: number): readonly Key
   );
 }
 
-/** Whether `ttlMs` is the remaining time of the period that these slots were taken with, so that the call shares their window. */
+/**
+ * Whether `ttlMs` is the remaining time of the period that these slots were taken with, so that the call shares their
+ * window.
+ */
 export async function isCountdown(
   store: BasicStore,
   slots: readonly KeyValue[],
@@ -47,8 +54,8 @@ export async function isCountdown(
 }
 
 /**
- * Whether a shorter limit with this count has just taken one of the slots. Its period must not be mistaken later for the remaining time of
- * this limit.
+ * Whether a shorter limit with this count has just taken one of the slots. Its period must not be mistaken later for
+ * the remaining time of this limit.
  */
 async function followsShorterLimit(
   store: BasicStore,

@@ -4,7 +4,10 @@ import { warnOfMistake } from '../../common/warnings.js';
 /** Maximum number of rate limits whose option values are remembered. */
 const NAMES_MAX = 1_000;
 
-/** For each option, the number of distinct values that triggers the warning. One name may rightly have limits per second, minute, etc. */
+/**
+ * For each option, the number of distinct values that triggers the warning. One name may rightly have limits per
+ * second, minute, etc.
+ */
 const DRIFT_WARNINGS = {
   perMs: {
     values: 8,
@@ -27,7 +30,10 @@ export class OptionDriftDetector {
     this.#option = option;
   }
 
-  /** Records a name's value. Values up to `endedMs` are forgotten, because a `resetAt` that has passed is rightly replaced. */
+  /**
+   * Records a name's value. Values up to `endedMs` are forgotten, because a `resetAt` that has passed is rightly
+   * replaced.
+   */
   record(name: string, valueMs: number, endedMs: number = 0): void {
     const known = this.#values?.get(name) ?? [];
     if (this.#values === undefined || known.includes(valueMs)) return;

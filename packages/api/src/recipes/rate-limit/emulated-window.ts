@@ -1,4 +1,7 @@
-/** A client-side sliding window, for a store without server-side rate limits: reads the slots, and takes one by compare-and-set. */
+/**
+ * A client-side sliding window, for a store without server-side rate limits: reads the slots, and takes one by
+ * compare-and-set.
+ */
 import { areSeparateLimits, periodPrefix, periodPrefixIn, periodsRange } from '@quorate/proto/updates';
 import type { CallOptions } from '../../arguments/call-options.js';
 import { textOf } from '../../arguments/values.js';
@@ -11,13 +14,13 @@ import { isCountdown, periodOf, slotValue } from './countdowns.js';
 import type { RateLimitResult } from './options.js';
 
 /**
- * Maximum number of occupied slots (one key per recent call) that a rate limit check fetches in its first read. Further slots are only
- * counted, unless the check turns out to need them all.
+ * Maximum number of occupied slots (one key per recent call) that a rate limit check fetches in its first read. Further
+ * slots are only counted, unless the check turns out to need them all.
  */
 const LISTED_MAX = 64;
 /**
- * While at most this fraction of a rate limit's slots is occupied, a check just tries a random slot. That is cheaper than fetching all
- * slots to find a free one.
+ * While at most this fraction of a rate limit's slots is occupied, a check just tries a random slot. That is cheaper
+ * than fetching all slots to find a free one.
  */
 const SPARSE_FRACTION = 0.75;
 
@@ -34,10 +37,11 @@ export async function checkOnClient(
     // Ignore the slots that are left over from a time when the limit was higher.
     const taken = window.slots.filter(({ number }) => number < count);
     const free = count - taken.length - window.unlisted;
-    if (free === 0)
+    if (free === 0) {
       return { allowed: false, remaining: 0, retryAfterMs: await msUntilFreeSlot(store, taken, remainingTime()) };
-    // Pick a random slot, leaving out those known to be occupied. The randomness makes collisions between concurrent callers rare.
-    // In an empty window callers must collide, so that only one period gets these keys.
+    }
+    // Pick a random slot, leaving out those known to be occupied. The randomness makes collisions between concurrent
+    // callers rare. In an empty window callers must collide, so that only one period gets these keys.
     let slot = window.slots.length === 0 ? 0 : Math.floor(store.random() * (count - taken.length));
     for (const occupied of taken.map(({ number }) => number).toSorted((one, other) => one - other)) {
       if (occupied <= slot) slot += 1;
@@ -107,8 +111,9 @@ async function windowOf(
   const plain = await readWindow(store, prefix, count, remainingTime);
   const [first] = plain.slots;
   // The oldest clients write slots with an empty value, which match any period.
-  if (first !== undefined && !areSeparateLimits(periodOf(first) || ttlMs, ttlMs))
+  if (first !== undefined && !areSeparateLimits(periodOf(first) || ttlMs, ttlMs)) {
     return { window: plain, condition: whenUnchanged(first) };
+  }
   const others = await store.kv.range({ ...periodsRange(prefix), limit: LISTED_MAX, ...remainingTime() });
   const read = async (at: string): Promise<SlidingWindow> =>
     others.count > LISTED_MAX
@@ -123,21 +128,25 @@ async function windowOf(
     ...others.keyValues.flatMap(({ key }) => periodPrefixIn(prefix, textOf(key)) ?? []),
   ])) {
     const slots = at === prefix ? plain.slots : slotsAmong(others.keyValues, at);
-    if (slots[0] !== undefined && (await isCountdown(store, slots, count, ttlMs, remainingTime())))
+    if (slots[0] !== undefined && (await isCountdown(store, slots, count, ttlMs, remainingTime()))) {
       return { window: at === prefix ? plain : await read(at), condition: whenUnchanged(slots[0]) };
+    }
   }
   if (first !== undefined) return { window: own, condition: whenUnchanged(first), allPeriodSlots };
   return { window: plain, condition: when.createRevision(slotRange(own.prefix), '=', 0) };
 }
 
-/** Estimates the milliseconds until the rate limit allows another call, which is when the oldest occupied slot expires. */
+/**
+ * Estimates the milliseconds until the rate limit allows another call, which is when the oldest occupied slot expires.
+ */
 async function msUntilFreeSlot(store: BasicStore, taken: readonly KeyValue[], call: CallOptions): Promise<number> {
   const oldest = taken.reduce((one, other) => (one.createRevision <= other.createRevision ? one : other));
   const { remainingSeconds, grantedSeconds } = await store.leases.timeToLive(oldest.lease, call);
   // Add a second, because the store rounds the remaining TTL down.
   const roundedMs = (Math.max(0, remainingSeconds) + 1) * 1000;
   const ttlMs = periodOf(oldest);
-  // Cap the rounded wait at the slot's exact TTL, which is stored as the key's value. The cap does not apply in two cases:
+  // Cap the rounded wait at the slot's exact TTL, which is stored as the key's value. The cap does not apply in two
+  // cases:
   // - The value is empty, because an older release wrote the key.
   // - etcd granted a longer lease than requested.
   const isTtlKnown = ttlMs > 0 && grantedSeconds <= Math.ceil(ttlMs / 1000);
@@ -161,8 +170,8 @@ async function takeSlot(
       .commit(call);
     return succeeded;
   } catch (error) {
-    // Treat a missing lease as a failed attempt. On etcd, the key's lease is granted in a separate request and can expire before the put
-    // arrives.
+    // Treat a missing lease as a failed attempt. On etcd, the key's lease is granted in a separate request and can
+    // expire before the put arrives.
     if (!(error instanceof StoreError) || error.code !== 'lease-not-found') throw error;
     return false;
   }

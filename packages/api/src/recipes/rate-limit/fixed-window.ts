@@ -1,10 +1,11 @@
 /**
- * Rate limits with `resetAt`. Each name and time has one counter, and a check is an increment whose `max` is the limit's count.
+ * Rate limits with `resetAt`. Each name and time has one counter, and a check is an increment whose `max` is the
+ * limit's count.
  *
  *     quorate/limits/NAME/until-1893456000000
  *
- * The key's name decides which window a call counts in, so no clock has to agree with another at the moment of the reset. The key only has
- * to outlive the last process that still uses it.
+ * The key's name decides which window a call counts in, so no clock has to agree with another at the moment of the
+ * reset. The key only has to outlive the last process that still uses it.
  */
 import type { CallOptions } from '../../arguments/call-options.js';
 import { textOf } from '../../arguments/values.js';
@@ -17,9 +18,15 @@ import { BATCH_CHECKS_MAX } from '../../store/limit-checks.js';
 import { op } from '../../store/operations.js';
 import type { RateLimitResult } from './options.js';
 
-/** Milliseconds for which a past `resetAt` is accepted. A program may compute the time just before midnight, and call just after. */
+/**
+ * Milliseconds for which a past `resetAt` is accepted. A program may compute the time just before midnight, and call
+ * just after.
+ */
 const PAST_MS_MAX = 60_000;
-/** Milliseconds for which a counter outlives its `resetAt`. The second minute is for the difference between the processes' clocks. */
+/**
+ * Milliseconds for which a counter outlives its `resetAt`. The second minute is for the difference between the
+ * processes' clocks.
+ */
 const RETENTION_MS = 2 * PAST_MS_MAX;
 /** Maximum number of exhausted windows that a process remembers. */
 const EXHAUSTED_KEYS_MAX = 10_000;
@@ -38,8 +45,8 @@ export class FixedWindows {
   readonly #writes: WriteBatcher<WindowCheck, RemainingCalls>;
   readonly #reads: WriteBatcher<WindowCheck, boolean>;
   /**
-   * The keys of windows that were full when this process last saw them. Their checks read first, because a refused increment takes a log
-   * entry, and fails the other checks of its transaction.
+   * The keys of windows that were full when this process last saw them. Their checks read first, because a refused
+   * increment takes a log entry, and fails the other checks of its transaction.
    */
   readonly #exhaustedKeys = new Set<string>();
 
@@ -78,7 +85,10 @@ export class FixedWindows {
     return (await this.#send([check], remainingTime))[0];
   }
 
-  /** Increments the counters in one transaction. If the store refuses it, drops the checks that exceed their limit, and retries. */
+  /**
+   * Increments the counters in one transaction. If the store refuses it, drops the checks that exceed their limit, and
+   * retries.
+   */
   async #send(checks: readonly WindowCheck[], remainingTime: () => Bounds): Promise<readonly RemainingCalls[]> {
     let results = new Map<WindowCheck, number>();
     for (let open = checks; open.length > 0 && results.size === 0; ) {
@@ -105,7 +115,8 @@ export class FixedWindows {
   async #incrementCounters(checks: readonly WindowCheck[], call: Bounds): Promise<Map<WindowCheck, number>> {
     const windows = new Map<string, [WindowCheck, ...WindowCheck[]]>();
     for (const check of checks) if (windows.get(check.key)?.push(check) === undefined) windows.set(check.key, [check]);
-    // A transaction puts a key only once, so a window's checks become one increment. Each of them must stay within its own count.
+    // A transaction puts a key only once, so a window's checks become one increment. Each of them must stay within its
+    // own count.
     const success = Array.from(windows, ([key, own]) => {
       const max = Math.min(...own.map(({ count }, at) => count + (own.length - 1 - at)), Number.MAX_SAFE_INTEGER);
       return op.increment(key, own.length, { max, ttlMs: own[0].ttlMs });

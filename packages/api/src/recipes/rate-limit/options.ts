@@ -7,13 +7,14 @@ export interface RateLimitOptions extends CallOptions {
   /** Number of calls in `perMs` milliseconds, and the largest burst. */
   readonly count: number;
   /**
-   * Length of the window, or the time in which an empty bucket fills, in milliseconds. Use a constant: each round value is a separate limit
-   * of the name. Rounded up to seconds on etcd.
+   * Length of the window, or the time in which an empty bucket fills, in milliseconds. Use a constant: each round value
+   * is a separate limit of the name. Rounded up to seconds on etcd.
    */
   readonly perMs: number;
   /**
-   * `token-bucket` keeps one key for each name, and gives back one call every `perMs / count` milliseconds. `sliding-window` keeps a key for
-   * each allowed call, and allows at most `count` calls in any window. Default: `sliding-window`.
+   * `token-bucket` keeps one key for each name, and gives back one call every `perMs / count` milliseconds.
+   * `sliding-window` keeps a key for each allowed call, and allows at most `count` calls in any window. Default:
+   * `sliding-window`.
    */
   readonly algorithm?: 'sliding-window' | 'token-bucket';
 }
@@ -22,7 +23,10 @@ export interface RateLimitOptions extends CallOptions {
 export interface FixedWindowOptions extends CallOptions {
   /** Number of calls until `resetAt`. */
   readonly count: number;
-  /** Time of the next reset, as a Date or in milliseconds since 1970. Calls count together if they have the same name and time. */
+  /**
+   * Time of the next reset, as a Date or in milliseconds since 1970. Calls count together if they have the same name
+   * and time.
+   */
   readonly resetAt: Date | number;
   /** Not allowed with `resetAt`. */
   readonly perMs?: undefined;

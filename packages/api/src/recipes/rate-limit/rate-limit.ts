@@ -1,23 +1,24 @@
 /**
- * Rate limits: `count` calls in `perMs` milliseconds, across all processes. A limit with `resetAt` shares nothing with these
- * (fixed-window.ts).
+ * Rate limits: `count` calls in `perMs` milliseconds, across all processes. A limit with `resetAt` shares nothing with
+ * these (fixed-window.ts).
  *
- * A token bucket is one key, which the store updates, from cluster version 7 on (token-bucket.ts in @quorate/store). Elsewhere the sliding
- * window replaces it: a client has no clock that it could trust, and the window allows no calls that a bucket would refuse.
+ * A token bucket is one key, which the store updates, from cluster version 7 on (token-bucket.ts in @quorate/store).
+ * Elsewhere the sliding window replaces it: a client has no clock that it could trust, and the window allows no calls
+ * that a bucket would refuse.
  *
- * A sliding window has `count` slots. Each allowed call occupies a slot by writing a key, which the store deletes after `perMs`. The key's
- * value is its TTL in milliseconds. Because the store does the timing, the clocks of the processes do not matter. Unlike a fixed-window
- * limit, this one allows no burst at a window boundary.
+ * A sliding window has `count` slots. Each allowed call occupies a slot by writing a key, which the store deletes after
+ * `perMs`. The key's value is its TTL in milliseconds. Because the store does the timing, the clocks of the processes
+ * do not matter. Unlike a fixed-window limit, this one allows no burst at a window boundary.
  *
- * Quorate finds and takes a free slot in one request, from cluster version 5 on (sliding-window.ts in @quorate/store). Elsewhere the client does
- * so (emulated-window.ts). Both ways use the same keys, so their callers can share a limit.
+ * Quorate finds and takes a free slot in one request, from cluster version 5 on (sliding-window.ts in @quorate/store).
+ * Elsewhere the client does so (emulated-window.ts). Both ways use the same keys, so their callers can share a limit.
  *
- * Each `perMs` of a name has its own keys. Quorate's leader chooses them (limit-periods.ts in @quorate/store), and the client does so
- * elsewhere.
+ * Each `perMs` of a name has its own keys. Quorate's leader chooses them (limit-periods.ts in @quorate/store), and the
+ * client does so elsewhere.
  *
- * After a change of `count`, a bucket refills at its old rate until it allows the next call, and a lowered sliding window may report too
- * short a `retryAfterMs` at first. After a change of `algorithm`, the limit starts afresh, except on etcd, where a bucket is a sliding
- * window.
+ * After a change of `count`, a bucket refills at its old rate until it allows the next call, and a lowered sliding
+ * window may report too short a `retryAfterMs` at first. After a change of `algorithm`, the limit starts afresh, except
+ * on etcd, where a bucket is a sliding window.
  */
 import { BUCKET_KEY } from '@quorate/proto/updates';
 import type { CallOptions } from '../../arguments/call-options.js';
@@ -95,8 +96,9 @@ export async function rateLimit(
     ...call
   } = checks.optionsOf('rateLimit', options, RATE_LIMIT_CHECKS);
   const count = RATE_LIMIT_CHECKS.count('count', calls);
-  if (resetAt !== undefined && (perMs ?? algorithm) !== undefined)
+  if (resetAt !== undefined && (perMs ?? algorithm) !== undefined) {
     throw invalid('a rate limit cannot combine resetAt with perMs or algorithm');
+  }
   const ttlMs = resetAt === undefined ? Math.ceil(RATE_LIMIT_CHECKS.perMs('perMs', perMs)) : undefined;
   const name = checks.name('name', given);
   const isBucket = algorithm === 'token-bucket';

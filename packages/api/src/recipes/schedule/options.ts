@@ -5,19 +5,31 @@ import { checks } from '../../arguments/store-checks.js';
 import type { Hold } from '../wait-queue.js';
 
 export interface ScheduleOptions {
-  /** Time zone of the cron pattern, such as `Europe/Berlin`. Default: UTC, because the processes may be in different time zones. */
+  /**
+   * Time zone of the cron pattern, such as `Europe/Berlin`. Default: UTC, because the processes may be in different
+   * time zones.
+   */
   readonly timeZone?: string;
   /** Milliseconds until another process takes over if this process dies. Default: 10,000. */
   readonly ttlMs?: number;
   /** Number of times that a run may lose its process or its lock before the run counts as failed. Default: 10. */
   readonly attempts?: number;
-  /** Whether a run that fell due while no process was up starts late. One run replaces all that were missed. Default: false. */
+  /**
+   * Whether a run that fell due while no process was up starts late. One run replaces all that were missed. Default:
+   * false.
+   */
   readonly catchUp?: boolean;
-  /** Timeout in milliseconds for the first contact with the store. During later outages, the schedule simply waits. Default: no limit. */
+  /**
+   * Timeout in milliseconds for the first contact with the store. During later outages, the schedule simply waits.
+   * Default: no limit.
+   */
   readonly deadlineMs?: number;
   /** Ends the schedule in this process when aborted. */
   readonly signal?: AbortSignal;
-  /** Called when a run throws, has used up its `attempts`, or was missed. The schedule continues. Default: emits a process warning. */
+  /**
+   * Called when a run throws, has used up its `attempts`, or was missed. The schedule continues. Default: emits a
+   * process warning.
+   */
   readonly onError?: (error: unknown) => void;
 }
 
@@ -31,8 +43,8 @@ export const SCHEDULE_CHECKS: OptionChecks<ScheduleOptions> = {
 };
 
 /**
- * One scheduled run, which also acts as a lock. Pass the run as the `fence` option of writes, and throw when its `signal` is aborted.
- * Releasing the run records it as done.
+ * One scheduled run, which also acts as a lock. Pass the run as the `fence` option of writes, and throw when its
+ * `signal` is aborted. Releasing the run records it as done.
  */
 export interface Run extends Hold {
   /** The run's scheduled start time, or the time of the call to trigger(). */

@@ -7,8 +7,8 @@ import { isMissed, type ScheduleState } from './state.js';
 export const CLOCK_SKEW_MS_MAX = 60_000;
 
 /**
- * Whether the last run's stored time is too far in the future to count. Otherwise one process with a wrong clock could make all processes
- * skip their runs.
+ * Whether the last run's stored time is too far in the future to count. Otherwise one process with a wrong clock could
+ * make all processes skip their runs.
  */
 export function isLastRunInFuture({ lastMs }: ScheduleState, nowMs: number): boolean {
   return lastMs > nowMs + CLOCK_SKEW_MS_MAX;
@@ -44,7 +44,10 @@ export class SchedulePlan {
     return this.#lastRevisionWhenDue !== undefined;
   }
 
-  /** Plans again if the wall clock has been set back, and returns whether it has. A jump within CLOCK_SKEW_MS_MAX is waited out. */
+  /**
+   * Plans again if the wall clock has been set back, and returns whether it has. A jump within CLOCK_SKEW_MS_MAX is
+   * waited out.
+   */
   replanIfClockSetBack(): boolean {
     const previousMs = this.#checkedMs;
     this.#checkedMs = this.#clock.nowMs();
@@ -70,7 +73,8 @@ export class SchedulePlan {
       const isCovered = !isWrong && state.lastMs >= this.nextMs;
       // A clock that was set back reaches the time of a finished run again.
       const isDone = state.runs.some((run) => run.plannedAt === this.nextMs && !run.triggered && !isMissed(run));
-      // If `last` was written after the planned time, a run was in progress at that time, so skip it whatever value was written.
+      // If `last` was written after the planned time, a run was in progress at that time, so skip it whatever value was
+      // written.
       if (!isCovered && !isDone && !state.paused && lastRevision === this.#lastRevisionWhenDue) return;
       this.nextMs = this.#nextTimeAfter(
         Math.max(this.nextMs, isCovered && state.isLastMsEndTime ? state.lastMs : requestedMs),
@@ -79,7 +83,10 @@ export class SchedulePlan {
     }
   }
 
-  /** A process of release 0.3.0 does not mark its run as begun. If one holds the lock, wait for the latest planned time, as it does. */
+  /**
+   * A process of release 0.3.0 does not mark its run as begun. If one holds the lock, wait for the latest planned time,
+   * as it does.
+   */
   #adoptLegacyRun({ holder, begun, last }: ScheduleState, startedAt: number): void {
     if (holder === undefined || begun !== undefined || holder.createRevision < (last?.modRevision ?? 0)) return;
     const [previous] = this.#cron.previousRuns(1, new Date(startedAt + 1));

@@ -1,4 +1,6 @@
-/** Publishes a schedule's settings and processes for operators. Only the detection of missed runs depends on these keys. */
+/**
+ * Publishes a schedule's settings and processes for operators. Only the detection of missed runs depends on these keys.
+ */
 import { StoreError } from '../../common/errors.js';
 import { linkSignals, onAbort } from '../../common/signals.js';
 import type { BasicStore } from '../../store/basic-store.js';
@@ -8,7 +10,10 @@ import { commit, leasesWithReserve } from '../reserve.js';
 import { isRetryable, retryUntilAborted } from '../retry.js';
 import type { ScheduleKeys, ScheduleProcess } from './state.js';
 
-/** Milliseconds for which a dead process is still listed. Most schedules are idle for hours, so lease renewals should be rare. */
+/**
+ * Milliseconds for which a dead process is still listed. Most schedules are idle for hours, so lease renewals should be
+ * rare.
+ */
 const PRESENCE_TTL_MS = 60_000;
 /** Longest wait in milliseconds for the revocation of a lease, which otherwise expires. */
 const REVOKE_TIMEOUT_MS = 1_000;
@@ -34,8 +39,8 @@ export async function publishPresence(
 }
 
 /**
- * Waits for a lease, calls `use`, and revokes the lease. `held` is aborted with the signal or when the lease ends. A write that finds the
- * lease gone just ends the call.
+ * Waits for a lease, calls `use`, and revokes the lease. `held` is aborted with the signal or when the lease ends. A
+ * write that finds the lease gone just ends the call.
  */
 export async function withLease(
   store: BasicStore,

@@ -96,14 +96,16 @@ export class Runner {
   }
 
   /**
-   * Records and reports a missed run. The key `last` is unchanged, so a process that was only cut off from the store still starts the run.
+   * Records and reports a missed run. The key `last` is unchanged, so a process that was only cut off from the store
+   * still starts the run.
    */
   async recordMissedRun(state: ScheduleState, { plannedAt, untilMs }: MissedRun): Promise<void> {
     const { store, name, keys, onError, stopping: signal } = this.#participant;
     const run = { plannedAt, startedAt: untilMs, process: store.processName, attempt: 0, triggered: false };
     const runs = encodeRunHistory({ ...run, error: MISSED_MESSAGE }, state);
-    if (await this.#commitRuns(state.unchanged, [op.put(keys.runs, runs)], runs, signal))
+    if (await this.#commitRuns(state.unchanged, [op.put(keys.runs, runs)], runs, signal)) {
       onError(new Error(`${MISSED_MESSAGE}; ${name} has missed its run of ${new Date(plannedAt).toISOString()}`));
+    }
   }
 
   /** Takes the lock and marks the run as begun, in one transaction. */
@@ -190,7 +192,10 @@ export class Runner {
     if (isRecorded && failure !== undefined) onError(failure.error);
   }
 
-  /** Excludes the attempt from the `attempts` limit, so that a rolling deployment cannot use up the attempts of a long run. */
+  /**
+   * Excludes the attempt from the `attempts` limit, so that a rolling deployment cannot use up the attempts of a long
+   * run.
+   */
   async #refundAttempt(begun: BegunRun): Promise<void> {
     const { store, keys } = this.#participant;
     const put = op.put(keys.begun, JSON.stringify({ ...begun, counted: begun.counted - 1 }));
@@ -198,9 +203,9 @@ export class Runner {
   }
 
   /**
-   * Ends the run and frees its lock. Returns false if the lock is lost, so that the run is repeated. Work that is complete needs no lock,
-   * even if another process repeats it by now: a function that blocks its process for longer than `ttlMs` would otherwise run again and
-   * again.
+   * Ends the run and frees its lock. Returns false if the lock is lost, so that the run is repeated. Work that is
+   * complete needs no lock, even if another process repeats it by now: a function that blocks its process for longer
+   * than `ttlMs` would otherwise run again and again.
    */
   async #recordResult(
     locked: LockedRun,
@@ -211,8 +216,9 @@ export class Runner {
     const { key, revision, begun, state } = locked;
     const runs = encodeRunHistory({ ...toStartedRun(begun), ...result }, state);
     const writes = [...this.#endRunWrites(state, begun, runs), op.delete(key)];
-    if (await this.#commitRuns([when.createRevision(key, '=', revision)], writes, runs, locked.lease.signal))
+    if (await this.#commitRuns([when.createRevision(key, '=', revision)], writes, runs, locked.lease.signal)) {
       return true;
+    }
     const isStillBegun = [
       when.exists(keys.begun),
       when.createRevision(keys.begun, '<', revision + 1),
@@ -246,7 +252,10 @@ export class Runner {
     onError(new Error(`${CRASHED_MESSAGE}; ${name} abandons the run after ${begun.attempt} attempts`));
   }
 
-  /** Returns the writes that end a run. `last` gets the present time, so every process skips the runs that fell due meanwhile. */
+  /**
+   * Returns the writes that end a run. `last` gets the present time, so every process skips the runs that fell due
+   * meanwhile.
+   */
   #endRunWrites(state: ScheduleState, { plannedAt, triggered }: BegunRun, runs: string): readonly Operation[] {
     const { store, keys } = this.#participant;
     const nowMs = store.clock.dateMs();

@@ -26,7 +26,10 @@ import {
 } from './state.js';
 
 export interface SchedulesOptions extends CallOptions {
-  /** Prefix of the schedule names. A user needs the permission to read all keys with this prefix. Default: every schedule. */
+  /**
+   * Prefix of the schedule names. A user needs the permission to read all keys with this prefix. Default: every
+   * schedule.
+   */
   readonly prefix?: string;
 }
 
@@ -113,8 +116,8 @@ export class Schedule {
   }
 
   /**
-   * Asks for a run now, also of a paused schedule. The run waits for a run in progress, or for a process to take part. Calls before its
-   * start share the run. Returns false if no process has recorded a schedule of this name.
+   * Asks for a run now, also of a paused schedule. The run waits for a run in progress, or for a process to take part.
+   * Calls before its start share the run. Returns false if no process has recorded a schedule of this name.
    */
   async trigger(options?: CallOptions): Promise<boolean> {
     const call = checks.optionsOf('trigger', options, CALL_OPTION_CHECKS);
@@ -122,8 +125,8 @@ export class Schedule {
   }
 
   /**
-   * Makes all processes skip the planned runs until resume(). A run that has begun goes on. Returns false if no process has recorded a
-   * schedule of this name.
+   * Makes all processes skip the planned runs until resume(). A run that has begun goes on. Returns false if no process
+   * has recorded a schedule of this name.
    */
   async pause(options?: CallOptions): Promise<boolean> {
     const call = checks.optionsOf('pause', options, CALL_OPTION_CHECKS);
@@ -142,7 +145,10 @@ export class Schedule {
     );
   }
 
-  /** Deletes all that is stored about the schedule, including an interrupted run. Rejects with `conflict` while a process takes part. */
+  /**
+   * Deletes all that is stored about the schedule, including an interrupted run. Rejects with `conflict` while a
+   * process takes part.
+   */
   async destroy(options?: CallOptions): Promise<void> {
     const [store, keys] = [this.#store, this.#keys];
     const remaining = shareDeadline(store.clock, checks.optionsOf('destroy', options, CALL_OPTION_CHECKS));

@@ -1,9 +1,9 @@
 /**
  * Cron schedules: each run is executed by one of the processes that take part. state.ts describes what is stored.
  *
- * A process reads the schedule whenever a run falls due or a key changes. If the lock is free, the process tries to start the first of
- * these: a run that has begun and not ended, the run that is due, a triggered run. The transaction that starts a run requires that nothing
- * was written since the read, so only one process succeeds.
+ * A process reads the schedule whenever a run falls due or a key changes. If the lock is free, the process tries to
+ * start the first of these: a run that has begun and not ended, the run that is due, a triggered run. The transaction
+ * that starts a run requires that nothing was written since the read, so only one process succeeds.
  */
 import type { Cron } from 'croner';
 import { checks } from '../../arguments/store-checks.js';
@@ -129,7 +129,8 @@ class Scheduler {
         if (this.#plan.replanIfClockSetBack()) continue;
         const wanted = this.#nextPendingRun(state, requestedMs);
         const miss = this.#unlessPlanned(misses.findFirst(state, requestedMs));
-        // The next run would hide the missed run, so handle the missed run first, even if another process might still start it.
+        // The next run would hide the missed run, so handle the missed run first, even if another process might still
+        // start it.
         if (miss !== undefined && (catchUp || wanted !== undefined || miss.certainAt <= requestedMs)) {
           if (catchUp) await this.#runner.run(state, { plannedAt: miss.plannedAt, triggered: false });
           else await this.#runner.recordMissedRun(state, miss);
@@ -153,8 +154,8 @@ class Scheduler {
   }
 
   /**
-   * Ignores a missed run that the plan already covers. The plan can hold a time from before the process started: after the clock was set
-   * back, or when a process of release 0.3.0 holds the lock.
+   * Ignores a missed run that the plan already covers. The plan can hold a time from before the process started: after
+   * the clock was set back, or when a process of release 0.3.0 holds the lock.
    */
   #unlessPlanned(miss: MissedRun | undefined): MissedRun | undefined {
     return miss !== undefined && miss.plannedAt < this.#plan.nextMs ? miss : undefined;

@@ -4,8 +4,8 @@
  *     last           a time in ISO format; every run that was due until then is done or skipped
  *     run/<lease>    the lock of a run, in the layout of wait-queue.ts; the value names the process
  *
- * Processes of release 0.3.0 share a schedule through the keys above. They queue for the lock, write the planned time of their run to
- * `last`, and ignore the keys below.
+ * Processes of release 0.3.0 share a schedule through the keys above. They queue for the lock, write the planned time
+ * of their run to `last`, and ignore the keys below.
  *
  *     .schedule/begun               the run that has begun and not ended (BegunRun); outlives its process
  *     .schedule/runs                the last runs that have ended, newest first; written together with `last`, except for a miss
@@ -46,7 +46,9 @@ export interface StartedRun {
   readonly triggered: boolean;
 }
 
-/** A run that has ended. A missed run has `attempt` 0, an error, and the name and start of the process that found it. */
+/**
+ * A run that has ended. A missed run has `attempt` 0, an error, and the name and start of the process that found it.
+ */
 export interface EndedRun extends StartedRun {
   /** Duration of the last attempt; absent if its process died. */
   readonly durationMs?: number;
@@ -57,7 +59,10 @@ export interface EndedRun extends StartedRun {
 export interface BegunRun extends StartedRun {
   /** The key with which the attempt holds the lock. */
   readonly key: string;
-  /** Number of attempts that count towards the limit, including this one. An attempt whose process was told to stop does not count. */
+  /**
+   * Number of attempts that count towards the limit, including this one. An attempt whose process was told to stop does
+   * not count.
+   */
   readonly counted: number;
   /** Version of the key `last` when the attempt began. */
   readonly lastVersion: number;
@@ -156,7 +161,10 @@ export interface ScheduleState {
   readonly paused: boolean;
   readonly resumedAt: number | undefined;
   readonly settings: ScheduleProcess | undefined;
-  /** Time since which the schedule has had the pattern of `settings`. Release 0.7.0 records only the start of its process. */
+  /**
+   * Time since which the schedule has had the pattern of `settings`. Release 0.7.0 records only the start of its
+   * process.
+   */
   readonly sinceMs: number | undefined;
   /** Oldest first. Empty unless `withProcesses` was asked for. */
   readonly processes: readonly ScheduleProcess[];
@@ -217,8 +225,8 @@ export async function readScheduleState(
 }
 
 /**
- * Whether a process of release 0.3.0 may have repeated the run, which leaves `begun` in place. After two writes to `last`, the first value
- * is unknown, so assume a repeat: the run must not execute twice.
+ * Whether a process of release 0.3.0 may have repeated the run, which leaves `begun` in place. After two writes to
+ * `last`, the first value is unknown, so assume a repeat: the run must not execute twice.
  */
 function wasRepeated(begun: BegunRun, lastVersion: number, lastMs: number): boolean {
   const writes = lastVersion - begun.lastVersion;

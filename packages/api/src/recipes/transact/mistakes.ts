@@ -1,4 +1,7 @@
-/** Warns of calls in a transaction's function that are probably mistakes. They do not throw, because they may be intended. */
+/**
+ * Warns of calls in a transaction's function that are probably mistakes. They do not throw, because they may be
+ * intended.
+ */
 import { textOfId } from '../../common/key-texts.js';
 import { warnOfMistake } from '../../common/warnings.js';
 import type { Backend, KeyValue } from '../../store/backend.js';
@@ -45,7 +48,9 @@ interface KeyUsage {
   isGuarded: boolean;
 }
 
-/** Detects likely mistakes, such as lost updates, by comparing each put of an attempt with the earlier reads of its key. */
+/**
+ * Detects likely mistakes, such as lost updates, by comparing each put of an attempt with the earlier reads of its key.
+ */
 export class KeyUses {
   readonly #backend: Backend;
   readonly #uses = new Map<string, KeyUsage>();

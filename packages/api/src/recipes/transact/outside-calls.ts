@@ -1,12 +1,14 @@
 /**
- * Observes the requests that a transaction's function sends outside the transaction. Each commits on its own, and causes a warning.
+ * Observes the requests that a transaction's function sends outside the transaction. Each commits on its own, and
+ * causes a warning.
  *
- * No request is refused, because a mistake looks like a correct program: a helper may upgrade an old record, or a shared pool may run
- * another caller's task in the function's async context. But a function that always writes a key that it has read can never commit, and
- * would repeat that write until its deadline, so such a transaction is stopped.
+ * No request is refused, because a mistake looks like a correct program: a helper may upgrade an old record, or a
+ * shared pool may run another caller's task in the function's async context. But a function that always writes a key
+ * that it has read can never commit, and would repeat that write until its deadline, so such a transaction is stopped.
  *
- * Only requests on the same store object are seen, and not those of a cache, `store.client` or `kv.execute()`. A browser has no
- * AsyncLocalStorage, so it sees none, and a function that defeats its own commit repeats there until its deadline.
+ * Only requests on the same store object are seen, and not those of a cache, `store.client` or `kv.execute()`. A
+ * browser has no AsyncLocalStorage, so it sees none, and a function that defeats its own commit repeats there until its
+ * deadline.
  */
 import type { MessageInit, TxnRequest } from '@quorate/proto';
 import { type KeySpan, spanOf } from '../../arguments/key-order.js';
@@ -18,7 +20,10 @@ import { type AnyResult, type Observer, observersOf, runInTransactionScope } fro
 import { warnOnce } from './mistakes.js';
 import type { ReadSet } from './read-set.js';
 
-/** Limit on consecutive attempts that conflict with their own outside writes. With a shared pool, two in a row happen by chance. */
+/**
+ * Limit on consecutive attempts that conflict with their own outside writes. With a shared pool, two in a row happen by
+ * chance.
+ */
 const SELF_CONFLICTS_MAX = 3;
 
 interface OutsideWrite {

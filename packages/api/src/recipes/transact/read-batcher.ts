@@ -1,4 +1,7 @@
-/** Sends the reads of one run of a transaction's function. Reads that begin together, as in `Promise.all()`, share a request. */
+/**
+ * Sends the reads of one run of a transaction's function. Reads that begin together, as in `Promise.all()`, share a
+ * request.
+ */
 import type { MessageInit, RangeRequest } from '@quorate/proto';
 import type { Bounds } from '../../common/bounds.js';
 import { StoreError } from '../../common/errors.js';
@@ -81,7 +84,10 @@ export class ReadBatcher {
   }
 }
 
-/** Whether a read might succeed alone: another read of its request may be forbidden, or all together may be too many or too large. */
+/**
+ * Whether a read might succeed alone: another read of its request may be forbidden, or all together may be too many or
+ * too large.
+ */
 function maySucceedAlone(error: unknown): boolean {
   if (!(error instanceof StoreError) || error.code === 'compacted' || error.refusal === 'RateLimited') return false;
   return error.kind === 'denied' || error.kind === 'invalid' || error.code === 'busy';

@@ -40,7 +40,10 @@ export class ReadSet {
     return this.#reads.revision;
   }
 
-  /** Whether a read has found the revision compacted. The function must then run again, even if it has caught that error. */
+  /**
+   * Whether a read has found the revision compacted. The function must then run again, even if it has caught that
+   * error.
+   */
   get isCompacted(): boolean {
     return this.#reads.isCompacted;
   }
@@ -65,8 +68,9 @@ export class ReadSet {
   }
 
   /**
-   * Adds commit conditions for a `part` of the range `selected`, in which the store had the keys `found`. A comparison over a range sees
-   * only the keys that exist at the commit. It thus notices an insertion, but a deletion shows only in the comparison of that key.
+   * Adds commit conditions for a `part` of the range `selected`, in which the store had the keys `found`. A comparison
+   * over a range sees only the keys that exist at the commit. It thus notices an insertion, but a deletion shows only
+   * in the comparison of that key.
    */
   guardRange(selected: KeySpan, part: KeyRange, found: readonly KeyValue[]): void {
     const condition: Condition = { ...part, target: 'MOD', result: 'LESS', modRevision: this.revision + 1 };
@@ -90,7 +94,10 @@ export class ReadSet {
     return hasKey || [...this.#rangeConditions.values()].some(({ condition }) => overlaps(spanOf(condition), span));
   }
 
-  /** Returns a name for each key and range that was read and that the transaction changes. Transactions that share a name conflict. */
+  /**
+   * Returns a name for each key and range that was read and that the transaction changes. Transactions that share a
+   * name conflict.
+   */
   contendedKeys(isChanged: (span: KeySpan) => boolean): readonly string[] {
     const keys = [...this.#keyConditions.keys()].filter((id) => isChanged({ start: id, end: `${id}\0` }));
     const ranges = Array.from(this.#rangeConditions.values(), ({ selected }) => selected).filter(isChanged);
@@ -124,8 +131,9 @@ export class ReadSet {
   }
 
   /**
-   * A repeated run most likely reads the keys of the previous run, so its first request fetches them all. A function that reads one key
-   * after another would otherwise take so long that a hot key among them always changes before the commit.
+   * A repeated run most likely reads the keys of the previous run, so its first request fetches them all. A function
+   * that reads one key after another would otherwise take so long that a hot key among them always changes before the
+   * commit.
    */
   #prefetch(): void {
     const keys = this.#keysToPrefetch;

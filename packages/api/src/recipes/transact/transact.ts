@@ -1,6 +1,7 @@
 /**
- * Transactions as functions. The function reads at one revision, and its writes are collected. The commit is an ordinary transaction of the
- * store, whose conditions say that nothing read has changed since. It is then as if the whole function had run at the commit's revision.
+ * Transactions as functions. The function reads at one revision, and its writes are collected. The commit is an
+ * ordinary transaction of the store, whose conditions say that nothing read has changed since. It is then as if the
+ * whole function had run at the commit's revision.
  */
 import { checks } from '../../arguments/store-checks.js';
 import { type Bounds, bounded, shareDeadline } from '../../common/bounds.js';
@@ -21,8 +22,9 @@ import { WriteSet } from './write-set.js';
 
 export interface TransactOptions extends CommitOptions {
   /**
-   * Idempotency key. For at least ten minutes after a call has written, every transact() with this id returns that call's result from its
-   * JSON, and does not run its function. The keys play no part, so each step of a request needs an id of its own.
+   * Idempotency key. For at least ten minutes after a call has written, every transact() with this id returns that
+   * call's result from its JSON, and does not run its function. The keys play no part, so each step of a request needs
+   * an id of its own.
    */
   readonly once?: string;
 }
@@ -65,8 +67,8 @@ class TransactCall<Result> implements OptimisticWrite<Result> {
   /** The reads of the last three runs, newest first. The deadline may have cut the newest short. */
   #recentReadSets: readonly ReadSet[] = [];
   /**
-   * The keys under which the `once` marker is stored: here the id itself, treated as a key. The written keys cannot serve, because a second
-   * attempt may write other keys than the first, or none.
+   * The keys under which the `once` marker is stored: here the id itself, treated as a key. The written keys cannot
+   * serve, because a second attempt may write other keys than the first, or none.
    */
   readonly #onceScope: Transaction['scope'];
 
@@ -82,7 +84,8 @@ class TransactCall<Result> implements OptimisticWrite<Result> {
   }
 
   async attempt(mayCommit: (names: readonly string[]) => boolean): Promise<Result | typeof CONFLICT> {
-    // The function reads at the revision of this lookup, so it never sees the writes of an earlier call with its own id.
+    // The function reads at the revision of this lookup, so it never sees the writes of an earlier call with its own
+    // id.
     const { revision, first } = await this.#lookUpOnce();
     if (first !== undefined) return savedResultOf(first) as Result;
     const backend = BasicStore.backendOf(this.#store);
@@ -126,7 +129,10 @@ class TransactCall<Result> implements OptimisticWrite<Result> {
     return new StoreError('conflict', 'rejected', `${message}: ${this.#describeConflict(hotKey)}`);
   }
 
-  /** Explains the conflict. A failed commit does not say which condition was false, so compare the reads of successive attempts. */
+  /**
+   * Explains the conflict. A failed commit does not say which condition was false, so compare the reads of successive
+   * attempts.
+   */
   #describeConflict(hotKey: string | undefined): string {
     const runs = this.#recentReadSets;
     const changed = runs.slice(1).flatMap((earlier, at) => runs[at]?.changedSince(earlier) ?? []);
@@ -165,8 +171,9 @@ class TransactCall<Result> implements OptimisticWrite<Result> {
     try {
       return await BasicStore.writesOf(this.#store).run(transaction, { ...this.#guards, ...this.remaining() });
     } catch (cause) {
-      if (cause instanceof StoreError && cause.outcome === 'unknown' && isOutOfTime(cause, this.remaining()))
+      if (cause instanceof StoreError && cause.outcome === 'unknown' && isOutOfTime(cause, this.remaining())) {
         throw withDetail(cause, OUTCOME_UNKNOWN_ADVICE);
+      }
       if (!isTooLarge(cause)) throw withRefusedKey(cause, transaction.success);
       const size = `it has read ${transaction.compare.length} keys and ranges, and has ${transaction.success.length} writes`;
       const allowed =

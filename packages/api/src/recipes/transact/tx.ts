@@ -1,4 +1,7 @@
-/** The argument of a transaction's function. Its reads combine the store's keys (read-set.ts) with the function's writes (write-set.ts). */
+/**
+ * The argument of a transaction's function. Its reads combine the store's keys (read-set.ts) with the function's writes
+ * (write-set.ts).
+ */
 import { type OptionChecks, toOwnedBytes } from '../../arguments/checks.js';
 import { contains, rangeAfter, spanOf, successorOf } from '../../arguments/key-order.js';
 import {
@@ -38,7 +41,10 @@ export interface TxRangeResult {
   readonly keyValues: readonly KeyValue[];
   /** Whether the range has more keys than the limit. */
   readonly more: boolean;
-  /** Number of keys in the range. Reading it throws if `more` is true, because the transaction guards only the keys that it has read. */
+  /**
+   * Number of keys in the range. Reading it throws if `more` is true, because the transaction guards only the keys that
+   * it has read.
+   */
   readonly count: number;
 }
 
@@ -59,7 +65,10 @@ const TX_PUT_CHECKS: OptionChecks<TxPutOptions> = {
   ttlMs: PUT_CHECKS.ttlMs,
 };
 
-/** Reads and writes within `store.transact()`. get(), getMany(), put() and delete() take keys, or typed values from `store.value()`. */
+/**
+ * Reads and writes within `store.transact()`. get(), getMany(), put() and delete() take keys, or typed values from
+ * `store.value()`.
+ */
 export class Tx {
   readonly #reads: ReadSet;
   readonly #writes: WriteSet;
@@ -87,7 +96,10 @@ export class Tx {
     return tx.#pendingReads === 0;
   }
 
-  /** Throws the error of a failed update. If nobody has awaited a refused debit, the credit would otherwise commit alone. @internal */
+  /**
+   * Throws the error of a failed update. If nobody has awaited a refused debit, the credit would otherwise commit
+   * alone. @internal
+   */
   static checkUpdates(tx: Tx): void {
     if (tx.#failedUpdate !== undefined) throw tx.#failedUpdate.error;
   }
@@ -111,7 +123,10 @@ export class Tx {
     return this.#trackRead(() => this.#getMany(keys, checks.optionsOf('getMany', options, TX_READ_CHECKS)));
   }
 
-  /** Reads a range in the order of its keys. The function runs again if a key is added, changed or deleted in the part that was read. */
+  /**
+   * Reads a range in the order of its keys. The function runs again if a key is added, changed or deleted in the part
+   * that was read.
+   */
   range<Given extends Selecting<Given, TxRangeOptions>>(options?: Given): Promise<TxRangeResult> {
     return this.#trackRead(async () => {
       const checked = checks.optionsOf<TxRangeOptions>('range', options, TX_RANGE_CHECKS);
@@ -129,9 +144,10 @@ export class Tx {
   }
 
   /**
-   * Reads a typed value, writes the result of `change(old)` at the commit, and returns the new value. The key keeps its expiry, unless the
-   * options set another. Updates of one key run in the order of their calls, also in `Promise.all()`. Rejects if the key does not exist
-   * and has no initial value. A failed update fails the transaction, even if the function catches the error.
+   * Reads a typed value, writes the result of `change(old)` at the commit, and returns the new value. The key keeps its
+   * expiry, unless the options set another. Updates of one key run in the order of their calls, also in
+   * `Promise.all()`. Rejects if the key does not exist and has no initial value. A failed update fails the transaction,
+   * even if the function catches the error.
    */
   update<Input, Output, Absent>(
     value: Value<Input, Output, Absent>,
@@ -140,15 +156,17 @@ export class Tx {
   ): Promise<Output> {
     return this.#trackRead(() => {
       const typed = Value.partsOf(value);
-      if (typed === undefined)
+      if (typed === undefined) {
         throw checks.invalidValue('value', value, 'a typed value, such as store.value(key).json()');
+      }
       const make = checks.callback<(old: unknown) => unknown>()('change', change);
       const settings = checks.optionsOf('update', options, TX_PUT_CHECKS);
       checkLifetime(settings);
-      if (this.#updatingKeyId === keyIdOf(typed.key))
+      if (this.#updatingKeyId === keyIdOf(typed.key)) {
         throw invalid(
           `tx.update() of ${textOf(typed.key)} is called inside its own change, and would wait for itself: return the new value`,
         );
+      }
       const run = (): Promise<unknown> =>
         this.#update(typed, make, settings).catch((error: unknown) => {
           this.#failedUpdate ??= { error };
@@ -184,7 +202,10 @@ export class Tx {
     this.#uses.noteDeletion(keyIdOf(bytes));
   }
 
-  /** Adds operations to the commit, such as `op.increment()` or a prepared job. The function cannot read the keys that they change afterwards. */
+  /**
+   * Adds operations to the commit, such as `op.increment()` or a prepared job. The function cannot read the keys that
+   * they change afterwards.
+   */
   do(...operations: readonly Operation[]): void {
     this.#checkOpen();
     this.#writes.add(operations.map(checkedOperation));
@@ -213,7 +234,10 @@ export class Tx {
     return written;
   }
 
-  /** A value that was read and is put back gets the check of update(), so that a schema does not transform a field twice. */
+  /**
+   * A value that was read and is put back gets the check of update(), so that a schema does not transform a field
+   * twice.
+   */
   async #encode(typed: ValueParts, given: unknown): Promise<Uint8Array> {
     const encoding = typed.encode(given);
     if (!(encoding instanceof Promise)) return checks.bytes('value', encoding);
@@ -292,10 +316,11 @@ export class Tx {
   }
 
   #checkOpen(): void {
-    if (this.#hasEnded)
+    if (this.#hasEnded) {
       throw invalid(
         'tx was used after its function had ended, so the commit lacks this call: await all work inside the function',
       );
+    }
   }
 }
 

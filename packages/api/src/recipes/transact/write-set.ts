@@ -30,8 +30,9 @@ export class WriteSet {
     const id = keyIdOf(write.key);
     if (this.#isChangedByOperation(spanOf(write))) throw mixedWriteError(write.key);
     const earlier = write.settings?.keepLease === true ? this.#writes.get(id) : undefined;
-    if (earlier !== undefined && earlier.value === undefined)
+    if (earlier !== undefined && earlier.value === undefined) {
       throw invalid(`keepLease needs a key that exists, and this transaction has deleted ${textOf(write.key)}`);
+    }
     this.#writes.set(id, earlier?.settings === undefined ? write : { ...write, settings: earlier.settings });
   }
 
@@ -64,8 +65,9 @@ export class WriteSet {
   /** Rejects if a schema has refused a value. */
   async operations(): Promise<readonly Operation[]> {
     const own: Operation[] = [];
-    for (const { key, value, settings = {} } of this.#writes.values())
+    for (const { key, value, settings = {} } of this.#writes.values()) {
       own.push(value === undefined ? op.delete(key) : putOf(key, await value, settings));
+    }
     return [...own, ...this.#operations];
   }
 

@@ -111,10 +111,11 @@ test('an invalid completion fails at once and names its key, and a slow onFailur
 test('once holds for a transaction with a prepared job that has no id', async () => {
   await using store = testStore();
   const queue = store.queue('q');
-  for (const _ of [1, 2])
+  for (const _ of [1, 2]) {
     await store
       .txn()
       .do(op.increment('debited', 100), await queue.prepare(1))
       .commit({ once: 'a' });
+  }
   assert.deepEqual([await store.value('debited').json().get(), (await queue.counts()).waiting], [100, 1]);
 });

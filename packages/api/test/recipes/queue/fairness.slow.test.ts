@@ -122,8 +122,9 @@ for (const [place, processOf] of Object.entries(PLACES)) {
       for (const app of apps) void app.queue('long').work(() => wait(app, 60_000));
       await store.clock.advance(1_000);
       const [senders, runs] = [new Set<Store>(), [] as unknown[]];
-      for (const app of apps)
+      for (const app of apps) {
         void app.queue('q').work(({ value }) => runs.push(value) && senders.add(app) && wait(app, 100));
+      }
       await store.clock.advance(10_000);
       await store.queue('q').addMany(many(10, { value: 'mail' }));
       await store.clock.advance(1_000);
@@ -143,8 +144,9 @@ for (const [place, processOf] of Object.entries(PLACES)) {
       const [apps, runs] = [[processOf(store), processOf(store)], [] as unknown[]];
       for (const app of apps) void app.queue('other').work(() => wait(app, 7_000));
       await store.clock.advance(1_000);
-      for (const app of apps)
+      for (const app of apps) {
         void app.queue('q', { rateLimit: { count: 5, perMs: 60_000 } }).work(({ value }) => runs.push(value));
+      }
       await store.clock.advance(80_000);
       assert.ok(runs.includes('suspect'));
     });
@@ -212,10 +214,11 @@ test('an urgent job starts in the first slot that becomes free, whichever holds 
     const store = testStore();
     const runs: unknown[] = [];
     await store.queue('q').addMany(many(10, { value: 'plain' }));
-    for (const ms of durationsMs)
+    for (const ms of durationsMs) {
       void clientOf(store)
         .queue('q')
         .work(({ value }) => runs.push(value) && wait(store, ms));
+    }
     await store.clock.advance(500);
     await store.queue('q').add('urgent', { priority: 1 });
     await store.clock.advance(600);

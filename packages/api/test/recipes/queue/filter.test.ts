@@ -13,8 +13,9 @@ async function keysOf(store: Store, prefix: string, more: MessageInit<RangeReque
 
 test('the filter leaves out the keys whose twin exists now, before the limit applies', async () => {
   const store = testStoreIn('plain');
-  for (const key of ['jobs/a', 'jobs/b', 'jobs/c', 'jobsxa', 'delays/a', 'delays/b'])
+  for (const key of ['jobs/a', 'jobs/b', 'jobs/c', 'jobsxa', 'delays/a', 'delays/b']) {
     await store.kv.put(`app/${key}`, '');
+  }
   const { revision } = await store.kv.delete('app/delays/b');
   assert.deepEqual(await keysOf(store, 'app/delays/'), ['app/jobs/b', 'app/jobs/c', 'app/jobsxa']);
   assert.deepEqual(await keysOf(store, 'app/delays/', { limit: 1 }), ['app/jobs/b']);

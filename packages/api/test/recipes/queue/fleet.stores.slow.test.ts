@@ -16,8 +16,9 @@ for (const kind of STORES.filter(({ mode }) => mode === 'with users')) {
     const values = Array.from({ length: 25 }, (_, value) => value);
     await queue.addMany(values.map((value) => ({ value, id: String(99 - value), group: 'g' })));
     const runs: number[] = [];
-    for (const store of [opened.store, opened.other])
+    for (const store of [opened.store, opened.other]) {
       void store.queue<number>('app/q', options).work(({ value }) => runs.push(value), { parallel: 2 });
+    }
     assert.equal((await queue.finished('80', { deadlineMs: 60_000 }))?.result, 20);
     await waitUntil(async () => !(await opened.store.kv.get('app/q/.queue/behind/79')), 'the next job has its turn');
     const { waiting, done } = await queue.counts();
@@ -46,8 +47,9 @@ test("a member dispatches for a user only while that user may read and write all
   const { root, reach } = opened;
   const bert = await connect({ ...reach, ...(await addUser(root, 'bert', ['own/', 'part/jobs/'])) });
   t.after(() => bert.close().then(() => opened.close()));
-  for (const type of ['read', 'write'] as const)
+  for (const type of ['read', 'write'] as const) {
     await root.client.auth.grantPermission('bert', type, { prefix: `${type}/` });
+  }
   const apply = async (queue: string, client = bert.client, metadata = {}) => {
     const stream = await client.stream(SERVICES['quoratepb.Queue'].Dispatch, { metadata });
     await stream.send({ queue, lease: 1n });

@@ -8,7 +8,10 @@ export function wait(store: Store, delayMs: number): Promise<void> {
   return new Promise((resolve) => void store.clock.after(delayMs, resolve));
 }
 
-/** Returns a process whose workers use the dispatcher in `member`. A response takes a millisecond, and waits while the process is paused. */
+/**
+ * Returns a process whose workers use the dispatcher in `member`. A response takes a millisecond, and waits while the
+ * process is paused.
+ */
 export function clientOf(member: TestStore): TestStore {
   const client = member.another();
   const dispatch: Backend['dispatch'] = (worker, signal) => {

@@ -48,8 +48,9 @@ for (const [place, processOf] of Object.entries(PLACES)) {
 test('a delay and a retry hold a group up, a failed job lets it go on, and retry() joins at the back', async () => {
   await using store = testStore();
   const [queue, runs] = [store.queue('q', { attempts: 2, retryAfterMs: 1_000 }), [] as string[]];
-  for (const id of ['bad', 'removed', 'late', 'last'])
+  for (const id of ['bad', 'removed', 'late', 'last']) {
     await queue.add(1, { id, group: 'g', delayMs: id === 'late' ? 5_000 : 0 });
+  }
   await queue.remove('removed');
   void queue.work((job) => assert.ok(job.group === 'g' && runs.push(job.id) > 2), { parallel: 4 });
   await store.clock.advance(3_000);

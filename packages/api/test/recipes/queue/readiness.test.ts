@@ -1,4 +1,7 @@
-/** Tests the ready jobs of counts() and their age, under a virtual clock: with the dates of revisions, and without them, as at etcd. */
+/**
+ * Tests the ready jobs of counts() and their age, under a virtual clock: with the dates of revisions, and without them,
+ * as at etcd.
+ */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { JobError, type NewJob, type Queue, Store } from '@quorate/api';

@@ -81,8 +81,9 @@ async function completes({ store, other }: Opened, kind: StoreKind): Promise<voi
     { parallel: 32, onFailure: (error, { id }) => (errors[id] = (error as StoreError).code) },
   );
   await waitUntil(async () => {
-    if (kind.name.includes('for tests'))
+    if (kind.name.includes('for tests')) {
       await (store.clock as unknown as { advance(ms: number): Promise<void> }).advance(5);
+    }
     return (
       Object.keys(errors).length === failing.length && (await store.kv.range({ prefix: 'app/work/jobs/' })).count === 0
     );

@@ -92,7 +92,9 @@ test('a hook that throws and an error without text stop no worker', async (t) =>
   await store.close();
 });
 
-/** Starts a process again and again. The job `poison` kills it. Returns the attempts at which the other jobs were done. */
+/**
+ * Starts a process again and again. The job `poison` kills it. Returns the attempts at which the other jobs were done.
+ */
 async function crashLoop(
   store: TestStore,
   names: readonly string[],

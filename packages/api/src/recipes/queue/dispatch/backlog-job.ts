@@ -40,7 +40,10 @@ export class BacklogJob implements RankedJob {
     return this.priorityMarker?.modRevision ?? this.addedRevision;
   }
 
-  /** Revision since which the job is ready. A new dispatcher has seen no requeue, and uses the job's last retry or postponement instead. */
+  /**
+   * Revision since which the job is ready. A new dispatcher has seen no requeue, and uses the job's last retry or
+   * postponement instead.
+   */
   get readyRevision(): number {
     return Math.max(this.rankRevision, this.modRevision, this.postponed?.modRevision ?? 0, this.requeuedRevision);
   }

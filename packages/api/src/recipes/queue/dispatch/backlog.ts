@@ -1,12 +1,13 @@
 /**
- * A copy of a queue's state without the jobs' values: which jobs exist, and which are claimed or delayed. A dispatcher offers jobs from the
- * copy, which lags behind the store.
+ * A copy of a queue's state without the jobs' values: which jobs exist, and which are claimed or delayed. A dispatcher
+ * offers jobs from the copy, which lags behind the store.
  *
- * A job whose delay or claim ends is *requeued* at the back, and so is the next job of a group. That one rule makes the queue fair.
+ * A job whose delay or claim ends is *requeued* at the back, and so is the next job of a group. That one rule makes the
+ * queue fair.
  *
- * The copy holds only the front of a long queue: the waiting jobs ranked before the *load boundary*, and the jobs that have a claim or a
- * crash, or were requeued. The boundary advances when few jobs are ready (pages.ts), and moves back when many are. Any other job is read
- * when an event shows that it may be ready.
+ * The copy holds only the front of a long queue: the waiting jobs ranked before the *load boundary*, and the jobs that
+ * have a claim or a crash, or were requeued. The boundary advances when few jobs are ready (pages.ts), and moves back
+ * when many are. Any other job is read when an event shows that it may be ready.
  */
 import type { JobRevision } from '@quorate/proto';
 import type { CallOptions } from '../../../arguments/call-options.js';
@@ -20,9 +21,14 @@ import { byPriorityAndAge, type Rank, ReadyJobs, wasRequeued } from './ready-job
 
 /** Maximum jobs that are read at a time with their values. */
 const LOOKUPS_MAX = 16;
-/** Maximum pages of requeued jobs in memory, beside the queue's front. Further jobs fall back to the order in which they were added. */
+/**
+ * Maximum pages of requeued jobs in memory, beside the queue's front. Further jobs fall back to the order in which they
+ * were added.
+ */
 const REQUEUED_PAGES_MAX = 5;
-/** Maximum number of remembered releases of group locks. Each is needed only until the group's next job gets the lock. */
+/**
+ * Maximum number of remembered releases of group locks. Each is needed only until the group's next job gets the lock.
+ */
 const LOCK_RELEASES_MAX = 2_000;
 /** The rank before the first job: the load boundary while no page has been read. */
 const QUEUE_START: Rank = { priority: Number.MAX_SAFE_INTEGER, rankRevision: 0 };
@@ -59,7 +65,10 @@ export class Backlog {
   readonly #unloaded = new Set<BacklogJob>();
   /** The revision at which each group's lock was last released, by group prefix, oldest first. */
   readonly #lockReleases = new Map<string, number>();
-  /** The position key that was deleted last. If the same revision writes the group's lock key, that position's job holds the lock. */
+  /**
+   * The position key that was deleted last. If the same revision writes the group's lock key, that position's job holds
+   * the lock.
+   */
   #lastDeletedPosition: KeyState | undefined;
   #changes = noChanges();
   /** True once a job may have no entry. */
@@ -91,7 +100,7 @@ export class Backlog {
     const { revision } = claims;
     const isLong = jobs.count > this.#pageJobs;
     const prefixes = [keys.marker('alone', ''), keys.marker('shared', ''), keys.paused, keys.permits];
-    if (!isLong)
+    if (!isLong) {
       prefixes.push(
         keys.of('jobs', ''),
         keys.of('delays', ''),
@@ -99,14 +108,16 @@ export class Backlog {
         keys.marker('postponed', ''),
         keys.priorities,
       );
+    }
     const [others, groups] = await Promise.all([
       Promise.all(prefixes.map((prefix) => store.kv.range({ prefix, revision, keysOnly: true, ...call }))),
       isLong ? undefined : store.kv.range({ prefix: keys.groups, revision, ...call }),
     ]);
     this.#isPartial = isLong;
     this.#loadBoundary = isLong ? QUEUE_START : undefined;
-    for (const { keyValues } of [claims, ...others])
+    for (const { keyValues } of [claims, ...others]) {
       for (const found of keyValues) this.#applyKey(stateOf(found), true);
+    }
     for (const found of groups?.keyValues ?? []) this.#applyGroupLock(found);
     return this.#takeChanges(revision, undefined);
   }
@@ -142,7 +153,9 @@ export class Backlog {
     return this.#entries.get(id);
   }
 
-  /** Reads a few of the jobs that events have named. Events go on meanwhile, and a job that they change is read again. */
+  /**
+   * Reads a few of the jobs that events have named. Events go on meanwhile, and a job that they change is read again.
+   */
   async lookUp(store: BasicStore, call: CallOptions, onChanges: ChangeListener): Promise<void> {
     const { revision } = this;
     const pages = new PageReader(store, this.#keys, this.#pageJobs, revision, call);
@@ -199,8 +212,9 @@ export class Backlog {
   }
 
   *claimsOf(lease: bigint): Generator<JobRevision> {
-    for (const { id, claim } of this.#entries.values())
+    for (const { id, claim } of this.#entries.values()) {
       if (claim?.lease === lease) yield { id, revision: claim.createRevision };
+    }
   }
 
   /** Stops offering a job until its value changes. */
@@ -244,8 +258,9 @@ export class Backlog {
 
   /** Drops an entry that has no keys left, or that is far from the front. */
   prune(entry: BacklogJob): void {
-    if (entry.isOffered || (entry.claim ?? entry.alone ?? entry.shared) !== undefined || this.#unloaded.has(entry))
+    if (entry.isOffered || (entry.claim ?? entry.alone ?? entry.shared) !== undefined || this.#unloaded.has(entry)) {
       return;
+    }
     if (entry.isLoaded && (entry.addedRevision > 0 || entry.isHeldBack)) {
       const isBeyond = this.#loadBoundary !== undefined && byPriorityAndAge(entry, this.#loadBoundary) >= 0;
       const keepsPosition = wasRequeued(entry) && this.ready.requeuedCount <= this.#requeuedMax;
@@ -263,8 +278,9 @@ export class Backlog {
     const front = ready.filter((entry) => !wasRequeued(entry) || ++requeued > this.#requeuedMax);
     const { priority, rankRevision } = front[this.#pageJobs - 1] as BacklogJob;
     const boundary = { priority, rankRevision: rankRevision + 1 };
-    if (this.#loadBoundary === undefined || byPriorityAndAge(boundary, this.#loadBoundary) < 0)
+    if (this.#loadBoundary === undefined || byPriorityAndAge(boundary, this.#loadBoundary) < 0) {
       this.#loadBoundary = boundary;
+    }
     this.#isPartial = true;
     for (const entry of ready) this.prune(entry);
     this.#readyMax = this.#frontJobs + this.#pageJobs;
@@ -305,8 +321,8 @@ export class Backlog {
     const entry = this.#entryForUpdate(name.id);
     // The revision that adds or deletes a job writes all its other keys too.
     if (name.kind === 'jobs' && (!exists || found.version === 1)) entry.isLoaded = true;
-    // The job's delay or group wait has ended, but its entry never knew of it. A page that was read since may have missed the job's
-    // priority.
+    // The job's delay or group wait has ended, but its entry never knew of it. A page that was read since may have
+    // missed the job's priority.
     const isMissed = name.kind === 'delays' ? !entry.isDelayed : name.kind === 'behind' && !entry.isBlockedByGroup;
     if (isMissed && !exists && entry.addedRevision > 0) entry.isLoaded = false;
     if (!exists && (name.kind === 'delays' || name.kind === 'claims')) entry.requeuedRevision = found.modRevision;
@@ -388,7 +404,10 @@ export class Backlog {
     entry.priority = priority;
   }
 
-  /** Drops the markers of an earlier job with this id. A claim may fail until they are deleted, and that deletion counts as a change. */
+  /**
+   * Drops the markers of an earlier job with this id. A claim may fail until they are deleted, and that deletion counts
+   * as a change.
+   */
   #dropStaleMarkers(entry: BacklogJob): void {
     const { priorityMarker: ranked, addedRevision } = entry;
     if (ranked !== undefined && addedRevision === 0) {
@@ -401,8 +420,9 @@ export class Backlog {
       if (
         marker === undefined ||
         (addedRevision > 0 && (kind === 'postponed' || marker.createRevision >= addedRevision))
-      )
+      ) {
         continue;
+      }
       this.#changes.staleMarkers.push(marker);
       entry[kind] = undefined;
     }

@@ -1,7 +1,7 @@
 /**
- * A dispatcher follows one queue for any number of workers. It runs in a member for that member's clients, and otherwise in the workers'
- * own process (docs/internals/decisions/0043-dispatcher.md). It keeps nothing that the keys do not say, so it may end at any time, and
- * several may serve one queue.
+ * A dispatcher follows one queue for any number of workers. It runs in a member for that member's clients, and
+ * otherwise in the workers' own process (docs/internals/decisions/0043-dispatcher.md). It keeps nothing that the keys
+ * do not say, so it may end at any time, and several may serve one queue.
  */
 import { prefixRange } from '../../../arguments/selection.js';
 import { octets } from '../../../common/octets.js';
@@ -83,7 +83,10 @@ export class Dispatcher {
     if (this.#failure !== undefined) throw this.#failure.error;
   }
 
-  /** Ends the dispatcher. A gap in the history is no error: the workers come back, and a new dispatcher reads the queue again. */
+  /**
+   * Ends the dispatcher. A gap in the history is no error: the workers come back, and a new dispatcher reads the queue
+   * again.
+   */
   readonly fail = (error: unknown): void => {
     if (!this.ended.aborted && !isHistoryGap(error)) this.#failure = { error };
     this.#controller.abort();
@@ -106,9 +109,11 @@ export class Dispatcher {
       const last = events.at(-1);
       if (last !== undefined) await this.#applyChanges(backlog.apply(events, last.keyValue.modRevision));
       if (backlog.hasUnloaded && !this.#isLookingUp) this.#lookUp().catch(this.fail);
-      // The first pages are read once the watch has begun, so that a compaction meanwhile leaves no gap. The events wait for a page.
-      while (backlog.needsMorePages && !signal.aborted)
+      // The first pages are read once the watch has begun, so that a compaction meanwhile leaves no gap. The events
+      // wait for a page.
+      while (backlog.needsMorePages && !signal.aborted) {
         await retryUntilAborted(store, signal, () => backlog.extend(store, { signal }, this.#applyChanges));
+      }
     }
   }
 
@@ -116,8 +121,9 @@ export class Dispatcher {
   async #lookUp(): Promise<void> {
     const [store, backlog, signal] = [this.#store, this.#backlog, this.ended];
     this.#isLookingUp = true;
-    while (backlog.hasUnloaded && !signal.aborted)
+    while (backlog.hasUnloaded && !signal.aborted) {
       await retryUntilAborted(store, signal, () => backlog.lookUp(store, { signal }, this.#applyChanges));
+    }
     this.#isLookingUp = false;
   }
 
@@ -125,8 +131,9 @@ export class Dispatcher {
     const { groups, staleMarkers: leftovers } = changes;
     this.#assigner.applyChanges(changes);
     for (const { groupPrefix, isLocked } of groups) this.#groups.onChange(groupPrefix, isLocked);
-    for (let from = 0; from < leftovers.length; from += DELETIONS_MAX)
+    for (let from = 0; from < leftovers.length; from += DELETIONS_MAX) {
       await this.#deleteStaleMarkers(leftovers.slice(from, from + DELETIONS_MAX));
+    }
   };
 
   /** Deletes marker keys that have outlived their jobs. */

@@ -1,9 +1,11 @@
 /**
- * Lets the jobs of each group run one at a time, in order. A job with a group is added with a `behind` key, which blocks it like a delay,
- * and a *position key* in its group. When the group has no *lock key*, one transaction writes that key and unblocks the first job. The job
- * is then like any other, and its end deletes the lock key, or passes it to the group's next job (job-assigner.ts). keys.ts lists the keys.
+ * Lets the jobs of each group run one at a time, in order. A job with a group is added with a `behind` key, which
+ * blocks it like a delay, and a *position key* in its group. When the group has no *lock key*, one transaction writes
+ * that key and unblocks the first job. The job is then like any other, and its end deletes the lock key, or passes it
+ * to the group's next job (job-assigner.ts). keys.ts lists the keys.
  *
- * New jobs join at the back of their group. A dispatcher that lags is therefore late, but never wrong about which job is first.
+ * New jobs join at the back of their group. A dispatcher that lags is therefore late, but never wrong about which job
+ * is first.
  */
 import type { MessageInit, RangeRequest } from '@quorate/proto';
 import { prefixRange } from '../../../arguments/selection.js';
@@ -34,7 +36,9 @@ const CACHED_GROUPS_MAX = 1_000;
 /** Shortest pause in milliseconds between two scans of all groups, and the pause as a multiple of a scan's duration. */
 const SCAN_PAUSE_MS = 60_000;
 const SCAN_PAUSE_FACTOR = 20;
-/** Milliseconds between checks of a worker whose removed job still holds a group lock, and the maximum number of checks. */
+/**
+ * Milliseconds between checks of a worker whose removed job still holds a group lock, and the maximum number of checks.
+ */
 const RETAINED_LOCK_CHECK_MS = 2_000;
 const RETAINED_LOCK_CHECKS_MAX = 300;
 
@@ -56,7 +60,10 @@ export class Groups {
   #scanFrom: Uint8Array | undefined;
   /** The groups that the scan has found and not yet served, oldest last. */
   #scanned: string[] = [];
-  /** The groups whose lock a removed job still holds, each with the revision of its lock key and the number of checks so far. */
+  /**
+   * The groups whose lock a removed job still holds, each with the revision of its lock key and the number of checks so
+   * far.
+   */
   readonly #retainedLocks = new Map<string, { readonly revision: number; looks: number; isAwaited: boolean }>();
   #isScanDue = true;
   #scanBegunMs = 0;
@@ -90,8 +97,9 @@ export class Groups {
     while (!signal.aborted) {
       if (this.#scanned.length === 0) await retryUntilAborted(store, signal, () => this.#scan());
       const groups = new Set(this.#scanned.splice(-SCANNED_MAX));
-      if (groups.size > 0)
+      if (groups.size > 0) {
         this.#scanPauseMs = Math.max(SCAN_PAUSE_MS, SCAN_PAUSE_FACTOR * (store.clock.nowMs() - this.#scanBegunMs));
+      }
       for (const groupPrefix of this.#changed) {
         this.#changed.delete(groupPrefix);
         if (groups.add(groupPrefix).size === BATCH_MAX) break;
@@ -107,7 +115,8 @@ export class Groups {
   }
 
   /**
-   * An earlier release's remove() deletes a job but not its group lock, and that deletion names no group. Only a scan finds such a lock.
+   * An earlier release's remove() deletes a job but not its group lock, and that deletion names no group. Only a scan
+   * finds such a lock.
    */
   #scanLater(): void {
     const scan = (): void => {
@@ -134,8 +143,9 @@ export class Groups {
       const before = ages.size;
       for (const found of keyValues) {
         const groupPrefix = this.#keys.groupPrefixIn(textOf(found.key));
-        if (groupPrefix !== undefined)
+        if (groupPrefix !== undefined) {
           ages.set(groupPrefix, Math.min(found.modRevision, ages.get(groupPrefix) ?? Infinity));
+        }
       }
       const last = more ? keyValues.at(-1)?.key : undefined;
       key = last && keyAfterPrefix(last, all.key.length);
@@ -145,7 +155,10 @@ export class Groups {
     this.#scanned = [...ages].toSorted(([, one], [, other]) => other - one).map(([groupPrefix]) => groupPrefix);
   }
 
-  /** Unblocks each group's next job. A write whose condition is false needs no retry: onChange() gets the change that made it false. */
+  /**
+   * Unblocks each group's next job. A write whose condition is false needs no retry: onChange() gets the change that
+   * made it false.
+   */
   async #advance(groups: readonly string[]): Promise<void> {
     const steps = (await Promise.all(groups.map((groupPrefix) => this.#advanceOperation(groupPrefix)))).filter(
       (step) => step !== undefined,
@@ -159,7 +172,8 @@ export class Groups {
   }
 
   /**
-   * Returns the write that gives the group lock to the next job, or frees a stale lock. Undefined if the group is empty or its lock in use.
+   * Returns the write that gives the group lock to the next job, or frees a stale lock. Undefined if the group is empty
+   * or its lock in use.
    */
   async #advanceOperation(groupPrefix: string): Promise<Operation | undefined> {
     const keys = this.#keys;
@@ -187,8 +201,9 @@ export class Groups {
     const keys = this.#keys;
     const holder = textOf(lock.value);
     const worker = keys.retainingWorkerIn(holder);
-    if (worker !== undefined)
+    if (worker !== undefined) {
       return (await this.#revisionOf(worker)) !== 0 && this.#scheduleLockCheck(groupPrefix, lock.modRevision);
+    }
     const [job, behind] = await Promise.all([
       this.#revisionOf(keys.of('jobs', holder)),
       this.#revisionOf(keys.behind(holder)),
@@ -197,8 +212,9 @@ export class Groups {
   }
 
   /**
-   * Schedules the next check of a group lock that a removed job holds (removal.ts), because its worker may die. Returns false after the
-   * last check: a worker that never got the response to its claim does not know that it must release the lock.
+   * Schedules the next check of a group lock that a removed job holds (removal.ts), because its worker may die. Returns
+   * false after the last check: a worker that never got the response to its claim does not know that it must release
+   * the lock.
    */
   #scheduleLockCheck(groupPrefix: string, revision: number): boolean {
     const known = this.#retainedLocks.get(groupPrefix);
@@ -214,14 +230,20 @@ export class Groups {
     return ++kept.looks <= RETAINED_LOCK_CHECKS_MAX;
   }
 
-  /** Returns the first job that waits in a group. The reads ask no quorum, and an error means none, because the result is only advice. */
+  /**
+   * Returns the first job that waits in a group. The reads ask no quorum, and an error means none, because the result
+   * is only advice.
+   */
   successorIn(groupPrefix: string): Promise<GroupPosition | undefined> {
     return this.#range({ ...positionRangeOf(groupPrefix), limit: SHORT_GROUP_JOBS_MAX, serializable: true })
       .then((read) => this.#firstOf(groupPrefix, read, true))
       .catch(() => undefined);
   }
 
-  /** Finds a group's first position, given a `read` of a few. The store sorts the group for each page, so a page is a fixed share of it. */
+  /**
+   * Finds a group's first position, given a `read` of a few. The store sorts the group for each page, so a page is a
+   * fixed share of it.
+   */
   async #firstOf(
     groupPrefix: string,
     { keyValues, more, count }: RangeResult,

@@ -1,12 +1,14 @@
 /**
- * Assigns a queue's ready jobs to the workers that ask for them, each job to one worker at a time. offer-table.ts shows an offer's states.
+ * Assigns a queue's ready jobs to the workers that ask for them, each job to one worker at a time. offer-table.ts shows
+ * an offer's states.
  *
- * An *offer* is only advice. The worker writes the claim, which compares everything that the offer relied on. So an offer that is lost,
- * late or wrong costs time, and never an attempt.
+ * An *offer* is only advice. The worker writes the claim, which compares everything that the offer relied on. So an
+ * offer that is lost, late or wrong costs time, and never an attempt.
  *
- * A worker has one *slot* for each job that it may run at a time. Free slots are served first. Busy slots then get a prefetched job
- * (`spare` in the protocol), all of one priority. A prefetched job is withdrawn for an idle worker, for a more urgent job, or because too
- * many jobs have overtaken it. The offer of a group's next job (`successor`) is withdrawn once any other job is ready.
+ * A worker has one *slot* for each job that it may run at a time. Free slots are served first. Busy slots then get a
+ * prefetched job (`spare` in the protocol), all of one priority. A prefetched job is withdrawn for an idle worker, for
+ * a more urgent job, or because too many jobs have overtaken it. The offer of a group's next job (`successor`) is
+ * withdrawn once any other job is ready.
  */
 import type { DispatchRequest, DispatchResponse, MessageInit } from '@quorate/proto';
 import type { BasicStore } from '../../../store/basic-store.js';
@@ -17,9 +19,15 @@ import type { Groups } from './groups.js';
 import { OfferShuffler } from './offer-shuffler.js';
 import { type Offer, type OfferState, OfferTable, reservesJob, type WorkerState } from './offer-table.js';
 
-/** Milliseconds after which an unused offer expires, because its worker may be frozen. The check takes up to half as long again. */
+/**
+ * Milliseconds after which an unused offer expires, because its worker may be frozen. The check takes up to half as
+ * long again.
+ */
 const OFFER_TIMEOUT_MS = 500;
-/** A prefetched job is overdue after this many milliseconds, if all offered jobs could have been claimed OVERDUE_ROUNDS times meanwhile. */
+/**
+ * A prefetched job is overdue after this many milliseconds, if all offered jobs could have been claimed OVERDUE_ROUNDS
+ * times meanwhile.
+ */
 const OVERDUE_MS = 100;
 const OVERDUE_ROUNDS = 2;
 
@@ -46,7 +54,10 @@ export class JobAssigner {
   readonly #byLease = new Map<bigint, WorkerState>();
   /** The workers with free slots, longest waiting first, each with the number of jobs that it waits for. */
   readonly #jobDemand = new Map<WorkerState, number>();
-  /** The workers that want prefetched jobs for their busy slots, longest waiting first, each with the number that it wants. */
+  /**
+   * The workers that want prefetched jobs for their busy slots, longest waiting first, each with the number that it
+   * wants.
+   */
   readonly #prefetchDemand = new Map<WorkerState, number>();
   /** The ready jobs that waited too long while prefetched. They now go only to a worker with a free slot. */
   readonly #overdue = new WeakSet<BacklogJob>();
@@ -127,7 +138,8 @@ export class JobAssigner {
     }
     for (const id of returned) {
       const offer = offers.get(id, worker);
-      // A worker that drains its process to run a declined job alone (crashing-jobs.ts) must still learn that another has claimed the job.
+      // A worker that drains its process to run a declined job alone (crashing-jobs.ts) must still learn that another
+      // has claimed the job.
       if (offer?.state === 'declined') offers.move(offer, 'lapsed');
       else if (offer !== undefined && reservesJob(offer)) offers.end(offer);
     }
@@ -172,7 +184,8 @@ export class JobAssigner {
   }
 
   /**
-   * Offers the next job. Takes another worker's prefetched job if that is more urgent, the only job, or holds the rate limit's last permit.
+   * Offers the next job. Takes another worker's prefetched job if that is more urgent, the only job, or holds the rate
+   * limit's last permit.
    */
   #serve(worker: WorkerState): boolean {
     const next = this.#next(worker);
@@ -240,7 +253,10 @@ export class JobAssigner {
     return true;
   }
 
-  /** Excludes declined jobs, and an unresponsive worker's expired offers. It would get those back whenever the healthy workers are busy. */
+  /**
+   * Excludes declined jobs, and an unresponsive worker's expired offers. It would get those back whenever the healthy
+   * workers are busy.
+   */
   #isEligible(worker: WorkerState, { id }: BacklogJob): boolean {
     const state = this.#offers.get(id, worker)?.state;
     return state !== 'declined' && !(state === 'lapsed' && worker.isUnresponsive);
@@ -250,7 +266,10 @@ export class JobAssigner {
     return this.#backlog.ready.first((job) => this.#isEligible(worker, job));
   }
 
-  /** Returns the first ready job that the worker may get, or after races lost to other dispatchers, another near the front. */
+  /**
+   * Returns the first ready job that the worker may get, or after races lost to other dispatchers, another near the
+   * front.
+   */
   #next(worker: WorkerState): BacklogJob | undefined {
     const first = this.#firstFor(worker);
     const lacksPermit = worker.permits > 0 && this.#offers.permitsOf(worker.periodMs).size >= worker.permits;

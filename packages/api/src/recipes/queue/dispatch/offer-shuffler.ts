@@ -1,6 +1,7 @@
 /**
- * Keeps several dispatchers of one queue from offering the same jobs. After lost races, a dispatcher takes a *batch* of the first ready
- * jobs, and offers them in a random order. It finishes one batch before the next, so only the jobs of one batch overtake each other.
+ * Keeps several dispatchers of one queue from offering the same jobs. After lost races, a dispatcher takes a *batch* of
+ * the first ready jobs, and offers them in a random order. It finishes one batch before the next, so only the jobs of
+ * one batch overtake each other.
  */
 import type { BacklogJob } from './backlog-job.js';
 import { NOT_READY, type ReadyJobs } from './ready-jobs.js';
@@ -20,7 +21,9 @@ export class OfferShuffler {
     this.#random = random;
   }
 
-  /** Takes note of the claim of an offered job. `isLost` says that another dispatcher's worker has written the claim. */
+  /**
+   * Takes note of the claim of an offered job. `isLost` says that another dispatcher's worker has written the claim.
+   */
   onClaim(isLost: boolean, openOffers: number): void {
     this.#batchSize = Math.min(
       isLost ? 2 * this.#batchSize + 1 : Math.max(0, this.#batchSize - 1),

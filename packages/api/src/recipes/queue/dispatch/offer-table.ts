@@ -9,8 +9,9 @@
  *
  *     spare, successor -- taken --> open -- unused for too long --> lapsed <-- returned -- declined <-- declined -- any state
  *
- * An offer in the first three states *holds* its job and a permit, so that no other worker gets them. Such an offer ends when the worker
- * claims or returns the job, or the dispatcher withdraws it. Every offer ends when its job changes or its worker leaves.
+ * An offer in the first three states *holds* its job and a permit, so that no other worker gets them. Such an offer
+ * ends when the worker claims or returns the job, or the dispatcher withdraws it. Every offer ends when its job changes
+ * or its worker leaves.
  */
 import type { DispatchWorker } from '../../../store/backend.js';
 import type { BasicStore } from '../../../store/basic-store.js';
@@ -96,7 +97,9 @@ export class OfferTable {
     return permits;
   }
 
-  /** Makes an offer that reserves its job, replacing the worker's expired one. Returns undefined if no permit is free. */
+  /**
+   * Makes an offer that reserves its job, replacing the worker's expired one. Returns undefined if no permit is free.
+   */
   add(job: BacklogJob, worker: WorkerState, state: OfferState, claimsBefore: number): Offer | undefined {
     const permit = worker.permits === 0 ? 0 : this.permitsOf(worker.periodMs).reserve(worker.permits, job.id);
     if (permit === undefined) return undefined;
@@ -128,8 +131,9 @@ export class OfferTable {
   }
 
   endAllOf(worker: WorkerState): void {
-    for (const offers of Object.values(this.byState))
+    for (const offers of Object.values(this.byState)) {
       for (const offer of offers) if (offer.worker === worker) this.end(offer);
+    }
   }
 
   #release({ job, worker, permit }: Offer): void {

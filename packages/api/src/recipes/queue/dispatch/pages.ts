@@ -1,9 +1,10 @@
 /**
- * Reads a long queue in the order in which its jobs start, one page at a time. The store has no index for that order, and earlier releases
- * would not maintain one. So the store sorts: the marker keys of one priority, or the jobs' own keys for the priority 0.
+ * Reads a long queue in the order in which its jobs start, one page at a time. The store has no index for that order,
+ * and earlier releases would not maintain one. So the store sorts: the marker keys of one priority, or the jobs' own
+ * keys for the priority 0.
  *
- * Quorate leaves out the delayed jobs, those behind others of their group, and those with a negative priority as it sorts. etcd and
- * releases before 0.7.0 ignore that filter, so each page is filtered here too.
+ * Quorate leaves out the delayed jobs, those behind others of their group, and those with a negative priority as it
+ * sorts. etcd and releases before 0.7.0 ignore that filter, so each page is filtered here too.
  */
 import type { MessageInit, RangeRequest } from '@quorate/proto';
 import type { CallOptions } from '../../../arguments/call-options.js';
@@ -17,9 +18,15 @@ import { Extension } from '../../../store/extension.js';
 import { firstKeyValueOf } from '../../results.js';
 import { type KeyState, type QueueKeys, stateOf, unparsedJobIn } from '../keys.js';
 
-/** Deadline of a read in milliseconds. Sorting a long queue may outlast a client's default, and would then be repeated for ever. */
+/**
+ * Deadline of a read in milliseconds. Sorting a long queue may outlast a client's default, and would then be repeated
+ * for ever.
+ */
 export const SORT_DEADLINE_MS = 120_000;
-/** Maximum pages into which a long queue is cut. The store sorts all jobs for each page, so this number bounds the cost of one job. */
+/**
+ * Maximum pages into which a long queue is cut. The store sorts all jobs for each page, so this number bounds the cost
+ * of one job.
+ */
 export const PAGES_MAX = 32;
 /** Maximum keys that one transaction reads. etcd allows 128 operations. */
 const GETS_MAX = 100;
@@ -55,8 +62,9 @@ function mergeExclusions(one: Exclusions, other: Exclusions): Exclusions {
 }
 
 /**
- * The reads of the jobs that one queue had at one revision. They see those jobs as they are now, because a compaction may pass the revision
- * long before the reads end. The events after the revision bring every later job, and repeat every later change.
+ * The reads of the jobs that one queue had at one revision. They see those jobs as they are now, because a compaction
+ * may pass the revision long before the reads end. The events after the revision bring every later job, and repeat
+ * every later change.
  */
 export class PageReader {
   readonly #store: BasicStore;
@@ -106,8 +114,9 @@ export class PageReader {
     const sorted = await this.#sortInStore(priority, from, this.#size, excluded);
     const page = await this.#pageOf(priority, sorted, excluded, priority === 0 && !excludesLower);
     const all = mergeExclusions(delays, markers);
-    if (page.jobs.length > 0 || page.next === undefined || !canExclude || all.count <= SKIPPED_PAGES_MAX * this.#size)
+    if (page.jobs.length > 0 || page.next === undefined || !canExclude || all.count <= SKIPPED_PAGES_MAX * this.#size) {
       return page;
+    }
     return await this.#pageOf(priority, await this.#sortLocally(priority, page.next, all.prefixes), delays, false);
   }
 
@@ -116,7 +125,10 @@ export class PageReader {
     return { prefixes: prefixes.filter((_, at) => counts[at] !== 0), count: counts.reduce((sum, one) => sum + one, 0) };
   }
 
-  /** Reads the keys of one job, except for its claim and its crashes. Only the job's value gives the key of its priority marker. */
+  /**
+   * Reads the keys of one job, except for its claim and its crashes. Only the job's value gives the key of its priority
+   * marker.
+   */
   async job(id: string): Promise<readonly KeyState[]> {
     const keys = this.#keys;
     const job = await this.#store.kv.get(keys.of('jobs', id), this.#call);
@@ -162,7 +174,10 @@ export class PageReader {
     };
   }
 
-  /** Returns the ids of the jobs with a negative priority that were added between two revisions. Higher priorities are already loaded. */
+  /**
+   * Returns the ids of the jobs with a negative priority that were added between two revisions. Higher priorities are
+   * already loaded.
+   */
   async #lowerBetween(minModRevision: number, maxModRevision: number): Promise<ReadonlySet<string | undefined>> {
     const range = prefixRange(octets(`${this.#keys.priorities}-`));
     const { keyValues } = await this.#range({ ...range, minModRevision, maxModRevision });
@@ -189,7 +204,10 @@ export class PageReader {
     return { found: keyValues.map(stateOf), more };
   }
 
-  /** Like #sortInStore(), but sorts in this process, and leaves out each job whose id is also found below an `excluded` prefix. */
+  /**
+   * Like #sortInStore(), but sorts in this process, and leaves out each job whose id is also found below an `excluded`
+   * prefix.
+   */
   async #sortLocally(priority: number, from: number, excluded: readonly string[]): Promise<SortedKeys> {
     const others = excluded.map((prefix) => ({ ids: this.#ids(prefix), id: '' as string | undefined }));
     let [found, more] = [[] as KeyState[], false];

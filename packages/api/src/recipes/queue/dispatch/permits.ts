@@ -1,6 +1,7 @@
 /**
- * The permits of a queue's rate limit, as a dispatcher sees them. A limit of `count` jobs has the permits 1 to `count`. Each claim takes a
- * free one by writing its key, which expires after `perMs`. So the store keeps the limit, however many dispatchers there are.
+ * The permits of a queue's rate limit, as a dispatcher sees them. A limit of `count` jobs has the permits 1 to `count`.
+ * Each claim takes a free one by writing its key, which expires after `perMs`. So the store keeps the limit, however
+ * many dispatchers there are.
  */
 
 export class Permits {
@@ -25,7 +26,9 @@ export class Permits {
     return isTaken ? this.#offered.get(permit) : undefined;
   }
 
-  /** Sets a free permit aside for a job. Permits expire in the order in which they were taken, so the search is short. */
+  /**
+   * Sets a free permit aside for a job. Permits expire in the order in which they were taken, so the search is short.
+   */
   reserve(count: number, id: string): number | undefined {
     if (this.size >= count) return undefined;
     do this.#last = (this.#last % count) + 1;

@@ -1,4 +1,7 @@
-/** The jobs that are ready to run, as a binary heap: the highest priority first, and within a priority the job that has been ready for longest. */
+/**
+ * The jobs that are ready to run, as a binary heap: the highest priority first, and within a priority the job that has
+ * been ready for longest.
+ */
 import { Heap } from '@quorate/common/heap';
 
 /** A job's position in the order in which the store can sort a queue. */
