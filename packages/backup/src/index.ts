@@ -1,4 +1,7 @@
-/** Continuous backup: buckets, file formats, uploads, restores and retention. Only a member with a backup loads this entry point. */
+/**
+ * Continuous backup: buckets, file formats, uploads, restores and retention. Only a member with a backup loads this
+ * entry point.
+ */
 
 export { DirectoryBucket } from './bucket/directory-bucket.js';
 export { MemoryBucket } from './bucket/memory-bucket.js';

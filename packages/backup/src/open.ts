@@ -22,9 +22,14 @@ import { Archive } from './format/archive.js';
 import { type BackupKey, parseKeys } from './format/keys.js';
 
 export interface OpenArchiveOptions {
-  /** True to treat a missing directory as an unreadable bucket, and not as an empty one. Its disk may not be mounted. */
+  /**
+   * True to treat a missing directory as an unreadable bucket, and not as an empty one. Its disk may not be mounted.
+   */
   readonly mustExist?: boolean;
-  /** For a `file://` URL: makes requests fail if an unused directory, or an older copy, has replaced the backup directory. */
+  /**
+   * For a `file://` URL: makes requests fail if an unused directory, or an older copy, has replaced the backup
+   * directory.
+   */
   readonly lastGeneration?: LastGeneration;
   /** The source of Amazon's variables. The default is the process's environment. */
   readonly env?: Environment;
@@ -48,7 +53,9 @@ async function readCaFile(name: string): Promise<string> {
   }
 }
 
-/** Files are read at once. A role's service is not asked yet, because its outage must not keep a member from starting. */
+/**
+ * Files are read at once. A role's service is not asked yet, because its outage must not keep a member from starting.
+ */
 async function openCredentials(
   s3: S3Settings,
   env: Environment,
@@ -58,10 +65,11 @@ async function openCredentials(
   const named = credentialSource(s3, env, warnIdentity);
   const role =
     named === undefined ? (await import('./bucket/role-credentials.js')).roleCredentials(env, ca) : undefined;
-  if (role !== undefined && env['AWS_PROFILE'])
+  if (role !== undefined && env['AWS_PROFILE']) {
     warnIdentity(
       `the role ${env['AWS_ROLE_ARN'] ?? 'of the container'} takes precedence over AWS_PROFILE; set only one`,
     );
+  }
   if (role !== undefined) return role;
   const credentials = named ?? defaultCredentials(env, warnIdentity);
   await credentials();
@@ -87,7 +95,10 @@ async function openBucket(
   return new S3Bucket(location, { credentials, ca });
 }
 
-/** Reads the files that the settings name, and rejects with an `invalid-setting` if one is unusable. It does not contact the bucket. */
+/**
+ * Reads the files that the settings name, and rejects with an `invalid-setting` if one is unusable. It does not contact
+ * the bucket.
+ */
 export async function openArchive(target: BackupTarget, options: OpenArchiveOptions = {}): Promise<Archive> {
   const archive = new Archive({ bucket: await openBucket(target, options), keys: await readKeyFile(target.keyFile) });
   return options.waiting === undefined ? archive : archive.withRetries(RETRY_POLICY, systemRetryHooks(options.waiting));

@@ -1,4 +1,7 @@
-/** Removes what no restore needs any more: old files of a cluster's own timeline, and whole timelines that have been replaced. */
+/**
+ * Removes what no restore needs any more: old files of a cluster's own timeline, and whole timelines that have been
+ * replaced.
+ */
 import { ArchiveError, BucketError } from './common/errors.js';
 import { type Moment, momentOf } from './common/moment.js';
 import { mapInParallel } from './common/prefetch.js';
@@ -43,16 +46,22 @@ export interface RetentionPlan {
 }
 
 export interface RetentionOptions extends RetentionPeriod {
-  /** The caller's writer id. Its unfinished full backups are deleted once a later one is usable. Another writer may still be uploading. */
+  /**
+   * The caller's writer id. Its unfinished full backups are deleted once a later one is usable. Another writer may
+   * still be uploading.
+   */
   readonly writer?: string;
   /**
-   * Cap on the milliseconds counted between two full backups, or after the newest. A clock that jumps ahead ages the files by no more than
-   * this.
+   * Cap on the milliseconds counted between two full backups, or after the newest. A clock that jumps ahead ages the
+   * files by no more than this.
    */
   readonly stepMsMax?: number;
 }
 
-/** Returns the oldest full backup to keep: the newest one from before the retention period that leaves at least FULL_BACKUPS_MIN. */
+/**
+ * Returns the oldest full backup to keep: the newest one from before the retention period that leaves at least
+ * FULL_BACKUPS_MIN.
+ */
 function oldestBackupToKeep(
   usable: readonly UsableFullBackup[],
   { nowMs, keepMs, stepMsMax = Infinity }: RetentionOptions,
@@ -68,12 +77,13 @@ function oldestBackupToKeep(
 }
 
 /**
- * Keeps the newest usable full backup before the retention period, everything after that full backup, and always two usable full backups. A
- * suspect full backup does not count.
+ * Keeps the newest usable full backup before the retention period, everything after that full backup, and always two
+ * usable full backups. A suspect full backup does not count.
  */
 export function planRetention(fulls: readonly FullBackup[], window: RetentionOptions): RetentionPlan {
   const usable = fulls.filter(isUsable);
-  // A cluster on cloned disks may have higher indexes. Its full backup must not cause the deletion of a more recent one of the original.
+  // A cluster on cloned disks may have higher indexes. Its full backup must not cause the deletion of a more recent one
+  // of the original.
   const replacesLater = (full: UsableFullBackup): boolean =>
     usable.some(({ index, record }) => index < full.index && record.timeMs > full.record.timeMs);
   // Every full backup after an unresolved mismatch may have the same wrong state, and only an operator can decide.
@@ -87,13 +97,17 @@ export function planRetention(fulls: readonly FullBackup[], window: RetentionOpt
   const oldest = base ?? usable[0];
   return {
     fulls: fulls.filter((full) => full.index < (base?.index ?? 0) || isAbandoned(full)),
-    // The log file that ends at the oldest kept full backup stays, because an idle cluster's next leader continues from that file.
+    // The log file that ends at the oldest kept full backup stays, because an idle cluster's next leader continues from
+    // that file.
     logsThrough: Math.max(0, (base?.index ?? 0) - 1),
     earliest: oldest && momentOf(oldest.record),
   };
 }
 
-/** Rejects unless the files that the plan keeps can restore both the latest moment and the oldest full backup, which is downloaded. */
+/**
+ * Rejects unless the files that the plan keeps can restore both the latest moment and the oldest full backup, which is
+ * downloaded.
+ */
 export async function verifyRetentionPlan(
   archive: Archive,
   id: string,
@@ -103,16 +117,19 @@ export async function verifyRetentionPlan(
 ): Promise<void> {
   if (!plan.fulls.some(isFinished)) return;
   requireDecryptable(plan.fulls);
-  // The whole log is listed to detect a second cluster on this timeline, because the full backup that stays could be that cluster's.
+  // The whole log is listed to detect a second cluster on this timeline, because the full backup that stays could be
+  // that cluster's.
   const timeline = await listSingleTimeline(archive, id, signal);
   const fulls = timeline.fulls.filter(({ name }) => !plan.fulls.some((full) => full.name === name));
   const { highestRevision } = timeline;
   const remaining = { url: archive.bucket.url, timelines: [{ ...timeline, fulls }], highestRevision };
   const oldest = fulls.filter((one) => isUsable(one) && one.index === plan.earliest?.index);
-  if (timeline.fulls.some((one) => hasUnresolvedMismatch(one) && one.index <= (plan.earliest?.index ?? 0)))
+  if (timeline.fulls.some((one) => hasUnresolvedMismatch(one) && one.index <= (plan.earliest?.index ?? 0))) {
     throw new ArchiveError('ambiguous', 'a full backup has come into dispute');
+  }
   if (oldest.length === 0) throw new ArchiveError('missing', 'the oldest full backup that was to stay has vanished');
-  // The plan may have missed that a clone of the cluster could have written this backup, because only the whole log shows that.
+  // The plan may have missed that a clone of the cluster could have written this backup, because only the whole log
+  // shows that.
   const full = oldest.find((one) => !isSuspect(one))?.name;
   if (full === undefined) throw new ArchiveError('ambiguous', 'the oldest full backup that was to stay is in doubt');
   await requireRestorable(archive, remaining, { depth: 'listed', signal });
@@ -120,8 +137,8 @@ export async function verifyRetentionPlan(
 }
 
 /**
- * Refuses to delete backups that the keys cannot decrypt. The key file may have been replaced by mistake, and the right key may still
- * exist.
+ * Refuses to delete backups that the keys cannot decrypt. The key file may have been replaced by mistake, and the right
+ * key may still exist.
  */
 function requireDecryptable(deleted: readonly FullBackup[]): void {
   const unread = deleted.find(({ problem }) => problem?.kind === 'wrong-key')?.problem;
@@ -153,8 +170,9 @@ class FileDeleter {
       await this.#archive.bucket.delete(name, signal);
       this.count++;
     };
-    for (let at = 0; at < names.length; at += PARALLEL_DELETIONS_MAX)
+    for (let at = 0; at < names.length; at += PARALLEL_DELETIONS_MAX) {
       await mapInParallel(names.slice(at, at + PARALLEL_DELETIONS_MAX), remove, this.#signal);
+    }
   }
 
   /** Deletes the manifest first, so that no restore chooses a full backup that has lost parts. */
@@ -174,8 +192,9 @@ class FileDeleter {
   }
 
   async deleteFolder(folder: string): Promise<void> {
-    for await (const page of this.#archive.bucket.list(folder, '', this.#signal))
+    for await (const page of this.#archive.bucket.list(folder, '', this.#signal)) {
       await this.deleteFiles(page.map(({ name }) => name));
+    }
   }
 }
 
@@ -185,7 +204,10 @@ export interface RetentionResult {
   readonly refused: BucketError | undefined;
 }
 
-/** Deletes full backups before log files, so that every full backup that is left still has its log, wherever the clean-up stops. */
+/**
+ * Deletes full backups before log files, so that every full backup that is left still has its log, wherever the
+ * clean-up stops.
+ */
 export async function applyRetention(
   archive: Archive,
   timeline: string,
@@ -195,9 +217,11 @@ export async function applyRetention(
   const deleter = new FileDeleter(archive, signal);
   try {
     for (const full of plan.fulls) {
-      // A backup that looks unfinished is checked again: the listing may have missed its manifest, as when the disk was briefly unmounted.
-      if (isFinished(full) || !(await archive.bucket.has(manifestName(full), signal)))
+      // A backup that looks unfinished is checked again: the listing may have missed its manifest, as when the disk was
+      // briefly unmounted.
+      if (isFinished(full) || !(await archive.bucket.has(manifestName(full), signal))) {
         await deleter.deleteFullBackup(full);
+      }
     }
     if (plan.logsThrough > 0) await deleter.deleteLogFiles(timeline, plan.logsThrough);
   } catch (error) {
@@ -212,20 +236,24 @@ export function withoutTimelines(catalog: Catalog, ids: readonly string[]): Cata
   return { ...catalog, timelines: catalog.timelines.filter(({ id }) => !ids.includes(id)) };
 }
 
-/** Returns the timelines that have a descendant with a full backup before `startMs`, and no ancestor that stays. Ancestors come first. */
+/**
+ * Returns the timelines that have a descendant with a full backup before `startMs`, and no ancestor that stays.
+ * Ancestors come first.
+ */
 function timelinesReplacedBefore(catalog: Catalog, startMs: number): string[] {
   const replaced = new Set(
     catalog.timelines
       .filter(({ earliest }) => earliest !== undefined && earliest.timeMs <= startMs)
       .flatMap((timeline) => ancestorsOf(catalog, timeline)),
   );
-  // A timeline's own cluster may still be alive, and a child that began inside the retention period finds its earlier moments in its
-  // parent.
+  // A timeline's own cluster may still be alive, and a child that began inside the retention period finds its earlier
+  // moments in its parent.
   const isInUse = ({ id, latest, fulls }: Timeline): boolean =>
     [latest, ...fulls.map(({ record }) => record)].some((moment) => moment !== undefined && moment.timeMs > startMs) ||
     catalog.timelines.some(({ record }) => record?.parent?.timeline === id && record.timeMs > startMs);
   for (const timeline of replaced) if (isInUse(timeline)) replaced.delete(timeline);
-  // A timeline goes only with all its ancestors. An ancestor that stayed would otherwise look unrelated to the later timelines.
+  // A timeline goes only with all its ancestors. An ancestor that stayed would otherwise look unrelated to the later
+  // timelines.
   return [...replaced]
     .map((timeline) => ({ id: timeline.id, ancestors: ancestorsOf(catalog, timeline) }))
     .filter(({ ancestors }) => ancestors.every((ancestor) => replaced.has(ancestor)))
@@ -234,9 +262,9 @@ function timelinesReplacedBefore(catalog: Catalog, startMs: number): string[] {
 }
 
 /**
- * Returns the timelines that no moment of the retention period needs, ancestors first. Rejects unless they are certainly replaced, and the
- * remaining files restore both the start of the retention period and the latest moment. A longer `keepMs` that a leader has recorded in the
- * bucket prevails.
+ * Returns the timelines that no moment of the retention period needs, ancestors first. Rejects unless they are
+ * certainly replaced, and the remaining files restore both the start of the retention period and the latest moment. A
+ * longer `keepMs` that a leader has recorded in the bucket prevails.
  */
 export async function planPrune(
   archive: Archive,
@@ -247,14 +275,17 @@ export async function planPrune(
   const startMs = nowMs - Math.max(keepMs, ...catalog.timelines.map(({ notes }) => longestKeepMs(notes.ends)));
   const ids = timelinesReplacedBefore(catalog, startMs);
   if (ids.length === 0) return ids;
-  // This check uses all timelines, because the deletion could otherwise hide an ambiguity that the operator must resolve.
-  for (const { parent, problem } of droppedEntryWarnings(catalog, chooseTimeline(catalog)))
+  // This check uses all timelines, because the deletion could otherwise hide an ambiguity that the operator must
+  // resolve.
+  for (const { parent, problem } of droppedEntryWarnings(catalog, chooseTimeline(catalog))) {
     if (ids.includes(parent)) throw new ArchiveError('ambiguous', problem, { choices: [parent] });
+  }
   requireDecryptable(catalog.timelines.flatMap(({ id, fulls }) => (ids.includes(id) ? fulls : [])));
   const remaining = withoutTimelines(catalog, ids);
   const latest = await requireRestorable(archive, remaining, { depth: 'read', checkState });
   const { reader } = await checkRestorable(archive, catalog, { depth: 'listed' });
-  // If the current backup may hold wrong data, an earlier timeline may have the only correct state, or the only evidence.
+  // If the current backup may hold wrong data, an earlier timeline may have the only correct state, or the only
+  // evidence.
   const [caveat] = reader?.caveats ?? [];
   if (caveat !== undefined) throw new ArchiveError('ambiguous', caveat, { choices: ids });
   const fulls = remaining.timelines.flatMap((timeline) => timeline.fulls.filter(isUsable));
@@ -265,7 +296,10 @@ export async function planPrune(
   return ids;
 }
 
-/** Deletes a whole timeline, and returns the number of its files. The record goes last, so an interrupted deletion can be repeated. */
+/**
+ * Deletes a whole timeline, and returns the number of its files. The record goes last, so an interrupted deletion can
+ * be repeated.
+ */
 export async function deleteTimeline(archive: Archive, timeline: string, signal?: AbortSignal): Promise<number> {
   const deleter = new FileDeleter(archive, signal);
   for (const full of await listFullBackups(archive, timeline, signal)) await deleter.deleteFullBackup(full);

@@ -73,8 +73,9 @@ test('a bare mount point is neither written to nor taken for empty, until its di
   renameSync(root, `${root}-disk`);
   mkdirSync(root);
   const expected = { kind: 'no-bucket', message: /no longer the one with the backup: mount its disk/ };
-  for (const request of [() => bucket.put('b', Uint8Array.of(1)), () => bucket.has('a'), () => namesIn(bucket)])
+  for (const request of [() => bucket.put('b', Uint8Array.of(1)), () => bucket.has('a'), () => namesIn(bucket)]) {
     await assert.rejects(request, expected);
+  }
   assert.deepEqual(readdirSync(root), []);
   renameSync(root, `${root}-bare`);
   renameSync(`${root}-disk`, root);

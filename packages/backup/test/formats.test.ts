@@ -76,8 +76,9 @@ test('with a key, no value and no hash of a value is in the bucket', async () =>
     await writer.log(2, 2);
     const all = Buffer.concat([...bucket.files.values()]);
     assert.equal(all.includes('secret'), keys.length === 0);
-    if (keys.length > 0)
+    if (keys.length > 0) {
       assert.ok(![hash, Buffer.from(hash, 'hex'), Buffer.alloc(32, 1)].some((one) => all.includes(one)));
+    }
   }
 });
 
@@ -153,8 +154,9 @@ const nameOf = (last: string, first: string): string =>
 
 test('names with impossible ranges are not log files', () => {
   assert.deepEqual(parseLogName(nameOf('2', '1')), REF);
-  for (const one of [nameOf('1', '2'), nameOf('1', '0'), nameOf('9'.repeat(16), '1'), `${nameOf('2', '1')}.tmp`])
+  for (const one of [nameOf('1', '2'), nameOf('1', '0'), nameOf('9'.repeat(16), '1'), `${nameOf('2', '1')}.tmp`]) {
     assert.equal(parseLogName(one), undefined);
+  }
 });
 
 test('only the latest rehearsal is kept, unless the bucket is locked', async () => {

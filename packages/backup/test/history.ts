@@ -99,11 +99,14 @@ export async function restore(
   for await (const bytes of reading.state()) state += Buffer.from(bytes).toString();
   const texts: string[] = [];
   for await (const { entries } of reading.log()) {
-    for (const { index, data } of entries)
-      if (index !== reading.full.index + texts.push(Buffer.from(data).toString()))
+    for (const { index, data } of entries) {
+      if (index !== reading.full.index + texts.push(Buffer.from(data).toString())) {
         throw new Error(`entry ${index} is out of order`);
+      }
+    }
   }
-  if (reading.reached.index !== reading.full.index + texts.length)
+  if (reading.reached.index !== reading.full.index + texts.length) {
     throw new Error('the last mark is not at the last entry');
+  }
   return { reading, state, texts, span: [reading.full.index, reading.reached.index] };
 }

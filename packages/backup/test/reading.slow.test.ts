@@ -68,8 +68,9 @@ describe('targets', () => {
     });
     assert.equal((await restore(archive, at(51))).reading.isPastEnd, true);
     assert.equal((await restore(archive, at(49.5))).reading.isPastEnd, false);
-    for (const options of [{ timeline: id('9') }, { writers: [id('9')] }, { full: `${id('1')}/full/other` }])
+    for (const options of [{ timeline: id('9') }, { writers: [id('9')] }, { full: `${id('1')}/full/other` }]) {
       await assert.rejects(restore(archive, LATEST, options), { kind: 'out-of-range' });
+    }
   });
 
   test("times do not go back when a new leader's clock is behind", async () => {
@@ -92,8 +93,9 @@ describe('lost and damaged files', () => {
       lastGood: momentAt(30),
       message: /entries 31 to 40; the last good moment is/,
     };
-    for (const target of [LATEST, at(30.5), at(45), { kind: 'revision', revision: 62 } as const])
+    for (const target of [LATEST, at(30.5), at(45), { kind: 'revision', revision: 62 } as const]) {
       await assert.rejects(restore(archive, target), expected);
+    }
     assert.deepEqual((await restore(archive, at(30))).span, [25, 30]);
     const [timeline] = (await readCatalog(archive)).timelines;
     assert.deepEqual(
@@ -242,8 +244,9 @@ describe('two writers', () => {
 describe('long logs', () => {
   test('the catalog sums up thousands of files without reading them', async () => {
     const { archive, bucket, writer } = await backup();
-    for (const index of range(51, 4999))
+    for (const index of range(51, 4999)) {
       bucket.files.set(logName({ timeline: id('1'), writer: id('a'), first: index, last: index }), Uint8Array.of(0));
+    }
     for (const index of [1000, 2000, 3000, 4999]) await writer.full(index);
     await writer.log(5000, 5001);
     const [timeline] = (await readCatalog(archive)).timelines;

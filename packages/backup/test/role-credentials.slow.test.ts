@@ -1,4 +1,7 @@
-/** The sources of credentials that no setting names. One mock on loopback plays every service, and no test sees the process's variables. */
+/**
+ * The sources of credentials that no setting names. One mock on loopback plays every service, and no test sees the
+ * process's variables.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -91,8 +94,9 @@ test('a key comes before a role, and the default file after it', async (t) => {
   await assert.rejects(open({ HOME: home }), /S3 needs credentials/);
   mkdirSync(path.join(home, '.aws'));
   writeFileSync(path.join(home, '.aws', 'credentials'), '[default]\naws_access_key_id=file\naws_secret_access_key=x');
-  for (const env of [{ ...agent, AWS_ACCESS_KEY_ID: 'variable', AWS_SECRET_ACCESS_KEY: 'x' }, agent, {}])
+  for (const env of [{ ...agent, AWS_ACCESS_KEY_ID: 'variable', AWS_SECRET_ACCESS_KEY: 'x' }, agent, {}]) {
     await (await open({ ...env, HOME: home })).put('a', Uint8Array.of(1));
+  }
   assert.deepEqual(state.keys, ['variable undefined', 'key1 session', 'file undefined']);
 });
 
@@ -108,8 +112,9 @@ test('a named profile is never replaced by another', async (t) => {
 test("an env file's key serves, unless the environment names credentials", async (t) => {
   const { state, open, agent } = await mock(t);
   const variables = { AWS_ACCESS_KEY_ID: 'file', AWS_SECRET_ACCESS_KEY: 'x', AWS_SESSION_TOKEN: 'of-file' };
-  for (const env of [{}, { AWS_ACCESS_KEY_ID: 'variable', AWS_SECRET_ACCESS_KEY: 'y' }, agent])
+  for (const env of [{}, { AWS_ACCESS_KEY_ID: 'variable', AWS_SECRET_ACCESS_KEY: 'y' }, agent]) {
     await (await open(env, { variables })).put('a', Uint8Array.of(1));
+  }
   assert.deepEqual(state.keys, ['file of-file', 'variable undefined', 'key1 session']);
 });
 
@@ -119,8 +124,9 @@ test('a role without a whole address is an invalid setting', () => {
     [{ AWS_WEB_IDENTITY_TOKEN_FILE: 'file', AWS_ROLE_ARN: 'arn:role' }, /needs AWS_ENDPOINT_URL_STS/],
     [{ AWS_CONTAINER_CREDENTIALS_RELATIVE_URI: '/path' }, /names no host/],
     [{ AWS_CONTAINER_CREDENTIALS_FULL_URI: '/path' }, /must be an HTTP URL/],
-  ] as const)
+  ] as const) {
     assert.throws(() => roleCredentials(env), { kind: 'invalid-setting', message });
+  }
 });
 
 const section = (name: string, id: string): string =>

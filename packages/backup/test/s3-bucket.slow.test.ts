@@ -104,8 +104,9 @@ test('a listing in another order is read whole and sorted, or fails if names hav
 
 test('no other response passes for a short listing, a missing file or a stored one', async (t) => {
   const endless = page([], '<IsTruncated>true</IsTruncated><NextContinuationToken>t</NextContinuationToken>');
-  for (const one of [reply(200, '<html></html>'), page(['1'], '<IsTruncated>true</IsTruncated>'), endless])
+  for (const one of [reply(200, '<html></html>'), page(['1'], '<IsTruncated>true</IsTruncated>'), endless]) {
     await assert.rejects(namesIn((await scripted(t, [one])).bucket), /not a listing of S3/);
+  }
   await assert.rejects(
     (await scripted(t, [reply(404, 'Not Found')])).bucket.get('a', 1),
     /status 404: check the endpoint/,

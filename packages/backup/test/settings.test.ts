@@ -51,13 +51,15 @@ test('a mistaken URL or endpoint is refused, and not repeated', () => {
     'file://host/a',
     'file:///a%2Fb',
     'file:///a%00',
-  ])
+  ]) {
     assert.throws(() => addressOf(url), REFUSED, url);
+  }
   const endpoints = ['s3.example.org', 'ftp://a', 'https://id:hunter2@a', 'https://a?hunter2'].map((endpoint) => ({
     endpoint,
   }));
-  for (const s3 of [...endpoints, { region: 'a/b' }, { endpoint: 'http://127.0.0.1', addressing: 'host' } as const])
+  for (const s3 of [...endpoints, { region: 'a/b' }, { endpoint: 'http://127.0.0.1', addressing: 'host' } as const]) {
     assert.throws(() => addressOf('s3://b/p', s3), REFUSED);
+  }
   assert.throws(() => checkBackupTarget({ url: 's3://b/p' }, {}), /needs a key file, or 'none'/);
 });
 
@@ -71,15 +73,17 @@ test('a credentials file may be a profile, variables or JSON', () => {
     'export AWS_ACCESS_KEY_ID="id"\nAWS_SECRET_ACCESS_KEY=\'a/b+c=\'\nAWS_SESSION_TOKEN=t',
     JSON.stringify(expected),
     '{"Credentials": {"AccessKeyId": "id", "SecretAccessKey": "a/b+c=", "SessionToken": "t"}}',
-  ])
+  ]) {
     assert.deepEqual(parseCredentials(text, 'file', 'default'), expected);
+  }
   for (const text of [
     'hunter2',
     '{"a": hunter2',
     `[a]\n${profile}[b]\n${profile}`,
     '{"AccessKeyId": "hunter2\\n", "SecretAccessKey": "x"}',
-  ])
+  ]) {
     assert.throws(() => parseCredentials(text, 'file', 'default'), REFUSED);
+  }
 });
 
 test("settings come before Amazon's variables and are never mixed with them, and nothing else is asked", async () => {
@@ -99,10 +103,11 @@ test('a key file may be UTF-16, and a key in the place of its path is not repeat
   writeFileSync(file, `\ufeff${SECRET.toString('hex')}\r\n`, 'utf16le');
   assert.equal((await readKeyFile(file)).length, 1);
   assert.deepEqual(await readKeyFile('none'), []);
-  for (const secret of [SECRET.toString('hex'), SECRET.toString('base64'), Buffer.alloc(32, 255).toString('base64')])
+  for (const secret of [SECRET.toString('hex'), SECRET.toString('base64'), Buffer.alloc(32, 255).toString('base64')]) {
     await assert.rejects(readKeyFile(secret), {
       message: 'the key file (its path looks like a key) cannot be read: ENOENT',
     });
+  }
 });
 
 test('a key file has keys in hexadecimal or base64, and comments', () => {

@@ -46,8 +46,9 @@ async function withChild(): Promise<ReturnType<typeof inMemory> & { readonly par
 
 test('only a prefix without timelines is empty', async () => {
   const { archive, bucket } = inMemory();
-  for (const name of ['README', '0/x', 'other/timelines/x.json', 'timelines/notes'])
+  for (const name of ['README', '0/x', 'other/timelines/x.json', 'timelines/notes']) {
     await bucket.put(name, Uint8Array.of(1));
+  }
   await assert.rejects(restore(archive), { kind: 'empty' });
   const full = await new Writer(archive).full(1, false);
   await assert.rejects(restore(archive), { kind: 'missing', file: `${full}/done`, message: /no good moment/ });
@@ -167,8 +168,9 @@ test('pruning stops at damage in any file that the start of the window or the la
 test('a child that nobody chose needs a choice, and does not let its parent be pruned', async () => {
   const { archive } = await withChild();
   await recordAutoBranch(archive, id('1'), id('2'));
-  for (const asked of [restore, prunedLongAfter])
+  for (const asked of [restore, prunedLongAfter]) {
     await assert.rejects(asked(archive), { kind: 'ambiguous', choices: [id('1'), id('2')] });
+  }
 });
 
 test('refused files of a replaced timeline stop neither a restore nor the deletion of that timeline', async () => {
@@ -454,8 +456,9 @@ test("beside a copy with a longer log, only the chosen writer's files and notes 
     for (const [digit, index] of [
       ['a', 20],
       ['b', 30],
-    ] as const)
+    ] as const) {
       await recordLogEnd(archive, id('1'), { index, keepMs: 0, writer: id(digit) });
+    }
     const options = { writers: [id('a')] };
     assert.deepEqual((await restore(archive, LATEST, options)).span, [0, 20]);
     await recordLogEnd(archive, id('1'), { index: 25, keepMs: 0, writer: id('c') });

@@ -1,4 +1,6 @@
-/** Finds the credentials for S3: in the settings, in a file, or in Amazon's variables. Roles are in role-credentials.ts. */
+/**
+ * Finds the credentials for S3: in the settings, in a file, or in Amazon's variables. Roles are in role-credentials.ts.
+ */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { readSettingFile } from './setting-file.js';
@@ -17,8 +19,9 @@ export function checkedCredentials(source: string, id: unknown, secret: unknown,
   const checkField = (what: string, value: unknown): string => {
     if (value === undefined || value === '') throw invalidSetting(`the ${what} for S3 is missing from ${source}`);
     // Node.js would quote an invalid header in its error, and so leak the secret.
-    if (typeof value !== 'string' || !/^[!-~]+$/.test(value))
+    if (typeof value !== 'string' || !/^[!-~]+$/.test(value)) {
       throw invalidSetting(`the ${what} in ${source} must be ASCII without spaces`);
+    }
     return value;
   };
   const pair = {
@@ -57,8 +60,8 @@ function parseIniSections(text: string): readonly IniSection[] {
 }
 
 /**
- * Takes the lines outside any section, and those of the profile's first section. Amazon's SDK prefers a later section, but existing
- * deployments rely on the first, and the later key may have no access to their bucket.
+ * Takes the lines outside any section, and those of the profile's first section. Amazon's SDK prefers a later section,
+ * but existing deployments rely on the first, and the later key may have no access to their bucket.
  */
 function profileFields(sections: readonly IniSection[], profile: string): ReadonlyMap<string, unknown> {
   const first = sections.find(({ name }) => name === profile);
@@ -103,7 +106,10 @@ function readConfig(env: Environment): Promise<readonly IniSection[]> {
   );
 }
 
-/** `isOwn` is true if Quorate's own setting names the file. An AWS_PROFILE meant for other programs must not make that file unusable. */
+/**
+ * `isOwn` is true if Quorate's own setting names the file. An AWS_PROFILE meant for other programs must not make that
+ * file unusable.
+ */
 function fromFile(
   given: string,
   env: Environment,
@@ -119,21 +125,24 @@ function fromFile(
     const sections = parseSections(text, file);
     const profile = chooseProfile(sections, wanted);
     const isReplaced = profile !== wanted && !isOwn;
-    if (isReplaced && env['AWS_PROFILE'])
+    if (isReplaced && env['AWS_PROFILE']) {
       throw invalidSetting(`AWS_PROFILE names a profile that ${file} lacks; profiles in ~/.aws/config are not read`);
+    }
     const credentials = parseCredentials(text, file, profile);
     last = { text, credentials };
     const warnAboutProfile = (problem: string): void =>
       warnIdentity?.(`the profile [${profile}] of ${file} ${problem}`, credentials.accessKeyId);
     if (isReplaced) warnAboutProfile("is the only one, but Amazon's tools would not choose it; set AWS_PROFILE");
-    if (sections.filter(({ name }) => name === profile).length > 1)
+    if (sections.filter(({ name }) => name === profile).length > 1) {
       warnAboutProfile("has several sections: Quorate reads the first, but Amazon's SDK the last; keep one");
+    }
     if (
       [sections, isOwn ? [] : await readConfig(env)].some((content) => profileFields(content, profile).get('rolearn'))
-    )
+    ) {
       warnAboutProfile(
         'has a role_arn, which Quorate does not assume; use a profile without one, or the variables of a role',
       );
+    }
     return credentials;
   };
 }
@@ -147,7 +156,8 @@ function hasCredentialSource(env: Environment): boolean {
 }
 
 /**
- * Adds an env file's variables. If the environment names credentials, the file's are left out, since its access key would override a role.
+ * Adds an env file's variables. If the environment names credentials, the file's are left out, since its access key
+ * would override a role.
  */
 export function withFileVariables(
   env: Environment,
@@ -155,11 +165,13 @@ export function withFileVariables(
   warnIdentity?: IdentityWarningListener,
 ): Environment {
   const profile = env['AWS_PROFILE'];
-  // AWS_PROFILE wins, with a warning: it may be meant for other programs, but may also be the only identity with access to the bucket.
-  if (profile && !hasCredentialSource(env) && hasCredentialSource(variables))
+  // AWS_PROFILE wins, with a warning: it may be meant for other programs, but may also be the only identity with access
+  // to the bucket.
+  if (profile && !hasCredentialSource(env) && hasCredentialSource(variables)) {
     warnIdentity?.(
       `the profile [${profile}] takes precedence over the env file's AWS_ credentials; to use those, unset AWS_PROFILE`,
     );
+  }
   const hasSource = Boolean(profile) || hasCredentialSource(env);
   const isOverridden = (name: string): boolean =>
     Boolean(env[name]) || (hasSource && (KEY_VARIABLE.test(name) || SOURCE_VARIABLE.test(name)));
@@ -175,15 +187,19 @@ export function defaultCredentials(env: Environment, warnIdentity?: IdentityWarn
   throw invalidSetting(`S3 needs credentials: ${advice}`);
 }
 
-/** Returns undefined if nothing names a key or a file. A file is read for every request, so that a change takes effect at once. */
+/**
+ * Returns undefined if nothing names a key or a file. A file is read for every request, so that a change takes effect
+ * at once.
+ */
 export function credentialSource(
   s3: S3Settings,
   env: Environment,
   warnIdentity?: IdentityWarningListener,
 ): CredentialSource | undefined {
   const hasKey = (s3.accessKeyId ?? s3.secretAccessKey ?? s3.sessionToken) !== undefined;
-  if (hasKey && s3.credentialsFile !== undefined)
+  if (hasKey && s3.credentialsFile !== undefined) {
     throw invalidSetting('give S3 either an access key or a credentials file, not both');
+  }
   const hasVariables = Boolean(env['AWS_ACCESS_KEY_ID'] || env['AWS_SECRET_ACCESS_KEY']);
   const file = s3.credentialsFile ?? (hasKey || hasVariables ? undefined : env['AWS_SHARED_CREDENTIALS_FILE']);
   if (file) return fromFile(file, env, warnIdentity, s3.credentialsFile !== undefined);
@@ -196,7 +212,8 @@ export function credentialSource(
         env['AWS_SECRET_ACCESS_KEY'],
         env['AWS_SESSION_TOKEN'],
       );
-  if (!hasKey && env['AWS_PROFILE'])
+  if (!hasKey && env['AWS_PROFILE']) {
     warnIdentity?.('AWS_ACCESS_KEY_ID takes precedence over AWS_PROFILE; set only one', credentials.accessKeyId);
+  }
   return () => Promise.resolve(credentials);
 }

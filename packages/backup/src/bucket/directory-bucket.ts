@@ -1,4 +1,6 @@
-/** A bucket in a directory. A file appears whole or not at all, is durable when put() resolves, and is never replaced. */
+/**
+ * A bucket in a directory. A file appears whole or not at all, is durable when put() resolves, and is never replaced.
+ */
 import { randomUUID } from 'node:crypto';
 import type { Stats } from 'node:fs';
 import { lchown, link, lstat, mkdir, open, readdir, readFile, rename, rm, rmdir, stat, unlink } from 'node:fs/promises';
@@ -13,7 +15,8 @@ const TEMP_FOLDER = '.incoming';
 /** A directory with one of these folders has held a backup. A copy by `cp *` lacks the first. */
 const BACKUP_FOLDERS = [TEMP_FOLDER, 'timelines'];
 /**
- * Name prefix of an empty file that carries a counter. The counter exposes an older copy, or another directory, mounted at the same path.
+ * Name prefix of an empty file that carries a counter. The counter exposes an older copy, or another directory, mounted
+ * at the same path.
  */
 const GENERATION_FILE_PREFIX = '.generation-';
 /** A temporary file of this age is left from a crash. */
@@ -45,7 +48,10 @@ function identityOf({ dev, ino }: Stats): string {
   return `${dev}:${ino}`;
 }
 
-/** Gives a new file or folder to the owner of `folder`. Otherwise a command that root runs would leave files that the members cannot use. */
+/**
+ * Gives a new file or folder to the owner of `folder`. Otherwise a command that root runs would leave files that the
+ * members cannot use.
+ */
 async function chownToFolderOwner(path: string, folder: string): Promise<void> {
   if (process.geteuid?.() !== 0) return;
   const { uid, gid } = await stat(folder);
@@ -87,7 +93,10 @@ async function linkIntoPlace(temporary: string, path: string): Promise<boolean> 
   return true;
 }
 
-/** Returns the last generation number seen in the backup directory: 0 if unknown, and undefined if the path has never held the backup. */
+/**
+ * Returns the last generation number seen in the backup directory: 0 if unknown, and undefined if the path has never
+ * held the backup.
+ */
 export type LastGeneration = () => number | undefined;
 
 export class DirectoryBucket implements Bucket {
@@ -96,7 +105,10 @@ export class DirectoryBucket implements Bucket {
   readonly #queue: DiskQueue;
   readonly #lastGeneration: LastGeneration;
   #mustExist: boolean;
-  /** Caches the last successful #checkRoot(): the directory's device and inode, and the generation number that was expected. */
+  /**
+   * Caches the last successful #checkRoot(): the directory's device and inode, and the generation number that was
+   * expected.
+   */
   #checkedRootIdentity: string | undefined;
   /** The device and inode of the directory in which this object last wrote a `.generation-N` file. */
   #raisedRootIdentity: string | undefined;
@@ -119,8 +131,8 @@ export class DirectoryBucket implements Bucket {
   }
 
   /**
-   * Raises the N of the file `.generation-N`, which outdates all copies of the directory, unless this object has done so already. Returns
-   * N.
+   * Raises the N of the file `.generation-N`, which outdates all copies of the directory, unless this object has done
+   * so already. Returns N.
    */
   async raiseGeneration(signal?: AbortSignal): Promise<number> {
     const { identity, numbers } = await this.#run('reading the generation', signal, async () => {
@@ -150,8 +162,9 @@ export class DirectoryBucket implements Bucket {
         await sync(temporary, bytes);
         await makeDirectory(dirname(path));
         await chownToFolderOwner(temporary, dirname(path));
-        if (!(await linkIntoPlace(temporary, path)) && !(await readFile(path)).equals(bytes))
+        if (!(await linkIntoPlace(temporary, path)) && !(await readFile(path)).equals(bytes)) {
           throw new BucketError('exists', `${name} exists in ${this.url} with other bytes`);
+        }
         await ignoreErrors(UNSUPPORTED_CODES, sync(dirname(path)));
       } finally {
         await rm(temporary, { force: true });
@@ -210,8 +223,9 @@ export class DirectoryBucket implements Bucket {
       await this.#refuseSymlinks(path);
       await ifExists(unlink(path));
       try {
-        for (let folder = dirname(path); folder.length > this.#root.length; folder = dirname(folder))
+        for (let folder = dirname(path); folder.length > this.#root.length; folder = dirname(folder)) {
           await rmdir(folder);
+        }
       } catch {
         // The folder still has files.
       }
@@ -228,8 +242,8 @@ export class DirectoryBucket implements Bucket {
   }
 
   /**
-   * Throws if the backup directory has vanished, or an unused or older one has replaced it. Its disk is probably not mounted, and new files
-   * would be hidden once it is.
+   * Throws if the backup directory has vanished, or an unused or older one has replaced it. Its disk is probably not
+   * mounted, and new files would be hidden once it is.
    */
   async #checkRoot(): Promise<void> {
     const root = this.#root;
@@ -265,13 +279,17 @@ export class DirectoryBucket implements Bucket {
     return numbers.filter((number) => /^\d{1,15}$/.test(number)).map(Number);
   }
 
-  /** Refuses other users' symlinks when running as root. The directory's owner could otherwise redirect root's writes and deletions. */
+  /**
+   * Refuses other users' symlinks when running as root. The directory's owner could otherwise redirect root's writes
+   * and deletions.
+   */
   async #refuseSymlinks(file: string): Promise<void> {
     if (process.geteuid?.() !== 0) return;
     for (let folder = dirname(file); folder.length > this.#root.length; folder = dirname(folder)) {
       const found = await ifExists(lstat(folder));
-      if (found?.isSymbolicLink() === true && found.uid !== 0)
+      if (found?.isSymbolicLink() === true && found.uid !== 0) {
         throw new BucketError('denied', `${folder} is a link of the user ${found.uid}: run the command as that user`);
+      }
     }
   }
 
@@ -283,8 +301,9 @@ export class DirectoryBucket implements Bucket {
     const incoming = join(this.#root, TEMP_FOLDER);
     for (const name of await readdir(incoming)) {
       const found = await ifExists(stat(join(incoming, name)));
-      if (found?.isFile() && found.mtimeMs < Date.now() - STALE_TEMP_FILE_MS)
+      if (found?.isFile() && found.mtimeMs < Date.now() - STALE_TEMP_FILE_MS) {
         await rm(join(incoming, name), { force: true });
+      }
     }
   }
 

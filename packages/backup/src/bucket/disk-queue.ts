@@ -1,6 +1,7 @@
 /**
- * Limits the file operations on a backup directory. An operation on a network mount that hangs cannot be cancelled, and holds one of the
- * four threads that also sync the member's log. Without a limit, repeated attempts would take all four and stop the member's writes.
+ * Limits the file operations on a backup directory. An operation on a network mount that hangs cannot be cancelled, and
+ * holds one of the four threads that also sync the member's log. Without a limit, repeated attempts would take all four
+ * and stop the member's writes.
  */
 const RUNNING_MAX = 2;
 
@@ -16,7 +17,9 @@ export class DiskQueue {
     return queue;
   }
 
-  /** `work` runs one file operation at a time. An abort rejects at once, but running work keeps its slot until it ends. */
+  /**
+   * `work` runs one file operation at a time. An abort rejects at once, but running work keeps its slot until it ends.
+   */
   run<Result>(work: () => Promise<Result>, signal: AbortSignal | undefined): Promise<Result> {
     return new Promise((resolve, reject) => {
       signal?.throwIfAborted();

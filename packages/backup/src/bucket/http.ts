@@ -1,9 +1,14 @@
-/** One HTTP request with bounded time and size. It uses node:http, because fetch() takes no CA and follows redirects. */
+/**
+ * One HTTP request with bounded time and size. It uses node:http, because fetch() takes no CA and follows redirects.
+ */
 import { once } from 'node:events';
 import { Agent, type IncomingHttpHeaders, type IncomingMessage, request } from 'node:http';
 import { Agent as SecureAgent, request as secureRequest } from 'node:https';
 
-/** A request's total time limit, as a multiple of its idle timeout, so that a trickle of bytes cannot keep it open for ever. */
+/**
+ * A request's total time limit, as a multiple of its idle timeout, so that a trickle of bytes cannot keep it open for
+ * ever.
+ */
 const TOTAL_TIMEOUT_FACTOR = 30;
 const ERROR_BYTES_MAX = 64 * 1024;
 /** Connections are dropped before servers drop them. An idle connection does not keep the process alive. */

@@ -4,7 +4,9 @@ import { type Bucket, type ListedFile, PAGE_FILES_MAX } from './bucket.js';
 
 export type BucketOperation = 'put' | 'get' | 'list' | 'delete';
 
-/** Runs around each request, and may delay it, fail it, or call `perform` and then fail as if the response were lost. */
+/**
+ * Runs around each request, and may delay it, fail it, or call `perform` and then fail as if the response were lost.
+ */
 export type Interceptor = <Result>(operation: BucketOperation, name: string, perform: () => Result) => Promise<Result>;
 
 export class MemoryBucket implements Bucket {

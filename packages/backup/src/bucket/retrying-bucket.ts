@@ -1,13 +1,16 @@
 /**
- * Adds retries and timeouts to a bucket. It retries single requests, so a caller keeps what it has read, and a listing resumes after its
- * last page. Every request is idempotent, because a file name always has the same bytes.
+ * Adds retries and timeouts to a bucket. It retries single requests, so a caller keeps what it has read, and a listing
+ * resumes after its last page. Every request is idempotent, because a file name always has the same bytes.
  *
  * Only `unavailable` is retried. Any other error is permanent, and goes to the caller at once.
  *
- * - Unavailable means no connection, status 5xx or 429, or a response that is cut off. The pauses grow from 250 ms to 4 s.
- * - If the service has never responded, the address is probably wrong, so every caller but a running member gives up after 2 s.
+ * - Unavailable means no connection, status 5xx or 429, or a response that is cut off. The pauses grow from 250 ms to
+ *   4 s.
+ * - If the service has never responded, the address is probably wrong, so every caller but a running member gives up
+ *   after 2 s.
  * - A refused write succeeds if the bucket has the same bytes.
- * - A write, deletion or check without a response is sent again after 2 s, and fails after 30 s, each plus a second for 64 kB.
+ * - A write, deletion or check without a response is sent again after 2 s, and fails after 30 s, each plus a second for
+ *   64 kB.
  * - A read or listing without a response is reported after 30 s plus a second for 64 kB, and fails after 10 minutes.
  */
 import { backoffMs } from '@quorate/api/common';
@@ -19,11 +22,17 @@ export interface RetryPolicy {
   readonly retryMsMax: number;
   /** Milliseconds after which a small request counts as failed. After a sixteenth of them, it is sent a second time. */
   readonly timeoutMs: number;
-  /** Timeout in milliseconds of a read, or of one page of a listing. It ignores the size, because parallel reads share the bandwidth. */
+  /**
+   * Timeout in milliseconds of a read, or of one page of a listing. It ignores the size, because parallel reads share
+   * the bandwidth.
+   */
   readonly readTimeoutMs: number;
   /** Milliseconds after which the retries of one request end. */
   readonly retryForMs: number;
-  /** Milliseconds after which retries end if the service has never responded, because its address is then probably wrong. */
+  /**
+   * Milliseconds after which retries end if the service has never responded, because its address is then probably
+   * wrong.
+   */
   readonly firstContactMs: number;
 }
 
@@ -60,7 +69,10 @@ export function timeoutMessage(limitMs: number): string {
   return `the bucket has not responded within ${Math.round(limitMs / 1000)} s`;
 }
 
-/** Uses the system's clock and timers. `notify` gets at most one problem per NOTIFY_INTERVAL_MS, because many requests fail together. */
+/**
+ * Uses the system's clock and timers. `notify` gets at most one problem per NOTIFY_INTERVAL_MS, because many requests
+ * fail together.
+ */
 export function systemRetryHooks(notify: (problem: string) => void): RetryHooks {
   let notifiedAtMs = Number.NEGATIVE_INFINITY;
   return {
@@ -82,7 +94,10 @@ type Send<Result> = (signal: AbortSignal) => Promise<Result>;
 /** The deadlines of one attempt, in milliseconds from its start. */
 interface AttemptDeadlines {
   readonly limitMs: number;
-  /** Delay before a duplicate (hedged) request is sent. The first one keeps running, because the bucket may merely be slow. */
+  /**
+   * Delay before a duplicate (hedged) request is sent. The first one keeps running, because the bucket may merely be
+   * slow.
+   */
   readonly hedgeAfterMs?: number;
   /** Delay before the request is reported as slow. */
   readonly overdueMs?: number;
@@ -225,8 +240,9 @@ export class RetryingBucket implements Bucket {
         start();
         const timers = [hooks.after(limitMs, () => reject(new BucketError('unavailable', timeoutMessage(limitMs))))];
         if (hedgeAfterMs !== undefined) timers.push(hooks.after(hedgeAfterMs, start));
-        if (overdueMs !== undefined)
+        if (overdueMs !== undefined) {
           timers.push(hooks.after(overdueMs, () => hooks.onDelay(request, timeoutMessage(overdueMs))));
+        }
         return timers;
       });
       if (running > 1) stop.abort();

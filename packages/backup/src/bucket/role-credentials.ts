@@ -1,6 +1,6 @@
 /**
- * Fetches and renews the temporary credentials of a role: for a web identity token, or from a container's agent. Requests go only to
- * addresses given in environment variables.
+ * Fetches and renews the temporary credentials of a role: for a web identity token, or from a container's agent.
+ * Requests go only to addresses given in environment variables.
  */
 import { BucketError } from '../common/errors.js';
 import { type BucketCredentials, type CredentialSource, checkedCredentials, parseCredentials } from './credentials.js';
@@ -46,10 +46,11 @@ function webIdentityFetcher(env: Environment): CredentialFetcher | undefined {
   if (!file) return undefined;
   if (!role) throw invalidSetting('AWS_WEB_IDENTITY_TOKEN_FILE needs AWS_ROLE_ARN');
   const url = urlFromEnv(env, 'AWS_ENDPOINT_URL_STS') ?? urlFromEnv(env, 'AWS_ENDPOINT_URL');
-  if (url === undefined)
+  if (url === undefined) {
     throw invalidSetting(
       'a web identity needs AWS_ENDPOINT_URL_STS, such as https://sts.eu-central-1.amazonaws.com, or QUORATE_BACKUP_S3_AWS_SDK=true',
     );
+  }
   return async (ca) => {
     const form = new URLSearchParams({
       Action: 'AssumeRoleWithWebIdentity',
@@ -115,7 +116,10 @@ async function requestCredentials(
   );
 }
 
-/** Renews from half of the lifetime on, in the background, so that a slow or failing service holds up no request before the expiry. */
+/**
+ * Renews from half of the lifetime on, in the background, so that a slow or failing service holds up no request before
+ * the expiry.
+ */
 export function withRenewal(fetch: () => Promise<TemporaryCredentials>, dateMs: () => number): CredentialSource {
   let cached: { readonly credentials: BucketCredentials; readonly expiresMs: number } | undefined;
   let renewAtMs = 0;

@@ -1,6 +1,6 @@
 /**
- * A bucket of Amazon S3 or a compatible service. It uses only what all of them offer: PUT, GET, HEAD, DELETE and LIST, with a signed body
- * of a known length. There are no multipart uploads and no conditional writes.
+ * A bucket of Amazon S3 or a compatible service. It uses only what all of them offer: PUT, GET, HEAD, DELETE and LIST,
+ * with a signed body of a known length. There are no multipart uploads and no conditional writes.
  */
 import { getFips } from 'node:crypto';
 import { AwsV4Signer } from 'aws4fetch';
@@ -83,7 +83,10 @@ export class S3Bucket implements Bucket {
     return (await this.#attempt(call)).status !== 404;
   }
 
-  /** Some services, such as Storj, list in an order of their own. There, `start-after` is useless, and the whole folder is sorted here. */
+  /**
+   * Some services, such as Storj, list in an order of their own. There, `start-after` is useless, and the whole folder
+   * is sorted here.
+   */
   async *list(folder: string, after: string, signal?: AbortSignal): AsyncGenerator<readonly ListedFile[]> {
     let [seen, last, count] = ['', after, 0];
     let isSorted = !this.#isUnsorted;
@@ -123,14 +126,16 @@ export class S3Bucket implements Bucket {
       const xml = body?.toString() ?? '';
       const listing = parseListing(xml);
       // S3 sends its status before it has the whole listing, and may fail after that.
-      if (xml.includes('<ListBucketResult') && !xml.includes('</ListBucketResult>'))
+      if (xml.includes('<ListBucketResult') && !xml.includes('</ListBucketResult>')) {
         throw new BucketError('unavailable', this.#message(what, 'the listing is cut off'), true);
+      }
       const next = listing?.next === undefined ? undefined : `&continuation-token=${uriEncode(listing.next)}`;
-      if (listing === undefined || next === from)
+      if (listing === undefined || next === from) {
         throw new BucketError(
           'unavailable',
           this.#message(what, 'the response is not a listing of S3: check the endpoint'),
         );
+      }
       yield listing.files
         .filter(({ name }) => name.startsWith(prefix + folder))
         .map(({ name, bytes }) => ({ name: name.slice(prefix.length), bytes }));

@@ -47,7 +47,9 @@ const ADVICE_BY_CODE: Readonly<Record<string, string>> = {
   SignatureDoesNotMatch: 'check the secret access key and the region',
 };
 
-/** Codes of transient errors that come with a 4xx status. Throttling has many codes, such as KMS.ThrottlingException. */
+/**
+ * Codes of transient errors that come with a 4xx status. Throttling has many codes, such as KMS.ThrottlingException.
+ */
 const TRANSIENT_CODES =
   /Throttl|^(?:SlowDown|TooManyRequests|RequestLimitExceeded|RequestTimeout|BadDigest|IncompleteBody|OperationAborted)/;
 
@@ -57,7 +59,10 @@ export interface S3Failure {
   readonly problem: string;
 }
 
-/** Describes a response that is not a success. The server's own message is left out, because servers quote credentials in it. */
+/**
+ * Describes a response that is not a success. The server's own message is left out, because servers quote credentials
+ * in it.
+ */
 export function failureOf({ status, headers, body }: BucketResponse): S3Failure {
   const xml = body?.toString() ?? '';
   const code = /^[A-Za-z.]{1,60}$/.exec(elementText(xml, 'Code') ?? '')?.[0];

@@ -1,6 +1,6 @@
 /**
- * Gets credentials from the default chain of Amazon's SDK, which is an optional package. That chain ends at the metadata address of an EC2
- * instance, so it runs only if a setting asks for it.
+ * Gets credentials from the default chain of Amazon's SDK, which is an optional package. That chain ends at the
+ * metadata address of an EC2 instance, so it runs only if a setting asks for it.
  */
 import type * as Sdk from '@aws-sdk/credential-provider-node';
 import { waitAtMost } from '@quorate/io/node';
@@ -24,8 +24,9 @@ interface SdkError extends Error {
 
 /** Loads the SDK. No source of credentials is asked before the first use. */
 export async function sdkCredentials(s3: S3Settings, env: Environment, region: string): Promise<CredentialSource> {
-  if ((s3.accessKeyId ?? s3.secretAccessKey ?? s3.sessionToken ?? s3.credentialsFile) !== undefined)
+  if ((s3.accessKeyId ?? s3.secretAccessKey ?? s3.sessionToken ?? s3.credentialsFile) !== undefined) {
     throw invalidSetting(`give S3 either ${SETTING} or an access key or a credentials file, but only one of them`);
+  }
   const { defaultProvider } = (await importOptional(PACKAGE).catch(({ code, message }: NodeJS.ErrnoException) => {
     throw invalidSetting(
       `${SETTING} needs a package that cannot be loaded (${code ?? message}): run \`npm install ${PACKAGE}\` where Quorate is installed`,
@@ -34,7 +35,8 @@ export async function sdkCredentials(s3: S3Settings, env: Environment, region: s
   // The SDK reads only the process's environment, and would miss the AWS_ variables of a server's env file.
   for (const name of Object.keys(s3.variables ?? {})) if (env[name]) process.env[name] = env[name];
   return withRenewal(async () => {
-    // Each renewal gets a new provider chain, because a reused one would make it wait for an earlier request that hangs.
+    // Each renewal gets a new provider chain, because a reused one would make it wait for an earlier request that
+    // hangs.
     const chain = defaultProvider({
       ignoreCache: true,
       parentClientConfig: { region, requestHandler: REQUEST_LIMITS },
@@ -48,8 +50,8 @@ export async function sdkCredentials(s3: S3Settings, env: Environment, region: s
 }
 
 /**
- * Throws an SDK error as a BucketError, without the service's message, which may quote a token. An error without a response counts as
- * transient, because the SDK reports a credential agent's outage like a missing agent.
+ * Throws an SDK error as a BucketError, without the service's message, which may quote a token. An error without a
+ * response counts as transient, because the SDK reports a credential agent's outage like a missing agent.
  */
 function throwBucketError({ name, message, $fault, $metadata }: SdkError): never {
   const isDenied = $fault === 'client' && !/^Throttling|^TooManyRequests|^IDPCommunication/.test(name);

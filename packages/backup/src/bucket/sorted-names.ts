@@ -1,4 +1,7 @@
-/** Reads a directory in the order of an S3 listing. A week's log has 600,000 files, so the sort yields to the event loop. */
+/**
+ * Reads a directory in the order of an S3 listing. A week's log has 600,000 files, so the sort yields to the event
+ * loop.
+ */
 import { opendir, stat } from 'node:fs/promises';
 import { setImmediate } from 'node:timers/promises';
 
@@ -30,8 +33,8 @@ export async function sortedNames(directory: string, isWanted: (name: string) =>
   const { mtimeMs } = await stat(directory);
   const names = await readSorted(directory, isWanted);
   if ((await stat(directory)).mtimeMs === mtimeMs) return names;
-  // A directory that grows while it is read may show a new log file but not the one before, which would look like a gap. Every file up to
-  // the last one seen existed before this second pass.
+  // A directory that grows while it is read may show a new log file but not the one before, which would look like a
+  // gap. Every file up to the last one seen existed before this second pass.
   const last = names.at(-1) ?? '';
   return readSorted(directory, (name) => name <= last && isWanted(name));
 }

@@ -6,7 +6,10 @@ export interface S3Settings {
   /** URL of a service other than Amazon's. */
   readonly endpoint?: string | undefined;
   readonly region?: string | undefined;
-  /** Whether the bucket's name goes in the URL's host or path. The default is `host` for Amazon, and `path` for any other endpoint. */
+  /**
+   * Whether the bucket's name goes in the URL's host or path. The default is `host` for Amazon, and `path` for any
+   * other endpoint.
+   */
   readonly addressing?: 'path' | 'host' | undefined;
   readonly accessKeyId?: string | undefined;
   readonly secretAccessKey?: string | undefined;
@@ -58,20 +61,23 @@ function endpointOf(text: string): URL {
     url === undefined ||
     !/^https?:$/.test(url.protocol) ||
     url.username + url.password + url.search + url.hash !== ''
-  )
+  ) {
     throw invalidSetting('the S3 endpoint must be a URL such as https://s3.example.org, without a user or a query');
+  }
   return url;
 }
 
 function s3Location(url: string, s3: S3Settings, env: Environment): S3Location {
   const [bucket = '', ...segments] = url.slice('s3://'.length).replace(/\/+$/, '').split('/');
-  if (!/^[a-z0-9][\w.-]*$/i.test(bucket))
+  if (!/^[a-z0-9][\w.-]*$/i.test(bucket)) {
     throw invalidSetting("the bucket's name in the backup URL may have only letters, digits, '.', '-' and '_'");
+  }
   const prefix = segments.map((segment) => `${segment}/`).join('');
-  if (segments.some((segment) => /^\.{0,2}$/.test(segment)) || Buffer.byteLength(prefix) > PREFIX_BYTES_MAX)
+  if (segments.some((segment) => /^\.{0,2}$/.test(segment)) || Buffer.byteLength(prefix) > PREFIX_BYTES_MAX) {
     throw invalidSetting(
       `the prefix in the backup URL must have at most ${PREFIX_BYTES_MAX} bytes, and no '//', '.' or '..'`,
     );
+  }
   const given = s3.endpoint ?? (env['AWS_ENDPOINT_URL_S3'] || env['AWS_ENDPOINT_URL'] || undefined);
   const region = s3.region ?? (env['AWS_REGION'] || env['AWS_DEFAULT_REGION'] || DEFAULT_REGION);
   if (!/^[\w-]+$/.test(region)) throw invalidSetting('the S3 region must be a name such as eu-central-1');
@@ -97,10 +103,14 @@ function directoryOf(url: string): string {
   throw invalidSetting("the backup URL names no directory of this system; write a '%' in its path as %25");
 }
 
-/** Throws an `invalid-setting` unless the settings name a bucket. Amazon's variables in `env` fill in the endpoint and the region. */
+/**
+ * Throws an `invalid-setting` unless the settings name a bucket. Amazon's variables in `env` fill in the endpoint and
+ * the region.
+ */
 export function checkBackupTarget({ url, keyFile, s3 = {} }: BackupTarget, env: Environment = process.env): Location {
-  if (!/^(?:s3:\/\/|file:\/\/\/)[^\p{Cc}\p{Cs}?#]+$/u.test(url))
+  if (!/^(?:s3:\/\/|file:\/\/\/)[^\p{Cc}\p{Cs}?#]+$/u.test(url)) {
     throw invalidSetting(`the backup URL must be ${URL_FORMS}, without '?' or '#'`);
+  }
   if (url.startsWith('file:')) return { kind: 'directory', url, path: directoryOf(url) };
   if (keyFile === undefined) throw invalidSetting("a backup in S3 needs a key file, or 'none' for no encryption");
   return s3Location(url, s3, env);

@@ -1,7 +1,7 @@
 /**
- * Hashing, compression and encryption of large inputs without blocking the event loop. Compression runs in Node.js's thread pool. Hashes
- * and ciphers run in slices: Web Crypto would use the pool too, but first copies the whole input on the main thread, which takes about as
- * long.
+ * Hashing, compression and encryption of large inputs without blocking the event loop. Compression runs in Node.js's
+ * thread pool. Hashes and ciphers run in slices: Web Crypto would use the pool too, but first copies the whole input on
+ * the main thread, which takes about as long.
  */
 import { createCipheriv, createDecipheriv, createHash } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
@@ -16,7 +16,10 @@ export const SLICE_BYTES: number = 2 * 1024 * 1024;
 const NONCE = new Uint8Array(12);
 /** Brotli's quality 1 is faster than zlib's fastest level, and Node.js 20 has no Zstandard. */
 const BROTLI_QUALITY = 1;
-/** Extra space for the output of an input that does not shrink. With it, zlib fills one buffer and need not join several. */
+/**
+ * Extra space for the output of an input that does not shrink. With it, zlib fills one buffer and need not join
+ * several.
+ */
 const SLACK_BYTES = 1024;
 
 export class BackupCodec {

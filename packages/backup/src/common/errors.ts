@@ -1,4 +1,7 @@
-/** The two errors of this package. A BucketError may be transient, so callers retry. An ArchiveError lasts until an operator acts. */
+/**
+ * The two errors of this package. A BucketError may be transient, so callers retry. An ArchiveError lasts until an
+ * operator acts.
+ */
 import { describeMoment, type Moment } from './moment.js';
 
 export type BucketErrorKind =
@@ -49,7 +52,9 @@ export type ArchiveErrorKind =
   | 'ambiguous'
   /** The prefix holds nothing to restore. */
   | 'empty'
-  /** The backup does not reach the requested time or revision, or lacks the requested timeline, writer or full backup. */
+  /**
+   * The backup does not reach the requested time or revision, or lacks the requested timeline, writer or full backup.
+   */
   | 'out-of-range';
 
 export interface ArchiveErrorDetails {
@@ -58,7 +63,10 @@ export interface ArchiveErrorDetails {
   readonly choices?: readonly string[] | undefined;
 }
 
-/** A permanent error: a backup file is missing or unusable, the backup cannot serve the request, or a setting is invalid. */
+/**
+ * A permanent error: a backup file is missing or unusable, the backup cannot serve the request, or a setting is
+ * invalid.
+ */
 export class ArchiveError extends Error {
   override readonly name = 'ArchiveError';
   readonly kind: ArchiveErrorKind;
@@ -66,7 +74,10 @@ export class ArchiveError extends Error {
   readonly file: string | undefined;
   /** The latest moment before the fault that can be restored. */
   readonly lastGood: Moment | undefined;
-  /** The candidates involved: writer ids for `fork`, timeline ids for `ambiguous`, and names of full backups for `damaged`. */
+  /**
+   * The candidates involved: writer ids for `fork`, timeline ids for `ambiguous`, and names of full backups for
+   * `damaged`.
+   */
   readonly choices: readonly string[];
   readonly #problem: string;
 
@@ -102,7 +113,10 @@ export function toFileError(error: unknown): ArchiveError {
   throw error;
 }
 
-/** Returns an ArchiveError instead of throwing it, because a retry would not help. Other errors, such as the bucket's, are thrown. */
+/**
+ * Returns an ArchiveError instead of throwing it, because a retry would not help. Other errors, such as the bucket's,
+ * are thrown.
+ */
 export async function catchArchiveError<Result>(reader: Promise<Result>): Promise<Result | ArchiveError> {
   try {
     return await reader;

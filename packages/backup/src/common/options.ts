@@ -12,7 +12,8 @@ export interface BackupOptions {
   /** `s3://bucket/prefix`, or `file:///directory`. Each cluster needs its own prefix. */
   readonly url: string;
   /**
-   * File with the encryption keys, one a line: the first encrypts, and any may decrypt. S3 requires a file, or `none` for no encryption.
+   * File with the encryption keys, one a line: the first encrypts, and any may decrypt. S3 requires a file, or `none`
+   * for no encryption.
    */
   readonly keyFile?: string;
   /** Milliseconds for which every revision stays restorable. Default 7 days. */
@@ -27,7 +28,10 @@ export interface BackupS3Options {
   /** URL of a service other than Amazon's, such as `https://s3.example.org`. */
   readonly endpoint?: string;
   readonly region?: string;
-  /** Whether the bucket's name goes in the URL's host or path. Default: `host` for Amazon, and `path` with an `endpoint`. */
+  /**
+   * Whether the bucket's name goes in the URL's host or path. Default: `host` for Amazon, and `path` with an
+   * `endpoint`.
+   */
   readonly addressing?: 'path' | 'host';
   /** File with the certificate authorities of the endpoint, in place of the system's. */
   readonly caFile?: string;
@@ -36,13 +40,18 @@ export interface BackupS3Options {
   readonly sessionToken?: string;
   /** File with the credentials, which is read again when it changes. */
   readonly credentialsFile?: string;
-  /** True to get the credentials from the package `@aws-sdk/credential-provider-node`, which also finds the role of an EC2 instance. */
+  /**
+   * True to get the credentials from the package `@aws-sdk/credential-provider-node`, which also finds the role of an
+   * EC2 instance.
+   */
   readonly awsSdk?: boolean;
   /** Amazon's variables from a server's env file. @internal */
   readonly variables?: Readonly<Record<string, string>>;
 }
 
-/** The state of the backup as one member knows it. Dates are milliseconds since 1970, and are undefined while unknown. */
+/**
+ * The state of the backup as one member knows it. Dates are milliseconds since 1970, and are undefined while unknown.
+ */
 export interface BackupStatus {
   readonly url: string;
   /**
@@ -59,7 +68,10 @@ export interface BackupStatus {
   readonly warning?: string | undefined;
   /** Id of the history that the cluster writes to. Each restore begins a new one. */
   readonly timeline?: string | undefined;
-  /** The random id in the name of the last uploaded file. It distinguishes this cluster's files from those of a cluster on cloned disks. */
+  /**
+   * The random id in the name of the last uploaded file. It distinguishes this cluster's files from those of a cluster
+   * on cloned disks.
+   */
   readonly writer?: string | undefined;
   /** Last index of the log that can be restored, or 0. */
   readonly uploadedIndex: number;

@@ -5,8 +5,8 @@ const REQUESTS_MAX = 64;
 const BYTES_MAX = 64 * 1024 * 1024;
 
 /**
- * Loads items ahead of the consumer, up to REQUESTS_MAX items and BYTES_MAX bytes, and always at least one. A failure is thrown only when
- * the consumer reaches its item, so a consumer that stops earlier never sees it.
+ * Loads items ahead of the consumer, up to REQUESTS_MAX items and BYTES_MAX bytes, and always at least one. A failure
+ * is thrown only when the consumer reaches its item, so a consumer that stops earlier never sees it.
  */
 export async function* prefetch<Item, Result>(
   items: readonly Item[],

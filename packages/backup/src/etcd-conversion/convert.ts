@@ -1,4 +1,7 @@
-/** Turns a Quorate backup into a snapshot of etcd. The state is loaded into memory, because etcd's rows are in another order. */
+/**
+ * Turns a Quorate backup into a snapshot of etcd. The state is loaded into memory, because etcd's rows are in another
+ * order.
+ */
 
 import { StateMachine } from '@quorate/core';
 import { withDigestTrailer } from '@quorate/etcd-files/seal';

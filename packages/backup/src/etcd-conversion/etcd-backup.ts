@@ -46,7 +46,8 @@ export async function openEtcdBackup(source: string): Promise<EtcdBackup> {
   if (inDirectory !== undefined && !existsSync(log)) {
     throw new EtcdFileError(`its log is not in ${log}, so the database may lack acknowledged writes: ${LOG_ADVICE}`);
   }
-  // The path may name the database file inside a data directory. etcd's WAL may be ahead of that file, so it is checked then too.
+  // The path may name the database file inside a data directory. etcd's WAL may be ahead of that file, so it is checked
+  // then too.
   const hasLog = path.resolve(file).endsWith(path.join(path.sep, ...DATABASE_PATH)) && existsSync(log);
   return await read(await open(file, 'r'), hasLog ? log : undefined);
 }
@@ -138,8 +139,9 @@ function requireStopped({ ino, dev }: Stats): void {
   const fileId = `${hex((dev >>> 8) & 0xfff)}:${hex((dev & 0xff) | ((dev >>> 12) & 0xfff00))}:${ino}`;
   const [, pid] =
     new RegExp(`FLOCK +\\S+ +WRITE +(\\d+) +${fileId} `).exec(readFileSync('/proc/locks', 'latin1')) ?? [];
-  if (pid !== undefined)
+  if (pid !== undefined) {
     throw new EtcdFileError(`process ${pid} is using it: stop etcd, or run \`etcdctl snapshot save\``);
+  }
 }
 
 function hex(value: number): string {

@@ -1,4 +1,7 @@
-/** Reads etcd's database, and writes its content as a Quorate backup. A StateReader checks the result like any other backup. */
+/**
+ * Reads etcd's database, and writes its content as a Quorate backup. A StateReader checks the result like any other
+ * backup.
+ */
 import { createHash } from 'node:crypto';
 import { COMMAND_BYTES_MAX, encodeHead, MemberList, StateStream } from '@quorate/core';
 import { AppendixReader } from '@quorate/etcd-files/appendix';
@@ -39,8 +42,9 @@ export class EtcdDatabase {
 
   constructor(file: FileWindow) {
     const bolt = new BoltReader(file);
-    if (!bolt.has('key') || !bolt.has('meta'))
+    if (!bolt.has('key') || !bolt.has('meta')) {
       throw new EtcdFileError('it is a bbolt file, but not a database of etcd');
+    }
     this.#file = file;
     this.#bolt = bolt;
     this.#history = new KeyHistory(file, COMMAND_BYTES_MAX);
@@ -62,7 +66,9 @@ export class EtcdDatabase {
     return costs.filter((cost) => Number(cost) > BCRYPT_COSTS.max).length;
   }
 
-  /** Number of keys whose lease is missing from the database. They are restored without a lease. Known after pieces(). */
+  /**
+   * Number of keys whose lease is missing from the database. They are restored without a lease. Known after pieces().
+   */
   get orphanKeyCount(): number {
     return this.#history.orphans;
   }
@@ -73,8 +79,9 @@ export class EtcdDatabase {
   }
 
   /**
-   * Indexes the keys without their values, and yields after each batch. etcd's files name no cluster, so the ids and the signing key for
-   * auth tokens come from the file's SHA-256: members that restore the same file agree on them, and those that restore another file do not.
+   * Indexes the keys without their values, and yields after each batch. etcd's files name no cluster, so the ids and
+   * the signing key for auth tokens come from the file's SHA-256: members that restore the same file agree on them, and
+   * those that restore another file do not.
    */
   *index(digest: Buffer): Generator<void, SnapshotHeader> {
     const [bolt, history] = [this.#bolt, this.#history];
@@ -119,8 +126,8 @@ export class EtcdDatabase {
   }
 
   /**
-   * Copies the header and the leases from the appendix: a Quorate backup without keys, which Quorate appends to the etcd snapshots it
-   * writes.
+   * Copies the header and the leases from the appendix: a Quorate backup without keys, which Quorate appends to the
+   * etcd snapshots it writes.
    */
   #copyAppendix(backup: Iterable<Uint8Array>): SnapshotHeader {
     const copy = (source: Uint8Array, start: number, end: number): void =>

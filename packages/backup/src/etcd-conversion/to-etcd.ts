@@ -17,10 +17,11 @@ const SLICE_LEASES = 4096;
 const NAMES_SHOWN_MAX = 20;
 
 /**
- * Yields the database and an appendix with Quorate's own metadata, without the padding and the SHA-256 that end a snapshot. A piece may be
- * empty.
+ * Yields the database and an appendix with Quorate's own metadata, without the padding and the SHA-256 that end a
+ * snapshot. A piece may be empty.
  *
- * The bbolt buckets for members are empty, because a restore fills them. The file names no version of etcd, so that 3.4 to 3.7 all take it.
+ * The bbolt buckets for members are empty, because a restore fills them. The file names no version of etcd, so that 3.4
+ * to 3.7 all take it.
  */
 export function* etcdDatabaseOf(ids: ClusterAndMemberIds, state: FrozenState): Generator<Uint8Array, void> {
   const { store } = state;
@@ -79,7 +80,10 @@ function* sortLeases(all: FrozenStore['control']['leases']): Generator<void, Sor
   return { ids, seconds, order };
 }
 
-/** The rows omit RemainingTTL, because an etcd without lease checkpoints would use it instead of the TTL at every renewal. */
+/**
+ * The rows omit RemainingTTL, because an etcd without lease checkpoints would use it instead of the TTL at every
+ * renewal.
+ */
 function* leaseRows({ ids, seconds, order }: SortedLeases): Generator<OutputRow, void> {
   for (const index of order) {
     const lease = ids[index] as bigint;

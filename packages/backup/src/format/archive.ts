@@ -1,4 +1,7 @@
-/** Writes and reads single files of a backup. An Archive has no state of its own, so make a new one when the keys change. */
+/**
+ * Writes and reads single files of a backup. An Archive has no state of its own, so make a new one when the keys
+ * change.
+ */
 import { randomBytes } from 'node:crypto';
 import { assert } from '@quorate/common/assert';
 import type { Bucket, ListedFile } from '../bucket/bucket.js';
@@ -78,7 +81,10 @@ export class Archive {
     return new Archive({ ...this.#options, bucket: new RetryingBucket(this.bucket, policy, hooks) });
   }
 
-  /** Returns a copy that reads files from before encryption was turned on. Anybody who can write to the bucket may have forged those. */
+  /**
+   * Returns a copy that reads files from before encryption was turned on. Anybody who can write to the bucket may have
+   * forged those.
+   */
   withoutKeys(): Archive {
     return new Archive({ ...this.#options, keys: [] });
   }
@@ -108,8 +114,9 @@ export class Archive {
   }
 
   /**
-   * Every write goes through here. A put may be stored although its response is lost, and a bucket that locks its files then refuses the
-   * retry as an overwrite. Services have different codes for that, so any refusal counts as a success if the same bytes are there.
+   * Every write goes through here. A put may be stored although its response is lost, and a bucket that locks its files
+   * then refuses the retry as an overwrite. Services have different codes for that, so any refusal counts as a success
+   * if the same bytes are there.
    */
   async put({ name, bytes }: Pick<SealedFile, 'name' | 'bytes'>, signal?: AbortSignal): Promise<void> {
     try {
@@ -135,13 +142,17 @@ export class Archive {
     return bytes && decodeTimeline(name, bytes);
   }
 
-  /** Records a successful `backup verify`, and tries to delete all other such records. One with a later time comes from a wrong clock. */
+  /**
+   * Records a successful `backup verify`, and tries to delete all other such records. One with a later time comes from
+   * a wrong clock.
+   */
   async writeVerification(timeline: string, verification: VerificationRecord, signal?: AbortSignal): Promise<void> {
     const name = verificationName(timeline, verification.timeMs);
     await this.put(await seal(this.#sealOptions, name, Buffer.from(JSON.stringify(momentOf(verification)))), signal);
     try {
-      for (const other of await this.#listVerifications(timeline, signal))
+      for (const other of await this.#listVerifications(timeline, signal)) {
         if (other !== name) await this.bucket.delete(other, signal);
+      }
     } catch (error) {
       if (!(error instanceof BucketError)) throw error;
     }
@@ -165,8 +176,9 @@ export class Archive {
     const bytes = await this.fetch(name, MANIFEST_BYTES_MAX + ENVELOPE_BYTES, signal);
     const { content, keyId } = await unseal(this.#sealOptions, name, bytes, MANIFEST_BYTES_MAX);
     const record = decodeManifest(name, content);
-    if (record.timeline.id !== full.timeline || record.writer !== full.writer || record.index !== full.index)
+    if (record.timeline.id !== full.timeline || record.writer !== full.writer || record.index !== full.index) {
       throw fileError('foreign', name, 'describes another full backup');
+    }
     return { ...record, keyId };
   }
 
@@ -174,7 +186,9 @@ export class Archive {
     return this.openLog(ref, await this.fetch(logName(ref), LOG_BYTES_MAX + ENVELOPE_BYTES, signal));
   }
 
-  /** Lists the log files that have entries after `index`, in the order of their last entries. Other files are skipped. */
+  /**
+   * Lists the log files that have entries after `index`, in the order of their last entries. Other files are skipped.
+   */
   async *listLogs(timeline: string, index: number, signal?: AbortSignal): AsyncGenerator<ListedLogFile> {
     for await (const page of this.bucket.list(logFolder(timeline), logListingStart(timeline, index), signal)) {
       for (const { name, bytes } of page) {
@@ -200,15 +214,17 @@ export class Archive {
 
   async openPart(name: string, expected: PartRecord, bytes: Uint8Array): Promise<Uint8Array> {
     const { content, sha256 } = await unseal(this.#sealOptions, name, bytes, expected.contentBytes);
-    if (sha256 !== expected.sha256)
+    if (sha256 !== expected.sha256) {
       throw fileError('foreign', name, 'does not have the hash that its full backup records');
+    }
     return content;
   }
 
   async #listVerifications(timeline: string, signal: AbortSignal | undefined): Promise<string[]> {
     const names: string[] = [];
-    for await (const page of this.bucket.list(verificationsFolder(timeline), '', signal))
+    for await (const page of this.bucket.list(verificationsFolder(timeline), '', signal)) {
       names.push(...page.map(({ name }) => name).filter(isVerificationName));
+    }
     return names;
   }
 

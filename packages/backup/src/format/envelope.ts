@@ -1,4 +1,7 @@
-/** The container format of backup files: compression, and either encryption or a checksum (docs/internals/backup-format.md). */
+/**
+ * The container format of backup files: compression, and either encryption or a checksum
+ * (docs/internals/backup-format.md).
+ */
 import { createHash } from 'node:crypto';
 import { type BackupCodec, GCM_TAG_BYTES } from '../common/codec.js';
 import { damagedFileError, fileError } from '../common/errors.js';
@@ -29,7 +32,9 @@ export interface SealOptions {
   readonly randomBytes: (count: number) => Uint8Array;
 }
 
-/** A file that is ready for the bucket. Keep it until the put has succeeded, because a retry must send the same bytes. */
+/**
+ * A file that is ready for the bucket. Keep it until the put has succeeded, because a retry must send the same bytes.
+ */
 export interface SealedFile {
   readonly name: string;
   readonly bytes: Uint8Array;
@@ -46,7 +51,8 @@ export interface OpenedFile {
 }
 
 /**
- * A short hash of the file's name, which distinguishes a renamed file from a damaged one. The GCM tag or checksum covers the whole name.
+ * A short hash of the file's name, which distinguishes a renamed file from a damaged one. The GCM tag or checksum
+ * covers the whole name.
  */
 function nameDigest(name: string): Buffer {
   return createHash('sha256')
@@ -93,11 +99,13 @@ export async function seal(options: SealOptions, name: string, content: Uint8Arr
 function checkedHeader(name: string, bytes: Uint8Array): Buffer {
   if (bytes.length < HEADER_BYTES) throw damagedFileError(name, `it has only ${bytes.length} bytes`);
   const header = Buffer.from(bytes.subarray(0, HEADER_BYTES));
-  if (!MAGIC.equals(header.subarray(0, FORMAT_OFFSET)))
+  if (!MAGIC.equals(header.subarray(0, FORMAT_OFFSET))) {
     throw fileError('foreign', name, 'is not a file of a Quorate backup');
+  }
   if (header[FORMAT_OFFSET] !== FORMAT_VERSION) throw unsupportedFormatError(name, header.readUInt8(FORMAT_OFFSET));
-  if (!nameDigest(name).equals(header.subarray(NAME_DIGEST_OFFSET, KEY_ID_OFFSET)))
+  if (!nameDigest(name).equals(header.subarray(NAME_DIGEST_OFFSET, KEY_ID_OFFSET))) {
     throw fileError('foreign', name, 'was written under another name, or its header is damaged');
+  }
   return header;
 }
 
@@ -108,8 +116,9 @@ export function unsupportedFormatError(name: string, format: number): Error {
 
 function keyFor(keys: readonly BackupKey[], name: string, header: Buffer): BackupKey | undefined {
   if ((header.readUInt8(FLAGS_OFFSET) & FLAG_ENCRYPTED) === 0) {
-    if (header.subarray(KEY_ID_OFFSET, SALT_OFFSET).some(Boolean))
+    if (header.subarray(KEY_ID_OFFSET, SALT_OFFSET).some(Boolean)) {
       throw damagedFileError(name, 'it names a key, but claims to be plain');
+    }
     if (keys.length === 0) return undefined;
     // An unencrypted file is refused, because anybody who can write to the bucket could have forged it.
     throw fileError('plain', name, 'is not encrypted, although a key is set');
@@ -131,8 +140,9 @@ export async function unseal(
   const header = checkedHeader(name, bytes);
   const key = keyFor(keys, name, header);
   const size = header.readUInt32LE(SIZE_OFFSET);
-  if (size > contentBytesMax)
+  if (size > contentBytesMax) {
     throw damagedFileError(name, `it claims ${size} bytes, and the limit is ${contentBytesMax}`);
+  }
   const salt = header.subarray(SALT_OFFSET);
   let content = bytes.subarray(HEADER_BYTES);
   if (key !== undefined) {
@@ -145,10 +155,12 @@ export async function unseal(
       throw damagedFileError(name, `it does not decompress to ${size} bytes`);
     });
   }
-  if (content.length !== size)
+  if (content.length !== size) {
     throw damagedFileError(name, `it has ${content.length} bytes of content instead of ${size}`);
+  }
   const sha256 = await codec.sha256(content);
-  if (key === undefined && !checksum(header, name, sha256).equals(salt))
+  if (key === undefined && !checksum(header, name, sha256).equals(salt)) {
     throw damagedFileError(name, 'its checksum is wrong');
+  }
   return { content, sha256, keyId: key?.id };
 }

@@ -12,8 +12,9 @@ export class BackupKey {
   readonly #secret: Uint8Array;
 
   constructor(secret: Uint8Array) {
-    if (secret.length !== KEY_BYTES)
+    if (secret.length !== KEY_BYTES) {
       throw new ArchiveError('invalid-setting', `a backup key has ${KEY_BYTES} bytes, not ${secret.length}`);
+    }
     this.#secret = new Uint8Array(secret);
     this.id = this.#derive('quorate backup key id', new Uint8Array(0)).toString('hex', 0, KEY_ID_BYTES);
   }
@@ -31,7 +32,9 @@ export class BackupKey {
 
 const KEY_FORMAT_HINT = `a key is ${KEY_BYTES} random bytes in hexadecimal or base64, as \`openssl rand -hex ${KEY_BYTES}\` prints them`;
 
-/** Parses one key a line, and skips empty lines and comments. The first key encrypts. `source` names the text in errors. */
+/**
+ * Parses one key a line, and skips empty lines and comments. The first key encrypts. `source` names the text in errors.
+ */
 export function parseKeys(text: string, source: string): BackupKey[] {
   const keys = text.split('\n').flatMap((untrimmed, at) => {
     const line = untrimmed.replace(/#.*/, '').trim();

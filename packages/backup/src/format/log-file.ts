@@ -1,4 +1,7 @@
-/** The content of a log file: committed entries, and time marks that say when they were applied (docs/internals/backup-format.md). */
+/**
+ * The content of a log file: committed entries, and time marks that say when they were applied
+ * (docs/internals/backup-format.md).
+ */
 import { assert } from '@quorate/common/assert';
 import { ByteReader } from '@quorate/common/byte-reader';
 import { varintBytes, writeVarint } from '@quorate/common/integers';
@@ -41,10 +44,12 @@ export interface LogContent {
 function validateTimeMarks(marks: readonly Moment[], { first, last }: LogFileRef): string | undefined {
   let before: Moment = { index: first - 1, revision: 0, timeMs: 0 };
   for (const mark of marks) {
-    if (![mark.index, mark.revision, mark.timeMs].every(Number.isSafeInteger) || mark.timeMs > TIME_MS_MAX)
+    if (![mark.index, mark.revision, mark.timeMs].every(Number.isSafeInteger) || mark.timeMs > TIME_MS_MAX) {
       return `the mark at index ${mark.index} has a number that is out of range`;
-    if (mark.index <= before.index || mark.revision < before.revision || mark.timeMs < before.timeMs)
+    }
+    if (mark.index <= before.index || mark.revision < before.revision || mark.timeMs < before.timeMs) {
       return `the mark at index ${mark.index} goes back`;
+    }
     before = mark;
   }
   return before.index === last ? undefined : `the last mark is not at the last entry, ${last}`;

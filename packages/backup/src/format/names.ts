@@ -1,7 +1,9 @@
 /**
- * The names of the files below a prefix (docs/internals/backup-format.md). Numbers are padded, so that a listing is in numeric order.
+ * The names of the files below a prefix (docs/internals/backup-format.md). Numbers are padded, so that a listing is in
+ * numeric order.
  *
- * A log file's name starts with its last index. A listing that starts after an index thus has exactly the files with later entries.
+ * A log file's name starts with its last index. A listing that starts after an index thus has exactly the files with
+ * later entries.
  */
 import { assert } from '@quorate/common/assert';
 
@@ -84,8 +86,8 @@ export function manifestName(full: FullBackupRef): string {
 }
 
 /**
- * Why a full backup's state may be wrong. `doubt`: the member that uploaded it differed from the majority in a consistency check.
- * `dispute`: two states differ, and it is unknown which is right.
+ * Why a full backup's state may be wrong. `doubt`: the member that uploaded it differed from the majority in a
+ * consistency check. `dispute`: two states differ, and it is unknown which is right.
  */
 export type SuspectReason = 'doubt' | 'dispute';
 

@@ -1,6 +1,7 @@
 /**
- * Notes are marker files in the bucket that record facts about a timeline, such as where its log ends. The file name holds all the data, so
- * one listing reads every note, without a key. A forged note can stop a restore or a deletion, but cannot cause one.
+ * Notes are marker files in the bucket that record facts about a timeline, such as where its log ends. The file name
+ * holds all the data, so one listing reads every note, without a key. A forged note can stop a restore or a deletion,
+ * but cannot cause one.
  *
  * Release 0.7.0 ignores a `restored` note that names a cluster.
  */
@@ -17,7 +18,10 @@ const CLOCK_SKEW_PATTERN = /\/clock-(\d{1,16})-(\d{1,16})$/;
 /** A line break, because some services take an empty file for a folder. */
 const NOTE_CONTENT = Uint8Array.of(10);
 
-/** A marker file which records that the log was uploaded up to `index`, so that a restore notices if the last files are lost. */
+/**
+ * A marker file which records that the log was uploaded up to `index`, so that a restore notices if the last files are
+ * lost.
+ */
 export interface LogEndNote {
   readonly index: number;
   /** The cluster's retention period in milliseconds. */
@@ -26,24 +30,32 @@ export interface LogEndNote {
 }
 
 /**
- * A marker file which records that a leader's clock showed `fromMs` when the log already had the later timestamp `untilMs`. Timestamps
- * never decrease, so those in that range are wrong.
+ * A marker file which records that a leader's clock showed `fromMs` when the log already had the later timestamp
+ * `untilMs`. Timestamps never decrease, so those in that range are wrong.
  */
 export interface ClockSkewNote {
   readonly fromMs: number;
   readonly untilMs: number;
 }
 
-/** False if the reporting clock showed a time before the timeline began. That clock was then wrong, rather than the log's timestamps. */
+/**
+ * False if the reporting clock showed a time before the timeline began. That clock was then wrong, rather than the
+ * log's timestamps.
+ */
 export function isPlausibleClockSkew({ fromMs }: ClockSkewNote, timelineStartMs: number): boolean {
   return fromMs >= timelineStartMs;
 }
 
-/** A marker file which records that a restore of the latest state reached `index`, while the timeline ended at `lastIndex`. */
+/**
+ * A marker file which records that a restore of the latest state reached `index`, while the timeline ended at
+ * `lastIndex`.
+ */
 export interface RestoreNote {
   readonly index: number;
   readonly lastIndex: number;
-  /** Id of the cluster that the restore made. A copy for staging and a later real restore may begin at the same index. */
+  /**
+   * Id of the cluster that the restore made. A copy for staging and a later real restore may begin at the same index.
+   */
   readonly clusterId: number;
 }
 
@@ -54,8 +66,8 @@ export interface TimelineNotes {
   /** The recorded ends of the log, sorted by index. */
   readonly ends: readonly LogEndNote[];
   /**
-   * Ids of child timelines that branched automatically, and not by an operator's restore, because their cluster found entries here that it
-   * lacked. Such a child also lists its own id.
+   * Ids of child timelines that branched automatically, and not by an operator's restore, because their cluster found
+   * entries here that it lacked. Such a child also lists its own id.
    */
   readonly autoBranches: readonly string[];
   /** Maps the id of each child timeline to this timeline's last uploaded index when the child was proposed. */
@@ -65,14 +77,15 @@ export interface TimelineNotes {
   /** Names of the log files and full backups that `backup verify` has found damaged. */
   readonly bad: readonly string[];
   /**
-   * Files up to this index may come from a clone of the cluster, because a leader could not match them with its own log. 0 if there are
-   * none.
+   * Files up to this index may come from a clone of the cluster, because a leader could not match them with its own
+   * log. 0 if there are none.
    */
   readonly unprovenIndex: number;
 }
 
 /**
- * The folder sorts before `log/`, so a tool that copies a live bucket in name order never copies a note without the log files it refers to.
+ * The folder sorts before `log/`, so a tool that copies a live bucket in name order never copies a note without the log
+ * files it refers to.
  */
 function notesFolder(timeline: string): string {
   return `${timeline}/_notes/`;
@@ -102,8 +115,9 @@ export async function readNotes(archive: Archive, timeline: string, signal?: Abo
       const [, child, lastIndex] = BRANCH_PATTERN.exec(name) ?? [];
       if (child !== undefined) branches.set(child, Number(lastIndex));
       const [, restored, seen, clusterId = ANY_CLUSTER] = RESTORED_PATTERN.exec(name) ?? [];
-      if (restored !== undefined)
+      if (restored !== undefined) {
         restores.push({ index: Number(restored), lastIndex: Number(seen), clusterId: Number(clusterId) });
+      }
       const [, file] = DAMAGED_FILE_PATTERN.exec(name) ?? [];
       if (file !== undefined) bad.push(`${timeline}/${file.replace('_', '/')}`);
       const [, fromMs, untilMs] = CLOCK_SKEW_PATTERN.exec(name) ?? [];
@@ -164,7 +178,9 @@ export function recordRestore(archive: Archive, id: string, note: RestoreNote, s
   return putNote(archive, `${notesFolder(id)}restored-${note.index}-${note.lastIndex}-${note.clusterId}`, signal);
 }
 
-/** Flags a full backup whose state may be wrong. The marker file lies in that backup's folder, and is deleted with it. */
+/**
+ * Flags a full backup whose state may be wrong. The marker file lies in that backup's folder, and is deleted with it.
+ */
 export function flagSuspectBackup(
   archive: Archive,
   full: FullBackupRef,
@@ -174,7 +190,10 @@ export function flagSuspectBackup(
   return putNote(archive, suspectMarkerName(full, suspicion), signal);
 }
 
-/** Returns the name of the marker file that flags `file` as damaged. `file` is a log file, a full backup, or a file of a full backup. */
+/**
+ * Returns the name of the marker file that flags `file` as damaged. `file` is a log file, a full backup, or a file of a
+ * full backup.
+ */
 function damageNoteName(file: string): string {
   const [timeline = '', folder, name] = file.split('/');
   return `${notesFolder(timeline)}bad-${folder}_${name}`;

@@ -2,8 +2,8 @@
  * The backup's JSON files: a timeline's record, the result of `backup verify`, and a full backup's manifest
  * (docs/internals/backup-format.md).
  *
- * A timeline's record is not encrypted, because it is written once and must outlive every key. It contains no secret. Each manifest holds a
- * copy, encrypted with the key then in use, and readers prefer that copy.
+ * A timeline's record is not encrypted, because it is written once and must outlive every key. It contains no secret.
+ * Each manifest holds a copy, encrypted with the key then in use, and readers prefer that copy.
  */
 import { createHash } from 'node:crypto';
 import { damagedFileError, fileError } from '../common/errors.js';
@@ -42,7 +42,10 @@ export interface PartRecord {
 }
 
 export interface LeadershipRecord {
-  /** The writer id in the names of the leader's log files. The full backup's own id differs if it is the second one at its index. */
+  /**
+   * The writer id in the names of the leader's log files. The full backup's own id differs if it is the second one at
+   * its index.
+   */
   readonly writer: string;
   /** The timeline's last index in the bucket when the leader began. */
   readonly foundIndex: number;
@@ -61,7 +64,10 @@ export interface Manifest extends Moment {
   readonly leadership?: LeadershipRecord;
 }
 
-/** The record of a successful `backup verify`. `timeMs` is when it ran, and the other fields are the state that it reached. */
+/**
+ * The record of a successful `backup verify`. `timeMs` is when it ran, and the other fields are the state that it
+ * reached.
+ */
 export type VerificationRecord = Moment;
 
 /** Reads the fields of one JSON object, and names the file in its errors. */
@@ -152,7 +158,10 @@ function checksum(record: TimelineRecord): string {
   return createHash('sha256').update(JSON.stringify(record)).digest('hex');
 }
 
-/** Encoding runs the reader's checks, so that no unreadable record is written, and no field that the reader does not know. */
+/**
+ * Encoding runs the reader's checks, so that no unreadable record is written, and no field that the reader does not
+ * know.
+ */
 export function encodeTimeline(given: TimelineRecord): Uint8Array {
   const record = parseTimelineRecord(new JsonFieldReader(timelineName(given.id), given));
   return Buffer.from(

@@ -1,4 +1,7 @@
-/** Lists everything below the backup's URL. A damaged file or a wrong key does not end the listing: the catalog records it as a problem. */
+/**
+ * Lists everything below the backup's URL. A damaged file or a wrong key does not end the listing: the catalog records
+ * it as a problem.
+ */
 import { type ArchiveError, fileError, toFileError } from '../common/errors.js';
 import { type Moment, momentOf } from '../common/moment.js';
 import { mapInParallel } from '../common/prefetch.js';
@@ -31,7 +34,10 @@ export interface Timeline {
   readonly bytes: number;
   /** The moment of the oldest usable full backup. */
   readonly earliest: Moment | undefined;
-  /** The latest restorable moment: the end of the gapless log after the newest usable full backup. Undefined if its file is unreadable. */
+  /**
+   * The latest restorable moment: the end of the gapless log after the newest usable full backup. Undefined if its file
+   * is unreadable.
+   */
   readonly latest: Moment | undefined;
   readonly verification: VerificationRecord | undefined;
   /** A warning if the bucket denies access to the record of the last `backup verify`. No restore needs that record. */
@@ -46,26 +52,34 @@ export interface Catalog {
   readonly url: string;
   /** The timelines, oldest first. */
   readonly timelines: readonly Timeline[];
-  /** The highest revision of any timeline. The cluster may have been further when it stopped, so a restore must continue far above this. */
+  /**
+   * The highest revision of any timeline. The cluster may have been further when it stopped, so a restore must continue
+   * far above this.
+   */
   readonly highestRevision: number;
 }
 
-/** Limits a catalog to what a restore of the latest moment needs: the log before each timeline's newest full backup is not listed. */
+/**
+ * Limits a catalog to what a restore of the latest moment needs: the log before each timeline's newest full backup is
+ * not listed.
+ */
 export interface RecentFilesFilter {
   /** Id of the only timeline to list. The default is all. */
   readonly timeline?: string;
   /** An earlier result of listFullBackups() with the same encryption keys, which saves reading the manifests again. */
   readonly fulls?: readonly FullBackup[];
   /**
-   * Wall-clock time of the previous listing. The log is listed from the last full backup before this time, so that no file goes unchecked.
+   * Wall-clock time of the previous listing. The log is listed from the last full backup before this time, so that no
+   * file goes unchecked.
    */
   readonly sinceMs?: number;
 }
 
 async function timelineIdsFromRecords(archive: Archive, signal: AbortSignal | undefined): Promise<string[]> {
   const ids: string[] = [];
-  for await (const page of archive.bucket.list(TIMELINES_FOLDER, '', signal))
+  for await (const page of archive.bucket.list(TIMELINES_FOLDER, '', signal)) {
     ids.push(...page.flatMap(({ name }) => parseTimelineName(name) ?? []));
+  }
   return ids;
 }
 
@@ -82,13 +96,17 @@ async function nextFolder(
   return undefined;
 }
 
-/** Finds timelines by their files. Otherwise a lost record would hide a timeline, and a restore would silently take its parent. */
+/**
+ * Finds timelines by their files. Otherwise a lost record would hide a timeline, and a restore would silently take its
+ * parent.
+ */
 async function timelineIdsFromFolders(archive: Archive, signal: AbortSignal | undefined): Promise<string[]> {
   const ids: string[] = [];
   // `0` follows `/` in ASCII, so each listing skips a whole folder. No id starts with a letter after `f`.
   let folder = await nextFolder(archive, '', signal);
-  for (; folder !== undefined && folder < 'g'; folder = await nextFolder(archive, `${folder}0`, signal))
+  for (; folder !== undefined && folder < 'g'; folder = await nextFolder(archive, `${folder}0`, signal)) {
     if (isId(folder)) ids.push(folder);
+  }
   return ids;
 }
 
@@ -109,8 +127,8 @@ async function listTimeline(
   const recordProblem = (error: unknown): undefined => void problems.push(toFileError(error));
   const own = await archive.readTimeline(id, signal).catch(recordProblem);
   if (own === undefined && problems.length === 0) problems.push(fileError('missing', timelineName(id), 'is missing'));
-  // These records name indexes that the log has reached. They are read before the log is listed, or a new upload would look like a lost
-  // file.
+  // These records name indexes that the log has reached. They are read before the log is listed, or a new upload would
+  // look like a lost file.
   let verificationWarning: string | undefined;
   const verification = await archive.readVerification(id, signal).catch((error: unknown): undefined => {
     verificationWarning = `the record of \`quorate backup verify\` cannot be read: ${toFileError(error).message}`;

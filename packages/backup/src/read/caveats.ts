@@ -1,5 +1,6 @@
 /**
- * Warns when intact files may hold a state that the cluster never had, because members diverged or a cluster on cloned disks wrote them.
+ * Warns when intact files may hold a state that the cluster never had, because members diverged or a cluster on cloned
+ * disks wrote them.
  */
 import type { Catalog, Timeline } from './catalog.js';
 import {
@@ -21,17 +22,19 @@ function describeSuspectBackup(full: FullBackup): string {
 }
 
 /**
- * Warns if a clone of the cluster may have written a full backup, or the log around it. The two were never compared, so every restore from
- * the timeline gets the warning.
+ * Warns if a clone of the cluster may have written a full backup, or the log around it. The two were never compared, so
+ * every restore from the timeline gets the warning.
  */
 function* cloneWarnings({ fulls }: Timeline, start: FullBackup): Generator<string> {
   const full = fulls.findLast(({ mayBeOfCopy }) => mayBeOfCopy === true);
-  if (full !== undefined && full !== start)
+  if (full !== undefined && full !== start) {
     yield `${describeSuspectBackup(full)}; if the disks were copied, this state may be that of the other copy`;
+  }
 }
 
 /**
- * Warns if a leader could not confirm that its own cluster wrote the earlier files. A marker file shows that, or a gap in release 0.6.0.
+ * Warns if a leader could not confirm that its own cluster wrote the earlier files. A marker file shows that, or a gap
+ * in release 0.6.0.
  */
 function* unprovenOriginWarnings({ gaps, runs, fulls, notes }: Timeline, start: FullBackup): Generator<string> {
   const gap = gaps.find(({ first, last }) => {
@@ -45,8 +48,8 @@ function* unprovenOriginWarnings({ gaps, runs, fulls, notes }: Timeline, start: 
 }
 
 /**
- * Yields the reasons why restored data may be wrong. The restore begins with the full backup `start`; `newest` is the last before its
- * target.
+ * Yields the reasons why restored data may be wrong. The restore begins with the full backup `start`; `newest` is the
+ * last before its target.
  */
 export function* wrongDataWarnings(
   catalog: Catalog,
@@ -62,21 +65,25 @@ export function* wrongDataWarnings(
   const conflict = mismatchWarning(conflicting, 'the restored data');
   if (conflict !== undefined) yield conflict;
   if (isSuspect(start)) yield `${describeSuspectBackup(start)}, so the restored data may be wrong`;
-  else if (newest !== undefined && isSuspect(newest))
+  else if (newest !== undefined && isSuspect(newest)) {
     yield `${describeSuspectBackup(newest)}, so this restore starts from ${start.name}`;
-  if (timeline.notes.bad.includes(start.name))
+  }
+  if (timeline.notes.bad.includes(start.name)) {
     yield `\`quorate backup verify\` has failed at ${start.name}, so the restored data may be wrong`;
+  }
   yield* cloneWarnings(timeline, start);
   yield* unprovenOriginWarnings(timeline, start);
   for (const { timeline: earlier, index } of ancestorBranchPoints(catalog, timeline.record)) {
-    // A child timeline with its parent's cluster id took its state from the members' disks, so the parent's files cannot have affected it.
+    // A child timeline with its parent's cluster id took its state from the members' disks, so the parent's files
+    // cannot have affected it.
     if (earlier.record?.clusterId === timeline.record?.clusterId) continue;
     const usable = earlier.fulls.filter(isUsable);
     const origin = index === Infinity ? usable[0] : usable.findLast((full) => full.index <= index);
     for (const caveat of [
       ...cloneWarnings(earlier, start),
       ...(origin === undefined ? [] : unprovenOriginWarnings(earlier, origin)),
-    ])
+    ]) {
       yield `this timeline was restored from timeline ${earlier.id}, where ${caveat}`;
+    }
   }
 }

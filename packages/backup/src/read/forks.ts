@@ -1,6 +1,6 @@
 /**
- * Finds and resolves forks. The log files of two writers (leaders) may overlap after a change of leader, and then have equal entries. If
- * the entries differ, two clusters have written to one timeline, for example from cloned volumes.
+ * Finds and resolves forks. The log files of two writers (leaders) may overlap after a change of leader, and then have
+ * equal entries. If the entries differ, two clusters have written to one timeline, for example from cloned volumes.
  */
 import { ArchiveError, toFileError } from '../common/errors.js';
 import type { Archive, LogFile } from '../format/archive.js';
@@ -26,7 +26,10 @@ export function forkError({ index, writers, files }: Fork): ArchiveError {
   return new ArchiveError('fork', problem, { file: files[1], choices: writers });
 }
 
-/** Reads a log file to compare it with another. Unlike a restore, this also accepts a file from before encryption was turned on. */
+/**
+ * Reads a log file to compare it with another. Unlike a restore, this also accepts a file from before encryption was
+ * turned on.
+ */
 export async function readToCompare(
   archive: Archive,
   log: LogFileRef,
@@ -55,14 +58,16 @@ async function* readRunFiles(
 
 function firstDifference(one: LogFile, other: LogFile): Fork | undefined {
   for (let index = Math.max(one.first, other.first); index <= Math.min(one.last, other.last); index++) {
-    if (!isSameEntry(one.entries[index - one.first] as LogEntry, other.entries[index - other.first] as LogEntry))
+    if (!isSameEntry(one.entries[index - one.first] as LogEntry, other.entries[index - other.first] as LogEntry)) {
       return { index, writers: [one.writer, other.writer], files: [one.name, other.name] };
+    }
   }
   return undefined;
 }
 
 /**
- * Returns the first difference between two writers' overlapping logs. That is cheap: a harmless overlap is short, and a fork differs early.
+ * Returns the first difference between two writers' overlapping logs. That is cheap: a harmless overlap is short, and a
+ * fork differs early.
  */
 async function compareOverlap(
   archive: Archive,
@@ -126,8 +131,8 @@ export interface ForkResolution {
 }
 
 /**
- * Resolves forks in favour of the `chosen` writer ids. The other side's files are used only up to the fork. A writer that began after the
- * fork is used only if its first file links to a file that is used.
+ * Resolves forks in favour of the `chosen` writer ids. The other side's files are used only up to the fork. A writer
+ * that began after the fork is used only if its first file links to a file that is used.
  */
 export async function resolveForks(
   archive: Archive,
@@ -147,8 +152,9 @@ export async function resolveForks(
   for (const run of runs) {
     const chosenOverlap = chosenRuns.find(({ first, last }) => first <= run.last && last >= run.first);
     if (chosenOverlap === undefined || chosen.includes(run.writer)) continue;
-    if ((await readIfDecryptable(archive, run.lastFile, signal).catch(toFileError)) === undefined)
+    if ((await readIfDecryptable(archive, run.lastFile, signal).catch(toFileError)) === undefined) {
       limit(run.writer, Math.max(run.first, chosenOverlap.first) - 1);
+    }
   }
   const common = Math.min(...limits.values());
   // A writer with a full backup but no log files could be on either side, so it is trusted only up to the first fork.
@@ -159,7 +165,8 @@ export async function resolveForks(
     if (!isUsed) {
       const file = await readIfDecryptable(archive, firstFile, signal);
       const previous = parseLogName(file?.previous?.name ?? '');
-      // A writer whose files cannot be decrypted is kept, so that a restore fails only if it gets as far as those files.
+      // A writer whose files cannot be decrypted is kept, so that a restore fails only if it gets as far as those
+      // files.
       isUsed = file === undefined || (previous !== undefined && previous.last <= lastUsableIndex(previous.writer));
     }
     limit(writer, isUsed ? Infinity : common);

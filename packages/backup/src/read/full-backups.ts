@@ -13,7 +13,10 @@ import {
   suspectMarkerName,
 } from '../format/names.js';
 
-/** A full backup in the bucket. With neither `record` nor `problem`, it lacks its manifest: the upload is in progress, or was abandoned. */
+/**
+ * A full backup in the bucket. With neither `record` nor `problem`, it lacks its manifest: the upload is in progress,
+ * or was abandoned.
+ */
 export interface FullBackup extends FullBackupRef {
   readonly name: string;
   readonly files: readonly ListedFile[];
@@ -24,8 +27,8 @@ export interface FullBackup extends FullBackupRef {
   /** The reason why a full backup that has a manifest cannot be used. */
   readonly problem?: ArchiveError;
   /**
-   * True if a cluster on cloned disks may have written this backup (ownership.ts). Only the catalog sets the field, because that needs the
-   * log.
+   * True if a cluster on cloned disks may have written this backup (ownership.ts). Only the catalog sets the field,
+   * because that needs the log.
    */
   readonly mayBeOfCopy?: boolean;
 }
@@ -54,15 +57,16 @@ export function isFromDivergedMember(full: FullBackup): boolean {
 }
 
 /**
- * True if the backup's state differs from another member's or from a replay, and either may be right. Later states may then be wrong too.
+ * True if the backup's state differs from another member's or from a replay, and either may be right. Later states may
+ * then be wrong too.
  */
 export function hasUnresolvedMismatch(full: FullBackup): boolean {
   return full.files.some(({ name }) => name === suspectMarkerName(full, 'dispute'));
 }
 
 /**
- * Warns of unresolved mismatches. A later consistency check clears none: equal members may share the wrong state, or have been equal only
- * before it arose.
+ * Warns of unresolved mismatches. A later consistency check clears none: equal members may share the wrong state, or
+ * have been equal only before it arose.
  */
 export function mismatchWarning(conflicting: readonly FullBackup[], data: string): string | undefined {
   if (conflicting.length === 0) return undefined;
@@ -91,7 +95,10 @@ async function withManifest(
   }
 }
 
-/** Returns the full backups, sorted by index. `earlier` is a previous result with the same keys, and saves reading the manifests again. */
+/**
+ * Returns the full backups, sorted by index. `earlier` is a previous result with the same keys, and saves reading the
+ * manifests again.
+ */
 export async function listFullBackups(
   archive: Archive,
   timeline: string,

@@ -1,5 +1,6 @@
 /**
- * The ancestry of a backup's timelines: which are related, and which one is current. Each restore starts a child of the timeline it read.
+ * The ancestry of a backup's timelines: which are related, and which one is current. Each restore starts a child of the
+ * timeline it read.
  */
 import { ArchiveError, fileError } from '../common/errors.js';
 import { describeMoment, describeTime } from '../common/moment.js';
@@ -37,8 +38,9 @@ export function otherTimelines(records: readonly TimelineWithParent[], own: Time
 export function ancestorsOf(catalog: Catalog, timeline: Timeline): Timeline[] {
   // A set ends the loop even if forged records form a circle.
   const lineage = new Set([timeline]);
-  for (const one of lineage)
+  for (const one of lineage) {
     lineage.add(catalog.timelines.find(({ id }) => id === one.record?.parent?.timeline) ?? one);
+  }
   return [...lineage].slice(1);
 }
 
@@ -48,7 +50,9 @@ function ancestorsOfRecord(catalog: Catalog, record: TimelineRecord | undefined)
   return parent === undefined ? [] : [parent, ...ancestorsOf(catalog, parent)];
 }
 
-/** Returns a timeline's ancestors, each with the last of its log indexes that the timeline's initial state may include. */
+/**
+ * Returns a timeline's ancestors, each with the last of its log indexes that the timeline's initial state may include.
+ */
 export function ancestorBranchPoints(
   catalog: Catalog,
   record: TimelineRecord | undefined,
@@ -63,8 +67,9 @@ export function ancestorBranchPoints(
 }
 
 /**
- * Returns the ancestors' full backups from which this timeline may have inherited a wrong state. Any may have been the restore's start,
- * since that is not recorded. A mismatch after the branch counts too, because the wrong state may be older than the backup that showed it.
+ * Returns the ancestors' full backups from which this timeline may have inherited a wrong state. Any may have been the
+ * restore's start, since that is not recorded. A mismatch after the branch counts too, because the wrong state may be
+ * older than the backup that showed it.
  */
 export function inheritedSuspectBackups(catalog: Catalog, record: TimelineRecord | undefined): FullBackup[] {
   return ancestorBranchPoints(catalog, record).flatMap(({ timeline, index }) =>
@@ -99,7 +104,10 @@ function ambiguousTimelineError(problem: string, timelines: readonly Timeline[])
   return new ArchiveError('ambiguous', `${problem}; choose a timeline: ${list.join('; ')}`, { choices });
 }
 
-/** Throws if a newer timeline without data does not continue the end of `current`: somebody restored an earlier moment, or began anew. */
+/**
+ * Throws if a newer timeline without data does not continue the end of `current`: somebody restored an earlier moment,
+ * or began anew.
+ */
 function checkEmptyTimelines(catalog: Catalog, current: Timeline): void {
   for (const timeline of catalog.timelines) {
     const { record } = timeline;
@@ -116,12 +124,13 @@ function checkEmptyTimelines(catalog: Catalog, current: Timeline): void {
 }
 
 /**
- * Throws unless the parent timeline ended when the child began. Otherwise two clusters may have run at once, with the same times and
- * revisions.
+ * Throws unless the parent timeline ended when the child began. Otherwise two clusters may have run at once, with the
+ * same times and revisions.
  */
 export function requireParentEnded(parent: Timeline, child: Timeline, choices: readonly Timeline[]): void {
-  if (parent.lastIndex > (child.record?.parent?.lastIndex ?? Infinity))
+  if (parent.lastIndex > (child.record?.parent?.lastIndex ?? Infinity)) {
     throw ambiguousTimelineError(`timeline ${parent.id} has grown since ${child.id} branched from it`, choices);
+  }
   if (parent.notes.autoBranches.includes(child.id)) {
     const problem = `timeline ${child.id} began from copied or rolled-back disks, and lacks entries of ${parent.id}`;
     throw ambiguousTimelineError(problem, choices);
@@ -129,8 +138,8 @@ export function requireParentEnded(parent: Timeline, child: Timeline, choices: r
 }
 
 /**
- * Returns the parent timeline's last index according to the child's record, or 0. If the child began on cloned disks, its branch index does
- * not count, because that may be an entry that only the child has.
+ * Returns the parent timeline's last index according to the child's record, or 0. If the child began on cloned disks,
+ * its branch index does not count, because that may be an entry that only the child has.
  */
 export function parentEndRecordedByChild(parent: Timeline, { id, record }: Timeline): number {
   if (record?.parent?.timeline !== parent.id) return 0;
@@ -139,12 +148,14 @@ export function parentEndRecordedByChild(parent: Timeline, { id, record }: Timel
 }
 
 /**
- * Throws if an ancestor timeline has writes after `timeMs`, which makes that time ambiguous. Both clusters ran then, or a clock was wrong.
+ * Throws if an ancestor timeline has writes after `timeMs`, which makes that time ambiguous. Both clusters ran then, or
+ * a clock was wrong.
  */
 export function requireUnambiguousTime(catalog: Catalog, timeline: Timeline, timeMs: number): void {
   const rival = ancestorsOf(catalog, timeline).find(({ latest }) => latest !== undefined && latest.timeMs > timeMs);
-  if (rival !== undefined)
+  if (rival !== undefined) {
     throw ambiguousTimelineError(`two timelines have a state for ${describeTime(timeMs)}`, [rival, timeline]);
+  }
 }
 
 /** Returns a warning about the newest restore in the timeline's ancestry after which the old cluster kept writing. */
@@ -154,8 +165,9 @@ export function missedWritesWarning(catalog: Catalog, record: TimelineRecord): s
 }
 
 /**
- * Returns a warning if the cluster was restored from its parent's latest moment, and the parent's log has grown since. It compares indexes
- * and not revisions, because file names give them without a key, and because a change of users takes no revision.
+ * Returns a warning if the cluster was restored from its parent's latest moment, and the parent's log has grown since.
+ * It compares indexes and not revisions, because file names give them without a key, and because a change of users
+ * takes no revision.
  */
 function missedParentWritesWarning(catalog: Catalog, record: TimelineRecord | undefined): string | undefined {
   const branch = record?.parent;
@@ -172,8 +184,9 @@ function missedParentWritesWarning(catalog: Catalog, record: TimelineRecord | un
 }
 
 /**
- * Yields a warning for the timeline, and each ancestor, that lacks entries which its cluster wrote to the parent timeline. A start from an
- * old copy of the disks causes that. Release 0.6.0 did not record such a start, so it looks like a deliberate `--force-new-cluster`.
+ * Yields a warning for the timeline, and each ancestor, that lacks entries which its cluster wrote to the parent
+ * timeline. A start from an old copy of the disks causes that. Release 0.6.0 did not record such a start, so it looks
+ * like a deliberate `--force-new-cluster`.
  */
 export function* droppedEntryWarnings(
   catalog: Catalog,
@@ -193,8 +206,8 @@ export function* droppedEntryWarnings(
 }
 
 /**
- * Returns the one timeline without children. Throws if there are none or several, or if an ancestor has entries that no restore dropped on
- * purpose.
+ * Returns the one timeline without children. Throws if there are none or several, or if an ancestor has entries that no
+ * restore dropped on purpose.
  */
 export function chooseTimeline(catalog: Catalog): Timeline {
   const newest = catalog.timelines.at(-1);
@@ -207,8 +220,9 @@ export function chooseTimeline(catalog: Catalog): Timeline {
   const [current] = leaves;
   if (withData.length === 0) throw noFullBackupError(newest);
   if (current === undefined) throw ambiguousTimelineError('the timelines name each other as parents', withData);
-  if (leaves.length > 1)
+  if (leaves.length > 1) {
     throw ambiguousTimelineError(`${catalog.url} holds ${leaves.length} timelines without children`, leaves);
+  }
   let child = current;
   for (const parent of ancestorsOf(catalog, current)) {
     requireParentEnded(parent, child, [parent, current]);

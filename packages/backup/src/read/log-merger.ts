@@ -6,7 +6,10 @@ import type { LogEntry } from '../format/log-file.js';
 import { isSameEntry } from './forks.js';
 import type { PlannedLogFile } from './plan.js';
 
-/** Number of recent files whose hashes are kept to check links. A log file links to one of the last files that its writer had seen. */
+/**
+ * Number of recent files whose hashes are kept to check links. A log file links to one of the last files that its
+ * writer had seen.
+ */
 const HASHES_MAX = 1024;
 
 /** Consecutive log entries, up to the next one whose time and revision the backup records. */
@@ -57,7 +60,10 @@ export class LogMerger {
     return this.#lastMergedIndex;
   }
 
-  /** Takes the next planned file, and returns its new entries. Throws a `fork` error with its last good moment if the file does not fit. */
+  /**
+   * Takes the next planned file, and returns its new entries. Throws a `fork` error with its last good moment if the
+   * file does not fit.
+   */
   add(file: LogFile): EntryBatch[] {
     const { through } = this.#plannedFiles[this.#addedFileCount++] as PlannedLogFile;
     this.#checkLink(file);
@@ -90,13 +96,14 @@ export class LogMerger {
     const upTo = (index: number): LogEntry[] => entries.slice(this.#lastMergedIndex + 1 - first, index + 1 - first);
     // Terms never fall in one history, and equal indexes have equal terms.
     const next = entries[this.#lastMergedIndex + 1 - first] as LogEntry;
-    if (next.term < this.#term || (entries[this.#lastMergedIndex - first]?.term ?? this.#term) !== this.#term)
+    if (next.term < this.#term || (entries[this.#lastMergedIndex - first]?.term ?? this.#term) !== this.#term) {
       throw forkError(
         file,
         file.writer,
         `does not continue entry ${this.#lastMergedIndex}, which has term ${this.#term}`,
         this.#moment,
       );
+    }
     const batches: EntryBatch[] = [];
     for (const mark of file.marks) {
       if (mark.index <= this.#lastMergedIndex || mark.index > through) continue;
@@ -125,7 +132,10 @@ function checkOverlap(
   through: number,
 ): void {
   for (let index = Math.max(earlier.first, file.first); index <= Math.min(earlierThrough, through); index++) {
-    if (!isSameEntry(earlier.entries[index - earlier.first] as LogEntry, file.entries[index - file.first] as LogEntry))
+    if (
+      !isSameEntry(earlier.entries[index - earlier.first] as LogEntry, file.entries[index - file.first] as LogEntry)
+    ) {
       throw forkError(file, earlier.writer, `differs from ${earlier.name} in entry ${index}`, before);
+    }
   }
 }

@@ -1,5 +1,6 @@
 /**
- * Summarises log files as runs: gapless sequences by one writer. A week has 600,000 files but few runs, so only the runs stay in memory.
+ * Summarises log files as runs: gapless sequences by one writer. A week has 600,000 files but few runs, so only the
+ * runs stay in memory.
  */
 import { mapInParallel } from '../common/prefetch.js';
 import type { Archive, ListedLogFile } from '../format/archive.js';
@@ -22,7 +23,10 @@ export interface LogFileRun extends IndexRange {
   readonly lastFile: LogFileRef;
 }
 
-/** Appends a run of log files to its writer's list, and merges it with the runs that it touches. No listed run may end later. */
+/**
+ * Appends a run of log files to its writer's list, and merges it with the runs that it touches. No listed run may end
+ * later.
+ */
 function appendRun(byWriter: Map<string, LogFileRun[]>, added: LogFileRun): void {
   const runs = byWriter.get(added.writer) ?? [];
   byWriter.set(added.writer, runs);
@@ -51,8 +55,8 @@ async function listRunsInRange(
 }
 
 /**
- * Returns the gapless runs of log files after the index `after`, in the order of their first entries. The listing is split at some of the
- * rising `indexes`, to run in parallel.
+ * Returns the gapless runs of log files after the index `after`, in the order of their first entries. The listing is
+ * split at some of the rising `indexes`, to run in parallel.
  */
 export async function listRuns(
   archive: Archive,
@@ -100,7 +104,8 @@ export async function findLogEnd(
   signal?: AbortSignal,
 ): Promise<LogEnd> {
   let end: LogEnd = { index, file: undefined };
-  for await (const file of archive.listLogs(timeline, index - 1, signal))
+  for await (const file of archive.listLogs(timeline, index - 1, signal)) {
     if (file.first <= end.index + 1) end = { index: file.last, file };
+  }
   return end;
 }

@@ -1,9 +1,9 @@
 /**
  * Decides whether a file belongs to this cluster's history. Uploads, restores and undo all use this module.
  *
- * The question arises because a cluster on cloned or rolled-back disks, a *clone*, has the original's cluster id and timeline. It also
- * holds the same elections, so equal indexes and terms prove nothing. Two things do differ between clones: the random writer id of each
- * leadership, and the timestamps of writes.
+ * The question arises because a cluster on cloned or rolled-back disks, a *clone*, has the original's cluster id and
+ * timeline. It also holds the same elections, so equal indexes and terms prove nothing. Two things do differ between
+ * clones: the random writer id of each leadership, and the timestamps of writes.
  */
 import { ArchiveError, toFileError } from '../common/errors.js';
 import type { Archive, LogFile } from '../format/archive.js';
@@ -18,7 +18,10 @@ const FILES_COMPARED_MAX = 100;
 /** Number of entries at the end of each file that are compared. */
 const ENTRIES_COMPARED_MAX = 1_000;
 
-/** The author of a timeline's files: this cluster, or a cluster on a `copy` of its disks. `unproven` means that either is possible. */
+/**
+ * The author of a timeline's files: this cluster, or a cluster on a `copy` of its disks. `unproven` means that either
+ * is possible.
+ */
 export type TimelineOwner = 'own' | 'copy' | 'unproven';
 
 /** An index that a leader has reported as uploaded. */
@@ -29,7 +32,10 @@ export interface UploadPosition {
   readonly writer?: string | undefined;
 }
 
-/** A member's knowledge of its cluster's history. The methods return undefined for an entry that has left the member's memory. */
+/**
+ * A member's knowledge of its cluster's history. The methods return undefined for an entry that has left the member's
+ * memory.
+ */
 export interface LocalHistory {
   appliedIndex(): number;
   termAt(index: number): number | undefined;
@@ -84,7 +90,8 @@ export async function ownerOf(
   const logIndex = log?.last ?? 0;
   const logOwner = await ownerOfLog(archive, tail, own, signal);
   if (logOwner === 'copy') return 'copy';
-  // A matching log does not vouch for another writer's later full backup, which a clone of the cluster may have uploaded after a gap.
+  // A matching log does not vouch for another writer's later full backup, which a clone of the cluster may have
+  // uploaded after a gap.
   const writer = lastIndex > logIndex ? fulls.findLast(isFinished)?.writer : log?.writer;
   const isProven = logOwner === 'own' && writer === log?.writer;
   const full = fulls.findLast(isUsable)?.record;
@@ -94,8 +101,8 @@ export async function ownerOf(
 }
 
 /**
- * Compares the log files with the member's log, newest first. A matching timestamp entry, or an upload that the member has recorded, proves
- * that this cluster wrote them.
+ * Compares the log files with the member's log, newest first. A matching timestamp entry, or an upload that the member
+ * has recorded, proves that this cluster wrote them.
  */
 async function ownerOfLog(
   archive: Archive,
@@ -116,8 +123,8 @@ async function ownerOfLog(
 }
 
 /**
- * Whether the member has recorded this upload. The writer id is not enough: if disks are cloned while that writer leads, its later files
- * are not the clone's.
+ * Whether the member has recorded this upload. The writer id is not enough: if disks are cloned while that writer
+ * leads, its later files are not the clone's.
  */
 function isRecordedUpload({ writer, last }: Pick<LogFileRef, 'writer' | 'last'>, { saved }: LocalHistory): boolean {
   return writer === saved?.writer && last <= saved.index;
@@ -133,15 +140,16 @@ function manifestContradicts(full: Manifest, own: LocalHistory): boolean {
   if ((own.termAt(full.index) ?? full.term) !== full.term) return true;
   for (let index = full.index; own.dataAt(index) !== undefined; index -= 1) {
     const dateMs = own.dateAt(index);
-    // A full backup cannot hold a write that was made after it. A timestamp in the future shows only that a clock was wrong.
+    // A full backup cannot hold a write that was made after it. A timestamp in the future shows only that a clock was
+    // wrong.
     if (dateMs !== undefined) return dateMs > full.timeMs && dateMs <= own.nowMs();
   }
   return false;
 }
 
 /**
- * Whether a clone of the cluster writes to the timeline too, or has done so. Earlier leaders have uploaded only entries before
- * `firstIndex`, so every file from there on must have one of this leadership's `writers`.
+ * Whether a clone of the cluster writes to the timeline too, or has done so. Earlier leaders have uploaded only entries
+ * before `firstIndex`, so every file from there on must have one of this leadership's `writers`.
  */
 export function isSharedWithClone(
   { fulls, runs, forks, notes }: TimelineListing,
@@ -153,7 +161,10 @@ export function isSharedWithClone(
 
 // ---- checks by a restore, which has only the bucket -------------------------------------------------------------
 
-/** Whether the bucket has the file behind a reported upload. If not, the leader writes elsewhere, or the bucket is an older one. */
+/**
+ * Whether the bucket has the file behind a reported upload. If not, the leader writes elsewhere, or the bucket is an
+ * older one.
+ */
 export async function containsUpload(archive: Archive, upload: UploadPosition, signal?: AbortSignal): Promise<boolean> {
   const { timeline, index, writer } = upload;
   const matchesWriter = (file: { readonly writer: string }): boolean => writer === undefined || file.writer === writer;
@@ -162,36 +173,45 @@ export async function containsUpload(archive: Archive, upload: UploadPosition, s
   return fulls.some((full) => full.index >= index && matchesWriter(full));
 }
 
-/** Whether a later leader has recorded that it could not rule out a clone of the cluster as the author of this full backup. */
+/**
+ * Whether a later leader has recorded that it could not rule out a clone of the cluster as the author of this full
+ * backup.
+ */
 export function hasUnprovenOrigin({ index }: Pick<FullBackup, 'index'>, { unprovenIndex }: TimelineNotes): boolean {
   return unprovenIndex > 0 && index <= unprovenIndex;
 }
 
 /**
- * Whether a full backup may come from a cluster on cloned disks. Overlapping logs can be compared (forks.ts), but a clone may leave no log:
+ * Whether a full backup may come from a cluster on cloned disks. Overlapping logs can be compared (forks.ts), but a
+ * clone may leave no log:
  *
  * 1. A clone finds the timeline at index 10, uploads a full backup at 20, and is stopped.
  * 2. The original uploads its own entries 11 to 30.
  * 3. A restore would replay the original's entries from 21 on over the clone's state.
  *
- * The evidence is that another leader continued from the last index that the backup's uploader had seen or written (10 here).
+ * The evidence is that another leader continued from the last index that the backup's uploader had seen or written (10
+ * here).
  */
 export function mayBeFromClone(full: FullBackup, runs: readonly LogFileRun[], fulls: readonly FullBackup[]): boolean {
   const { index } = full;
   const known = lastIndexSeenByUploader(full, runs);
   const others = fulls.filter((other) => isUsable(other) && logWriterIdOf(other) !== logWriterIdOf(full));
-  // Release 0.6.0 wrote this backup. If it follows one of a later release, it comes from a downgrade or from an old image of the disks.
-  if (known === undefined)
+  // Release 0.6.0 wrote this backup. If it follows one of a later release, it comes from a downgrade or from an old
+  // image of the disks.
+  if (known === undefined) {
     return others.some((other) => other.index <= index && other.record?.leadership !== undefined);
+  }
   if (known >= index) return false;
-  // The other leader may also have left only a full backup: between `known` and this one, or later but without having seen this one.
+  // The other leader may also have left only a full backup: between `known` and this one, or later but without having
+  // seen this one.
   const isRival = (other: FullBackup): boolean =>
     other.index > known && (other.index <= index || (lastIndexSeenByUploader(other, runs) ?? index) < index);
   return runs.some(({ first, last }) => first <= index && last > known) || others.some(isRival);
 }
 
 /**
- * Returns the last log index that the backup's uploader had found in the bucket or uploaded. Release 0.6.0 does not record what it found.
+ * Returns the last log index that the backup's uploader had found in the bucket or uploaded. Release 0.6.0 does not
+ * record what it found.
  */
 function lastIndexSeenByUploader(full: FullBackup, runs: readonly LogFileRun[]): number | undefined {
   const own = runs.filter(({ writer, first }) => writer === logWriterIdOf(full) && first <= full.index);

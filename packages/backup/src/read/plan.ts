@@ -49,7 +49,10 @@ export interface PlannedLogFile extends LogFileRef {
   readonly through: number;
 }
 
-/** Evidence that the timeline had entries up to `index`, so a shorter log has lost files. `source` names the evidence in messages. */
+/**
+ * Evidence that the timeline had entries up to `index`, so a shorter log has lost files. `source` names the evidence in
+ * messages.
+ */
 export interface LogEndEvidence {
   readonly index: number;
   readonly source: string;
@@ -58,7 +61,10 @@ export interface LogEndEvidence {
 export interface RestorePlan {
   readonly timeline: Timeline;
   readonly full: UsableFullBackup;
-  /** The backup to suggest if the chosen one is unreadable: a later one that was skipped as suspect, or else the previous one. */
+  /**
+   * The backup to suggest if the chosen one is unreadable: a later one that was skipped as suspect, or else the
+   * previous one.
+   */
   readonly fallbackBackup: UsableFullBackup | undefined;
   /** The files to read. Each starts at or before the entry that follows the files before it. */
   readonly files: readonly PlannedLogFile[];
@@ -86,7 +92,10 @@ function describeTarget(target: RestoreTarget): string {
   return target.kind === 'time' ? describeTime(target.timeMs) : `revision ${target.revision}`;
 }
 
-/** Finds the target's timeline. A target before a timeline began is in the parent, even past the branch point: the parent was live then. */
+/**
+ * Finds the target's timeline. A target before a timeline began is in the parent, even past the branch point: the
+ * parent was live then.
+ */
 function timelineFor(catalog: Catalog, target: RestoreTarget, options: ArchiveReadOptions): Timeline {
   const id = options.timeline;
   const named = id === undefined ? chooseTimeline(catalog) : catalog.timelines.find((timeline) => timeline.id === id);
@@ -98,10 +107,12 @@ function timelineFor(catalog: Catalog, target: RestoreTarget, options: ArchiveRe
   const hasBegun = ({ record, earliest }: Timeline): boolean =>
     record === undefined || !isAfter(record, target) || (earliest !== undefined && !isAfter(earliest, target));
   const found = lineage.find(hasBegun) ?? lineage.findLast(({ earliest }) => earliest !== undefined) ?? named;
-  for (const [at, parent] of lineage.slice(1, lineage.indexOf(found) + 1).entries())
+  for (const [at, parent] of lineage.slice(1, lineage.indexOf(found) + 1).entries()) {
     requireParentEnded(parent, lineage[at] as Timeline, [found]);
+  }
   if (id === undefined && target.kind === 'time') requireUnambiguousTime(catalog, found, target.timeMs);
-  // Naming a full backup must not switch to its timeline, or the restore would silently lack the writes of later timelines.
+  // Naming a full backup must not switch to its timeline, or the restore would silently lack the writes of later
+  // timelines.
   const owner = catalog.timelines.find(({ fulls }) => fulls.some(({ name }) => name === options.full)) ?? found;
   if (owner !== found) {
     const problem = `${describeTarget(target)} lies in timeline ${found.id}, and ${options.full} does not`;
@@ -139,14 +150,15 @@ function chooseFullBackup(
   if (full === undefined) {
     const problem = candidates.findLast((one) => one.index < oldest.index && one.problem)?.problem;
     const earliest = `the earliest moment is ${describeMoment(oldest.record)}`;
-    if (problem !== undefined)
+    if (problem !== undefined) {
       throw new ArchiveError(problem.kind, `${problem.message}; without it, ${earliest}`, { file: problem.file });
+    }
     throw new ArchiveError('out-of-range', `the backup does not reach back to ${describeTarget(target)}: ${earliest}`);
   }
   const problem = candidates.findLast((one) => one.index > full.index && one.problem)?.problem;
   if (problem !== undefined && target.kind === 'latest') throw withFallbackAdvice(problem, full);
-  // With two clusters on one timeline, the operator may choose this backup's writer. The other cluster's earlier log must then not be
-  // replayed.
+  // With two clusters on one timeline, the operator may choose this backup's writer. The other cluster's earlier log
+  // must then not be replayed.
   const isChosen = writers.includes(logWriterIdOf(full)) && !isFromDivergedMember(full);
   if (!isSuspect(full) || isChosen) return full;
   // A corrupt leader still uploads a correct log, so a replay from an older full backup avoids the suspect one.
@@ -173,7 +185,8 @@ async function chooseLogFiles(
     const through = Math.min(last, end, resolution.lastUsableIndex(writer));
     if (through >= first && through > full.index) listed.push({ timeline, writer, first, last, bytes, through });
   }
-  // Files that end first come first, so that overlapping entries get the old leader's timestamps, and not its successor's later ones.
+  // Files that end first come first, so that overlapping entries get the old leader's timestamps, and not its
+  // successor's later ones.
   listed.sort((one, other) => one.through - other.through);
   const files: PlannedLogFile[] = [];
   const waiting: PlannedLogFile[] = [];
@@ -207,10 +220,12 @@ function collectLogEndEvidence(
   const ends = timeline.notes.ends.filter(({ writer }) => !isForked || resolution.lastUsableIndex(writer) === Infinity);
   const end = ends.at(-1);
   const noted = end === undefined ? [] : [{ index: end.index, source: `the note of writer ${end.writer}` }];
-  // After a fork, the index recorded by `backup verify` or by a child timeline may belong to the other side, so neither is used.
+  // After a fork, the index recorded by `backup verify` or by a child timeline may belong to the other side, so neither
+  // is used.
   if (isForked) return [...proofs, ...noted, listing];
-  if (timeline.verification !== undefined)
+  if (timeline.verification !== undefined) {
     proofs.push({ index: timeline.verification.index, source: 'the last rehearsal' });
+  }
   proofs.push(...noted);
   for (const child of catalog.timelines) {
     const index = parentEndRecordedByChild(timeline, child);
@@ -229,28 +244,33 @@ function* warningsOf(
   for (const { message } of timeline.problems) yield message;
   for (const { writer, first, last } of timeline.runs) {
     const from = Math.max(first, resolution.lastUsableIndex(writer) + 1);
-    if (from <= last)
+    if (from <= last) {
       yield `entries ${from} to ${last} of writer ${writer} are left out: they do not follow the chosen writers`;
+    }
   }
   for (const { parent, problem } of droppedEntryWarnings(catalog, timeline)) {
     const { highestRevision = 0 } = catalog.timelines.find(({ id }) => id === parent) ?? {};
     if (target.kind === 'latest') yield problem;
-    else if (target.kind === 'revision' && target.revision <= highestRevision)
+    else if (target.kind === 'revision' && target.revision <= highestRevision) {
       yield `${problem}; timeline ${parent} may have another state at revision ${target.revision}`;
+    }
   }
   // A writer whose log files are missing cannot be assigned to either side of a fork.
   for (const { writer, index } of [...timeline.notes.ends, ...timeline.fulls.filter(isFinished)]) {
-    if (index > resolution.lastUsableIndex(writer) && !timeline.runs.some((run) => run.writer === writer))
+    if (index > resolution.lastUsableIndex(writer) && !timeline.runs.some((run) => run.writer === writer)) {
       yield `writer ${writer} had reached entry ${index}, and is left out: no log file shows which side it has followed`;
+    }
   }
   if (target.kind !== 'latest') return;
   for (const full of timeline.fulls) {
-    if (full.index > timeline.lastIndex)
+    if (full.index > timeline.lastIndex) {
       yield `${manifestName(full)} is missing: the cluster had reached entry ${full.index}, but the backup ends at ${timeline.lastIndex}`;
+    }
   }
   for (const child of catalog.timelines) {
-    if (timeline.children.includes(child.id) && !hasData(child))
+    if (timeline.children.includes(child.id) && !hasData(child)) {
       yield `timeline ${child.id} continued this one but has no full backup, so any writes that it accepted are not in the backup`;
+    }
   }
 }
 

@@ -1,8 +1,8 @@
 /**
  * Checks whether a bucket can restore a moment, for everything that reports on a backup or deletes from it.
  *
- * The check uses the same RestoreReader as a restore, so the two cannot disagree. To test a deletion beforehand, pass a catalog with only
- * the files that would remain.
+ * The check uses the same RestoreReader as a restore, so the two cannot disagree. To test a deletion beforehand, pass a
+ * catalog with only the files that would remain.
  */
 import { type ArchiveError, damagedFileError, toFileError } from '../common/errors.js';
 import type { Archive } from '../format/archive.js';
@@ -11,11 +11,17 @@ import type { Catalog, Timeline } from './catalog.js';
 import type { ArchiveReadOptions } from './plan.js';
 import { RestoreReader } from './restore-reader.js';
 
-/** Parses a full backup's state, and rejects with an ArchiveError if the state was already corrupt when its checksums were computed. */
+/**
+ * Parses a full backup's state, and rejects with an ArchiveError if the state was already corrupt when its checksums
+ * were computed.
+ */
 export type StateCheck = (reader: RestoreReader) => Promise<unknown>;
 
 export interface RestoreCheckOptions extends ArchiveReadOptions {
-  /** The depth of the check. `listed` uses file names and metadata. `read` also downloads and checks every file that the restore needs. */
+  /**
+   * The depth of the check. `listed` uses file names and metadata. `read` also downloads and checks every file that the
+   * restore needs.
+   */
   readonly depth: 'listed' | 'read';
   /** Validates the full backup's state in a `read` check. The default checks only the files' integrity. */
   readonly checkState?: StateCheck | undefined;
@@ -44,8 +50,8 @@ export function recordedDamage({ notes, fulls, earliest }: Timeline): ArchiveErr
 }
 
 /**
- * Returns the damage that `backup verify` has recorded for a needed file. That command replays the files, so it finds more than a read
- * does.
+ * Returns the damage that `backup verify` has recorded for a needed file. That command replays the files, so it finds
+ * more than a read does.
  */
 function damageInNeededFiles({ timeline, full }: RestoreReader, withLog: boolean): ArchiveError | undefined {
   return recordedDamage(timeline).find(
@@ -69,8 +75,9 @@ export async function checkRestorable(
       await (options.checkState ?? readFiles)(reader);
       for await (const _batch of reader.log());
     }
-    if (target.kind !== 'latest')
+    if (target.kind !== 'latest') {
       return { reader, problem: damageInNeededFiles(reader, false), reachableIndex: reader.full.index };
+    }
     const { latest, problems } = reader.timeline;
     const unreadable = latest === undefined ? problems.at(-1) : undefined;
     if (unreadable !== undefined) return { reader, problem: unreadable, reachableIndex: 0 };

@@ -1,9 +1,9 @@
 /**
  * Reads a backup up to a target: the bytes of a full backup, and then the entries that follow it.
  *
- * The reader either reaches its target or throws. Only the loss of a timeline's very last files can go unnoticed, because nothing is
- * written after them. An `end` note in the bucket, a later full backup, the record of a `backup verify` or a child timeline reveals even
- * that.
+ * The reader either reaches its target or throws. Only the loss of a timeline's very last files can go unnoticed,
+ * because nothing is written after them. An `end` note in the bucket, a later full backup, the record of a
+ * `backup verify` or a child timeline reveals even that.
  */
 import { ArchiveError, fileError, toFileError } from '../common/errors.js';
 import { describeMoment, describeTime, type Moment, momentOf } from '../common/moment.js';
@@ -37,10 +37,14 @@ export class RestoreReader {
   bytesRead = 0;
   /** The moment after the last batch of entries read so far. It starts at the full backup. */
   reached: Moment;
-  /** True if the log has ended before the target's time. The cluster was idle since `reached`, or its last files never arrived. */
+  /**
+   * True if the log has ended before the target's time. The cluster was idle since `reached`, or its last files never
+   * arrived.
+   */
   isPastEnd = false;
   /**
-   * The first batch whose time is after the target. That time applies only to its last entry, so earlier entries may precede the target.
+   * The first batch whose time is after the target. That time applies only to its last entry, so earlier entries may
+   * precede the target.
    */
   batchSpanningTarget: EntryBatch | undefined;
   readonly #archive: Archive;
@@ -87,7 +91,10 @@ export class RestoreReader {
     }
   }
 
-  /** Yields the entries after the full backup. For a revision, the last batch may go past the target, and the caller stops within it. */
+  /**
+   * Yields the entries after the full backup. For a revision, the last batch may go past the target, and the caller
+   * stops within it.
+   */
   async *log(): AsyncGenerator<EntryBatch> {
     const target = this.#target;
     const hasRevision = (): boolean => target.kind === 'revision' && this.reached.revision >= target.revision;
@@ -122,7 +129,8 @@ export class RestoreReader {
   }
 
   /**
-   * Yields the ordinary entries after `moment`, up to the first time mark with a higher revision. Overlapping files may repeat an entry.
+   * Yields the ordinary entries after `moment`, up to the first time mark with a higher revision. Overlapping files may
+   * repeat an entry.
    */
   async *entriesAtRevision(moment: Moment): AsyncGenerator<EntryBatch['entries'][number]> {
     for (const file of this.#plan.files.filter(({ through }) => through > moment.index)) {
@@ -154,8 +162,8 @@ export class RestoreReader {
   }
 
   /**
-   * Throws if `next`, the first moment after `timeMs`, may have been stamped by a clock that was ahead. Its writes may then precede
-   * `timeMs`.
+   * Throws if `next`, the first moment after `timeMs`, may have been stamped by a clock that was ahead. Its writes may
+   * then precede `timeMs`.
    */
   #requireReliableTimestamps(timeMs: number, next: Moment): void {
     const note = this.timeline.notes.clocks.find(
@@ -175,7 +183,8 @@ export class RestoreReader {
     const merger = new LogMerger(files, momentOf(this.full), this.full.term);
     const load = (file: PlannedLogFile, signal: AbortSignal): Promise<Uint8Array> =>
       this.#archive.fetch(logName(file), file.bytes, signal);
-    // Prefetched files stay compressed until they are needed, because the memory limit can count only their stored size in advance.
+    // Prefetched files stay compressed until they are needed, because the memory limit can count only their stored size
+    // in advance.
     for await (const [file, stored] of prefetch(files, ({ bytes }) => bytes, load, this.#signal)) {
       this.bytesRead += stored.length;
       yield* merger.add(await this.#archive.openLog(file, stored));
@@ -184,13 +193,17 @@ export class RestoreReader {
     if (incomplete !== undefined) throw incomplete;
   }
 
-  /** Builds the error for a gap in the log. The file after the gap links to its predecessor, which gives the missing file's name. */
+  /**
+   * Builds the error for a gap in the log. The file after the gap links to its predecessor, which gives the missing
+   * file's name.
+   */
   async #gapError(first: number, next: LogFileRef): Promise<ArchiveError> {
     const file = await this.#archive.readLog(next, this.#signal).catch((error: unknown) => void toFileError(error));
     const previous = parseLogName(file?.previous?.name ?? '');
     const entries = `entries ${first} to ${next.first - 1}`;
-    if (previous !== undefined && previous.last >= first)
+    if (previous !== undefined && previous.last >= first) {
       return fileError('missing', logName(previous), `is missing, and no file has ${entries}`);
+    }
     return fileError('missing', logName(next), `follows a gap: ${entries} are missing, or were never uploaded`);
   }
 }

@@ -1,7 +1,7 @@
 /**
- * Decides which of two disagreeing full backups is wrong. A leader with corrupt memory uploads intact files with a matching hash, and a
- * replay from that backup then disagrees with every correct one. Only the members' consistency checks, whose results are in the log, show
- * which side is right.
+ * Decides which of two disagreeing full backups is wrong. A leader with corrupt memory uploads intact files with a
+ * matching hash, and a replay from that backup then disagrees with every correct one. Only the members' consistency
+ * checks, whose results are in the log, show which side is right.
  */
 
 import type { CheckRecord } from '@quorate/core';
@@ -22,8 +22,8 @@ export interface ReplayResults {
 }
 
 /**
- * A member that a consistency check has found to differ. Without a majority, every compared member differs, and the check says nothing of
- * who is right.
+ * A member that a consistency check has found to differ. Without a majority, every compared member differs, and the
+ * check says nothing of who is right.
  */
 interface DivergedMember {
   readonly name: string;
@@ -54,8 +54,9 @@ function divergenceAfter(index: number, id: number, checks: readonly CheckRecord
   for (const { members, differing } of checks.filter((check) => check.index >= index)) {
     const member = members.find((one) => one.id === id);
     const hasMajority = members.some(({ result }) => result === 'equal');
-    if (member?.result === 'different' || differing.includes(id))
+    if (member?.result === 'different' || differing.includes(id)) {
       return { name: member?.name ?? String(id), hasMajority };
+    }
     if (member?.result === 'equal') break;
   }
   return undefined;
@@ -80,8 +81,8 @@ function describeUploader(suspect: DivergedMember | undefined): string {
 }
 
 /**
- * Returns a warning if a consistency check in the replayed log found that the backup's uploader differs. Release 0.6.0 does not flag such a
- * backup in the bucket.
+ * Returns a warning if a consistency check in the replayed log found that the backup's uploader differs. Release 0.6.0
+ * does not flag such a backup in the bucket.
  */
 export function divergedUploaderWarnings(
   { name, index }: NamedManifest,
@@ -93,8 +94,8 @@ export function divergedUploaderWarnings(
 }
 
 /**
- * Returns an error that names the wrong full backups. Returns undefined if all agree, and at least one comes from a member that is not
- * suspect.
+ * Returns an error that names the wrong full backups. Returns undefined if all agree, and at least one comes from a
+ * member that is not suspect.
  */
 export async function diagnoseMismatch(evidence: ReplayResults): Promise<StateMismatchError | undefined> {
   const { fulls, unmatched } = evidence;

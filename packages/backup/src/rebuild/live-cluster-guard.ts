@@ -13,7 +13,10 @@ const UPLOAD_ALLOWANCE_MS = 500;
 const UPLOAD_WAIT_MAX_MS = 30_000;
 const RECORD_RESTORE_TIMEOUT_MS = 5_000;
 
-/** Whether a cluster still uploads after `latest`. The function waits for a next upload only if `latest` is at most a few intervals old. */
+/**
+ * Whether a cluster still uploads after `latest`. The function waits for a next upload only if `latest` is at most a
+ * few intervals old.
+ */
 export async function isBackupGrowing(
   archive: Archive,
   latest: RebuildResult,
@@ -28,8 +31,8 @@ export async function isBackupGrowing(
 }
 
 /**
- * Records the restore in the bucket, so that the new cluster notices the old one's later writes. A failure gives a warning and no error,
- * because a restore must work with credentials that may only read.
+ * Records the restore in the bucket, so that the new cluster notices the old one's later writes. A failure gives a
+ * warning and no error, because a restore must work with credentials that may only read.
  */
 export async function recordLatestRestore(
   archive: Archive,

@@ -1,4 +1,7 @@
-/** Turns a rebuilt state into the first state of a new cluster. The members are replaced later (core/src/state/restore.ts). */
+/**
+ * Turns a rebuilt state into the first state of a new cluster. The members are replaced later
+ * (core/src/state/restore.ts).
+ */
 import { randomBytes } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
 import { assert } from '@quorate/common/assert';
@@ -10,9 +13,9 @@ import type { RebuildResult } from './rebuild.js';
 import { REVISION_GAP } from './revision-gap.js';
 
 /**
- * A restore also raises the revision by this much per millisecond of the backup's age, which is faster than any cluster writes. A restored
- * cluster may be lost before its first upload, and the next restore, which reads the same bucket, must begin above that cluster's
- * revisions.
+ * A restore also raises the revision by this much per millisecond of the backup's age, which is faster than any cluster
+ * writes. A restored cluster may be lost before its first upload, and the next restore, which reads the same bucket,
+ * must begin above that cluster's revisions.
  */
 const REVISIONS_PER_MS = 1_000;
 /** The backup's age counts up to a year, so a wrong clock uses up less than 1 % of REVISION_MAX. */
@@ -24,7 +27,10 @@ const ADVICE =
   'writes after that moment are gone, so jobs that finished later, schedules and `once` writes may run again. Restart programs that ' +
   'do not handle the failure of a watch';
 
-/** Clears the alarms of `rebuilt.state`, replaces its token key and raises its revision. Returns a report for the operator. */
+/**
+ * Clears the alarms of `rebuilt.state`, replaces its token key and raises its revision. Returns a report for the
+ * operator.
+ */
 export async function prepareForNewCluster(
   rebuilt: RebuildResult,
   nowMs: number = Date.now(),
@@ -39,7 +45,8 @@ export async function prepareForNewCluster(
       `the bucket has revision ${highestRevision}, which is too high to be raised`,
     );
   }
-  // An alarm names a member of the old cluster, and would refuse writes. The new leader raises its own if the quota is still exceeded.
+  // An alarm names a member of the old cluster, and would refuse writes. The new leader raises its own if the quota is
+  // still exceeded.
   for (const alarm of store.alarms()) applyAsSystem(store, { kind: 'alarm', action: 'deactivate', ...alarm });
   // The backup holds the old key, so any of its readers could sign tokens.
   if (store.auth.isEnabled) {
@@ -53,8 +60,9 @@ export async function prepareForNewCluster(
 }
 
 /**
- * Returns an empty member list that names the new cluster's parent timeline. The parent is the timeline that the restore replaces, even if
- * the state has none of its entries. Otherwise the prefix would hold two timelines without children, and no later restore could choose.
+ * Returns an empty member list that names the new cluster's parent timeline. The parent is the timeline that the
+ * restore replaces, even if the state has none of its entries. Otherwise the prefix would hold two timelines without
+ * children, and no later restore could choose.
  */
 export function memberListWithParentTimeline({
   state,

@@ -1,4 +1,7 @@
-/** Changes of users and roles do not raise the revision, so a restore to a revision could undo one unnoticed. This file warns of that. */
+/**
+ * Changes of users and roles do not raise the revision, so a restore to a revision could undo one unnoticed. This file
+ * warns of that.
+ */
 
 import { containsCommand } from '@quorate/core';
 import { nodePlatform } from '@quorate/io/node';
@@ -10,7 +13,10 @@ import type { RestoreReader } from '../read/restore-reader.js';
 const ADVICE = 'Restore with --at or --latest, or check the users before clients connect';
 const CHANGES_SHOWN_MAX = 5;
 
-/** Returns a warning if users or roles changed after `moment`, and before the log's next time mark with a higher revision. */
+/**
+ * Returns a warning if users or roles changed after `moment`, and before the log's next time mark with a higher
+ * revision.
+ */
 export async function omittedAuthChangeWarnings(reader: RestoreReader, moment: Moment): Promise<readonly string[]> {
   const changes = new Set<string>();
   try {

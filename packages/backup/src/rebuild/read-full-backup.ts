@@ -1,4 +1,6 @@
-/** Parses and checks the snapshot inside a full backup. Archive checks only the integrity of the files that carry it. */
+/**
+ * Parses and checks the snapshot inside a full backup. Archive checks only the integrity of the files that carry it.
+ */
 
 import { createHash } from 'node:crypto';
 import { messageOf } from '@quorate/api/common';
@@ -32,7 +34,8 @@ function discardingSink(): StateSink {
   return {
     header: ({ leases }) => void (leasesLeft = leases),
     lease: () => void (leasesLeft -= 1),
-    // StateReader rejects a duplicate id while it reads leases, and an unknown id afterwards. This passes both checks without storing ids.
+    // StateReader rejects a duplicate id while it reads leases, and an unknown id afterwards. This passes both checks
+    // without storing ids.
     hasLease: () => leasesLeft === 0,
     version: noop,
     plain: noop,
@@ -61,10 +64,12 @@ export async function readFullBackup(
     }
   }
   const header = withDamageError(name, () => unframer.finish());
-  if (header.metadata.index !== index || header.ids.clusterId !== timeline.clusterId)
+  if (header.metadata.index !== index || header.ids.clusterId !== timeline.clusterId) {
     throw new ArchiveError('foreign', `${name} holds another state than its record says`, { file: name });
-  if (hash.digest('hex') !== stateHash)
+  }
+  if (hash.digest('hex') !== stateHash) {
     throw new ArchiveError('damaged', `${name} does not have the hash that it records`, { file: name });
+  }
   return header;
 }
 

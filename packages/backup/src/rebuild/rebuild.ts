@@ -1,8 +1,9 @@
 /**
- * Rebuilds the state that a cluster had at some moment, from its continuous backup: a full snapshot, and then the log's entries.
+ * Rebuilds the state that a cluster had at some moment, from its continuous backup: a full snapshot, and then the log's
+ * entries.
  *
- * Only the state machine runs. Leases expire, and the quota refuses writes, only through entries of the log. The result therefore does
- * not depend on this machine's clock, settings or speed.
+ * Only the state machine runs. Leases expire, and the quota refuses writes, only through entries of the log. The result
+ * therefore does not depend on this machine's clock, settings or speed.
  */
 import { setImmediate } from 'node:timers/promises';
 import { type CheckRecord, containsCommand, decodeCheckResult, ReplaySweeper, type StateMachine } from '@quorate/core';
@@ -40,7 +41,9 @@ export interface RebuildOptions extends ArchiveReadOptions {
   readonly checked?: ((check: CheckRecord) => void) | undefined;
   /** Whether the caller restores the users too, and must be warned if a revision leaves changes of them out. */
   readonly restoresUsers?: boolean;
-  /** The status of the running cluster that writes `timeline`, if the result must be a past state of that very cluster. */
+  /**
+   * The status of the running cluster that writes `timeline`, if the result must be a past state of that very cluster.
+   */
   readonly uploaded?: Pick<BackupStatus, 'uploadedIndex' | 'pendingMs'> | undefined;
 }
 
@@ -49,7 +52,9 @@ export interface RebuildResult {
   readonly state: StateMachine;
   readonly moment: Moment;
   readonly timeline: string;
-  /** The timeline that a restore replaces. That is a descendant of `timeline` if the moment precedes an earlier restore. */
+  /**
+   * The timeline that a restore replaces. That is a descendant of `timeline` if the moment precedes an earlier restore.
+   */
   readonly replacedTimeline: string;
   /** The last index that the bucket has of `timeline`. */
   readonly lastIndex: number;
@@ -66,7 +71,10 @@ export interface RebuildResult {
   readonly warnings: readonly string[];
 }
 
-/** Rejects with an ArchiveError if the backup is damaged or does not reach the target, and with a BucketError if it cannot be read. */
+/**
+ * Rejects with an ArchiveError if the backup is damaged or does not reach the target, and with a BucketError if it
+ * cannot be read.
+ */
 export async function rebuild(
   archive: Archive,
   target: RestoreTarget,
@@ -92,8 +100,9 @@ export async function rebuild(
   const moment = target.kind === 'time' ? await replay.continueToTime(reader, marked, target.timeMs) : marked;
   state.store.releasePreallocated();
   const { isPastEnd } = reader;
-  if (options.uploaded !== undefined && timeline === options.timeline && !isPastEnd)
+  if (options.uploaded !== undefined && timeline === options.timeline && !isPastEnd) {
     requireUploaded(options.uploaded, target, moment);
+  }
   const left = options.uploaded && pastBranchPointWarning(catalog, options.timeline, reader, moment);
   if (left !== undefined && target.kind === 'revision') throw new ArchiveError('out-of-range', left);
   const caveats = divergedUploaderWarnings(reader.full, memberId, checks);
@@ -126,8 +135,8 @@ export async function rebuild(
 }
 
 /**
- * Throws unless the running cluster reports `moment` as uploaded. A cluster on cloned disks shares the timeline until one of the two
- * notices, and has other writes under the same revisions.
+ * Throws unless the running cluster reports `moment` as uploaded. A cluster on cloned disks shares the timeline until
+ * one of the two notices, and has other writes under the same revisions.
  */
 function requireUploaded(
   { uploadedIndex, pendingMs }: NonNullable<RebuildOptions['uploaded']>,
@@ -145,8 +154,9 @@ function requireUploaded(
 }
 
 /**
- * Returns a warning if `moment` lies in an ancestor timeline, after this cluster branched off. A cluster that was forced, cloned or
- * restored from a file keeps counting its revisions, so the ancestor has other writes under the same numbers.
+ * Returns a warning if `moment` lies in an ancestor timeline, after this cluster branched off. A cluster that was
+ * forced, cloned or restored from a file keeps counting its revisions, so the ancestor has other writes under the same
+ * numbers.
  */
 function pastBranchPointWarning(
   catalog: Catalog,
@@ -159,9 +169,11 @@ function pastBranchPointWarning(
     .flatMap((one) => [one, ...ancestorsOf(catalog, one)]);
   const child = lineage.find(({ record }) => record?.parent?.timeline === full.timeline.id)?.record;
   if (child === undefined || moment.index <= (child.parent?.index ?? 0)) return undefined;
-  // Revisions cannot overlap if the new cluster began far above this one. A restore from an old snapshot file may have jumped too little.
-  if (child.clusterId !== full.timeline.clusterId && child.revision >= moment.revision + REVISION_GAP / 2)
+  // Revisions cannot overlap if the new cluster began far above this one. A restore from an old snapshot file may have
+  // jumped too little.
+  if (child.clusterId !== full.timeline.clusterId && child.revision >= moment.revision + REVISION_GAP / 2) {
     return undefined;
+  }
   return `the backup has revision ${moment.revision} only in timeline ${full.timeline.id}, which this cluster had left by then`;
 }
 
@@ -208,8 +220,9 @@ class Replay {
     for await (const { entries, moment, clusterVersion } of reader.log()) {
       requireSupportedVersion(clusterVersion, reached);
       await this.#applyAll(entries, moment.revision > this.#targetRevision);
-      if (store.revision === this.#targetRevision)
+      if (store.revision === this.#targetRevision) {
         return { ...moment, index: state.appliedIndex, revision: store.revision };
+      }
       if (store.revision > this.#targetRevision) {
         const problem = `revision ${this.#targetRevision} never existed: the cluster raised its revision to ${store.revision}`;
         throw new ArchiveError('out-of-range', problem);
@@ -223,7 +236,10 @@ class Replay {
     return reached;
   }
 
-  /** Applies the first part of the batch that spans `timeMs`: the entries that the log's own timestamps place before that time. */
+  /**
+   * Applies the first part of the batch that spans `timeMs`: the entries that the log's own timestamps place before
+   * that time.
+   */
   async continueToTime({ batchSpanningTarget }: RestoreReader, reached: Moment, timeMs: number): Promise<Moment> {
     const state = this.#state;
     const dated = batchSpanningTarget && entriesUntil(batchSpanningTarget.entries, state.store.dates.latestMs, timeMs);
@@ -255,8 +271,8 @@ class Replay {
   }
 
   /**
-   * One entry can expire many leases with a revision each, so the target revision may lie within the entry. This applies an expiry lease by
-   * lease, and returns an empty entry in its place.
+   * One entry can expire many leases with a revision each, so the target revision may lie within the entry. This
+   * applies an expiry lease by lease, and returns an empty entry in its place.
    */
   #expireLeasesOneByOne(entry: LogEntry): LogEntry {
     const command = containsCommand(entry.data) ? tryDecodeCommand(nodePlatform, entry.data) : undefined;

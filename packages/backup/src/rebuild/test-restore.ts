@@ -1,9 +1,9 @@
 /**
  * Tests the restore of one timeline without writing a data directory.
  *
- * Members with equal states have equal bytes, and each full backup records the hash of those bytes. A replay from one full backup must
- * therefore arrive at the hash of the next. That proves the log in between, and the program that replays it. If the hashes differ, either
- * full backup may be the wrong one (diagnose-mismatch.ts).
+ * Members with equal states have equal bytes, and each full backup records the hash of those bytes. A replay from one
+ * full backup must therefore arrive at the hash of the next. That proves the log in between, and the program that
+ * replays it. If the hashes differ, either full backup may be the wrong one (diagnose-mismatch.ts).
  */
 import { createHash } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
@@ -23,8 +23,8 @@ const CHUNK_BYTES = 1024 * 1024;
 
 export interface VerifyOptions extends Pick<RebuildOptions, 'timeline' | 'progress' | 'signal'> {
   /**
-   * True to start at the oldest full backup, and to verify the ancestor timelines too unless `timeline` is given. By default the replay
-   * starts at the second newest full backup.
+   * True to start at the oldest full backup, and to verify the ancestor timelines too unless `timeline` is given. By
+   * default the replay starts at the second newest full backup.
    */
   readonly isWhole?: boolean;
 }
@@ -56,7 +56,8 @@ export async function testRestore(
   const listed = await checkRestorable(archive, catalog, { ...options, depth: 'listed' });
   if (listed.reader === undefined || listed.problem !== undefined) throw listed.problem;
   const { timeline, full } = listed.reader;
-  // The full backups from before encryption was turned on stay until retention deletes them, and no restore with a key uses them.
+  // The full backups from before encryption was turned on stay until retention deletes them, and no restore with a key
+  // uses them.
   const firstUsable = timeline.fulls.find(({ record }) => record !== undefined)?.index ?? 0;
   const plain = timeline.fulls.filter(({ index, problem }) => problem?.kind === 'plain' && index <= firstUsable);
   const problem = timeline.problems.find((one) => !plain.some((full) => full.problem === one));
@@ -91,7 +92,8 @@ export async function testRestore(
 }
 
 /**
- * Replays the log from the first full backup, and compares the state with each later one. Returns undefined if the log ends at a known gap.
+ * Replays the log from the first full backup, and compares the state with each later one. Returns undefined if the log
+ * ends at a known gap.
  */
 async function replay(
   archive: Archive,
@@ -117,8 +119,8 @@ async function replay(
   };
   const stops = { indexes: new Set(fulls.map(({ index }) => index)), visit };
   const start = { ...options, catalog, full: first.name, stops, checked: (one: CheckRecord) => void checks.push(one) };
-  // The replay goes on after a difference, because the consistency check that explains it may come later. A wrong state may also make the
-  // replay fail.
+  // The replay goes on after a difference, because the consistency check that explains it may come later. A wrong state
+  // may also make the replay fail.
   const rebuilt = await rebuild(archive, { kind: 'latest' }, start).catch(async (error: unknown) => {
     if (!(error instanceof ArchiveError)) throw error;
     await requireAgreement();
@@ -139,7 +141,8 @@ async function replay(
 }
 
 /**
- * Warns of log files that end before the oldest full backup. Retention leaves none, so an older full backup is lost or was never finished.
+ * Warns of log files that end before the oldest full backup. Retention leaves none, so an older full backup is lost or
+ * was never finished.
  */
 function orphanedLogWarnings({ fulls, runs }: Timeline): string[] {
   const index = fulls.find(isFinished)?.index ?? 0;
@@ -155,8 +158,9 @@ function noFullBackupWarning(first: number, last: number): string {
 }
 
 /**
- * Splits the full backups at each gap that the cluster itself has left, after an outage of the bucket. A file after such a gap links to no
- * previous file. Any other gap is a lost file, which the replay reports. A gap before the first full backup only gets the warning.
+ * Splits the full backups at each gap that the cluster itself has left, after an outage of the bucket. A file after
+ * such a gap links to no previous file. Any other gap is a lost file, which the replay reports. A gap before the first
+ * full backup only gets the warning.
  */
 async function splitAtGaps(
   archive: Archive,
@@ -193,7 +197,10 @@ async function hashOf(state: StateMachine): Promise<string> {
   return hash.digest('hex');
 }
 
-/** Records the success in the bucket. A failure is only a warning, because verification must work with read-only credentials. */
+/**
+ * Records the success in the bucket. A failure is only a warning, because verification must work with read-only
+ * credentials.
+ */
 async function recordSuccess(
   archive: Archive,
   timeline: string,

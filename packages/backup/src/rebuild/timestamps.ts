@@ -1,8 +1,9 @@
 /**
  * Finds where to stop a restore to a time that lies between two of a log file's time marks.
  *
- * Marks live in a member's memory until they are uploaded. A restart loses them, and a long outage thins them out, so one mark may follow
- * hours of writes. The Raft log's own timestamp entries fill in: they give each write the second that it has in the store's history.
+ * Marks live in a member's memory until they are uploaded. A restart loses them, and a long outage thins them out, so
+ * one mark may follow hours of writes. The Raft log's own timestamp entries fill in: they give each write the second
+ * that it has in the store's history.
  */
 
 import { decodeDateEntry } from '@quorate/core';
@@ -17,7 +18,8 @@ export interface TimestampedEntries {
 }
 
 /**
- * Returns the leading entries written in a second that has ended by `timeMs`, if any. `latestMs` is the store's last timestamp before them.
+ * Returns the leading entries written in a second that has ended by `timeMs`, if any. `latestMs` is the store's last
+ * timestamp before them.
  */
 export function entriesUntil(
   entries: readonly LogEntry[],

@@ -1,4 +1,7 @@
-/** Implements `backup verify`: tests the restore of each timeline (test-restore.ts), and flags damaged files in the bucket. */
+/**
+ * Implements `backup verify`: tests the restore of each timeline (test-restore.ts), and flags damaged files in the
+ * bucket.
+ */
 import { setImmediate } from 'node:timers/promises';
 import { ArchiveError, BucketError } from '../common/errors.js';
 import type { Moment } from '../common/moment.js';
@@ -23,8 +26,8 @@ export interface VerifyResult extends TestRestoreResult {
 }
 
 /**
- * Rejects with an ArchiveError that names the first bad file. A damaged file is also flagged in the bucket, so that the leader takes a full
- * backup if it needs one.
+ * Rejects with an ArchiveError that names the first bad file. A damaged file is also flagged in the bucket, so that the
+ * leader takes a full backup if it needs one.
  */
 export async function verify(archive: Archive, options: VerifyOptions = {}): Promise<VerifyResult> {
   const catalog = await readCatalog(archive, options.signal);
@@ -65,8 +68,9 @@ async function verifyAncestor(
 ): Promise<{ readonly isVerified: boolean; readonly warnings: readonly string[] }> {
   const { id, record, fulls, lastIndex } = timeline;
   const earlier = `the earlier timeline ${id}`;
-  if (!fulls.some(isFinished))
+  if (!fulls.some(isFinished)) {
     return { isVerified: false, warnings: [`${earlier} has no full backup, so none of its moments can be restored`] };
+  }
   // After `--force-new-cluster`, a cluster continues from its disk, which may have entries that were never uploaded.
   const forced = catalog.timelines.filter(
     (one) => one.record?.parent?.timeline === id && one.record.clusterId === record?.clusterId,
@@ -85,10 +89,12 @@ async function verifyAncestor(
     return { isVerified: true, warnings: [...unsent, ...warnings] };
   } catch (error) {
     if (!(error instanceof ArchiveError)) throw error;
-    // A timeline from before encryption, or with a fork, is not damaged. Its restore needs other flags than that of the current one.
+    // A timeline from before encryption, or with a fork, is not damaged. Its restore needs other flags than that of the
+    // current one.
     const isPlain = fulls.filter(isFinished).every(({ problem }) => problem?.kind === 'plain');
-    if (isPlain || error.kind === 'fork')
+    if (isPlain || error.kind === 'fork') {
       return { isVerified: false, warnings: [`${earlier} was not verified: ${error.message}`] };
+    }
     throw new ArchiveError(error.kind, `the current timeline is sound, but ${earlier} is not: ${error.message}`, {
       file: error.file,
     });
@@ -99,14 +105,16 @@ async function verifyTimeline(archive: Archive, catalog: Catalog, options: Verif
   // Files flagged as damaged are tried again, because somebody may have repaired them.
   const timelines = catalog.timelines.map((one) => ({ ...one, notes: { ...one.notes, bad: [] } }));
   const verified = await testRestore(archive, { ...catalog, timelines }, options).catch(async (error: unknown) => {
-    if (!(error instanceof ArchiveError) || (await tryWrite(recordFailure(archive, catalog, options, error))))
+    if (!(error instanceof ArchiveError) || (await tryWrite(recordFailure(archive, catalog, options, error)))) {
       throw error;
+    }
     throw new ArchiveError(error.kind, `${error.message}; ${NOT_RECORDED_WARNING}`, error);
   });
   const timeline = catalog.timelines.find(({ id }) => id === verified.timeline) as Timeline;
   const unread = recordedDamage(timeline).filter(({ file = '' }) => isBefore(timeline, file, verified.from));
-  for (const name of timeline.notes.bad)
+  for (const name of timeline.notes.bad) {
     if (!unread.some(({ file }) => file === name)) await tryWrite(unflagDamagedFile(archive, name));
+  }
   return { ...verified, warnings: [...verified.warnings, ...unread.map(notRecheckedWarning)] };
 }
 
@@ -120,7 +128,10 @@ function isBefore({ fulls }: Timeline, file: string, { index, timeMs }: Moment):
   return full.index < index || (full.index === index && (full.record?.timeMs ?? 0) < timeMs);
 }
 
-/** Flags damaged files in the bucket. Verification stops at its first error, so this also reads the files that the latest moment needs. */
+/**
+ * Flags damaged files in the bucket. Verification stops at its first error, so this also reads the files that the
+ * latest moment needs.
+ */
 async function recordFailure(
   archive: Archive,
   catalog: Catalog,
@@ -136,7 +147,8 @@ async function recordFailure(
   const checkState = parseOnlyCheck(setImmediate);
   const { problem, reader } = await checkRestorable(archive, catalog, { ...options, depth: 'read', checkState });
   if (error.file === undefined && error.lastGood !== undefined) {
-    // The files are intact, yet the replay gave a wrong revision. So the preceding full backup differs from the state that the cluster had.
+    // The files are intact, yet the replay gave a wrong revision. So the preceding full backup differs from the state
+    // that the cluster had.
     const { index } = error.lastGood;
     const full = reader?.timeline.fulls.findLast((one) => isUsable(one) && one.index <= index);
     if (full !== undefined) await flagSuspectBackup(archive, full, 'dispute');

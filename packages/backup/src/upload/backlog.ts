@@ -1,6 +1,6 @@
 /**
- * Records when this member applied the entries that are not uploaded yet. Every member does so, because any of them may have to upload
- * these entries as the next leader.
+ * Records when this member applied the entries that are not uploaded yet. Every member does so, because any of them may
+ * have to upload these entries as the next leader.
  *
  * The backlog polls the state a few times a second, so it adds no cost to each write.
  */
@@ -11,7 +11,8 @@ import type { Moment } from '../common/moment.js';
 import type { UploadLimits } from './limits.js';
 
 /**
- * Maximum number of time marks. At this number every second mark is dropped, so that a bucket that is down for weeks cannot fill the heap.
+ * Maximum number of time marks. At this number every second mark is dropped, so that a bucket that is down for weeks
+ * cannot fill the heap.
  */
 const TIME_MARKS_MAX = 65_536;
 const PENDING_BATCHES_MAX = 1_024;
@@ -48,16 +49,19 @@ export class UploadBacklog {
     this.#limits = limits;
   }
 
-  /** Checks for new writes. A log file can end only at a time mark, so this also adds a mark after half a file's worth of bytes. */
+  /**
+   * Checks for new writes. A log file can end only at a time mark, so this also adds a mark after half a file's worth
+   * of bytes.
+   */
   poll(): void {
     this.#detectWrites();
     if (this.#replica.window.appendedBytes - this.#logBytesAtLastMark >= this.#limits.fileBytes / 2) this.addTimeMark();
   }
 
   /**
-   * Records and returns a time mark: the index, revision and time of the last applied entry. Call this also before each timestamp entry.
-   * The time is clamped to the second that the log gives the writes, so backup and store history agree however late this member applied
-   * them.
+   * Records and returns a time mark: the index, revision and time of the last applied entry. Call this also before each
+   * timestamp entry. The time is clamped to the second that the log gives the writes, so backup and store history agree
+   * however late this member applied them.
    */
   addTimeMark(): Moment {
     const { appliedIndex: index, store } = this.#replica.state;
@@ -115,7 +119,8 @@ export class UploadBacklog {
 }
 
 /**
- * Returns values of which at least one changes with every write, and none with a lease renewal or a timestamp. Objects compare by identity.
+ * Returns values of which at least one changes with every write, and none with a lease renewal or a timestamp. Objects
+ * compare by identity.
  */
 function stateFingerprint({ state: { store, directory }, counters }: ReplicaView): readonly unknown[] {
   const { revision, compactRevision, leaseCount, auth, clusterVersion } = store;

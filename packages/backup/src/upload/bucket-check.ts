@@ -1,7 +1,7 @@
 /**
- * The leader's periodic check of its backup: can a restore reach the index that is reported as uploaded, and is this cluster the timeline's
- * only writer? The check lists the bucket when uploads begin, each hour, and when a file has vanished. Each minute in between, a quick check
- * only tests that the full backup and the last log file exist.
+ * The leader's periodic check of its backup: can a restore reach the index that is reported as uploaded, and is this
+ * cluster the timeline's only writer? The check lists the bucket when uploads begin, each hour, and when a file has
+ * vanished. Each minute in between, a quick check only tests that the full backup and the last log file exist.
  */
 import { catchArchiveError } from '../common/errors.js';
 import { BACKUP_KEEP_MS } from '../common/options.js';
@@ -33,7 +33,10 @@ export class BucketCheck {
   #nextCheckAtMs = Number.NEGATIVE_INFINITY;
   #lastQuickCheckAtMs: number;
   #lastFileLossAtMs = Number.NEGATIVE_INFINITY;
-  /** The wall-clock time of the previous listing, and the full backups that it found. The next listing skips the log before those. */
+  /**
+   * The wall-clock time of the previous listing, and the full backups that it found. The next listing skips the log
+   * before those.
+   */
   #previousListing: { readonly sinceMs: number; readonly fulls: readonly FullBackup[] } | undefined;
   #isAncestorCheckDue = false;
 
@@ -53,17 +56,20 @@ export class BucketCheck {
     const { tasks, clock, limits } = this.#context;
     const { kind } = this.#chain.state;
     if (kind === 'files-lost' || clock.nowMs() >= this.#nextCheckAtMs) tasks.start('check', () => this.#check());
-    // The other checks need a full backup. The ancestor check plans a restore, which would ignore a timeline without data.
+    // The other checks need a full backup. The ancestor check plans a restore, which would ignore a timeline without
+    // data.
     if (kind !== 'restorable') return;
-    if (clock.nowMs() - this.#lastQuickCheckAtMs >= limits.slowPeriodMs)
+    if (clock.nowMs() - this.#lastQuickCheckAtMs >= limits.slowPeriodMs) {
       tasks.start('check-ends', () => this.#quickCheck());
+    }
     if (this.#isAncestorCheckDue) tasks.start('check-ancestors', () => this.#checkAncestors());
   }
 
   #quickCheck(): Promise<void> {
     const { clock, limits } = this.#context;
     this.#lastQuickCheckAtMs = clock.nowMs();
-    // After a recent loss, an `rm -r` may still be running, and delete files between the two that are tested. Only a listing shows that.
+    // After a recent loss, an `rm -r` may still be running, and delete files between the two that are tested. Only a
+    // listing shows that.
     if (this.#lastQuickCheckAtMs - this.#lastFileLossAtMs < limits.bucketCheckMs) this.request();
     return this.#chain.checkFirstAndLastFileExist();
   }
@@ -79,9 +85,11 @@ export class BucketCheck {
     const hasLostFiles = stateBeforeListing.kind === 'files-lost';
     const expectedIndex = stateBeforeListing.log?.end.index ?? 0;
     const { timeline, verdict } = await this.#listTimeline();
-    // Files also vanish when another disk is mounted at the path, and that disk may hold the backup of a clone of this cluster.
-    if (isSharedWithClone(timeline, leadership) || (hasLostFiles && (await hasFilesOfClone(context, timeline))))
+    // Files also vanish when another disk is mounted at the path, and that disk may hold the backup of a clone of this
+    // cluster.
+    if (isSharedWithClone(timeline, leadership) || (hasLostFiles && (await hasFilesOfClone(context, timeline)))) {
       return context.onCloneDetected(chain.timeline);
+    }
     // The listing is stale if a full backup finished, or the log got a gap, while the listing ran.
     if (chain.state === stateBeforeListing) reconcileChain(context, chain, timeline, verdict, expectedIndex);
     this.#updateStatus(timeline);

@@ -1,4 +1,7 @@
-/** Sets or clears the warnings in the backup's status after the leader has listed the bucket. None of them stops the uploads. */
+/**
+ * Sets or clears the warnings in the backup's status after the leader has listed the bucket. None of them stops the
+ * uploads.
+ */
 import { ArchiveError, catchArchiveError } from '../common/errors.js';
 import type { TimelineRecord } from '../format/records.js';
 import { type Catalog, readTimelines, type Timeline } from '../read/catalog.js';
@@ -23,7 +26,10 @@ export function warnAboutOwnTimeline({ report, wallClock }: LeaderContext, timel
   report.warn('rehearsal', timeline.verificationWarning);
 }
 
-/** Warns if another cluster has begun to use the same URL. Uploads go on, or any misconfigured cluster could end another's backups. */
+/**
+ * Warns if another cluster has begun to use the same URL. Uploads go on, or any misconfigured cluster could end
+ * another's backups.
+ */
 export async function warnAboutOtherTimelines(context: LeaderContext, own: TimelineRecord): Promise<void> {
   const { archive, requests, report } = context;
   const records = await requests.retry((signal) => catchArchiveError(readTimelines(archive, signal)));

@@ -1,8 +1,10 @@
 /**
- * Maintains the backup chain that a restore needs: a full backup, and log files that follow it without a gap. A broken chain is restarted
- * with a new full backup. Both kinds of upload run concurrently, so that a large full backup delays no log file.
+ * Maintains the backup chain that a restore needs: a full backup, and log files that follow it without a gap. A broken
+ * chain is restarted with a new full backup. Both kinds of upload run concurrently, so that a large full backup delays
+ * no log file.
  *
- * A put also succeeds in an emptied bucket or a bare mount point. So a file counts as uploaded only if the previous one still exists [U2].
+ * A put also succeeds in an emptied bucket or a bare mount point. So a file counts as uploaded only if the previous one
+ * still exists [U2].
  */
 import { manifestName, partName } from '../format/names.js';
 import type { Manifest, TimelineRecord } from '../format/records.js';
@@ -16,7 +18,8 @@ import type { AcceptedTimeline, ResumePlan } from './takeover.js';
 export interface BaseBackup {
   readonly full: Manifest;
   /**
-   * The value of the upload counter `log.bytes` at the full backup. It is negative if earlier leaders uploaded log files after that backup.
+   * The value of the upload counter `log.bytes` at the full backup. It is negative if earlier leaders uploaded log
+   * files after that backup.
    */
   readonly logBytes: number;
   /** True if the full backup should be replaced, because it has another encryption key or its state may be wrong. */
@@ -32,18 +35,20 @@ interface ChainBreak {
 
 export type ChainState =
   /**
-   * The log continues an earlier leader's. A full backup is assumed to exist until the first bucket check, so no upload waits for a
-   * listing.
+   * The log continues an earlier leader's. A full backup is assumed to exist until the first bucket check, so no upload
+   * waits for a listing.
    */
   | { readonly kind: 'unchecked'; readonly log: LogUpload }
   /** This leader has seen or made the full backup. Only this state is reported as `ok`. */
   | ({ readonly kind: 'restorable'; readonly log: LogUpload } & BaseBackup)
   /**
-   * No full backup connects to the log's end, so log files do not count as uploaded. If `log` is undefined, the next full backup starts it.
+   * No full backup connects to the log's end, so log files do not count as uploaded. If `log` is undefined, the next
+   * full backup starts it.
    */
   | ({ readonly kind: 'needs-full'; readonly log: LogUpload | undefined } & ChainBreak)
   /**
-   * A file has vanished. Another disk may have been mounted, with a cloned cluster's files, so nothing is uploaded before a bucket check.
+   * A file has vanished. Another disk may have been mounted, with a cloned cluster's files, so nothing is uploaded
+   * before a bucket check.
    */
   | ({ readonly kind: 'files-lost'; readonly log: undefined } & ChainBreak);
 
@@ -59,7 +64,10 @@ export class BackupChain {
   readonly indexAtTakeover: number;
   readonly #context: LeaderContext;
   #state: ChainState;
-  /** Monotonic time of this leader's last full backup, or of its start. It gives an age to a backup whose timestamp lies in the future. */
+  /**
+   * Monotonic time of this leader's last full backup, or of its start. It gives an age to a backup whose timestamp lies
+   * in the future.
+   */
   #lastFullBackupAtMs: number;
   #lastStartedBackupIndex = 0;
 
@@ -86,8 +94,9 @@ export class BackupChain {
     const { tasks, leadership } = this.#context;
     if (this.#isFullBackupDue) tasks.start('full', () => this.#uploadFullBackup());
     const { log } = this.#state;
-    if (log !== undefined && log.end.index < this.#lastIndexToUpload && (leadership.isDraining || log.isDue))
+    if (log !== undefined && log.end.index < this.#lastIndexToUpload && (leadership.isDraining || log.isDue)) {
       tasks.start('log', () => this.#uploadLog(log));
+    }
   }
 
   /** Every transition makes a new object, so a caller can tell whether the state has changed while it waited. */
@@ -124,8 +133,8 @@ export class BackupChain {
   }
 
   /**
-   * Requests a new full backup. `log`, if given, keeps uploading meanwhile. `gap` says why some revisions cannot be restored, if that is
-   * so.
+   * Requests a new full backup. `log`, if given, keeps uploading meanwhile. `gap` says why some revisions cannot be
+   * restored, if that is so.
    */
   requestFullBackup(log: LogUpload | undefined, gap?: string): void {
     this.#state = { kind: 'needs-full', log, ...this.#currentBreak };
@@ -172,11 +181,15 @@ export class BackupChain {
     if (isUploaded && this.#state.log === log) await this.#checkFileExists(previous);
     if (this.#state.log !== log) return;
     if (!isUploaded) this.requestFullBackup(undefined, gapMessage(log.end.index));
-    else if (this.#state.kind !== 'needs-full' && log.end.index > report.uploadedIndex)
+    else if (this.#state.kind !== 'needs-full' && log.end.index > report.uploadedIndex) {
       this.#setUploadedIndex(log.end.index, leadership.writers[0]);
+    }
   }
 
-  /** A member whose state may be wrong still has the right log, but its full backup would hand the fault on to every restore [U4]. */
+  /**
+   * A member whose state may be wrong still has the right log, but its full backup would hand the fault on to every
+   * restore [U4].
+   */
   get #mayTakeFullBackup(): boolean {
     return this.#context.leadership.last === undefined && !this.#context.replica.quarantine.isStateSuspect;
   }
@@ -188,7 +201,8 @@ export class BackupChain {
     if (state.kind !== 'restorable') return state.kind === 'needs-full';
     if (leadership.isDraining && !leadership.isCatchingUp) return false;
     const { full, log, logBytes, isOutdated } = state;
-    // After a failed consistency check, an earlier leader's full backup is replaced too, because that leader may be the corrupt member.
+    // After a failed consistency check, an earlier leader's full backup is replaced too, because that leader may be the
+    // corrupt member.
     if (isOutdated || (leadership.failedCheck !== undefined && !leadership.writers.includes(full.writer))) return true;
     const { store, appliedIndex } = replica.state;
     const isLogLarge = log.bytes - logBytes > Math.max(limits.fullLogBytesMin, store.streamBytes);
@@ -221,15 +235,15 @@ export class BackupChain {
       report.warn('gap', undefined);
       this.#setUploadedIndex(Math.max(index, log.end.index), index >= log.end.index ? writer : leadership.writer);
     } else if (report.uploadedIndex > 0 && index > report.uploadedIndex) {
-      // The log got a gap during the upload. The full backup alone is still restorable, unless files were lost, which set `uploadedIndex`
-      // to 0.
+      // The log got a gap during the upload. The full backup alone is still restorable, unless files were lost, which
+      // set `uploadedIndex` to 0.
       this.#setUploadedIndex(index, writer);
     }
   }
 
   /**
-   * An idle cluster may need a second full backup at one index. That full backup gets a new writer id, because a file name is never used
-   * twice [U4].
+   * An idle cluster may need a second full backup at one index. That full backup gets a new writer id, because a file
+   * name is never used twice [U4].
    */
   #writerIdForFullBackup(index: number): string {
     const { archive, leadership } = this.#context;
@@ -248,8 +262,8 @@ export class BackupChain {
   }
 
   /**
-   * Checks that the last file and the full backup both exist. `rm -r` deletes only the files that it has listed, so in a busy cluster it
-   * removes the full backup and misses the last file.
+   * Checks that the last file and the full backup both exist. `rm -r` deletes only the files that it has listed, so in
+   * a busy cluster it removes the full backup and misses the last file.
    */
   async checkFirstAndLastFileExist(): Promise<void> {
     const [first, last] = [this.#firstFile, this.#lastFile];

@@ -28,7 +28,10 @@ export interface UploadIo {
 
 /** The member's state when its process started, and the problems with the backup's location that it has found since. */
 export interface MemberStart {
-  /** The applied index at the start. If the data directory is a clone, its history most likely diverges from the original's here. */
+  /**
+   * The applied index at the start. If the data directory is a clone, its history most likely diverges from the
+   * original's here.
+   */
   readonly index: number;
   readonly timeline: string | undefined;
   /** Wall-clock time at which the member found the cluster's timeline missing from the bucket. */
@@ -56,8 +59,8 @@ export interface MemberContext extends UploadIo {
 }
 
 /**
- * Returns the longest `keepMs` of all members, so that a member with a shorter one deletes nothing when it happens to lead. For a member
- * that has not sent its setting, the values that earlier leaders recorded in the bucket count.
+ * Returns the longest `keepMs` of all members, so that a member with a shorter one deletes nothing when it happens to
+ * lead. For a member that has not sent its setting, the values that earlier leaders recorded in the bucket count.
  */
 export function clusterKeepMs(
   { limits, replica, keepMsByMember }: MemberContext,
@@ -71,7 +74,8 @@ export interface LeadershipState {
   /** A log index in this leader's term. Earlier leaders have uploaded only entries before it [U1]. */
   readonly firstIndex: number;
   /**
-   * The random writer ids in the names of this leader's files. Ids after the first serve only to repeat a full backup at the same index.
+   * The random writer ids in the names of this leader's files. Ids after the first serve only to repeat a full backup
+   * at the same index.
    */
   readonly writers: [string, ...string[]];
   /** True once the member is about to stop, or is deposed. The remaining entries are then uploaded without delay. */
@@ -81,7 +85,8 @@ export interface LeadershipState {
   /** The last entry of this leadership, once it is over. */
   last: Moment | undefined;
   /**
-   * The latest consistency check in which members differed. It is kept here, since a repair or the next check clears the replicated result.
+   * The latest consistency check in which members differed. It is kept here, since a repair or the next check clears
+   * the replicated result.
    */
   failedCheck?: CheckRecord;
 }
@@ -98,6 +103,9 @@ export interface LeaderContext extends MemberContext {
   onCloneDetected(timeline: TimelineRecord): void;
   /** Uploads a file, and retries until that succeeds. */
   put(file: SealedFile): Promise<void>;
-  /** Flags the full backups of members that differ, according to the consistency checks among `entries`. Call it before uploading them. */
+  /**
+   * Flags the full backups of members that differ, according to the consistency checks among `entries`. Call it before
+   * uploading them.
+   */
   flagSuspectBackups(timeline: string, entries: readonly Entry[]): Promise<void>;
 }

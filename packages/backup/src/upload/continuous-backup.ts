@@ -1,6 +1,7 @@
 /**
- * A member's side of continuous backup (docs/internals/backup-uploads.md). While the member leads, an Uploader sends its applied entries to
- * the bucket. Otherwise the member follows the leader's progress, and keeps the entries that the next leader may have to upload.
+ * A member's side of continuous backup (docs/internals/backup-uploads.md). While the member leads, an Uploader sends
+ * its applied entries to the bucket. Otherwise the member follows the leader's progress, and keeps the entries that the
+ * next leader may have to upload.
  *
  * All of this runs beside the replica's main loop, on timers and promises. The main loop never waits for it.
  */
@@ -22,13 +23,18 @@ import { savedUpload } from './progress-file.js';
 import { Uploader } from './uploader.js';
 
 const BUSY_POLLS_PER_PERIOD = 4;
-/** Polls per `pollMs` while a new leader waits for its first entry or its timeline to commit, or while the member stops. */
+/**
+ * Polls per `pollMs` while a new leader waits for its first entry or its timeline to commit, or while the member stops.
+ */
 const URGENT_POLLS_PER_PERIOD = 50;
 const MISSED_PROGRESS_MESSAGES_MAX = 3;
 const NOTHING_RESTORED_WARNING =
   'nothing was restored, because the prefix held no backup, and the cluster began empty: unless this is its first start, see ' +
   'docs/operating/emergencies/everything-lost.md';
-/** Milliseconds for which the status warns that nothing was restored. The warning expires, because a cluster's first start gets it too. */
+/**
+ * Milliseconds for which the status warns that nothing was restored. The warning expires, because a cluster's first
+ * start gets it too.
+ */
 const NOTHING_RESTORED_WARNING_MS = 3_600_000;
 const OUT_OF_TIME = 'the shutdown timeout has passed';
 const OVERDUE_WARNING =
@@ -120,7 +126,8 @@ export class ContinuousBackup {
       if (replica.raft.term !== this.#term) this.#dropUploader();
       this.#term = replica.raft.term;
     } else if ((this.#isStopping || leader === NO_MEMBER) && this.#mayUpload) {
-      // A deposed leader still uploads its own entries, because it may get no successor, as when the members are stopped one by one.
+      // A deposed leader still uploads its own entries, because it may get no successor, as when the members are
+      // stopped one by one.
       this.#currentUploader().endAt(backlog.addTimeMark());
     } else {
       this.#stopLeading();
@@ -134,7 +141,8 @@ export class ContinuousBackup {
   }
 
   /**
-   * Handles another member's progress message. Content that this release cannot read is ignored, because the connection also carries Raft.
+   * Handles another member's progress message. Content that this release cannot read is ignored, because the connection
+   * also carries Raft.
    */
   receive(from: MemberId, frame: Uint8Array): void {
     const { replica, clock, backlog, keepMsByMember, limits } = this.#context;
@@ -142,8 +150,9 @@ export class ContinuousBackup {
     if (message === undefined || this.#isStopped) return;
     keepMsByMember.set(from, message.keepMs);
     if (from !== replica.raft.leader) {
-      if (message.noted && message.destination === this.#options.destination)
+      if (message.noted && message.destination === this.#options.destination) {
         this.#uploader?.onFollowerReport(message.noted);
+      }
       return;
     }
     if (clock.nowMs() - this.#repliedAtMs >= limits.progressMs) {
@@ -162,8 +171,8 @@ export class ContinuousBackup {
     const { backlog, counts, clock } = this.#context;
     const progress = this.#progress;
     const { state, problem, writer, uploadedIndex, lastUploadMs, lastFullMs, earliestMs, verifiedMs } = progress;
-    // A former leader keeps warning that it found the bucket empty or stale. The next leader cannot notice, because uploads have filled it
-    // since.
+    // A former leader keeps warning that it found the bucket empty or stale. The next leader cannot notice, because
+    // uploads have filled it since.
     const own = this.#uploader === undefined && destinationWarning(this.#context, earliestMs);
     const isNew = own && progress.warning?.includes(own) !== true;
     const warnings = [
@@ -200,7 +209,10 @@ export class ContinuousBackup {
     this.#pollSoon();
   }
 
-  /** Calls `finished` once this member has uploaded all that it can. The caller sets the time limit, and then calls stop(). */
+  /**
+   * Calls `finished` once this member has uploaded all that it can. The caller sets the time limit, and then calls
+   * stop().
+   */
   finish(finished: () => void): void {
     this.#onFinished = finished;
     this.#poll();
@@ -256,7 +268,8 @@ export class ContinuousBackup {
       if (isDeposed && uploader.isFinished && uploader.isComplete) this.#stopLeading();
     }
     const progress = this.#progress;
-    // A cluster without a timeline has no backup yet. It will start with a full backup, so no applied entry needs to be kept.
+    // A cluster without a timeline has no backup yet. It will start with a full backup, so no applied entry needs to be
+    // kept.
     const logIndex = this.#timeline === undefined ? replica.state.appliedIndex : progress.logIndex;
     replica.window.neededFrom = logIndex;
     backlog.dropTimeMarks(logIndex);
@@ -275,8 +288,12 @@ export class ContinuousBackup {
   #saveProgress({ timeline, uploadedIndex, writer }: UploadProgress, finished: (() => void) | undefined): void {
     const { lastSeen, clock, limits, replica } = this.#context;
     if (lastSeen === undefined) return finished?.();
-    if (finished === undefined && (uploadedIndex === 0 || clock.nowMs() - this.#progressSavedAtMs < limits.progressMs))
+    if (
+      finished === undefined &&
+      (uploadedIndex === 0 || clock.nowMs() - this.#progressSavedAtMs < limits.progressMs)
+    ) {
       return;
+    }
     this.#progressSavedAtMs = clock.nowMs();
     void lastSeen.write(uploadedIndex === 0 ? {} : { timeline, uploadedIndex, writer }).then(() => {
       replica.window.recordedUploadIndex = uploadedIndex;
@@ -288,8 +305,9 @@ export class ContinuousBackup {
     const { replica, limits } = this.#context;
     const periodMs = Math.min(limits.pollMs, limits.intervalMs);
     const isStarting = this.#uploader !== undefined && this.#timeline === undefined && state === 'starting';
-    if (isStarting || this.#awaitsOwnEntries || this.#onFinished !== undefined)
+    if (isStarting || this.#awaitsOwnEntries || this.#onFinished !== undefined) {
       return periodMs / URGENT_POLLS_PER_PERIOD;
+    }
     const isBusy = replica.state.appliedIndex !== this.#appliedIndexAtLastPoll || this.#context.backlog.pendingMs > 0;
     return isBusy ? periodMs / BUSY_POLLS_PER_PERIOD : periodMs;
   }
@@ -341,7 +359,10 @@ export class ContinuousBackup {
     return this.#uploader?.progress ?? { ...(this.#lastProgress ?? NO_PROGRESS), ...this.#localProblem };
   }
 
-  /** A problem that this member detects itself: the cluster version is too low, or the leader is silent or has other backup settings. */
+  /**
+   * A problem that this member detects itself: the cluster version is too low, or the leader is silent or has other
+   * backup settings.
+   */
   get #localProblem(): Pick<UploadProgress, 'state' | 'problem' | 'warning'> | undefined {
     const { replica, clock, limits, archive } = this.#context;
     const { state, raft } = replica;
@@ -354,8 +375,9 @@ export class ContinuousBackup {
     }
     const leader = state.directory.get(raft.leader)?.name;
     if (leader === undefined || this.#term !== undefined) return undefined;
-    if (isSilent)
+    if (isSilent) {
       return { state: 'failing', problem: `the leader ${leader} uploads nothing: give it the same backup settings` };
+    }
     const leaderMessage = this.#leaderMessage;
     if (leaderMessage === undefined) return undefined;
     if (leaderMessage.destination !== this.#options.destination) {
@@ -365,8 +387,9 @@ export class ContinuousBackup {
       };
     }
     if (leaderMessage.keyId === archive.keyId || leaderMessage.problem !== undefined) return undefined;
-    if (leaderMessage.keyId === undefined)
+    if (leaderMessage.keyId === undefined) {
       return { state: 'failing', problem: `the leader ${leader} uploads without encryption: give it the key file` };
+    }
     const warning =
       archive.keyId === undefined
         ? `the leader ${leader} encrypts, and a member without the key file uploads nothing while it leads`

@@ -1,6 +1,6 @@
 /**
- * Notices when the backup's URL leads somewhere else than before: to a mount point without its disk, an older copy of the directory, or
- * another S3 server. Uploads succeed there too, but the operator would look for them in vain.
+ * Notices when the backup's URL leads somewhere else than before: to a mount point without its disk, an older copy of
+ * the directory, or another S3 server. Uploads succeed there too, but the operator would look for them in vain.
  */
 
 import { encodePublication } from '@quorate/core';
@@ -12,8 +12,9 @@ import { containsUpload, type UploadPosition } from '../read/ownership.js';
 import type { LeaderContext, MemberContext } from './context.js';
 
 /**
- * Checks that the bucket has the entries that this member knows to be uploaded. After a restore or `--force-new-cluster`, those are the
- * entries of the timeline that the cluster has left. ensureTimelineRecord() handles a timeline that is missing altogether.
+ * Checks that the bucket has the entries that this member knows to be uploaded. After a restore or
+ * `--force-new-cluster`, those are the entries of the timeline that the cluster has left. ensureTimelineRecord()
+ * handles a timeline that is missing altogether.
  */
 export async function checkForOlderBackup(context: LeaderContext): Promise<void> {
   const { replica, archive, requests, lastSeen, report, start } = context;
@@ -32,9 +33,15 @@ export async function checkForOlderBackup(context: LeaderContext): Promise<void>
 
 export class DestinationMonitor {
   readonly #context: LeaderContext;
-  /** The cluster version at which the backup directory's generation number was last published. 0 makes the next poll check it again. */
+  /**
+   * The cluster version at which the backup directory's generation number was last published. 0 makes the next poll
+   * check it again.
+   */
   #publishedVersion = 0;
-  /** The highest upload by an earlier leader that a follower has reported. A leader with a new disk has no such record of its own. */
+  /**
+   * The highest upload by an earlier leader that a follower has reported. A leader with a new disk has no such record
+   * of its own.
+   */
   #reportedUpload: UploadPosition | undefined;
   #checkedUploadIndex = 0;
 
@@ -48,20 +55,24 @@ export class DestinationMonitor {
     if (isEarlier && saved.index > (this.#reportedUpload?.index ?? 0)) this.#reportedUpload = saved;
   }
 
-  /** Starts the checks that are due. `foundIndex` is the timeline's last index in the bucket when this leader took over. */
+  /**
+   * Starts the checks that are due. `foundIndex` is the timeline's last index in the bucket when this leader took over.
+   */
   poll(foundIndex: number): void {
     const { tasks, replica } = this.#context;
     const reported = this.#reportedUpload;
-    if (this.#publishedVersion < replica.state.store.clusterVersion)
+    if (this.#publishedVersion < replica.state.store.clusterVersion) {
       tasks.start('destination', () => this.#publishGeneration());
-    if (reported !== undefined && reported.index > Math.max(foundIndex, this.#checkedUploadIndex))
+    }
+    if (reported !== undefined && reported.index > Math.max(foundIndex, this.#checkedUploadIndex)) {
       tasks.start('destination', () => this.#checkReportedUpload(reported, foundIndex));
+    }
   }
 
   onListing({ earliest }: Timeline): void {
     const { start, report } = this.#context;
-    // Files from before the backup went missing show that its disk is mounted again. The warning ends for good, as retention will delete
-    // them.
+    // Files from before the backup went missing show that its disk is mounted again. The warning ends for good, as
+    // retention will delete them.
     if ((earliest?.timeMs ?? Infinity) < (start.foundMissingAtMs ?? 0)) start.foundMissingAtMs = undefined;
     report.warn('destination', destinationWarning(this.#context));
     this.#publishedVersion = 0;
@@ -82,8 +93,8 @@ export class DestinationMonitor {
   }
 
   /**
-   * Raises the generation number stored in a `file://` directory, and replicates it. All members then refuse any other directory at that
-   * URL.
+   * Raises the generation number stored in a `file://` directory, and replicates it. All members then refuse any other
+   * directory at that URL.
    */
   async #publishGeneration(): Promise<void> {
     const { replica, archive, requests, lastSeen, destination: url } = this.#context;
@@ -92,18 +103,23 @@ export class DestinationMonitor {
     if (generation === undefined) return;
     const { directory, store } = replica.state;
     const isKnown = directory.places.some((one) => one.url === url && one.generation === generation);
-    if (!isKnown && store.clusterVersion >= SINCE.backupGenerations)
+    if (!isKnown && store.clusterVersion >= SINCE.backupGenerations) {
       this.#context.propose(encodePublication({ id: 0, place: { url, generation } }));
+    }
     await lastSeen?.write({ generation });
   }
 }
 
-/** Returns a warning if the bucket lacks entries that were reported as uploaded, or was found empty and still lacks the older files. */
+/**
+ * Returns a warning if the bucket lacks entries that were reported as uploaded, or was found empty and still lacks the
+ * older files.
+ */
 export function destinationWarning({ start, replica, ids }: MemberContext, earliestMs?: number): string | undefined {
   const { foundMissingAtMs, hasFoundStaleBackup } = start;
   const name = replica.state.directory.get(ids.memberId)?.name ?? 'this member';
-  if (foundMissingAtMs !== undefined && (earliestMs ?? Infinity) >= foundMissingAtMs)
+  if (foundMissingAtMs !== undefined && (earliestMs ?? Infinity) >= foundMissingAtMs) {
     return `the prefix lacked this cluster's backup, so the leader started a new one: mount the backup's disk, or restart ${name} if the URL is new`;
+  }
   if (hasFoundStaleBackup !== true) return undefined;
   return `the backup lacked files that were uploaded before, so ${name} or an earlier leader may write to an older copy: compare all members' mounts or S3 endpoints, and then restart ${name}`;
 }

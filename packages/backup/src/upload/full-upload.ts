@@ -1,9 +1,9 @@
 /**
- * Uploads a full backup: the state at one index, in the format of a snapshot file. The state is frozen and serialised in slices, while the
- * member goes on serving.
+ * Uploads a full backup: the state at one index, in the format of a snapshot file. The state is frozen and serialised
+ * in slices, while the member goes on serving.
  *
- * Unlike a backup that a client downloads, a full backup keeps the cluster's key for tokens. `backup verify` replays the log from one full
- * backup to the next and compares hashes, so a full backup must be the exact state.
+ * Unlike a backup that a client downloads, a full backup keeps the cluster's key for tokens. `backup verify` replays
+ * the log from one full backup to the next and compares hashes, so a full backup must be the exact state.
  */
 import { createHash } from 'node:crypto';
 import { type FrozenState, SNAPSHOT_SLICE_BYTES } from '@quorate/core';
@@ -15,13 +15,15 @@ import type { LeaderContext } from './context.js';
 import { invariant } from './request-runner.js';
 
 /**
- * Milliseconds to pause after serialising each slice of the state. A slice takes about 1 ms, so requests keep most of the member's time.
+ * Milliseconds to pause after serialising each slice of the state. A slice takes about 1 ms, so requests keep most of
+ * the member's time.
  */
 const SLICE_PAUSE_MS = 3;
 
 /**
- * Uploads the current state, which is at `moment`. Rejects if the frozen state holds too much memory, or the member's state becomes
- * suspect. The manifest comes last, so restores ignore an unfinished backup [U4], and retention removes its parts.
+ * Uploads the current state, which is at `moment`. Rejects if the frozen state holds too much memory, or the member's
+ * state becomes suspect. The manifest comes last, so restores ignore an unfinished backup [U4], and retention removes
+ * its parts.
  */
 export async function uploadFullBackup(
   context: LeaderContext,
@@ -40,8 +42,9 @@ export async function uploadFullBackup(
       state.bytesEstimate,
     );
     const stateHash = await serialise(context, state, parts);
-    if (stateHash === undefined || replica.quarantine.isStateSuspect)
+    if (stateHash === undefined || replica.quarantine.isStateSuspect) {
       throw new Error('a full backup was abandoned, because it took too long or its state came into doubt');
+    }
     const { term } = state.metadata;
     const record = {
       ...moment,
@@ -60,7 +63,10 @@ export async function uploadFullBackup(
   }
 }
 
-/** Writes the state to `parts`, and returns its hash. Returns undefined if the store has dropped the frozen state to free memory. */
+/**
+ * Writes the state to `parts`, and returns its hash. Returns undefined if the store has dropped the frozen state to
+ * free memory.
+ */
 async function serialise(
   { platform, ids, requests }: LeaderContext,
   state: FrozenState,

@@ -12,11 +12,13 @@ export interface UploadLimits extends Omit<RetryPolicy, 'retryForMs' | 'firstCon
   readonly intervalMs: number;
   /** Milliseconds for which every revision stays restorable. */
   readonly keepMs: number;
-  /** Milliseconds between two polls for new entries while the member is idle. A busy member polls four times as often. */
+  /**
+   * Milliseconds between two polls for new entries while the member is idle. A busy member polls four times as often.
+   */
   readonly pollMs: number;
   /**
-   * Milliseconds between low-priority requests: uploads of mere lease renewals and timestamps, marker files, quick checks, and retention
-   * after a failure.
+   * Milliseconds between low-priority requests: uploads of mere lease renewals and timestamps, marker files, quick
+   * checks, and retention after a failure.
    */
   readonly slowPeriodMs: number;
   /** Bytes of entries at which a log file is uploaded without waiting for the interval. */
@@ -31,7 +33,9 @@ export interface UploadLimits extends Omit<RetryPolicy, 'retryForMs' | 'firstCon
   readonly bucketCheckMs: number;
   /** Milliseconds between two listings of a prefix that belongs to another cluster. */
   readonly refusedRetryMs: number;
-  /** Maximum milliseconds between the leader's progress messages. Followers report a failure after three times as long. */
+  /**
+   * Maximum milliseconds between the leader's progress messages. Followers report a failure after three times as long.
+   */
   readonly progressMs: number;
 }
 

@@ -1,4 +1,7 @@
-/** Writes the marker files (notes) from which a restore learns where the log ends, and which of its timestamps are wrong. */
+/**
+ * Writes the marker files (notes) from which a restore learns where the log ends, and which of its timestamps are
+ * wrong.
+ */
 
 import { CLOCK_AHEAD_MS_MAX } from '@quorate/core';
 import type { Archive } from '../format/archive.js';
@@ -49,7 +52,8 @@ export class LogNoteWriter {
   }
 
   /**
-   * Detects ambiguous times: a cluster restored on a machine whose clock is behind seems to begin before its parent timeline's last write.
+   * Detects ambiguous times: a cluster restored on a machine whose clock is behind seems to begin before its parent
+   * timeline's last write.
    */
   onParentListing({ timelines }: Catalog, parent: Timeline | undefined): void {
     const own = this.#chain.timeline;
@@ -64,14 +68,16 @@ export class LogNoteWriter {
   get #shouldRecordLogEnd(): boolean {
     const { clock, limits, leadership, report } = this.#context;
     if (this.#chain.state.kind !== 'restorable' || report.uploadedIndex <= this.#recordedLogEndIndex) return false;
-    if (leadership.isDraining)
+    if (leadership.isDraining) {
       return !this.#lastLogEndAttempt.isLast || report.uploadedIndex > this.#lastLogEndAttempt.index;
+    }
     return clock.nowMs() - this.#lastLogEndAttempt.atMs >= limits.slowPeriodMs;
   }
 
   /**
-   * Records the log's end in the bucket. Unless it is stopping, the leader records the end of one period ago: a replicated bucket receives
-   * files in any order, and could otherwise get this note before the log files that it refers to.
+   * Records the log's end in the bucket. Unless it is stopping, the leader records the end of one period ago: a
+   * replicated bucket receives files in any order, and could otherwise get this note before the log files that it
+   * refers to.
    */
   async #recordLogEnd(): Promise<void> {
     const { requests, clock, leadership, report } = this.#context;
@@ -89,20 +95,24 @@ export class LogNoteWriter {
         (one) => one.index < index || (one.index === index && one.writer !== writer),
       );
       this.#logEndNotes = [note];
-      for (const one of older)
+      for (const one of older) {
         await requests.runOnce((signal) => deleteLogEndNote(this.#archiveWithoutRetries, id, one, signal));
+      }
     } catch {
-      // Errors are ignored: the next period tries again, log uploads already report an outage, and a bucket may forbid deletions.
+      // Errors are ignored: the next period tries again, log uploads already report an outage, and a bucket may forbid
+      // deletions.
     }
   }
 
   get #unrecordedClockSkew(): ClockSkewNote | undefined {
     const nowMs = this.#context.wallClock.dateMs();
-    // A time range shared with the parent timeline is recorded only once it is past. Until then, the parent's clock may be the wrong one.
-    if (this.#parentTimeOverlap !== undefined && this.#parentTimeOverlap.untilMs < nowMs)
+    // A time range shared with the parent timeline is recorded only once it is past. Until then, the parent's clock may
+    // be the wrong one.
+    if (this.#parentTimeOverlap !== undefined && this.#parentTimeOverlap.untilMs < nowMs) {
       return this.#parentTimeOverlap;
-    // If a clock was a day ahead, all later writes get tomorrow's timestamp. That must be recorded now, because tomorrow it looks
-    // plausible.
+    }
+    // If a clock was a day ahead, all later writes get tomorrow's timestamp. That must be recorded now, because
+    // tomorrow it looks plausible.
     const untilMs = this.#chain.state.log?.end.timeMs ?? 0;
     const isNew = untilMs > this.#recordedFutureTimeMs && isInFuture(untilMs, nowMs);
     return isNew ? { fromMs: Math.max(0, Math.floor(nowMs)), untilMs } : undefined;
@@ -120,7 +130,10 @@ export function isInFuture(lastMs: number, nowMs: number): boolean {
   return lastMs - nowMs > CLOCK_AHEAD_MS_MAX;
 }
 
-/** Returns a warning if the backup's last timestamp lies in the future. Timestamps never decrease, so later writes get that one too. */
+/**
+ * Returns a warning if the backup's last timestamp lies in the future. Timestamps never decrease, so later writes get
+ * that one too.
+ */
 export function futureTimestampWarning(lastMs: number, nowMs: number): string | undefined {
   if (!isInFuture(lastMs, nowMs)) return undefined;
   const date = new Date(lastMs).toISOString();

@@ -1,4 +1,7 @@
-/** Uploads applied entries as log files, strictly one after another, so that the bucket never has a hole before its last file. */
+/**
+ * Uploads applied entries as log files, strictly one after another, so that the bucket never has a hole before its last
+ * file.
+ */
 
 import type { Replica } from '@quorate/core';
 import type { Entry } from '@quorate/raft';
@@ -49,7 +52,10 @@ export class LogUpload {
     return clock.nowMs() - this.#lastUploadStartMs + allowanceMs >= Math.max(waitMs, limits.intervalMs);
   }
 
-  /** Uploads the next log file, with as many applied entries as fit. Returns false if the entries are no longer in memory. */
+  /**
+   * Uploads the next log file, with as many applied entries as fit. Returns false if the entries are no longer in
+   * memory.
+   */
   async upload(): Promise<boolean> {
     const { replica, archive, clock, backlog, leadership } = this.#context;
     const last = leadership.last ?? backlog.addTimeMark();
@@ -102,8 +108,9 @@ export class LogUpload {
 }
 
 /**
- * Uploads the last entries up to `index` again, because the bucket has them under a key that this leader lacks. A reader with both keys can
- * then see whether a clone of the cluster wrote them. Returns undefined if the entries have left memory, or are a later leader's.
+ * Uploads the last entries up to `index` again, because the bucket has them under a key that this leader lacks. A
+ * reader with both keys can then see whether a clone of the cluster wrote them. Returns undefined if the entries have
+ * left memory, or are a later leader's.
  */
 export async function reuploadLastEntries(
   context: LeaderContext,
@@ -118,9 +125,11 @@ export async function reuploadLastEntries(
     let bytes = 0;
     isInMemory(replica, start) && bytes < limits.fileBytes && index - start < REUPLOADED_ENTRIES_MAX;
     start -= 1
-  )
+  ) {
     bytes += entries.entry(start).data.length;
-  // The new file must end after `index`, so that it sorts after the old files. A restore with only the old key would otherwise fail early.
+  }
+  // The new file must end after `index`, so that it sorts after the old files. A restore with only the old key would
+  // otherwise fail early.
   backlog.dropTimeMarks(index);
   const log = new LogUpload(context, timeline, { index: start, timeMs: 0 });
   return (await log.upload()) ? log : undefined;

@@ -1,4 +1,6 @@
-/** Reports the backup's problems as trace events: each when it begins and when it ends, and not at every failed attempt. */
+/**
+ * Reports the backup's problems as trace events: each when it begins and when it ends, and not at every failed attempt.
+ */
 import type { Clock, Tracer } from '@quorate/io';
 import type { UploadProgress } from './progress.js';
 
@@ -11,7 +13,10 @@ export class ProblemLogger {
   #lastProblemAtMs = 0;
   #lastWarning: string | undefined;
 
-  /** A problem has ended after `recoveryMs` without it, so that a bucket that fails every other request is reported once. */
+  /**
+   * A problem has ended after `recoveryMs` without it, so that a bucket that fails every other request is reported
+   * once.
+   */
   constructor({ clock, trace }: { readonly clock: Clock; readonly trace: Tracer }, recoveryMs: number) {
     this.#clock = clock;
     this.#trace = trace;

@@ -1,6 +1,7 @@
 /**
- * A file in the data directory with what the member has last seen of the backup. After a restart, it shows which files are the cluster's own,
- * and whether the URL now leads to an older backup. The file is not synced, because its loss only weakens those checks.
+ * A file in the data directory with what the member has last seen of the backup. After a restart, it shows which files
+ * are the cluster's own, and whether the URL now leads to an older backup. The file is not synced, because its loss
+ * only weakens those checks.
  */
 import { readFileSync } from 'node:fs';
 import { rename, writeFile } from 'node:fs/promises';
@@ -12,8 +13,8 @@ const FILE_NAME = 'backup-place';
 
 export interface SavedProgress {
   /**
-   * The backup directory's generation number, for when the replicated one is missing: below cluster version 7, and after a restore. 0 says
-   * only that the directory was used.
+   * The backup directory's generation number, for when the replicated one is missing: below cluster version 7, and
+   * after a restore. 0 says only that the directory was used.
    */
   readonly generation?: number | undefined;
   readonly timeline?: string | undefined;

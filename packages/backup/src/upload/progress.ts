@@ -1,4 +1,7 @@
-/** The message with which the leader reports the backup's progress to the other members. It travels outside the log, as JSON. */
+/**
+ * The message with which the leader reports the backup's progress to the other members. It travels outside the log, as
+ * JSON.
+ */
 
 import { hasShape, isInteger, isText, type JsonCheck, type JsonShape, parseWithShape } from '@quorate/core';
 import type { BackupStatus } from '../common/options.js';
@@ -17,7 +20,8 @@ export interface UploadProgress extends Omit<BackupStatus, keyof UploadCounts | 
   /** The entries up to this index are no longer needed for an upload. */
   readonly logIndex: number;
   /**
-   * All writes up to this index are backed up. It may exceed `uploadedIndex`, because lease renewals and timestamps do not count as writes.
+   * All writes up to this index are backed up. It may exceed `uploadedIndex`, because lease renewals and timestamps do
+   * not count as writes.
    */
   readonly settledIndex: number;
 }
@@ -70,7 +74,10 @@ export interface ProgressMessage extends UploadProgress {
   readonly destination: string;
   /** Id of the key that encrypts, if any. */
   readonly keyId?: string | undefined;
-  /** The sender's retention period. A follower sends a message only for this field and the next. Release 0.6.0 sends neither. */
+  /**
+   * The sender's retention period. A follower sends a message only for this field and the next. Release 0.6.0 sends
+   * neither.
+   */
   readonly keepMs?: number | undefined;
   /** The last upload that a follower has saved in its data directory. */
   readonly noted?: UploadPosition | undefined;

@@ -1,4 +1,7 @@
-/** Corrects the leader's view of its backup chain (a full backup and the log files after it) with a listing of the bucket. */
+/**
+ * Corrects the leader's view of its backup chain (a full backup and the log files after it) with a listing of the
+ * bucket.
+ */
 import type { Timeline } from '../read/catalog.js';
 import { isSuspect, isUsable } from '../read/full-backups.js';
 import type { LogFileRun } from '../read/log-runs.js';
@@ -22,7 +25,8 @@ export function reconcileChain(
     report.uploadedIndex = reachableIndex;
     const gap =
       problem?.kind === 'damaged' ? problem.message : `the bucket lacks the entries after index ${reachableIndex}`;
-    // The previous leader may have died during the first full backup. Nothing was restorable then, so there is no loss to report.
+    // The previous leader may have died during the first full backup. Nothing was restorable then, so there is no loss
+    // to report.
     const wasNeverRestorable = full === undefined && state.kind === 'unchecked';
     chain.requestFullBackup(state.log, wasNeverRestorable ? undefined : gap);
   } else if (hasUnprovenOrigin(full, notes)) {

@@ -1,8 +1,8 @@
 /**
  * Runs a leader's bucket requests, collects their errors, and cancels them all when the leadership ends.
  *
- * Retries have two levels. The archive retries single requests for as long as the bucket is unavailable. After an error that needs an
- * operator, such as a missing permission, retry() runs the whole step again.
+ * Retries have two levels. The archive retries single requests for as long as the bucket is unavailable. After an error
+ * that needs an operator, such as a missing permission, retry() runs the whole step again.
  */
 import { messageOf } from '@quorate/api/common';
 import type { Clock, EventLoop } from '@quorate/io';
@@ -92,7 +92,10 @@ export class RequestRunner {
     }
   }
 
-  /** Runs a step once, with a timeout of `limits.timeoutMs` plus `extraMs`. Rejects at the timeout even if the step ignores its signal. */
+  /**
+   * Runs a step once, with a timeout of `limits.timeoutMs` plus `extraMs`. Rejects at the timeout even if the step
+   * ignores its signal.
+   */
   runOnce<Result>(step: Request<Result>, extraMs = 0): Promise<Result> {
     return this.#run(step, this.#deps.limits.timeoutMs + extraMs);
   }

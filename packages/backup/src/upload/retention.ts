@@ -1,8 +1,8 @@
 /**
  * Deletes the timeline's old files after each bucket check. planRetention() chooses the files.
  *
- * Freeing space must need no space. So this job writes nothing and waits for no other job, and while requests fail, as in a bucket that is
- * out of space, it also runs each minute on a listing of its own [U5].
+ * Freeing space must need no space. So this job writes nothing and waits for no other job, and while requests fail, as
+ * in a bucket that is out of space, it also runs each minute on a listing of its own [U5].
  */
 import { messageOf } from '@quorate/api/common';
 import { ArchiveError } from '../common/errors.js';
@@ -23,8 +23,8 @@ export class RetentionJob {
   /** Monotonic time when the last run began. */
   #lastRunAtMs = Number.NEGATIVE_INFINITY;
   /**
-   * The index of the full backup that was last read and found intact. A bucket that refuses deletions would otherwise cost a download each
-   * run.
+   * The index of the full backup that was last read and found intact. A bucket that refuses deletions would otherwise
+   * cost a download each run.
    */
   #verifiedBackupIndex: number | undefined;
   /** The latest listing with full backups to delete, until a run has dealt with them. */
@@ -48,15 +48,16 @@ export class RetentionJob {
   poll(): void {
     const { archive, requests, clock, limits } = this.#context;
     const { id } = this.#timeline;
-    if (this.#context.leadership.isCatchingUp && this.#overdueListing !== undefined)
+    if (this.#context.leadership.isCatchingUp && this.#overdueListing !== undefined) {
       return this.#start(async () => this.#overdueListing);
+    }
     if (requests.problem === undefined || clock.nowMs() - this.#lastRunAtMs < limits.slowPeriodMs) return;
     const list = async (signal: AbortSignal): Promise<Listing> => ({
       notes: await readNotes(archive, id, signal),
       fulls: await listFullBackups(archive, id, signal),
     });
-    // The listing has a timeout, because the bucket may be down. A hanging request must not keep the status `failing` once uploads work
-    // again.
+    // The listing has a timeout, because the bucket may be down. A hanging request must not keep the status `failing`
+    // once uploads work again.
     this.#start(() => requests.runOnce(list).catch(() => undefined));
   }
 

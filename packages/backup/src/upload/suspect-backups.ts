@@ -1,4 +1,7 @@
-/** Flags the full backups of members that differed in a consistency check, so that restores and retention prefer other backups. */
+/**
+ * Flags the full backups of members that differed in a consistency check, so that restores and retention prefer other
+ * backups.
+ */
 
 import { type CheckRecord, decodeCheckResult } from '@quorate/core';
 import type { Entry } from '@quorate/raft';
@@ -33,8 +36,8 @@ export class SuspectBackupFlagger {
   }
 
   /**
-   * Acts on the results of consistency checks among entries that are about to be uploaded. A member may be found to differ, and be
-   * repaired, while the bucket is down. The next leader then finds that result only in the log.
+   * Acts on the results of consistency checks among entries that are about to be uploaded. A member may be found to
+   * differ, and be repaired, while the bucket is down. The next leader then finds that result only in the log.
    */
   async flagFromEntries(timeline: string, entries: readonly Entry[]): Promise<void> {
     for (const { type, index, data } of entries) {
@@ -43,7 +46,10 @@ export class SuspectBackupFlagger {
     }
   }
 
-  /** Flags the full backups of the members that differ, except those from before the last passed consistency check or after `lastIndex`. */
+  /**
+   * Flags the full backups of the members that differ, except those from before the last passed consistency check or
+   * after `lastIndex`.
+   */
   async #flagBackups(timeline: string, { equalDateMs = 0, members }: CheckRecord, lastIndex: number): Promise<void> {
     const { archive, requests } = this.#context;
     // Without a majority, every member that was compared counts as different.

@@ -1,14 +1,15 @@
 /**
- * A new leader's first steps: it finds the timeline's last files in the bucket, checks that its own cluster wrote them, and resumes after
- * them.
+ * A new leader's first steps: it finds the timeline's last files in the bucket, checks that its own cluster wrote them,
+ * and resumes after them.
  *
- * - If the timeline or its ancestor is encrypted, a leader without a key is `refused`, because its next full backup would be plain text.
- * - If the leader has only other keys, it warns, uploads the last entries again, and takes a full backup. A reader with both keys then sees
- *   whether the logs agree.
- * - If a timeline that is not new has left no trace, the disk may not be mounted. The leader begins the timeline anew, and warns until it
- *   restarts or the older files are back.
- * - If the bucket has less than a member knows to be uploaded, the URL leads to an older directory or another S3 server. The leader goes on
- *   from there, and warns until it restarts.
+ * - If the timeline or its ancestor is encrypted, a leader without a key is `refused`, because its next full backup
+ *   would be plain text.
+ * - If the leader has only other keys, it warns, uploads the last entries again, and takes a full backup. A reader with
+ *   both keys then sees whether the logs agree.
+ * - If a timeline that is not new has left no trace, the disk may not be mounted. The leader begins the timeline anew,
+ *   and warns until it restarts or the older files are back.
+ * - If the bucket has less than a member knows to be uploaded, the URL leads to an older directory or another S3
+ *   server. The leader goes on from there, and warns until it restarts.
  */
 
 import { decodeDateEntry } from '@quorate/core';
@@ -44,14 +45,18 @@ type TakeoverResult =
   | { readonly kind: 'shared'; readonly record: TimelineRecord };
 
 /**
- * How a new leader resumes: by continuing the log, or with a full backup. `gap` says why some revisions cannot be restored, if that is so.
+ * How a new leader resumes: by continuing the log, or with a full backup. `gap` says why some revisions cannot be
+ * restored, if that is so.
  */
 export type ResumePlan = { readonly gap?: string | undefined } & (
   | { readonly kind: 'continue'; readonly log: LogUpload; readonly writer: string }
   | { readonly kind: 'full-first'; readonly log?: LogUpload | undefined; readonly timeMsMin: number }
 );
 
-/** Decides whether this leader may continue the timeline. It writes nothing if the timeline's record exists, so it needs no free space. */
+/**
+ * Decides whether this leader may continue the timeline. It writes nothing if the timeline's record exists, so it needs
+ * no free space.
+ */
 export async function takeOver(context: LeaderContext): Promise<TakeoverResult> {
   const { replica, archive, requests, report } = context;
   await checkForOlderBackup(context);
@@ -62,8 +67,9 @@ export async function takeOver(context: LeaderContext): Promise<TakeoverResult> 
   if (found.kind !== 'recorded') return found;
   const { record } = found;
   const tail = await requests.retry((signal) => findTail(archive, record.id, replica.state.appliedIndex, signal));
-  if (tail.file instanceof ArchiveError && tail.file.kind === 'wrong-key' && archive.keyId === undefined)
+  if (tail.file instanceof ArchiveError && tail.file.kind === 'wrong-key' && archive.keyId === undefined) {
     return { kind: 'refused', problem: MISSING_KEY_PROBLEM };
+  }
   const own = { ...localHistory(context), heardWriter: report.writer, saved: savedUpload(context.lastSeen?.seen) };
   const owner = await requests.retry((signal) => ownerOf(archive, tail, own, signal));
   return owner === 'copy'
@@ -106,14 +112,15 @@ export async function resume(
   { record, tail, isOriginProven }: AcceptedTimeline,
 ): Promise<ResumePlan> {
   const { archive, requests, report } = context;
-  // A clone of the cluster may have written the earlier files. Unless that is recorded, the next leader would recognise this leader's
-  // files, and trust all before them.
-  if (!isOriginProven)
+  // A clone of the cluster may have written the earlier files. Unless that is recorded, the next leader would recognise
+  // this leader's files, and trust all before them.
+  if (!isOriginProven) {
     await requests.retry((signal) => recordUnprovenOrigin(archive, record.id, tail.lastIndex, signal));
+  }
   if (tail.lastIndex === 0) {
     report.dates = {};
-    // A cluster may start again after its timeline was replaced and pruned. A restore must not assume that the child timelines supersede
-    // its new writes.
+    // A cluster may start again after its timeline was replaced and pruned. A restore must not assume that the child
+    // timelines supersede its new writes.
     await requests.retry(async (signal) => {
       const { children } = otherTimelines(await readTimelines(archive, signal), record);
       for (const child of children) await recordAutoBranch(archive, record.id, child, signal);
@@ -134,8 +141,9 @@ async function planResume(context: LeaderContext, id: string, tail: TimelineTail
     return { kind: 'continue', log: new LogUpload(context, id, { index, timeMs, file: { name, sha256 } }), writer };
   }
   if (tail.file instanceof ArchiveError && (full?.index ?? 0) < index) {
-    if (tail.file.kind === 'wrong-key' && isInMemory(replica, index))
+    if (tail.file.kind === 'wrong-key' && isInMemory(replica, index)) {
       return { kind: 'full-first', log: await reuploadLastEntries(context, id, index), timeMsMin: 0 };
+    }
     return { kind: 'full-first', gap: tail.file.message, timeMsMin: 0 };
   }
   if (full !== undefined && isInMemory(replica, full.index + 1)) {
@@ -145,6 +153,7 @@ async function planResume(context: LeaderContext, id: string, tail: TimelineTail
   }
   const last = Math.max(index, full?.index ?? 0);
   if (last > 0) return { kind: 'full-first', gap: gapMessage(last), timeMsMin: Math.max(timeMs, full?.timeMs ?? 0) };
-  // If uploads were reported but no file is here, each member probably has its own local directory instead of a shared one.
+  // If uploads were reported but no file is here, each member probably has its own local directory instead of a shared
+  // one.
   return { kind: 'full-first', gap: report.uploadedIndex > 0 ? STORAGE_NOT_SHARED_WARNING : undefined, timeMsMin: 0 };
 }

@@ -1,4 +1,6 @@
-/** Gives the cluster a timeline, and the bucket that timeline's record: its parent, and the moment at which it began. */
+/**
+ * Gives the cluster a timeline, and the bucket that timeline's record: its parent, and the moment at which it began.
+ */
 
 import { type Branch, encodePublication } from '@quorate/core';
 import { ArchiveError, catchArchiveError } from '../common/errors.js';
@@ -13,7 +15,10 @@ import { readTail, type TimelineTail } from '../read/ownership.js';
 import { REVISION_GAP } from '../rebuild/revision-gap.js';
 import type { LeaderContext } from './context.js';
 
-/** Number of entries before the expected end at which the search for the last log file starts, and the factor of each further try. */
+/**
+ * Number of entries before the expected end at which the search for the last log file starts, and the factor of each
+ * further try.
+ */
 const INITIAL_LOOKBACK_ENTRIES = 256;
 const LOOKBACK_FACTOR = 16;
 
@@ -31,7 +36,10 @@ export type NoTimelineRecord =
 
 type EnsureRecordResult = NoTimelineRecord | { readonly kind: 'recorded'; readonly record: TimelineRecord };
 
-/** Makes sure that the bucket has the record of the cluster's timeline, unless an unrelated cluster has come to the prefix first. */
+/**
+ * Makes sure that the bucket has the record of the cluster's timeline, unless an unrelated cluster has come to the
+ * prefix first.
+ */
 export async function ensureTimelineRecord(context: LeaderContext, signal: AbortSignal): Promise<EnsureRecordResult> {
   const { replica, archive, start, report } = context;
   const { directory, appliedIndex } = replica.state;
@@ -53,7 +61,8 @@ export async function ensureTimelineRecord(context: LeaderContext, signal: Abort
   // A damaged record cannot be replaced, and must not stop uploads.
   if (stored !== undefined) return { kind: 'recorded', record };
   if (fromManifest === undefined && (report.uploadedIndex > 0 || id === start.timeline)) {
-    // The timeline is not new, yet is missing from the bucket. So nothing can show whether the cluster was rolled back before now.
+    // The timeline is not new, yet is missing from the bucket. So nothing can show whether the cluster was rolled back
+    // before now.
     start.foundMissingAtMs ??= Math.floor(context.wallClock.dateMs());
     await recordUnprovenOrigin(archive, id, appliedIndex - 1, signal);
   }
@@ -71,16 +80,19 @@ async function buildTimelineRecord(
   const record = { id, clusterId: ids.clusterId, revision, timeMs: await timelineStartMs(context, branch, signal) };
   if (branch === undefined) return { ...record, parent: undefined };
   const notes = await readNotes(archive, branch.id, signal);
-  // A marker file in the parent says that this timeline began on cloned disks. It is copied here, because the parent may be pruned.
+  // A marker file in the parent says that this timeline began on cloned disks. It is copied here, because the parent
+  // may be pruned.
   if (notes.autoBranches.includes(id)) await recordAutoBranch(archive, id, id, signal);
-  // The parent's last index is the one recorded when this timeline was proposed, because the parent may have grown since.
+  // The parent's last index is the one recorded when this timeline was proposed, because the parent may have grown
+  // since.
   const parent = { timeline: branch.id, index: branch.index, lastIndex: notes.branches.get(id) ?? branch.index };
   return { ...record, parent: await excludeUncommittedEntries(context, parent, signal) };
 }
 
 /**
- * Returns the timeline's start time. A restored cluster may have accepted writes long before it reached the bucket, so the first of those
- * counts. That is the store's earliest timestamp, because the restore dropped the older ones when it raised the revision.
+ * Returns the timeline's start time. A restored cluster may have accepted writes long before it reached the bucket, so
+ * the first of those counts. That is the store's earliest timestamp, because the restore dropped the older ones when it
+ * raised the revision.
  */
 async function timelineStartMs(
   context: LeaderContext,
@@ -97,8 +109,8 @@ async function timelineStartMs(
 }
 
 /**
- * Returns a problem if the backup is encrypted and the leader has no key, since it would upload the whole store in plain text. The newest
- * full backup of its timeline, or else of an ancestor, decides.
+ * Returns a problem if the backup is encrypted and the leader has no key, since it would upload the whole store in
+ * plain text. The newest full backup of its timeline, or else of an ancestor, decides.
  */
 async function missingKeyProblem(
   archive: Archive,
@@ -125,11 +137,13 @@ async function missingKeyProblem(
 type ParentBranchPoint = NonNullable<TimelineRecord['parent']>;
 
 /**
- * Moves the branch point of a cluster made by `--force-new-cluster` back to the last entry that it shares with its parent timeline:
+ * Moves the branch point of a cluster made by `--force-new-cluster` back to the last entry that it shares with its
+ * parent timeline:
  *
  * 1. A leader is cut off with entries 11 and 12, which it cannot commit.
  * 2. An operator forces a new cluster from that member, which commits them. The branch is at 12.
- * 3. The old cluster has, or will have, other entries 11 and 12. So the branch belongs at 10, unless the bucket has the same entries.
+ * 3. The old cluster has, or will have, other entries 11 and 12. So the branch belongs at 10, unless the bucket has the
+ *    same entries.
  */
 async function excludeUncommittedEntries(
   context: LeaderContext,
@@ -140,18 +154,24 @@ async function excludeUncommittedEntries(
   const force = replica.state.directory.forces.find(({ index }) => index === parent.index);
   if (force === undefined || force.commitIndex >= parent.index) return parent;
   const { log, file, fulls, lastIndex: last } = await findTail(archive, parent.timeline, force.commitIndex, signal);
-  if (last <= force.commitIndex && parent.lastIndex <= parent.index)
+  if (last <= force.commitIndex && parent.lastIndex <= parent.index) {
     return { ...parent, index: force.commitIndex, lastIndex: force.commitIndex };
+  }
   const logTerm = file instanceof ArchiveError ? undefined : file?.entries.at(-1)?.term;
   const term = log?.last === last ? logTerm : fulls.findLast(isFinished)?.record?.term;
-  // If the entry has left memory, the term of the member's last entry serves as well: all entries of a term come from one log.
+  // If the entry has left memory, the term of the member's last entry serves as well: all entries of a term come from
+  // one log.
   const isShared = last <= parent.index && term === (replica.raft.entryTerm(last) ?? force.lastTerm);
-  // A last index that was recorded at the time of the branch prevails, because the parent timeline may have grown or lost files since.
+  // A last index that was recorded at the time of the branch prevails, because the parent timeline may have grown or
+  // lost files since.
   const lastIndex = parent.lastIndex > parent.index ? parent.lastIndex : Math.min(last, parent.index);
   return { ...parent, index: isShared ? Math.max(last, force.commitIndex) : force.commitIndex, lastIndex };
 }
 
-/** Reads the last files of a timeline. A week of log is 600,000 files, so the listing starts a little before `near`, the expected end. */
+/**
+ * Reads the last files of a timeline. A week of log is 600,000 files, so the listing starts a little before `near`, the
+ * expected end.
+ */
 export async function findTail(archive: Archive, id: string, near: number, signal: AbortSignal): Promise<TimelineTail> {
   let log: LogFileRef | undefined;
   for (let distance = INITIAL_LOOKBACK_ENTRIES; log === undefined; distance *= LOOKBACK_FACTOR) {
@@ -161,14 +181,19 @@ export async function findTail(archive: Archive, id: string, near: number, signa
   return await readTail(archive, log, await listFullBackups(archive, id, signal), signal);
 }
 
-/** Proposes a timeline, and waits. The uploader ends when the entry is applied, so this returns only if the proposal must be repeated. */
+/**
+ * Proposes a timeline, and waits. The uploader ends when the entry is applied, so this returns only if the proposal
+ * must be repeated.
+ */
 export async function proposeTimeline(context: LeaderContext, parent: Branch | undefined, id: string): Promise<void> {
   const { archive, requests, limits } = context;
   if (parent !== undefined) {
-    // The parent timeline's last index is stored first, because another leader may have to write the new timeline's record.
+    // The parent timeline's last index is stored first, because another leader may have to write the new timeline's
+    // record.
     const { lastIndex } = await requests.retry((signal) => findTail(archive, parent.id, parent.index, signal));
-    if (lastIndex > parent.index)
+    if (lastIndex > parent.index) {
       await requests.retry((signal) => recordBranch(archive, parent.id, id, lastIndex, signal));
+    }
   }
   context.propose(encodePublication({ id: 0, timeline: { id, parent } }));
   await requests.sleep(limits.retryMsMax);

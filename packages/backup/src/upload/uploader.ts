@@ -1,12 +1,14 @@
 /**
- * The uploads of one leadership to one timeline (docs/internals/backup-uploads.md). This file has the states, and starts each state's jobs.
+ * The uploads of one leadership to one timeline (docs/internals/backup-uploads.md). This file has the states, and
+ * starts each state's jobs.
  *
  *     taking-over ──► resuming ──► uploading
  *       │      └──► refused            │          `refused` repeats the takeover, and then goes on like `taking-over`.
  *       └─────────► branching ◄────────┘          Any state becomes `halted` if an invariant is broken.
  *
- * An uploader ends with its leadership, or when the cluster gets another timeline. The next one starts from what the bucket holds, so a
- * leader may die at any point. Two leaders may also overlap: each uploads only committed entries, under its own writer id [U1].
+ * An uploader ends with its leadership, or when the cluster gets another timeline. The next one starts from what the
+ * bucket holds, so a leader may die at any point. Two leaders may also overlap: each uploads only committed entries,
+ * under its own writer id [U1].
  */
 import { messageOf } from '@quorate/api/common';
 import type { Moment } from '../common/moment.js';
@@ -46,11 +48,17 @@ type State =
   | { readonly kind: 'taking-over' }
   /** The prefix is an unrelated cluster's, or is encrypted while this member has no key. */
   | { readonly kind: 'refused'; readonly problem: string }
-  /** Writes the marker files that must precede the uploads. Retention runs already, because the bucket may have no space even for those. */
+  /**
+   * Writes the marker files that must precede the uploads. Retention runs already, because the bucket may have no space
+   * even for those.
+   */
   | { readonly kind: 'resuming'; readonly accepted: AcceptedTimeline; readonly retention: RetentionJob }
   /** The normal state, in which log files and full backups are uploaded. */
   | UploadingState
-  /** A cluster on cloned disks has written to the timeline. The leader stops writing there, and proposes a child timeline. */
+  /**
+   * A cluster on cloned disks has written to the timeline. The leader stops writing there, and proposes a child
+   * timeline.
+   */
   | BranchingState
   /** A bug has broken an invariant. The member serves on, and the next leadership starts afresh [U6]. */
   | { readonly kind: 'halted'; readonly problem: string };
@@ -71,7 +79,10 @@ export class Uploader {
   readonly #report: StatusReport;
   /** Whether the previous leader has reported a restorable backup. */
   readonly #wasRestorable: boolean;
-  /** These two jobs collect reports of a stale bucket or a corrupt member in every state, but act only while `uploading`. */
+  /**
+   * These two jobs collect reports of a stale bucket or a corrupt member in every state, but act only while
+   * `uploading`.
+   */
   readonly #destination: DestinationMonitor;
   readonly #suspectFlagger: SuspectBackupFlagger;
   #context: LeaderContext;
@@ -165,8 +176,8 @@ export class Uploader {
   }
 
   /**
-   * Cancels all jobs, and moves to a child timeline. A deposed leader may mistake its successor for a cloned cluster, but cannot commit the
-   * move.
+   * Cancels all jobs, and moves to a child timeline. A deposed leader may mistake its successor for a cloned cluster,
+   * but cannot commit the move.
    */
   #startBranching({ id }: TimelineRecord): void {
     if (this.#context.requests.hasEnded || this.#state.kind === 'branching') return;
@@ -179,7 +190,8 @@ export class Uploader {
   async #proposeChildTimeline({ parentId, childId }: BranchingState): Promise<void> {
     const { archive, requests, start } = this.#context;
     if (this.#leadership.last !== undefined) return this.end();
-    // This marker file makes a restore ask which timeline is meant. It comes first, so that the child never exists without it.
+    // This marker file makes a restore ask which timeline is meant. It comes first, so that the child never exists
+    // without it.
     await requests.retry((signal) => recordAutoBranch(archive, parentId, childId, signal));
     await proposeTimeline(this.#context, { id: parentId, index: start.index }, childId);
   }
@@ -239,7 +251,10 @@ export class Uploader {
     return tasks.isRunning('full') || this.#uploading?.retention.isOverdue === true;
   }
 
-  /** Limits the uploads of a member that no longer leads. A file with later entries would look like the work of a cloned cluster [U1]. */
+  /**
+   * Limits the uploads of a member that no longer leads. A file with later entries would look like the work of a cloned
+   * cluster [U1].
+   */
   endAt(last: Moment): void {
     this.#leadership.last ??= last;
   }
@@ -259,7 +274,10 @@ export class Uploader {
     return state.kind === 'uploading' && state.chain.isFinished && state.notes.isFinished && !this.isCatchingUp;
   }
 
-  /** Whether all entries of this leadership can be restored. An uploader that has given up is finished, but not complete. */
+  /**
+   * Whether all entries of this leadership can be restored. An uploader that has given up is finished, but not
+   * complete.
+   */
   get isComplete(): boolean {
     return this.#uploading?.chain.isComplete ?? false;
   }
@@ -291,7 +309,8 @@ export class Uploader {
     const obstacle = needsFull && replica.quarantine.isStateSuspect ? MEMBERS_DIFFER : undefined;
     const problem = 'problem' in state ? state.problem : (requests.problem ?? tasks.lastError ?? obstacle);
     const working = chain?.state.kind === 'restorable' ? 'ok' : 'starting';
-    // The members keep all entries until the leader knows where the log resumes. A backup that begins with a full backup needs none.
+    // The members keep all entries until the leader knows where the log resumes. A backup that begins with a full
+    // backup needs none.
     const keepsEntries = chain === undefined && state.kind !== 'refused';
     return {
       state: state.kind === 'refused' ? 'refused' : problem === undefined ? working : 'failing',

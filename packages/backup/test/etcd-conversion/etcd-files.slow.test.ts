@@ -1,4 +1,6 @@
-/** Writes and reads etcd's format without etcd. packages/cli/test/backup/etcd-move.slow.test.ts has the real programs. */
+/**
+ * Writes and reads etcd's format without etcd. packages/cli/test/backup/etcd-move.slow.test.ts has the real programs.
+ */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { Readable } from 'node:stream';

@@ -1,6 +1,6 @@
 /**
- * A program that reads damaged databases, so that its memory can be capped. The files have no SHA-256, which would catch every change. It
- * prints how often each cause was named, and its largest size.
+ * A program that reads damaged databases, so that its memory can be capped. The files have no SHA-256, which would
+ * catch every change. It prints how often each cause was named, and its largest size.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

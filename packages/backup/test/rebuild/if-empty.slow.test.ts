@@ -85,7 +85,9 @@ async function saved(store: MemberStore): Promise<string | undefined> {
   return (await store.kv.get('saved'))?.value.toString();
 }
 
-/** Returns an address that leads to `port`. It drops its first connection, as a member does whose handshake has stalled. */
+/**
+ * Returns an address that leads to `port`. It drops its first connection, as a member does whose handshake has stalled.
+ */
 async function droppingProxy(t: TestContext, port: number): Promise<string> {
   let count = 0;
   const link = await Link.to(() => (count++ === 0 ? undefined : `127.0.0.1:${port}`));

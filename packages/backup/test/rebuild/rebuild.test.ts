@@ -71,7 +71,7 @@ describe('rebuild', () => {
     assert.match(await warningsAt(3), /a file that cannot be read/);
   });
 
-  for (const kind of ['denied', 'unavailable'] as const)
+  for (const kind of ['denied', 'unavailable'] as const) {
     it(`restores a revision, and warns, if the next file is ${kind}`, async () => {
       const history = await History.begin();
       await history.log(put('a', '1'));
@@ -83,6 +83,7 @@ describe('rebuild', () => {
       assert.equal(contentOf(rebuilt), 'a=1');
       assert.match(rebuilt.warnings.join(), /a file that cannot be read/);
     });
+  }
 
   it('expires a lease only where the log does, however old the backup is', async () => {
     const history = await History.begin();

@@ -6,7 +6,9 @@ import { BackedUpCluster } from './support.js';
 const DAY_MS = 86_400_000;
 const SETUP = { remembers: true, limits: { keepMs: 2 * DAY_MS } };
 
-/** Restarts the backup after a pause, writes a key, and stops as close() does. Returns the requests of the overdue work. */
+/**
+ * Restarts the backup after a pause, writes a key, and stops as close() does. Returns the requests of the overdue work.
+ */
 async function runBriefly(backed: BackedUpCluster, pauseMs: number, hangsAt?: RegExp): Promise<string[]> {
   const requests: string[] = [];
   backed.bucket.intercept = async (operation, name, perform) => {

@@ -14,7 +14,7 @@ const BUGS: Record<string, (t: TestContext) => unknown> = {
   'thrown in a timer': (t) => t.mock.method(BackupChain.prototype, 'poll', () => assert.fail('thrown in a timer')),
 };
 
-for (const [problem, plant] of Object.entries(BUGS))
+for (const [problem, plant] of Object.entries(BUGS)) {
   test(`[U6] a bug halts the backup until the next leadership, and the members serve on: ${problem}`, async (t) => {
     const backed = await BackedUpCluster.started({ size: 3, limits: { bucketCheckMs: 2_000 } });
     const { leader, cluster, bucket } = backed;
@@ -33,3 +33,4 @@ for (const [problem, plant] of Object.entries(BUGS))
     await backed.assertRestores();
     assert.equal(backed.status().gaps, 0);
   });
+}

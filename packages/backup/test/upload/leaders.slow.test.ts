@@ -284,8 +284,9 @@ test('[U4] a leader gives up its full when it is found to differ', async () => {
   flip(leader, 'key');
   const held: { name: string; release(): void }[] = [];
   bucket.intercept = async (operation, name, perform) => {
-    if (operation === 'put' && name.includes('/full/') && held.length === 0)
+    if (operation === 'put' && name.includes('/full/') && held.length === 0) {
       await new Promise<void>((release) => held.push({ name, release }));
+    }
     return perform();
   };
   await backed.until(() => held.length > 0);
@@ -395,8 +396,9 @@ test('two fulls that disagree stay disputed, whatever later fulls and checks say
   await backed.write(1, 4_000);
   assert.deepEqual([backed.fulls, leader.replica?.state.directory.check?.result], [2, 'equal']);
   await backed.until(() => backed.fulls === 3);
-  for (const said of [backed.status().warning, (await verify(backed.archive)).warnings.join()])
+  for (const said of [backed.status().warning, (await verify(backed.archive)).warnings.join()]) {
     assert.match(said ?? '', /has found a difference.*may be wrong/);
+  }
   for (const name of backed.names('/dispute')) backed.bucket.files.delete(name);
   await backed.until(() => backed.status().warning === undefined, 4_000);
 });

@@ -180,8 +180,9 @@ test('a rehearsal that stops at an older full still tells the leader of damage i
   const backed = await BackedUpCluster.started({ limits: { fullBackupIntervalMs: 12_000, bucketCheckMs: 3_000 } });
   await backed.write(1);
   await backed.until(() => backed.fulls === 2);
-  for (const name of backed.names('/000000').filter((one) => one.endsWith('/000000')))
+  for (const name of backed.names('/000000').filter((one) => one.endsWith('/000000'))) {
     backed.bucket.files.get(name)?.fill(0, 62);
+  }
   await assert.rejects(verify(backed.archive), { kind: 'damaged' });
   await backed.run(4_000);
   await backed.assertRestores();

@@ -61,7 +61,7 @@ test('a leader takes a full if no write vouches for the bucket, and leaves a ful
   assert.notEqual(backed.status().timeline, timeline);
 });
 
-for (const isReadable of [true, false])
+for (const isReadable of [true, false]) {
   test(`the cluster's own last log file does not vouch for another writer's later full, ${isReadable ? 'readable' : 'archived'}`, async () => {
     const backed = await BackedUpCluster.started();
     await backed.write(2, 1_000);
@@ -90,6 +90,7 @@ for (const isReadable of [true, false])
     if (isReadable) assert.notEqual(backed.status().timeline, timeline);
     else assert.equal(backed.names(`/unproven-${index}`).length, 1);
   });
+}
 
 test('a leader that cannot compare the bucket leaves its debt of a full to the next, and earlier moments warn', async () => {
   const backed = await BackedUpCluster.started();
@@ -133,7 +134,7 @@ test('a last log file that is archived does not stop a new leader', async () => 
   await backed.assertRestores();
 });
 
-for (const size of [1, 3])
+for (const size of [1, 3]) {
   test(`${size} members recognise their backup after a restart that follows more than 100 files without a write`, async () => {
     const backed = await BackedUpCluster.started({
       size,
@@ -152,6 +153,7 @@ for (const size of [1, 3])
     await backed.uploaded();
     assert.deepEqual([backed.names('/unproven-'), backed.fulls], [[], 1]);
   });
+}
 
 test('a leader writes nothing beside a full that is ahead of its log, even if it cannot read that full', async () => {
   const backed = await BackedUpCluster.started();

@@ -64,8 +64,9 @@ test('a new leader does not list the log before a full that a bucket check has s
   await backed.uploaded();
   // Three pages of old files.
   const [first = ''] = backed.names('/log/');
-  for (let at = 0; at < 3_000; at += 1)
+  for (let at = 0; at < 3_000; at += 1) {
     backed.bucket.files.set(`${first.slice(0, -16)}${String(at).padStart(16, '0')}`, new Uint8Array(1));
+  }
   await backed.write(300);
   await backed.uploaded();
   const { leader, bucket } = backed;

@@ -41,7 +41,7 @@ test('a refused upload stays an error unless the bucket has the same bytes', asy
 for (const [size, kind] of [
   [1, 'unavailable'],
   [3, 'denied'],
-] as const)
+] as const) {
   test(`[U5] a shorter retention frees a full bucket that is ${kind} for writes, with ${size} members`, async () => {
     // The small log leaves the restarted members nothing to compare, so the new leader owes the bucket a note.
     const settings = { limits: { logMemoryStepBytes: 64 }, snapshotLogBytesMin: 1_024 };
@@ -65,3 +65,4 @@ for (const [size, kind] of [
     assert.equal(backed.names('/unproven-').length, 1);
     await backed.assertRestores();
   });
+}

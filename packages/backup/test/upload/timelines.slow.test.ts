@@ -335,7 +335,8 @@ test('pruning deletes no timeline that only another key restores', async () => {
   const { bucket, leader, cluster } = backed;
   for (const member of cluster.members) backed.configure(member, { keys: [keyOf(1)] });
   await backed.uploaded();
-  // The leader stores its commit index with its next entry. Without the old key, nothing else shows that the uploads were its own.
+  // The leader stores its commit index with its next entry. Without the old key, nothing else shows that the uploads
+  // were its own.
   await backed.write(1);
   backed.configure(leader, { keys: [keyOf(2)] });
   force(backed, leader);
