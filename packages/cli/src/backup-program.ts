@@ -228,7 +228,8 @@ function addSkipHashCheckOption(command: Command): Command {
 
 function parseCount(value: string): number {
   const count = Number(value);
-  if (!/^\d+$/.test(value) || !Number.isSafeInteger(count))
+  if (!/^\d+$/.test(value) || !Number.isSafeInteger(count)) {
     throw new InvalidArgumentError('A whole number, at least 0.');
+  }
   return count;
 }

@@ -48,8 +48,8 @@ const INTRODUCTION = `Quorate ${QUORATE_VERSION}: a strongly consistent, replica
 `;
 
 /**
- * Runs one command line and resolves with the exit code. `argv` excludes the program's name. `loadServe` loads the functions that a server
- * command needs to open a member.
+ * Runs one command line and resolves with the exit code. `argv` excludes the program's name. `loadServe` loads the
+ * functions that a server command needs to open a member.
  */
 export async function runCli(
   argv: readonly string[],
@@ -68,8 +68,8 @@ export async function runCli(
     await programOf(io, loadServe, exit).parseAsync([...argv], { from: 'user' });
     return exitCode;
   } catch (error) {
-    // Print nothing: the argument parser (Commander) has already printed its error. Commander also throws after printing the help or the
-    // version, but with exit code 0.
+    // Print nothing: the argument parser (Commander) has already printed its error. Commander also throws after
+    // printing the help or the version, but with exit code 0.
     if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.ok : EXIT.usage;
     if (!(error instanceof CliFailure)) throw error;
     io.err(`quorate: ${error.message}\n`);
@@ -77,7 +77,10 @@ export async function runCli(
   }
 }
 
-/** Defines all commands. docs/reference/command-line.md is generated from the result. A command calls `exit` to set the exit code. */
+/**
+ * Defines all commands. docs/reference/command-line.md is generated from the result. A command calls `exit` to set the
+ * exit code.
+ */
 export function programOf(io: CliIo, loadServe: () => Promise<ServeModules>, exit: (code: number) => void): Command {
   const program = new Command('quorate')
     .description('A strongly consistent, Raft-replicated key-value store: server and command line.')
@@ -136,8 +139,8 @@ function addHelp(program: Command): void {
 }
 
 /**
- * Extra hints in usage errors, by command. People who have a backup file try `quorate backup` first, and people who know another store try
- * its flags.
+ * Extra hints in usage errors, by command. People who have a backup file try `quorate backup` first, and people who
+ * know another store try its flags.
  */
 const HINTS: Readonly<Record<string, string>> = {
   backup: '; for a backup file, see quorate snapshot --help',
@@ -152,7 +155,10 @@ function addHelpHints(command: Command, path: string): void {
   for (const one of command.commands) addHelpHints(one, `${path} ${one.name()}`);
 }
 
-/** Adds `quorate simulate`, which loads the simulator on demand. The simulator parses its own arguments and prints its own help. */
+/**
+ * Adds `quorate simulate`, which loads the simulator on demand. The simulator parses its own arguments and prints its
+ * own help.
+ */
 function addSimulate(program: Command, io: CliIo, exit: (code: number) => void): void {
   program
     .command('simulate')
@@ -279,7 +285,8 @@ async function valueFromInput(io: CliIo, command: Command): Promise<Buffer> {
 }
 
 /**
- * Rejects arguments that are not valid UTF-8. Decoding replaces the invalid bytes, so the command could act on the wrong file or member.
+ * Rejects arguments that are not valid UTF-8. Decoding replaces the invalid bytes, so the command could act on the
+ * wrong file or member.
  */
 function requireText(command: Command): void {
   const given = [...command.args, ...Object.values(command.opts())].flat();

@@ -157,7 +157,8 @@ testModes('status without an endpoint asks the members that this one would join'
   const { address } = await run(t, mode, member);
   const env = { SERVICE_RAFT_JOIN_ADDR: `"${address}"` };
   const nobody = await unusedAddress();
-  // Pass an unused address as the endpoint, because another program on this machine may be listening on the default port.
+  // Pass an unused address as the endpoint, because another program on this machine may be listening on the default
+  // port.
   const told = await mode.quorate(['status'], { ...env, QUORATE_ENDPOINTS: nobody });
   assert.deepEqual([told.code, told.out], [4, ''], 'only whom it was told to ask');
   assert.deepEqual(fallbackEndpoints(env), [address, 'localhost:8889', 'localhost:8890']);
@@ -265,8 +266,9 @@ test('there is help everywhere, with examples; wrong usage says what is right', 
 });
 
 test('the commands of the continuous backup point to those for a backup file', async () => {
-  for (const words of ['backup backup.db', 'backup restore backup.db'])
+  for (const words of ['backup backup.db', 'backup restore backup.db']) {
     assert.match((await quorate(words.split(' '))).err, /for a backup file, see quorate snapshot --help/);
+  }
 });
 
 test('help prints what --help does, for any command', async () => {
@@ -303,7 +305,10 @@ function moduleUrl(code: string): string {
   return `data:text/javascript,${encodeURIComponent(code)}`;
 }
 
-/** Returns flags of Node.js that fail a program if `unwanted` matches an imported module's name, or a source file that is bundled in it. */
+/**
+ * Returns flags of Node.js that fail a program if `unwanted` matches an imported module's name, or a source file that
+ * is bundled in it.
+ */
 function flagsToRefuse(unwanted: RegExp): string[] {
   const hooks = `import { existsSync, readFileSync } from 'node:fs';
   export const resolve = async (name, context, next) => {

@@ -1,8 +1,8 @@
 /**
  * Chooses the member that a backup is taken from.
  *
- * A member streams whatever it has applied, as in etcd, even if it has been cut off for days. A linearizable read before the stream proves
- * that the member has every acknowledged write.
+ * A member streams whatever it has applied, as in etcd, even if it has been cut off for days. A linearizable read
+ * before the stream proves that the member has every acknowledged write.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { Client, ClientError } from '@quorate/client';
@@ -88,8 +88,9 @@ async function confirmUpToDate({
   } catch (error) {
     if (!(error instanceof ClientError) || error.etcdName !== 'NotSupportedForLearner') throw error;
   }
-  // A learner serves backups, but linearizable reads only through the HTTP API. It lists the members even after it has stopped serving
-  // because of a split brain. A read of any key fails then, and also if the learner has refused the login.
+  // A learner serves backups, but linearizable reads only through the HTTP API. It lists the members even after it has
+  // stopped serving because of a split brain. A read of any key fails then, and also if the learner has refused the
+  // login.
   const { header } = await client.call(SERVICES['etcdserverpb.KV'].Range, {
     key: Buffer.from('any'),
     serializable: true,
@@ -120,8 +121,9 @@ function noSourceError(errors: readonly unknown[], { addresses, stale }: SourceO
   );
   const isUnavailable = codes.every((code) => code === EXIT.unavailable);
   if (isUnavailable && !stale) reasons.push(STALE_ADVICE);
-  else if (stale && failures.some((failure) => isNoLeader(failure) || isDeadlineExceeded(failure)))
+  else if (stale && failures.some((failure) => isNoLeader(failure) || isDeadlineExceeded(failure))) {
     reasons.push(REFUSAL_ADVICE);
+  }
   const message = reasons.join('; ');
   return new CliFailure(isUnavailable ? EXIT.unavailable : EXIT.failed, message, { cause: failures[0] });
 }

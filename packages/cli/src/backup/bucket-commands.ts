@@ -42,8 +42,8 @@ export interface PruneFlags extends Flags {
 }
 
 /**
- * Lists the timelines. Then fails if the listing shows that the latest state cannot be restored, or only if the operator picks a timeline
- * or writer.
+ * Lists the timelines. Then fails if the listing shows that the latest state cannot be restored, or only if the
+ * operator picks a timeline or writer.
  */
 export async function list(io: CliIo, flags: ListFlags): Promise<void> {
   await withBucket(io, bucketSettings(io, flags), async (archive) => {
@@ -188,7 +188,10 @@ async function findExpiredTimelines(io: CliIo, archive: Archive, catalog: Catalo
   }
 }
 
-/** Describes what a restore would lose without this timeline. These are only warnings, because the operator chose the timeline. */
+/**
+ * Describes what a restore would lose without this timeline. These are only warnings, because the operator chose the
+ * timeline.
+ */
 async function deletionWarnings(archive: Archive, catalog: Catalog, { id, latest }: Timeline): Promise<string[]> {
   const { problem, reader: reading } = await checkRestorable(archive, withoutTimelines(catalog, [id]), {
     depth: 'read',
@@ -200,8 +203,8 @@ async function deletionWarnings(archive: Archive, catalog: Catalog, { id, latest
 }
 
 /**
- * Refuses to delete a timeline that links a parent to a child. The two would look unrelated, so a member with an empty data directory could
- * not choose which to restore, and no restored cluster would upload.
+ * Refuses to delete a timeline that links a parent to a child. The two would look unrelated, so a member with an empty
+ * data directory could not choose which to restore, and no restored cluster would upload.
  */
 function refuseIfMiddleTimeline({ timelines }: Catalog, { id, record, children }: Timeline): void {
   const parent = timelines.find((one) => one.id === record?.parent?.timeline);

@@ -1,6 +1,6 @@
 /**
- * `quorate backup restore`: rebuilds a point in time from the continuous backup, and writes it as the data directory of a new cluster's
- * first member.
+ * `quorate backup restore`: rebuilds a point in time from the continuous backup, and writes it as the data directory of
+ * a new cluster's first member.
  */
 
 import {

@@ -38,7 +38,9 @@ const FLAG_HINTS: Partial<Record<ArchiveErrorKind, string>> = {
   fork: ' (--writer)',
 };
 
-/** Reads the backup's settings, and those in `others`, as `serve` does. No other setting needs to be present or valid. */
+/**
+ * Reads the backup's settings, and those in `others`, as `serve` does. No other setting needs to be present or valid.
+ */
 export function bucketSettings(io: CliIo, flags: BucketFlags, others: readonly SettingKey[] = []): Partial<Config> {
   const { envFile, url, keyFile } = flags;
   const given = {
@@ -54,7 +56,10 @@ export function bucketSettings(io: CliIo, flags: BucketFlags, others: readonly S
   return config;
 }
 
-/** Whether the retention period is known: from QUORATE_BACKUP_KEEP, or from a member's env file, which may leave the default. */
+/**
+ * Whether the retention period is known: from QUORATE_BACKUP_KEEP, or from a member's env file, which may leave the
+ * default.
+ */
 export function isRetentionKnown(io: CliIo, { envFile }: BucketFlags): boolean {
   return envFile !== undefined || (io.env[backupSettings.backupKeepMs.name] ?? '') !== '';
 }

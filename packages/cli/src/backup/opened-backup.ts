@@ -1,4 +1,7 @@
-/** Opens what `quorate snapshot` reads: a backup of Quorate, a snapshot of etcd, or the data directory of a stopped etcd. */
+/**
+ * Opens what `quorate snapshot` reads: a backup of Quorate, a snapshot of etcd, or the data directory of a stopped
+ * etcd.
+ */
 import { stat } from 'node:fs/promises';
 import { etcdDatabaseIn, openEtcdBackup } from '@quorate/backup/etcd';
 import { nodePlatform } from '@quorate/io/node';
@@ -28,7 +31,10 @@ export interface OpenedBackup {
   readonly restore: (options: Omit<RestoreOptions, 'source'>) => Promise<RestoreResult>;
 }
 
-/** Opens the backup and runs `use` with a progress display. Rejects with a CliFailure that names the file and says what is wrong. */
+/**
+ * Opens the backup and runs `use` with a progress display. Rejects with a CliFailure that names the file and says what
+ * is wrong.
+ */
 export function withBackup<T>(
   io: CliIo,
   source: string,

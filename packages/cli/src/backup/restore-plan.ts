@@ -1,6 +1,7 @@
 /**
- * Derives the restored cluster's configuration from the same flags that `etcdctl snapshot restore` takes. The operator runs the command
- * once per member, with that member's name and the same backup file. Every run computes the same cluster id and member ids.
+ * Derives the restored cluster's configuration from the same flags that `etcdctl snapshot restore` takes. The operator
+ * runs the command once per member, with that member's name and the same backup file. Every run computes the same
+ * cluster id and member ids.
  *
  * A cluster of one member has nobody to agree with, so each of its restores generates random ids.
  */

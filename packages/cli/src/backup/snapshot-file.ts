@@ -1,7 +1,8 @@
 /**
  * Reads and writes Quorate backup files, as saved by `quorate snapshot save` or `etcdctl snapshot save`.
  *
- * A file contains a member's state, padded with zeros to a multiple of 512 bytes. A SHA-256 checksum of the padded state follows.
+ * A file contains a member's state, padded with zeros to a multiple of 512 bytes. A SHA-256 checksum of the padded
+ * state follows.
  */
 
 import type { Stats } from 'node:fs';
@@ -14,12 +15,15 @@ import { inspectSnapshot, QuorateError, type SnapshotSummary } from '@quorate/re
 import { CliFailure, EXIT } from '../common/io.js';
 import { writeWithPeriodicSync } from './syncing-writer.js';
 
-/** Bytes per file read. Large chunks mean fewer waits for the thread pool, which would dominate the time spent on small chunks. */
+/**
+ * Bytes per file read. Large chunks mean fewer waits for the thread pool, which would dominate the time spent on small
+ * chunks.
+ */
 const TRANSFER_BYTES = 1024 * 1024;
 
 /**
- * Reads a file, one piece ahead of the caller. Each piece is valid only until the caller asks for the next. Two buffers alternate, because
- * a new buffer for each piece would cause many full garbage collections.
+ * Reads a file, one piece ahead of the caller. Each piece is valid only until the caller asks for the next. Two buffers
+ * alternate, because a new buffer for each piece would cause many full garbage collections.
  */
 export async function* readFileStream(file: string): AsyncGenerator<Buffer> {
   const handle = await open(file, 'r');
@@ -72,8 +76,9 @@ function isSystemError(error: unknown): error is NodeJS.ErrnoException {
 type BackupCheck = (summary: SnapshotSummary) => void;
 
 /**
- * Saves a backup stream, which ends with its own SHA-256 checksum. The file has a temporary name until it is complete, verified and
- * durable, and is deleted on failure. If the destination is a device or a pipe, the stream is written to it directly.
+ * Saves a backup stream, which ends with its own SHA-256 checksum. The file has a temporary name until it is complete,
+ * verified and durable, and is deleted on failure. If the destination is a device or a pipe, the stream is written to
+ * it directly.
  */
 export async function saveStream(
   pieces: AsyncIterable<Uint8Array>,
@@ -81,8 +86,9 @@ export async function saveStream(
   options: { readonly overwrite: boolean; readonly check: BackupCheck },
 ): Promise<SnapshotSummary> {
   const present = await stat(given).catch(() => undefined);
-  if (present !== undefined && !present.isFile() && !present.isDirectory())
+  if (present !== undefined && !present.isFile() && !present.isDirectory()) {
     return writeToDevice(pieces, given, options.check);
+  }
   requireReplaceable(given, present, options.overwrite);
   // Resolve symlinks, so that the backup replaces the linked file and not the link itself.
   const file = present === undefined ? given : await realpath(given);
@@ -165,8 +171,9 @@ async function writeToDevice(
 }
 
 /**
- * Streams a backup to `write` while verifying it. Rejects if the backup is incomplete. `name` identifies the destination in errors. The last
- * piece waits for the checks, so that a refused backup lacks its checksum and cannot be restored by mistake.
+ * Streams a backup to `write` while verifying it. Rejects if the backup is incomplete. `name` identifies the
+ * destination in errors. The last piece waits for the checks, so that a refused backup lacks its checksum and cannot be
+ * restored by mistake.
  */
 export async function pipeAndVerify(
   pieces: AsyncIterable<Uint8Array>,

@@ -77,8 +77,8 @@ async function* trackProgress(pieces: AsyncIterable<SnapshotPiece>, progress: Pr
 }
 
 /**
- * Describes how the backup differs from what was expected, if it does. A proxy may route the linearizable read and the backup request to
- * different members, even of different clusters.
+ * Describes how the backup differs from what was expected, if it does. A proxy may route the linearizable read and the
+ * backup request to different members, even of different clusters.
  */
 function describeMismatch(
   { clusterId, revision }: SnapshotSummary,
@@ -87,8 +87,9 @@ function describeMismatch(
   if (BigInt(clusterId) !== expectation.clusterId) {
     return `the backup is of cluster ${memberIdText(clusterId)}, but cluster ${expectation.clusterId.toString(16)} confirmed that it is current`;
   }
-  if (revision < expectation.revision)
+  if (revision < expectation.revision) {
     return `the backup has revision ${revision}, but the cluster has ${expectation.revision}`;
+  }
   return undefined;
 }
 

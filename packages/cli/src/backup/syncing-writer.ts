@@ -1,17 +1,23 @@
 /**
- * Writes a large file, and syncs it periodically. Otherwise gigabytes would accumulate in the kernel's cache and reach the disk at once,
- * and a member that shares the disk would wait for them in each sync of its log.
+ * Writes a large file, and syncs it periodically. Otherwise gigabytes would accumulate in the kernel's cache and reach
+ * the disk at once, and a member that shares the disk would wait for them in each sync of its log.
  */
 import type { FileHandle } from 'node:fs/promises';
 
-/** Bytes per write. The caller verifies one such buffer while the sender fills the rest of the stream's flow-control window. */
+/**
+ * Bytes per write. The caller verifies one such buffer while the sender fills the rest of the stream's flow-control
+ * window.
+ */
 const WRITE_BYTES = 256 * 1024;
 /** Bytes after which the next sync begins, unless one is still running. */
 const SYNC_BYTES = 4 * 1024 * 1024;
 /** Bytes that may be written during one sync. A disk with slow syncs thus gets fewer and larger ones. */
 export const SYNC_BYTES_MAX: number = 32 * 1024 * 1024;
 
-/** Yields the bytes that it writes, each buffer valid until the caller asks for the next. The file is durable when the generator ends. */
+/**
+ * Yields the bytes that it writes, each buffer valid until the caller asks for the next. The file is durable when the
+ * generator ends.
+ */
 export async function* writeWithPeriodicSync(
   pieces: AsyncIterable<Uint8Array>,
   file: Pick<FileHandle, 'writeFile' | 'datasync' | 'sync'>,

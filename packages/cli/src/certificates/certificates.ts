@@ -1,7 +1,8 @@
 /**
  * `quorate certificates`: makes certificates for the members of a cluster and its clients.
  *
- * The client port and the peer port have separate CAs. A peer certificate grants full access, so clients must never get one.
+ * The client port and the peer port have separate CAs. A peer certificate grants full access, so clients must never get
+ * one.
  */
 import { X509Certificate } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';
@@ -23,7 +24,10 @@ export interface CertificatesOptions {
   readonly hosts: readonly string[];
   /** User names to issue client certificates for. */
   readonly clients: readonly string[];
-  /** Validity period in days. By default, a renewed certificate keeps its previous period, and a new one is valid for a year. */
+  /**
+   * Validity period in days. By default, a renewed certificate keeps its previous period, and a new one is valid for a
+   * year.
+   */
   readonly days?: number;
   readonly json: boolean;
 }
@@ -70,8 +74,8 @@ export async function certificates(io: CliIo, options: CertificatesOptions): Pro
 }
 
 /**
- * Builds the JSON summary. It lists the certificates, their shortest validity period, and their hosts. The hosts include both the
- * requested ones and those kept from earlier certificates.
+ * Builds the JSON summary. It lists the certificates, their shortest validity period, and their hosts. The hosts
+ * include both the requested ones and those kept from earlier certificates.
  */
 function summaryOf(written: readonly WrittenCertificate[], given: readonly string[]): object {
   const kept = written.flatMap(({ name, hosts }) => hosts.filter((host) => host !== name));
@@ -89,8 +93,9 @@ function crlFilesFromEnv({ env }: CliIo): readonly string[] {
 
 function checkNames({ members, clients }: Names): void {
   for (const name of [...members, ...clients]) {
-    if (!VALID_NAME.test(name))
+    if (!VALID_NAME.test(name)) {
       throw new CliFailure(EXIT.usage, `${JSON.stringify(name)} cannot be the name of a file`);
+    }
     if (RESERVED_NAME.test(name)) {
       throw new CliFailure(
         EXIT.usage,
@@ -101,8 +106,8 @@ function checkNames({ members, clients }: Names): void {
 }
 
 /**
- * Chooses the certificates to issue. If the user names no members or clients, renews all that are not revoked. Naming only
- * clients leaves the member certificates alone, unless hosts are given too.
+ * Chooses the certificates to issue. If the user names no members or clients, renews all that are not revoked. Naming
+ * only clients leaves the member certificates alone, unless hosts are given too.
  */
 function namesToIssue(
   { members, clients, hosts }: CertificatesOptions,
@@ -229,8 +234,9 @@ async function writeKeyPair(dir: string, { cert, key }: KeyPair, certFile: strin
 
 function nextStepsText(dir: string, { members, clients }: Names, written: readonly WrittenCertificate[]): string {
   const names = written.map(({ name }) => name);
-  if (members.length === 0 || !names.includes(TLS_DIR_FILES.client))
+  if (members.length === 0 || !names.includes(TLS_DIR_FILES.client)) {
     return `made certificates for ${names.join(', ')} in ${dir}\n`;
+  }
   const file = (name: string): string => path.join(dir, name);
   const { ca, client, certificate, key } = TLS_DIR_FILES;
   return `made certificates for ${[...members, ...clients].join(', ')} and a client in ${dir}

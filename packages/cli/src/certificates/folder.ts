@@ -33,7 +33,9 @@ export const ROOT_USER = 'root';
 /** DER encoding of the X.509 field "version 3". Only such certificates have extensions. */
 const VERSION_3 = Buffer.from('a003020102', 'hex');
 
-/** Loads a CA. Returns undefined only if both files are missing, because a new CA invalidates all existing certificates. */
+/**
+ * Loads a CA. Returns undefined only if both files are missing, because a new CA invalidates all existing certificates.
+ */
 export async function readCa(dir: string, { certFile, keyFile }: AuthorityFiles): Promise<KeyPair | undefined> {
   const [cert, key] = await Promise.all([readOptionalFile(dir, certFile), readOptionalFile(dir, keyFile)]);
   if (cert === undefined && key === undefined) return undefined;

@@ -1,4 +1,7 @@
-/** Reads a directory's existing certificates, so that `quorate certificates` can renew them with the same hosts and validity period. */
+/**
+ * Reads a directory's existing certificates, so that `quorate certificates` can renew them with the same hosts and
+ * validity period.
+ */
 import { X509Certificate } from 'node:crypto';
 import { readdir, readFile } from 'node:fs/promises';
 import path from 'node:path';
@@ -22,15 +25,18 @@ export interface IssuedCertificate {
   readonly isRevoked: boolean;
   /** Serial number in hexadecimal. */
   readonly serial: string;
-  /** True if the serial number is too short to be unique across CAs, so that only its own CA's revocation list can revoke it. */
+  /**
+   * True if the serial number is too short to be unique across CAs, so that only its own CA's revocation list can
+   * revoke it.
+   */
   readonly hasShortSerial: boolean;
   readonly hosts: readonly string[];
   readonly days: number;
 }
 
 /**
- * Returns the certificates, keyed by file name without `.crt`. Skips damaged files, so that new certificates can replace them.
- * `otherLists` are the absolute paths of revocation lists outside the directory.
+ * Returns the certificates, keyed by file name without `.crt`. Skips damaged files, so that new certificates can
+ * replace them. `otherLists` are the absolute paths of revocation lists outside the directory.
  */
 export async function readIssuedCertificates(
   dir: string,
@@ -54,8 +60,8 @@ export async function readIssuedCertificates(
         .map((one) => normalizeHost(one.slice(one.indexOf(':') + 1))) ?? [];
     const isOwn = subject.replaceAll('\\', '') === `CN=${name}` || name === TLS_DIR_FILES.client;
     const isMember = files.includes(TLS_DIR_FILES.memberCertificate(name));
-    // A member is normally recognized by its peer certificate file. In case that file is missing, also check the key usage, so that a
-    // member's server certificate is not mistaken for a client certificate.
+    // A member is normally recognized by its peer certificate file. In case that file is missing, also check the key
+    // usage, so that a member's server certificate is not mistaken for a client certificate.
     const kind = isMember || keyUsage?.includes(SERVER_AUTH) ? 'member' : 'client';
     const isRenewable = OWN_ISSUERS.has(issuer) && (isMember || kind === 'client');
     const [serial, id] = [serialOf(raw), revocationIdOf(raw)];

@@ -1,6 +1,7 @@
 /**
- * The record of the certificates that a directory has held. A renewal overwrites a file but leaves its old certificate valid, so a
- * revocation needs the serial numbers of all of them. Each line has a file name, a serial number and the requested validity in days.
+ * The record of the certificates that a directory has held. A renewal overwrites a file but leaves its old certificate
+ * valid, so a revocation needs the serial numbers of all of them. Each line has a file name, a serial number and the
+ * requested validity in days.
  */
 import { appendFile } from 'node:fs/promises';
 import path from 'node:path';

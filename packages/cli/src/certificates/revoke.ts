@@ -1,6 +1,6 @@
 /**
- * `quorate certificates --revoke`: adds every certificate that a member or a user has had to the directory's revocation lists. Members with
- * QUORATE_TLS_DIR reload those lists, refuse the certificates and end their connections.
+ * `quorate certificates --revoke`: adds every certificate that a member or a user has had to the directory's revocation
+ * lists. Members with QUORATE_TLS_DIR reload those lists, refuse the certificates and end their connections.
  */
 import { rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
@@ -44,8 +44,9 @@ async function withLockFile<T>(dir: string, work: () => Promise<T>): Promise<T> 
       break;
     } catch (cause) {
       const { code, message } = cause as NodeJS.ErrnoException;
-      if (code === 'ENOENT')
+      if (code === 'ENOENT') {
         throw new Error(`there is no directory ${dir}: name the CA's directory with --dir`, { cause });
+      }
       if (code !== 'EEXIST') throw new Error(`${dir} cannot be written: ${message}`, { cause });
     }
     if (waitedMs >= LOCK_WAIT_MS) throw new Error(`another revocation is running; if it was killed, delete ${lock}`);

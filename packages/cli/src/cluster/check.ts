@@ -26,13 +26,14 @@ export async function check(context: CommandContext): Promise<void> {
     status,
     table([['ID', 'NAME', 'HASH', 'RESULT'], ...rows]) + summary + copiedStateNote(status),
   );
-  if (!isEqual)
+  if (!isEqual) {
     throw new CliFailure(status.result === 'different' ? EXIT.failed : EXIT.unavailable, failureMessage(status));
+  }
 }
 
 /**
- * Explains why equal hashes form no majority: members that copied their state from one source count as one witness (one vote). Healthy
- * clusters are often such copies too, so the note appears only on a mismatch.
+ * Explains why equal hashes form no majority: members that copied their state from one source count as one witness (one
+ * vote). Healthy clusters are often such copies too, so the note appears only on a mismatch.
  */
 export function copiedStateNote({
   result,

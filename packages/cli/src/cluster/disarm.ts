@@ -1,4 +1,7 @@
-/** `quorate disarm`: clears the alarm CORRUPT. The alarm NOSPACE needs no command, because it clears once the store has free space. */
+/**
+ * `quorate disarm`: clears the alarm CORRUPT. The alarm NOSPACE needs no command, because it clears once the store has
+ * free space.
+ */
 import { SERVICES } from '@quorate/proto';
 import { print } from '../common/io.js';
 import type { CommandContext } from '../connection/client-command.js';

@@ -25,10 +25,14 @@ import type { CommandContext, ConnectionSettings } from '../connection/client-co
 import * as http from '../connection/http.js';
 import { formatLastCheck } from './check.js';
 
-/** Timeout for a status request. Members respond from memory, and a short timeout keeps a dead member from delaying the output. */
+/**
+ * Timeout for a status request. Members respond from memory, and a short timeout keeps a dead member from delaying the
+ * output.
+ */
 const MEMBER_TIMEOUT_MS = 2000;
 /**
- * Timeout of the second attempt. A member that has just started waits for a leader before it responds, and must not be reported as lost.
+ * Timeout of the second attempt. A member that has just started waits for a leader before it responds, and must not be
+ * reported as lost.
  */
 const RETRY_TIMEOUT_MS = 10_000;
 
@@ -78,7 +82,10 @@ interface StatusReport {
 
 type FetchStatus = (address: string) => Promise<MemberStatus | StatusFailure>;
 
-/** Prints the status table. If no endpoint responds, queries `fallbackEndpoints`. With `isStrict`, any problem fails the command. */
+/**
+ * Prints the status table. If no endpoint responds, queries `fallbackEndpoints`. With `isStrict`, any problem fails the
+ * command.
+ */
 export async function status(
   context: CommandContext,
   fallbackEndpoints: readonly string[],
@@ -98,11 +105,11 @@ export async function status(
     ...remarks,
     ...warnings,
   ].flat();
-  if (context.json)
+  if (context.json) {
     context.io.out(
       `${JSON.stringify({ members: rows.map(jsonRow), remarks, ...(warnings.length > 0 && { warnings }), survivor, check })}\n`,
     );
-  else context.io.out(statusTable(rows) + lines.map((remark) => `${printable(remark)}\n`).join(''));
+  } else context.io.out(statusTable(rows) + lines.map((remark) => `${printable(remark)}\n`).join(''));
   if (isStrict && remarks.length > 0) throw new CliFailure(EXIT.failed, `the cluster has a problem: ${remarks[0]}`);
 }
 
@@ -131,8 +138,8 @@ async function collectReport(
     ...problemsOf(rows),
   ];
   const voters = newest.members.filter(({ voter }) => voter);
-  // Trust a follower that reports a leader: the leader may be unreachable only from here, as behind a forwarded port. Do not trust a
-  // learner: it never starts an election, so it keeps reporting a dead leader.
+  // Trust a follower that reports a leader: the leader may be unreachable only from here, as behind a forwarded port.
+  // Do not trust a learner: it never starts an election, so it keeps reporting a dead leader.
   const hasLeader = responding.some(
     ({ id, role, leaderId }) => role === 'leader' || (leaderId !== 0 && voters.some((voter) => voter.id === id)),
   );
@@ -207,8 +214,8 @@ function warningsOf(rows: readonly MemberRow[]): readonly string[] {
 }
 
 /**
- * Returns the last consistency check known to the most up-to-date member. A one-member cluster has none: its last check covered members
- * that have since left.
+ * Returns the last consistency check known to the most up-to-date member. A one-member cluster has none: its last check
+ * covered members that have since left.
  */
 function latestCheck(rows: readonly MemberRow[]): MemberStatus['check'] {
   const [newest] = statusesOf(rows).toSorted((left, right) => right.appliedIndex - left.appliedIndex);
@@ -230,7 +237,7 @@ async function fetchMemberRow(
   if (address === '') return { id, name, address, status: undefined, problem: 'its address is not known' };
   const response = await fetchOne(address);
   if ('problem' in response) return { id, name, address, status: undefined, ...response };
-  if (response.id !== id)
+  if (response.id !== id) {
     return {
       id,
       name,
@@ -238,12 +245,13 @@ async function fetchMemberRow(
       status: undefined,
       problem: `${address}: member ${memberIdText(response.id)} is there`,
     };
+  }
   return { id, name, address, status: response, problem: undefined };
 }
 
 /**
- * Sets `seenBy` on an unreachable member that another member is connected to. Members may advertise addresses that work only in their own
- * network, as in Docker.
+ * Sets `seenBy` on an unreachable member that another member is connected to. Members may advertise addresses that work
+ * only in their own network, as in Docker.
  */
 function withSeenBy(one: MemberRow, _index: number, rows: readonly MemberRow[]): MemberRow {
   const connectedPeer = statusesOf(rows).find(({ connectedTo }) => connectedTo?.includes(one.id));
@@ -263,8 +271,9 @@ export async function fetchStatus(
     if (response.status === 200 && Array.isArray(value.members)) return value;
     return { problem: `${address}: ${value.message ?? `HTTP ${response.status}`}`, isRefusing: true };
   } catch (error) {
-    if (error instanceof RequestFailure)
+    if (error instanceof RequestFailure) {
       return { problem: error.message, isRefusing: false, isOutOfReach: error.kind !== 'lost' && !error.isTlsMismatch };
+    }
     if (error instanceof SyntaxError) return { problem: `${address}: this is not a Quorate member`, isRefusing: false };
     throw error;
   }
@@ -276,8 +285,9 @@ function statusTable(rows: readonly MemberRow[]): string {
   const lines = rows.map((one) => {
     const { status: view } = one;
     const head = [memberIdText(one.id), one.name, one.address === '' ? '-' : one.address];
-    if (view === undefined)
+    if (view === undefined) {
       return [...head, one.seenBy === undefined ? 'unreachable' : 'connected', '-', '-', '-', '-', '-'];
+    }
     const numbers = [view.term, view.commitIndex, view.appliedIndex, lagOf(view.appliedIndex, statusesOf(rows))].map(
       String,
     );

@@ -2,7 +2,10 @@
 import type { SnapshotSummary } from '@quorate/replica';
 import type { MemberLogEnd } from '@quorate/server/common';
 
-/** Returns a warning if the member's log may have writes that its backup lacks. `view` is undefined if the member did not report it. */
+/**
+ * Returns a warning if the member's log may have writes that its backup lacks. `view` is undefined if the member did
+ * not report it.
+ */
 export function backupWarning(
   backup: Pick<SnapshotSummary, 'index'>,
   view: MemberLogEnd | undefined,

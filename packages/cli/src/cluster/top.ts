@@ -57,8 +57,9 @@ async function measure(context: CommandContext, { interval, depth }: TopOptions)
   } catch (error) {
     if (error instanceof SyntaxError) throw new CliFailure(EXIT.failed, 'this is not a Quorate member');
     if (!(error instanceof CliFailure)) throw error;
-    if (error.exitCode === EXIT.notFound)
+    if (error.exitCode === EXIT.notFound) {
       throw new CliFailure(EXIT.failed, 'this member cannot measure its load: it needs release 0.6.0');
+    }
     if (!error.message.startsWith('permission denied')) throw error;
     throw new CliFailure(
       EXIT.failed,

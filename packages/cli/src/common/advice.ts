@@ -20,7 +20,8 @@ export function plainMessage(message: string): string {
 /** The message, followed by its advice if there is one. */
 export function withAdvice(message: string): string {
   const plain = plainMessage(message);
-  for (const [words, advice] of ADVICE)
+  for (const [words, advice] of ADVICE) {
     if (plain === words || plain.endsWith(`: ${words}`)) return `${plain}: ${advice}`;
+  }
   return plain;
 }

@@ -1,16 +1,18 @@
 /**
- * Preserves command-line arguments that are not valid UTF-8. Linux allows such arguments, but Node.js replaces their invalid bytes with
- * U+FFFD.
+ * Preserves command-line arguments that are not valid UTF-8. Linux allows such arguments, but Node.js replaces their
+ * invalid bytes with U+FFFD.
  *
- * Like Python's surrogateescape, this module maps the invalid bytes 0x80 to 0xFF to the lone surrogates U+DC80 to U+DCFF, which never
- * occur in valid text. bytesOfArgument() recovers the original bytes.
+ * Like Python's surrogateescape, this module maps the invalid bytes 0x80 to 0xFF to the lone surrogates U+DC80 to
+ * U+DCFF, which never occur in valid text. bytesOfArgument() recovers the original bytes.
  */
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
 import { CliFailure, EXIT } from './io.js';
 
 const REPLACEMENT = '\ufffd';
-/** Placeholder for a non-UTF-8 byte in a command-line argument, used if the byte's original value cannot be recovered. */
+/**
+ * Placeholder for a non-UTF-8 byte in a command-line argument, used if the byte's original value cannot be recovered.
+ */
 const UNKNOWN_BYTE = '\udfff';
 const ESCAPED_BYTE = /([\udc80-\udcff])/u;
 const ESCAPE_BASE = 0xdc00;

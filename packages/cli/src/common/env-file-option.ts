@@ -1,6 +1,9 @@
 import { InvalidArgumentError, Option } from 'commander';
 
-/** Refuses a second file of settings. Node.js and Docker merge such files, so the settings of the first would be silently lost. */
+/**
+ * Refuses a second file of settings. Node.js and Docker merge such files, so the settings of the first would be
+ * silently lost.
+ */
 export function refuseRepeated(option: Option): Option {
   return option.argParser((path: string, earlier: string | undefined) => {
     if (earlier === undefined || earlier === path) return path;

@@ -17,7 +17,10 @@ export function streamOfFile(file: string): AsyncIterable<Uint8Array> {
   }
 }
 
-/** Returns the size in bytes, or undefined for a pipe or a device, and for a file that cannot be read, which the reader then reports. */
+/**
+ * Returns the size in bytes, or undefined for a pipe or a device, and for a file that cannot be read, which the reader
+ * then reports.
+ */
 export function sizeOfFile(file: string): number | undefined {
   try {
     const stats = statSync(file, { bigint: true });
@@ -38,7 +41,10 @@ function readError(source: string, cause: unknown): CliFailure {
   return new CliFailure(EXIT.usage, `${source} cannot be read: ${(cause as Error).message}`, { cause });
 }
 
-/** Returns the secret in the file that the variable `origin` names. Errors omit the path, which may be the secret itself. */
+/**
+ * Returns the secret in the file that the variable `origin` names. Errors omit the path, which may be the secret
+ * itself.
+ */
 export function readSecretFile(file: string, origin: string, files: SettingsFiles = new SettingsFiles()): string {
   const source = `the file in ${origin}`;
   let text: string | undefined;

@@ -7,9 +7,15 @@ export interface CliIo {
   err(text: string): void;
   /** Writes raw bytes to standard output. Resolves once the bytes are written, and rejects if the write fails. */
   readonly outBytes?: (bytes: Uint8Array) => Promise<void>;
-  /** Aborted when a write to standard output has failed, as after the exit of `head`. A command that only prints then ends. */
+  /**
+   * Aborted when a write to standard output has failed, as after the exit of `head`. A command that only prints then
+   * ends.
+   */
   readonly outputClosed?: AbortSignal;
-  /** Shows one line of progress in place of the last; '' erases it. Undefined unless standard error is a terminal. See progress.ts. */
+  /**
+   * Shows one line of progress in place of the last; '' erases it. Undefined unless standard error is a terminal. See
+   * progress.ts.
+   */
   readonly status?: (text: string) => void;
   /** Returns the height of the terminal. Undefined unless standard output is a terminal that can be cleared. */
   readonly screenRows?: () => number;
@@ -68,7 +74,10 @@ export function table(cells: readonly (readonly string[])[]): string {
     .join('');
 }
 
-/** Yields the items until standard output is closed. The source may then still be waiting, so the caller must close its connection. */
+/**
+ * Yields the items until standard output is closed. The source may then still be waiting, so the caller must close its
+ * connection.
+ */
 export async function* whileOutputIsOpen<Item>(
   { outputClosed }: CliIo,
   items: AsyncIterable<Item>,

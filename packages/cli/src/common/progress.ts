@@ -1,4 +1,7 @@
-/** The progress of a long command: amount, rate and time left. It is shown only on a terminal, so scripts and logs see nothing of it. */
+/**
+ * The progress of a long command: amount, rate and time left. It is shown only on a terminal, so scripts and logs see
+ * nothing of it.
+ */
 import type { CliIo } from './io.js';
 
 export interface ProgressStep {
@@ -17,7 +20,10 @@ const REDRAW_INTERVAL_MS = 200;
 const RATE_WINDOW_MS = 5_000;
 const BYTE_UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB'] as const;
 
-/** Runs `work` with a progress line, and erases the line when `work` ends or fails. Other output may be printed meanwhile. */
+/**
+ * Runs `work` with a progress line, and erases the line when `work` ends or fails. Other output may be printed
+ * meanwhile.
+ */
 export async function withProgress<T>(
   io: CliIo,
   step: ProgressStep,
@@ -79,7 +85,10 @@ export class ProgressLine {
     this.set(this.#done + amount);
   }
 
-  /** Sets the amount that is done, and the total if one is given. It also draws, because busy work can keep timers from running. */
+  /**
+   * Sets the amount that is done, and the total if one is given. It also draws, because busy work can keep timers from
+   * running.
+   */
   set(done: number, total?: number): void {
     this.#done = done;
     if (total !== undefined) this.#step = { ...this.#step, total };

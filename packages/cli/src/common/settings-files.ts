@@ -1,6 +1,6 @@
 /**
- * Reads the files of a command's settings: env files, etcd's configuration file, and files of secrets. A file that may have lost its
- * content is an error, because an empty file means a member without users or TLS.
+ * Reads the files of a command's settings: env files, etcd's configuration file, and files of secrets. A file that may
+ * have lost its content is an error, because an empty file means a member without users or TLS.
  */
 import { closeSync, constants, fstatSync, lstatSync, openSync, readSync } from 'node:fs';
 import { isatty } from 'node:tty';
@@ -21,7 +21,10 @@ const DRAINED_PIPE =
 export class SettingsFiles {
   /** The files that have been read, in order. */
   readonly paths: Set<string> = new Set();
-  /** Cached contents of pipes, by path. A second read would find no settings, or would block the member until somebody writes again. */
+  /**
+   * Cached contents of pipes, by path. A second read would find no settings, or would block the member until somebody
+   * writes again.
+   */
   readonly #pipes = new Map<string, string>();
   readonly #envFile: string | undefined;
 
@@ -30,7 +33,10 @@ export class SettingsFiles {
     this.#envFile = envFile;
   }
 
-  /** Returns the file's text, or undefined if there is no such file. An error omits the path, which may be a misplaced secret. */
+  /**
+   * Returns the file's text, or undefined if there is no such file. An error omits the path, which may be a misplaced
+   * secret.
+   */
   readonly read = (path: string): string | undefined => {
     try {
       const text = this.#pipes.get(path) ?? this.#readUncached(path);
@@ -67,7 +73,10 @@ export class SettingsFiles {
   }
 }
 
-/** Returns an error without the system's own message, which holds the path. Returns undefined if there is simply no such file. */
+/**
+ * Returns an error without the system's own message, which holds the path. Returns undefined if there is simply no such
+ * file.
+ */
 function errorWithoutPath(error: NodeJS.ErrnoException, path: string): Error | undefined {
   const { code, message } = error;
   if (code === undefined) return error;

@@ -4,14 +4,14 @@ import { constants } from 'node:os';
 export type StopSignal = NodeJS.Signals;
 
 /**
- * Signals that arrive within this interval count as one. A single Ctrl-C can arrive twice: once from the terminal, and once forwarded by
- * npm or a shell.
+ * Signals that arrive within this interval count as one. A single Ctrl-C can arrive twice: once from the terminal, and
+ * once forwarded by npm or a shell.
  */
 export const SIGNAL_DEBOUNCE_MS = 1_000;
 
 /**
- * Calls `stop` when any of `signals` first arrives. A second signal ends the process with exit code 128 + the signal number. Returns a
- * function that removes the handlers.
+ * Calls `stop` when any of `signals` first arrives. A second signal ends the process with exit code 128 + the signal
+ * number. Returns a function that removes the handlers.
  */
 export function onStopSignals(signals: readonly StopSignal[], stop: (signal: StopSignal) => void): () => void {
   let askedAtMs: number | undefined;

@@ -1,6 +1,6 @@
 /**
- * A line at the bottom of a terminal that is rewritten in place. It is erased before any other output, and leaves nothing in the
- * scrollback.
+ * A line at the bottom of a terminal that is rewritten in place. It is erased before any other output, and leaves
+ * nothing in the scrollback.
  */
 import type { CliIo } from './io.js';
 
@@ -30,8 +30,8 @@ export function withStatusLine(io: CliIo, terminal: Terminal): CliIo {
       status('');
       return write(data);
     };
-  // Erase before binary output only if that goes to the terminal too. An export to a file writes constantly, and would keep the line
-  // hidden.
+  // Erase before binary output only if that goes to the terminal too. An export to a file writes constantly, and would
+  // keep the line hidden.
   const bytes = io.outBytes === undefined || !terminal.hasOutput ? {} : { outBytes: erasing(io.outBytes) };
   const out = erasing((text: string) => io.out(text));
   const err = erasing((text: string) => io.err(text));

@@ -35,7 +35,10 @@ export function parsePastTime(text: string, nowMs: number = Date.now()): number 
   return dateMs;
 }
 
-/** Formats a time in this machine's time zone, in a form that parsePastTime() reads. Milliseconds appear unless they are 0. */
+/**
+ * Formats a time in this machine's time zone, in a form that parsePastTime() reads. Milliseconds appear unless they
+ * are 0.
+ */
 export function formatLocalTime(dateMs: number, precision: 'seconds' | 'milliseconds' = 'milliseconds'): string {
   const offsetMs = localOffsetMs(dateMs);
   const local = new Date(dateMs + offsetMs).toISOString().slice(0, precision === 'seconds' ? 19 : 23);

@@ -1,7 +1,8 @@
 /**
  * The ways in which a request to one endpoint fails.
  *
- * A read can always go on to the next endpoint. A write can only if it never reached a member, or was rejected without effect.
+ * A read can always go on to the next endpoint. A write can only if it never reached a member, or was rejected without
+ * effect.
  */
 import { withAdvice } from '../common/advice.js';
 import { CliFailure, EXIT } from '../common/io.js';
@@ -9,7 +10,9 @@ import { CliFailure, EXIT } from '../common/io.js';
 /** Statuses of a proxy that got no response from the member, which may have applied the request. */
 export const PROXY_FAILURES: ReadonlySet<number> = new Set([502, 503, 504]);
 
-/** Thrown by an attempt that changed nothing and may succeed at the next endpoint. The message starts with the address. */
+/**
+ * Thrown by an attempt that changed nothing and may succeed at the next endpoint. The message starts with the address.
+ */
 export class TryNext extends Error {}
 
 /** Builds the error for when every endpoint has failed. `reasons` holds each endpoint's error message. */

@@ -1,4 +1,6 @@
-/** Connects a command to etcd's API through @quorate/client, and turns the client's errors into the command's failure. */
+/**
+ * Connects a command to etcd's API through @quorate/client, and turns the client's errors into the command's failure.
+ */
 
 import {
   Client,
@@ -32,8 +34,8 @@ export function isSharedDirectory({ addresses }: ConnectionSettings): boolean {
 }
 
 /**
- * Creates a client. For a shared directory, first checks that its host process responds. A killed host leaves its socket behind, where
- * `quorate lock` would wait for ever.
+ * Creates a client. For a shared directory, first checks that its host process responds. A killed host leaves its
+ * socket behind, where `quorate lock` would wait for ever.
  */
 async function createClient(connection: ConnectionSettings): Promise<Client> {
   const { Range } = SERVICES['etcdserverpb.KV'];
@@ -49,7 +51,10 @@ async function createClient(connection: ConnectionSettings): Promise<Client> {
   return client;
 }
 
-/** Connects to the endpoints in `options`, runs `work`, and closes the connection. Each call is retried until its timeout. */
+/**
+ * Connects to the endpoints in `options`, runs `work`, and closes the connection. Each call is retried until its
+ * timeout.
+ */
 export async function withStore<Result>(
   io: CliIo,
   options: ClientFlags,
@@ -78,8 +83,9 @@ export function storeFailure(
   message: string = withAdvice(error.message),
 ): CliFailure {
   const isUnserved = error instanceof ClientError && error.grpcName === 'UNIMPLEMENTED';
-  if (isUnserved && socketPathIn(error.endpoint ?? '') !== undefined)
+  if (isUnserved && socketPathIn(error.endpoint ?? '') !== undefined) {
     return new CliFailure(EXIT.failed, NEEDS_SERVER, { cause: error });
+  }
   return new CliFailure(exitCodeOf(group, error), message, { cause: error });
 }
 

@@ -1,8 +1,9 @@
 /**
  * Lets commands find a running `quorate dev`, which writes an address file into its temporary directory.
  *
- * Commands do not simply try etcd's port after the default endpoint, because a write must never reach an etcd that happens to run there.
- * Once anything listens at the default endpoint, the address file is deleted: a write meant for a stopped member must fail, not go to dev.
+ * Commands do not simply try etcd's port after the default endpoint, because a write must never reach an etcd that
+ * happens to run there. Once anything listens at the default endpoint, the address file is deleted: a write meant for a
+ * stopped member must fail, not go to dev.
  */
 import { lstatSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -13,8 +14,8 @@ import { DEFAULT_ENDPOINT } from './endpoints.js';
 
 export const DEV_DIRECTORY_PREFIX = 'quorate-dev-';
 /**
- * File whose kernel lock shows that `quorate dev` runs. A killed dev leaves its address file behind, and other programs may reuse its
- * process id and its port.
+ * File whose kernel lock shows that `quorate dev` runs. A killed dev leaves its address file behind, and other programs
+ * may reuse its process id and its port.
  */
 export const DEV_LOCK = 'dev.held';
 const ADDRESS_FILE = 'dev.json';

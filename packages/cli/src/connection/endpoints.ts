@@ -8,8 +8,8 @@ export const DEFAULT_TIMEOUT_MS = 30_000;
 const LOCAL_CLUSTER_ENDPOINTS: readonly string[] = ['localhost:8889', 'localhost:8890'];
 
 /**
- * Returns the addresses to try if the user gave no endpoint and the default endpoint is down. These are the configured join addresses,
- * followed by the addresses of the members that `make cluster` starts.
+ * Returns the addresses to try if the user gave no endpoint and the default endpoint is down. These are the configured
+ * join addresses, followed by the addresses of the members that `make cluster` starts.
  */
 export function fallbackEndpoints(env: Readonly<Record<string, string | undefined>>): readonly string[] {
   const joined =
@@ -20,8 +20,8 @@ export function fallbackEndpoints(env: Readonly<Record<string, string | undefine
 /**
  * Returns the endpoints from the flags, falling back to QUORATE_ENDPOINTS and then to the default.
  *
- * Each result is a bare host:port. The scheme (`http://` or `https://`) is not needed here, because commandTls() decides whether to use
- * TLS.
+ * Each result is a bare host:port. The scheme (`http://` or `https://`) is not needed here, because commandTls()
+ * decides whether to use TLS.
  */
 export function endpointsFrom(flags: readonly string[], variable: string | undefined): readonly string[] {
   const texts = flags.length > 0 ? flags : [stripQuotesAndComment(variable ?? '')];

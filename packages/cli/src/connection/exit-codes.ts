@@ -1,9 +1,13 @@
-/** The exit code of a failed request. Groups of commands give different codes for the same error, and scripts rely on each. */
+/**
+ * The exit code of a failed request. Groups of commands give different codes for the same error, and scripts rely on
+ * each.
+ */
 import type { ClientError, ErrorKind } from '@quorate/client';
 import { EXIT, type ExitCode } from '../common/io.js';
 
 /**
- * Selects the rules for exit codes: `once` for singleCall(), `admin` for clientFailure(), and `backup` for choosing the member to back up.
+ * Selects the rules for exit codes: `once` for singleCall(), `admin` for clientFailure(), and `backup` for choosing the
+ * member to back up.
  */
 export type CommandGroup = 'store' | 'once' | 'admin' | 'backup' | 'http';
 

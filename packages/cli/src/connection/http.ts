@@ -1,4 +1,7 @@
-/** Requests to the routes that only Quorate's HTTP API has, such as /cluster. Requests to etcd's API use the client (client.ts). */
+/**
+ * Requests to the routes that only Quorate's HTTP API has, such as /cluster. Requests to etcd's API use the client
+ * (client.ts).
+ */
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { type ClientResponse, RequestFailure, send } from '@quorate/server/calling';
@@ -22,11 +25,16 @@ export interface MemberRequest {
   readonly signal?: AbortSignal;
   /** Whether the request is safe to repeat. Default: true for GET. */
   readonly isRepeatable?: boolean;
-  /** Whether a response with this status sends the request on to the next endpoint. Default: 503, and for a GET also 502 and 504. */
+  /**
+   * Whether a response with this status sends the request on to the next endpoint. Default: 503, and for a GET also 502
+   * and 504.
+   */
   readonly triesNext?: (status: number) => boolean;
 }
 
-/** Sends a request to one member, and retries rate-limited requests until the timeout. Rejects with a RequestFailure. */
+/**
+ * Sends a request to one member, and retries rate-limited requests until the timeout. Rejects with a RequestFailure.
+ */
 export async function requestMember(
   { addresses, tls, credentials, timeoutMs }: ConnectionSettings,
   address: string,
@@ -51,8 +59,8 @@ export async function requestMember(
 }
 
 /**
- * Resolves with the first address that responds to a probe or refuses it, or with undefined if all stay silent until the timeout. A frozen
- * member accepts a connection, so only a response shows that it is worth a request.
+ * Resolves with the first address that responds to a probe or refuses it, or with undefined if all stay silent until
+ * the timeout. A frozen member accepts a connection, so only a response shows that it is worth a request.
  */
 async function firstResponsive(
   connection: ConnectionSettings,
@@ -73,8 +81,8 @@ async function firstResponsive(
 }
 
 /**
- * Tries each endpoint once, the unresponsive ones last, and resolves with the first result. Any error other than TryNext ends the search.
- * The last endpoint needs no probe unless `probesLast` is set.
+ * Tries each endpoint once, the unresponsive ones last, and resolves with the first result. Any error other than
+ * TryNext ends the search. The last endpoint needs no probe unless `probesLast` is set.
  */
 export async function failOver<Result>(
   connection: ConnectionSettings,

@@ -1,7 +1,9 @@
 /**
- * Chooses a command's credentials, once and before the command runs: the password file may be a pipe, which can be read only once.
+ * Chooses a command's credentials, once and before the command runs: the password file may be a pipe, which can be read
+ * only once.
  *
- * A password in a variable may have a line end or quotes that do or do not belong to it. Only the cluster knows, so each variant is tried.
+ * A password in a variable may have a line end or quotes that do or do not belong to it. Only the cluster knows, so
+ * each variant is tried.
  */
 import type { Credentials } from '@quorate/client';
 import type { Command } from 'commander';
@@ -26,8 +28,8 @@ export function addLoginHook(program: Command, io: CliIo): void {
 }
 
 /**
- * Resolves with the first credentials that the cluster does not refuse, or rejects with the last refusal. Every refusal counts towards the
- * limit on failed logins, and only a login that succeeds here resets that count.
+ * Resolves with the first credentials that the cluster does not refuse, or rejects with the last refusal. Every refusal
+ * counts towards the limit on failed logins, and only a login that succeeds here resets that count.
  */
 async function firstAccepted(
   io: CliIo,

@@ -1,4 +1,7 @@
-/** Loads node:tls at its first use, because it would add several milliseconds to every command. Bundlers can follow a plain require(). */
+/**
+ * Loads node:tls at its first use, because it would add several milliseconds to every command. Bundlers can follow a
+ * plain require().
+ */
 import type * as Tls from 'node:tls';
 
 function nodeTls(): typeof Tls {

@@ -1,6 +1,6 @@
 /**
- * An endpoint that names a directory which is open with `shared: true`, or its socket. A command only connects: it never becomes the host,
- * so it leaves no file behind and needs none of the application's options.
+ * An endpoint that names a directory which is open with `shared: true`, or its socket. A command only connects: it
+ * never becomes the host, so it leaves no file behind and needs none of the application's options.
  */
 import { existsSync, openSync, statSync } from 'node:fs';
 import path from 'node:path';
@@ -23,7 +23,8 @@ function findSocket(given: string): string {
   const shown = printable(given);
   let socket = given;
   try {
-    // After a stat of a socket without `bigint`, Node.js stops resolving symbolic links in import(), and may load a module twice.
+    // After a stat of a socket without `bigint`, Node.js stops resolving symbolic links in import(), and may load a
+    // module twice.
     if (statSync(given, { bigint: true }).isDirectory()) socket += HOST_SOCKET;
     if (statSync(socket, { bigint: true }).isSocket()) return socket;
   } catch (cause) {
@@ -40,8 +41,8 @@ function findSocket(given: string): string {
 }
 
 /**
- * Returns a path that fits a socket address. It leads through the data directory, because each host process recreates the socket's
- * directory.
+ * Returns a path that fits a socket address. It leads through the data directory, because each host process recreates
+ * the socket's directory.
  */
 function shortSocketPath(socket: string): string {
   if (Buffer.byteLength(socket) <= SOCKET_PATH_BYTES_MAX) return socket;

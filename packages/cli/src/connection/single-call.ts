@@ -14,7 +14,8 @@ import { loginHeaders } from './credentials.js';
 const FIRST_CONNECT_TIMEOUT_MS = 2_000;
 
 /**
- * Returns a connected client, or the reason why there is none. Retries if the only endpoint times out, because it may be a load balancer.
+ * Returns a connected client, or the reason why there is none. Retries if the only endpoint times out, because it may
+ * be a load balancer.
  */
 async function tryConnect(connection: ConnectionSettings, deadlineMs: number): Promise<Client | string> {
   for (let connectTimeoutMs = FIRST_CONNECT_TIMEOUT_MS; ; connectTimeoutMs += FIRST_CONNECT_TIMEOUT_MS / 2) {
@@ -34,8 +35,8 @@ async function tryConnect(connection: ConnectionSettings, deadlineMs: number): P
 }
 
 /**
- * Makes one gRPC call. Fails at once if no endpoint can be reached. Otherwise the client repeats the call until the timeout, and a write is
- * applied once. `reasons` are the failures of endpoints that `connection` no longer lists.
+ * Makes one gRPC call. Fails at once if no endpoint can be reached. Otherwise the client repeats the call until the
+ * timeout, and a write is applied once. `reasons` are the failures of endpoints that `connection` no longer lists.
  */
 export async function singleCall<Request, Response>(
   connection: ConnectionSettings,
@@ -51,8 +52,8 @@ export async function singleCall<Request, Response>(
     const { failOver } = await import('./http.js');
     const timeoutMs = addresses.length > 1 ? connection.timeoutMs : Math.max(1, deadlineMs - performance.now());
     const rest = { ...connection, timeoutMs };
-    // Probe even the last endpoint: connecting may have failed because the member is frozen, and a write sent there would have an unknown
-    // outcome.
+    // Probe even the last endpoint: connecting may have failed because the member is frozen, and a write sent there
+    // would have an unknown outcome.
     return await failOver(rest, (address) => callAsJson(rest, address, method, request), { probesLast: true, reasons });
   }
   try {

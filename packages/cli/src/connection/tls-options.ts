@@ -1,6 +1,6 @@
 /**
- * TLS options for commands that connect to a cluster, named as in etcdctl. Certificate paths come from flags, environment variables or a
- * directory created by `quorate certificates`.
+ * TLS options for commands that connect to a cluster, named as in etcdctl. Certificate paths come from flags,
+ * environment variables or a directory created by `quorate certificates`.
  */
 
 import { existsSync, readFileSync } from 'node:fs';
@@ -37,8 +37,8 @@ export function addTlsOptions(command: Command): Command {
 }
 
 /**
- * Determines a command's TLS options. `endpoints` must still include their schemes, because `https://` enables TLS. If certificate files
- * are configured, endpoints without a scheme also use TLS.
+ * Determines a command's TLS options. `endpoints` must still include their schemes, because `https://` enables TLS. If
+ * certificate files are configured, endpoints without a scheme also use TLS.
  */
 export function commandTls(flags: TlsFlags, io: Pick<CliIo, 'env' | 'err'>, endpoints: readonly string[]): CommandTls {
   const variable = (name: string): string | undefined => stripQuotesAndComment(io.env[name] ?? '') || undefined;
@@ -53,11 +53,13 @@ export function commandTls(flags: TlsFlags, io: Pick<CliIo, 'env' | 'err'>, endp
   const key = flags.key ?? variable('QUORATE_KEY') ?? inFolder(TLS_DIR_FILES.key(TLS_DIR_FILES.client));
   const isInsecure = flags.insecureSkipTlsVerify === true;
   const hasFiles = ca !== undefined || cert !== undefined || isInsecure;
-  if (flags.tlsDir !== undefined && !hasFiles)
+  if (flags.tlsDir !== undefined && !hasFiles) {
     throw new CliFailure(EXIT.usage, `--tls-dir: there is no ${TLS_DIR_FILES.ca} in ${dir}`);
+  }
   if (!given.includes('https://') && (!hasFiles || given.includes('http://'))) return undefined;
-  if ((cert === undefined) !== (key === undefined))
+  if ((cert === undefined) !== (key === undefined)) {
     throw new CliFailure(EXIT.usage, '--cert and --key need each other');
+  }
   const list = inFolder(TLS_DIR_FILES.revoked);
   try {
     return {
@@ -94,7 +96,10 @@ function checkedKeyPair(
   return { cert: cert.content, key: key.content };
 }
 
-/** Adds the directory's revocation list to the usual check of a server, so that a revoked member gets no password or value. */
+/**
+ * Adds the directory's revocation list to the usual check of a server, so that a revoked member gets no password or
+ * value.
+ */
 function identityCheckWithCrl({ name, content }: LoadedTlsFile): typeof nodeTls.checkServerIdentity {
   const { checkServerIdentity } = loadTls();
   try {

@@ -1,6 +1,7 @@
 /**
- * Reads etcd's flags from the command line and the environment. The syntax is that of Go's flag package, which etcd uses. A flag starts
- * with one or two dashes, and takes its value as `--name value` or `--name=value`. A boolean flag stands alone or uses `=`.
+ * Reads etcd's flags from the command line and the environment. The syntax is that of Go's flag package, which etcd
+ * uses. A flag starts with one or two dashes, and takes its value as `--name value` or `--name=value`. A boolean flag
+ * stands alone or uses `=`.
  *
  * Flags have priority over ETCD_* variables, and empty variables are ignored.
  */
@@ -128,7 +129,10 @@ function suggestion(name: string): string {
   return near === undefined ? '' : `; did you mean --${near}?`;
 }
 
-/** The start script of Bitnami's image reads ETCD_ROOT_PASSWORD, so an operator who replaces that image expects a protected store. */
+/**
+ * The start script of Bitnami's image reads ETCD_ROOT_PASSWORD, so an operator who replaces that image expects a
+ * protected store.
+ */
 const AUTH_IS_OFF_WARNING =
   'authentication is off, and every client has every permission, until you run `etcdctl user add root`, ' +
   '`etcdctl user grant-role root root` and `etcdctl auth enable`';

@@ -1,4 +1,6 @@
-/** Maps etcd's three corruption checks to Quorate's one comparison of the members. No flag turns that comparison off. */
+/**
+ * Maps etcd's three corruption checks to Quorate's one comparison of the members. No flag turns that comparison off.
+ */
 import { boolean, type CheckConfig } from '@quorate/server/config';
 import type { EtcdFlagReader } from './reader.js';
 

@@ -17,8 +17,8 @@ import { haveSameAddresses } from './same-addresses.js';
 const IDENTITY_FILE = 'identity.json';
 
 /**
- * Resolves with the exit code. The code is 0 on success, 2 if the flags cannot be parsed, and 1 for other failures, such as a flag value
- * that etcd would refuse.
+ * Resolves with the exit code. The code is 0 on success, 2 if the flags cannot be parsed, and 1 for other failures,
+ * such as a flag value that etcd would refuse.
  */
 export async function runEtcdCommand(
   argv: readonly string[],
@@ -87,7 +87,9 @@ export async function runEtcdCommand(
   }
 }
 
-/** Returns the commands that migrate this member from etcd, if its directory holds etcd's data and none of Quorate's. */
+/**
+ * Returns the commands that migrate this member from etcd, if its directory holds etcd's data and none of Quorate's.
+ */
 async function adviceForEtcdData(plan: EtcdCommandPlan): Promise<string | undefined> {
   if (!plan.ok) return undefined;
   const { raftStoreDir: dir = '', raftNodeId: name = '' } = plan.config;

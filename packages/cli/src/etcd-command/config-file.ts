@@ -1,8 +1,9 @@
 /**
- * Reads the YAML file of `--config-file` into the values of flags. As in etcd, most keys are the names of flags, TLS keys are in two
- * sections, and durations are nanoseconds.
+ * Reads the YAML file of `--config-file` into the values of flags. As in etcd, most keys are the names of flags, TLS
+ * keys are in two sections, and durations are nanoseconds.
  *
- * A message gives the line, and the key if it is one of etcd's. It never holds other text of the file, which may be a secret.
+ * A message gives the line, and the key if it is one of etcd's. It never holds other text of the file, which may be a
+ * secret.
  */
 import { nearest } from '@quorate/api/common';
 import { printable } from '@quorate/server/common';
@@ -39,8 +40,8 @@ const SECTION_FLAGS: ReadonlyMap<string, string> = new Map([
 const SECTION_KEYS: ReadonlyMap<string, string> = new Map([...SECTION_FLAGS].map(([key, flag]) => [flag, key]));
 
 /**
- * These keys restrict who may connect, and have no flag. A member that ignored them would let more clients in than etcd does. The last two
- * are names in etcd's source, and the only way to give etcd a revocation list in this file.
+ * These keys restrict who may connect, and have no flag. A member that ignored them would let more clients in than etcd
+ * does. The last two are names in etcd's source, and the only way to give etcd a revocation list in this file.
  */
 const REFUSED_KEYS: ReadonlyMap<string, string> = new Map([
   ['client-transport-security.allowed-cn', 'use users and roles, or allowed-hostname'],
@@ -74,8 +75,9 @@ export function readConfigFile(
 ): Exclude<Arguments, { kind: 'help' }> {
   const file = printable(path);
   const text = readText(path, files);
-  if (typeof text !== 'string')
+  if (typeof text !== 'string') {
     return { kind: 'wrong', errors: [`--config-file ${file} cannot be read: ${text.problem}`] };
+  }
   const content = parseYaml(text);
   if (typeof content === 'string') return { kind: 'wrong', errors: [`--config-file ${file} ${content}`] };
   const state: ParseState = { file, values: new Map(), locations: new Map(), errors: [], warnings: [] };
@@ -90,8 +92,9 @@ export function readConfigFile(
   // Only the command line requires this flag beside --listen-client-urls.
   if (!values.has('advertise-client-urls')) values.set('advertise-client-urls', '');
   const unused = [...given.keys()].filter((name) => name !== 'config-file').map((name) => `--${name}`);
-  if (unused.length > 0)
+  if (unused.length > 0) {
     warnings.push(`--config-file replaces all other flags and ETCD_* variables: ${unused.join(', ')}`);
+  }
   return errors.length > 0 ? { kind: 'wrong', errors } : { kind: 'values', values, locations, warnings };
 }
 
@@ -103,7 +106,10 @@ function readText(path: string, files: SettingsFiles): string | { readonly probl
   }
 }
 
-/** Warns if a missing line break has made a TLS key part of a comment. A comment that begins with the key is taken as deliberate. */
+/**
+ * Warns if a missing line break has made a TLS key part of a comment. A comment that begins with the key is taken as
+ * deliberate.
+ */
 function* commentedKeys(text: string, { file, values }: ParseState): Generator<string> {
   const unset = TLS_KEYS.filter((key) => !values.has(key) || !values.has(`peer-${key}`));
   for (const [at, line] of text.split(/\r\n?|\n/).entries()) {
@@ -139,14 +145,15 @@ function readEntry(key: string, { name, line, items }: YamlSetting, state: Parse
   }
   // Inside braces, `key:value` or `key=value` is an unknown key that has no value.
   const isJoined = /[:=\s]/.test(name) || key.includes('-transport-security.');
-  if (items?.length === 0 && flag === undefined && !REFUSED_KEYS.has(key) && isJoined)
+  if (items?.length === 0 && flag === undefined && !REFUSED_KEYS.has(key) && isJoined) {
     errors.push(`${location} is unknown and has no value: put a colon and a space between a key and its value`);
-  else if (
+  } else if (
     items?.every(({ source }) => /^['"]*$/.test(source)) === true &&
     SECURITY_KEY.test(key) &&
     !REFUSED_KEYS.has(key)
-  )
+  ) {
     warnings.push(`${location} is empty, and counts as not set`);
+  }
   if (items?.length === 0) return;
   const swallowed = items?.flatMap(({ source }) => findKeyNames(source))[0];
   if (REFUSED_KEYS.has(key)) errors.push(`${location} is refused: ${REFUSED_KEYS.get(key)}`);
@@ -167,8 +174,8 @@ function readEntry(key: string, { name, line, items }: YamlSetting, state: Parse
 }
 
 /**
- * Finds etcd key names inside a value, which suggest a missing line break. A colon without a space counts only after a key with a dash,
- * because `proxy:2379` may be a host.
+ * Finds etcd key names inside a value, which suggest a missing line break. A colon without a space counts only after a
+ * key with a dash, because `proxy:2379` may be a host.
  */
 function findKeyNames(text: string): readonly string[] {
   const spaced = ` ${text.toLowerCase().replace(/\s/g, ' ')} `;
@@ -199,7 +206,8 @@ function toFlagValue(flag: EtcdFlag, items: YamlSetting['items']): string | { re
   if (!items.every(({ source }) => isDecoded(source))) return { problem: 'is not UTF-8: save the file as UTF-8' };
   const { kind } = flag;
   if (kind === 'text' || kind === 'urls') {
-    // Refuse text that YAML changes when parsing it. Neither form is safe to use: release 0.6.0 kept the data of `data-dir: 3.10` in 3.1.
+    // Refuse text that YAML changes when parsing it. Neither form is safe to use: release 0.6.0 kept the data of
+    // `data-dir: 3.10` in 3.1.
     const isChanged = items.some(({ value, source }) => typeof value !== 'string' && String(value) !== source);
     if (isChanged) return { problem: 'is a text that YAML reads as a number or a boolean: put quotes around it' };
   } else if (items.some(isOctal)) return { problem: 'begins with 0, which makes it octal for etcd: remove the 0' };
@@ -213,7 +221,9 @@ function isOctal({ value, source }: YamlScalar): boolean {
   return (typeof value === 'bigint' || source.includes('_')) && /^[+-]?0+[1-7][0-7]+$/.test(source.replaceAll('_', ''));
 }
 
-/** Normalizes one value. etcd reads YAML 1.1, which also accepts yes/no/on/off as booleans, and underscores in numbers. */
+/**
+ * Normalizes one value. etcd reads YAML 1.1, which also accepts yes/no/on/off as booleans, and underscores in numbers.
+ */
 function itemText({ kind }: EtcdFlag, { value }: YamlScalar): string {
   const text = String(value);
   if (kind === 'text' || kind === 'urls') return text;

@@ -1,5 +1,6 @@
 /**
- * Every flag of etcd 3.4 to 3.7 (server/embed/config.go and server/etcdmain/config.go), and how `quorate-etcd` treats it:
+ * Every flag of etcd 3.4 to 3.7 (server/embed/config.go and server/etcdmain/config.go), and how `quorate-etcd` treats
+ * it:
  *
  *     supported  works as in etcd, apart from any difference noted in its entry
  *     ignored    causes a warning if the value is not etcd's default: the flag has no meaning in Quorate

@@ -1,6 +1,7 @@
 /**
- * The text that `quorate-etcd` prints when it finds etcd's data. All of it can be pasted into a shell: values appear only in commands, and
- * the comments have no character that matters to a shell which takes them for commands, as zsh does.
+ * The text that `quorate-etcd` prints when it finds etcd's data. All of it can be pasted into a shell: values appear
+ * only in commands, and the comments have no character that matters to a shell which takes them for commands, as zsh
+ * does.
  */
 import { closeSync, existsSync, fstatSync, openSync, realpathSync } from 'node:fs';
 import { BoltReader } from '@quorate/etcd-files/bolt-reader';
@@ -35,8 +36,8 @@ const MULTI_MEMBER_STEPS = [
 ];
 
 export function moveAdvice({ dir: given, database, name, token, listed }: MigratingMember): string {
-  // Prefer etcd's stored member list: --initial-cluster lists only the members at the time this one joined. On kubeadm's first node, it
-  // lists that node alone.
+  // Prefer etcd's stored member list: --initial-cluster lists only the members at the time this one joined. On
+  // kubeadm's first node, it lists that node alone.
   const stored = storedMembers(database);
   const members = stored.length > 1 || stored[0]?.name === name ? stored : listed;
   const isAlone = members.length === 1;
@@ -60,7 +61,10 @@ export function moveAdvice({ dir: given, database, name, token, listed }: Migrat
   return `${comments.join('')}${commands.map((words) => words.map(shellQuote).join(' ')).join(' &&\n')}\n`;
 }
 
-/** Reads etcd's list of members, sorted by name. Returns none if the database is unreadable; the restore then names the cause. */
+/**
+ * Reads etcd's list of members, sorted by name. Returns none if the database is unreadable; the restore then names the
+ * cause.
+ */
 function storedMembers(database: string): readonly InitialClusterEntry[] {
   let descriptor: number | undefined;
   try {

@@ -1,4 +1,7 @@
-/** Builds a server configuration from etcd's flags. Reports all errors together, and uses etcd's error messages where they exist. */
+/**
+ * Builds a server configuration from etcd's flags. Reports all errors together, and uses etcd's error messages where
+ * they exist.
+ */
 
 import { BCRYPT_COSTS } from '@quorate/io/passwords';
 import type { OpenOptions } from '@quorate/replica';
@@ -39,8 +42,8 @@ export type EtcdCommandPlan =
       readonly etcdOptions: EtcdOptions;
       readonly warnings: readonly string[];
       /**
-       * Set if two flags give different peer URLs for this member. The caller must then check by DNS that the URLs point to the same
-       * addresses.
+       * Set if two flags give different peer URLs for this member. The caller must then check by DNS that the URLs
+       * point to the same addresses.
        */
       readonly urlMismatch: UrlMismatch | undefined;
     }
@@ -72,7 +75,10 @@ const LOG_LEVELS: ReadonlyMap<string, LogLevel> = new Map([
   ['fatal', 'fatal'],
 ]);
 
-/** Builds the server configuration from etcd's flags. Bootstrap and join flags are ignored if `hasData` finds existing member data. */
+/**
+ * Builds the server configuration from etcd's flags. Bootstrap and join flags are ignored if `hasData` finds existing
+ * member data.
+ */
 export function planServer(
   values: FlagValues,
   hasData: (dir: string) => boolean,
@@ -91,9 +97,11 @@ export function planServer(
   const tls = readTls(reader, urls);
   const member = { clientUrls: urls.advertisedClients.map(({ text }) => text), cluster, ...readMember(reader) };
   const limits = readLimits(reader);
-  // No origin is allowed by default. etcd's default of `*` would let any web page in a user's browser write to the store.
+  // No origin is allowed by default. etcd's default of `*` would let any web page in a user's browser write to the
+  // store.
   const origins = readSetting(reader, settings.origins, 'refuse') ?? [];
-  // A wrong list of hosts only causes a warning, so that an upgrade stops no member that runs with one. The default applies.
+  // A wrong list of hosts only causes a warning, so that an upgrade stops no member that runs with one. The default
+  // applies.
   const hosts = readSetting(reader, settings.hosts, 'warn');
   const { authToken, bcryptCost } = readAuthFlags(reader);
   const variables = parseEtcdSettings({ env, readFile: reader.files.read }, reader);
@@ -156,15 +164,17 @@ function readMember(reader: EtcdFlagReader): EtcdOptions['member'] {
 
 function readLogging(reader: EtcdFlagReader): Pick<Config, 'logLevel' | 'logFormat'> {
   const level = LOG_LEVELS.get(reader.text('log-level').toLowerCase());
-  if (level === undefined)
+  if (level === undefined) {
     reader.refuseInvalid(
       'log-level',
       [...LOG_LEVELS.keys()].join(', '),
       `unrecognized log level ${JSON.stringify(reader.text('log-level'))}`,
     );
+  }
   const format = reader.text('log-format');
-  if (format !== 'json' && format !== 'console')
+  if (format !== 'json' && format !== 'console') {
     reader.refuseInvalid('log-format', 'json or console', `unknown log format ${JSON.stringify(format)}`);
+  }
   return { logLevel: level ?? 'info', logFormat: format === 'json' ? 'json' : 'text' };
 }
 
@@ -176,8 +186,9 @@ function addressesOf(urls: readonly Url[]): readonly string[] {
 function readAuthFlags(reader: EtcdFlagReader): { readonly authToken: string; readonly bcryptCost: number } {
   const text = reader.text('auth-token');
   const { kind } = settings.authToken;
-  if (kind.parse(text) === undefined)
+  if (kind.parse(text) === undefined) {
     reader.refuseInvalid('auth-token', kind.allowed, `--auth-token: allowed is ${kind.allowed}`);
+  }
   const { min, max } = BCRYPT_COSTS;
   const bcryptCost = Math.min(Math.max(min, reader.number('bcrypt-cost')), max);
   if (bcryptCost !== reader.number('bcrypt-cost')) {
@@ -200,8 +211,8 @@ function readSetting<T>(
 }
 
 /**
- * Refuses or warns about security variables that only `quorate serve` supports. Ignoring them silently, like other QUORATE_* variables,
- * would let the operator believe that a port is protected.
+ * Refuses or warns about security variables that only `quorate serve` supports. Ignoring them silently, like other
+ * QUORATE_* variables, would let the operator believe that a port is protected.
  */
 function refuseServeOnlyVariables(reader: EtcdFlagReader, env: Environment): void {
   const givenOf = (secret: string): string[] => [secret, `${secret}_FILE`].filter((name) => env[name] !== undefined);
@@ -222,12 +233,17 @@ function refuseServeOnlyVariables(reader: EtcdFlagReader, env: Environment): voi
   }
 }
 
-/** Returns the advertised client address. Returns '' if there is none, or if its port is 0 (to be chosen by the operating system). */
+/**
+ * Returns the advertised client address. Returns '' if there is none, or if its port is 0 (to be chosen by the
+ * operating system).
+ */
 function advertisedClient({ advertisedClients: [first] }: GivenUrls): string {
   return first === undefined || parseAddress(first.address)?.port === 0 ? '' : first.address;
 }
 
-/** Adds a warning for each ignored flag and an error for each refused flag. Skips flags that are set to etcd's default. */
+/**
+ * Adds a warning for each ignored flag and an error for each refused flag. Skips flags that are set to etcd's default.
+ */
 function checkSupport(reader: EtcdFlagReader): void {
   for (const { name, kind, support, remark, default: defaultValue } of etcdFlags) {
     const value = reader.rawValue(name);
@@ -253,7 +269,8 @@ function equalsDefault(kind: string, value: string, defaultValue: string): boole
 }
 
 /**
- * Rejects names and paths that contain quotes, comments or carriage returns. `docker run --env-file` does not strip these from values.
+ * Rejects names and paths that contain quotes, comments or carriage returns. `docker run --env-file` does not strip
+ * these from values.
  *
  * A member that already has data is not checked, so that it can still start with such a name or path.
  */
@@ -338,12 +355,13 @@ function membershipProblem(
   reader: EtcdFlagReader,
 ): string | undefined {
   const self = members.find(({ name }) => name === own.name);
-  if (self === undefined)
+  if (self === undefined) {
     return reader.message(
       ['name', 'initial-cluster'],
       'is not among the names of initial-cluster',
       `couldn't find local name "${own.name}" in the initial cluster configuration`,
     );
+  }
   const [listed, advertised] = [self.peerUrls.join(','), own.peerUrls.join(',')];
   if (listed !== advertised) {
     const problem = reader.message(
@@ -400,7 +418,8 @@ function readRetention(reader: EtcdFlagReader): Retention {
     );
     return {};
   }
-  // If no retention is given, Quorate still compacts automatically, unlike etcd. Only an explicit retention of 0 disables compaction.
+  // If no retention is given, Quorate still compacts automatically, unlike etcd. Only an explicit retention of 0
+  // disables compaction.
   if (retention === '') return { historyMode: mode };
   const count = /^\d{1,12}$/.test(retention) ? Number(retention) : undefined;
   const amount = mode === 'revision' ? count : count === undefined ? parseDurationMs(retention) : count * HOUR_MS;

@@ -1,13 +1,17 @@
 /**
- * Provides typed access to etcd's flags, and collects errors and warnings. A message about a flag's text goes through refuse() or warn(),
- * which show the text only if it was typed on the command line. In a file or a variable, a typo may have made a secret part of it.
+ * Provides typed access to etcd's flags, and collects errors and warnings. A message about a flag's text goes through
+ * refuse() or warn(), which show the text only if it was typed on the command line. In a file or a variable, a typo may
+ * have made a secret part of it.
  */
 import { bindProblem, boolean, parseDurationMs, parseUrls, type Url } from '@quorate/server/config';
 import { SettingsFiles } from '../common/settings-files.js';
 import type { FlagLocations, FlagValues } from './arguments.js';
 import { flagsByName } from './flags.js';
 
-/** Two lists of peer URLs that must resolve to the same addresses. `problem` is the error message to report if they do not. */
+/**
+ * Two lists of peer URLs that must resolve to the same addresses. `problem` is the error message to report if they do
+ * not.
+ */
 export interface UrlMismatch {
   readonly listed: readonly string[];
   readonly advertised: readonly string[];
@@ -34,8 +38,9 @@ export class EtcdFlagReader {
   }
 
   /**
-   * Returns a message about the flags `names`. `problem` continues a sentence that begins with a flag, and must not contain the flag's
-   * value. `commandLineMessage` is used instead for a flag on the command line, to match etcd's wording.
+   * Returns a message about the flags `names`. `problem` continues a sentence that begins with a flag, and must not
+   * contain the flag's value. `commandLineMessage` is used instead for a flag on the command line, to match etcd's
+   * wording.
    */
   message(names: string | readonly string[], problem: string, commandLineMessage?: string): string {
     const [first = '', ...others] = [names].flat();
@@ -78,7 +83,10 @@ export class EtcdFlagReader {
     return Math.max(-Number.MAX_SAFE_INTEGER, Math.min(Number(this.text(name)), Number.MAX_SAFE_INTEGER));
   }
 
-  /** Returns the name of a flag if it is given, and otherwise its spelling in etcd 3.5, which begins with `experimental-`. */
+  /**
+   * Returns the name of a flag if it is given, and otherwise its spelling in etcd 3.5, which begins with
+   * `experimental-`.
+   */
   spellingOf(name: string): string {
     return this.rawValue(name) === undefined ? `experimental-${name}` : name;
   }
@@ -102,8 +110,9 @@ export class EtcdFlagReader {
     const urls = this.urls(name);
     for (const url of urls) {
       const problem = bindProblem(url);
-      if (problem !== undefined)
+      if (problem !== undefined) {
         this.refuseInvalid(name, 'URLs with an IP address or localhost', `--${name}: ${problem}`);
+      }
     }
     return urls;
   }

@@ -1,6 +1,7 @@
 /**
- * Checks whether two URL lists resolve to the same addresses. This is needed because etcd lets a member be listed by host name but
- * advertise an IP address. DNS lookups are retried for 30 s, since a new container's name may not resolve immediately.
+ * Checks whether two URL lists resolve to the same addresses. This is needed because etcd lets a member be listed by
+ * host name but advertise an IP address. DNS lookups are retried for 30 s, since a new container's name may not resolve
+ * immediately.
  */
 import { lookup } from 'node:dns/promises';
 import { setTimeout as delay } from 'node:timers/promises';

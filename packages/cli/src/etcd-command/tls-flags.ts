@@ -46,7 +46,8 @@ export function readTls(reader: EtcdFlagReader, { clients, metrics, peers }: Lis
       ...common,
       allowedHosts: listOf(reader, 'client-cert-allowed-hostname'),
       namesUsers: reader.boolean('client-cert-auth'),
-      // Refuse plaintext connections by default. Each listen address can override this default with the `offers` setting.
+      // Refuse plaintext connections by default. Each listen address can override this default with the `offers`
+      // setting.
       plain: 'refused',
     },
     members: forPeers && {

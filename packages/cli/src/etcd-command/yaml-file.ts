@@ -1,6 +1,6 @@
 /**
- * Parses YAML as etcd does. etcd's parser follows YAML 1.1, which has more line break characters than 1.2, and it is lax about indentation.
- * Messages give the line and never the parser's own message, which quotes the file.
+ * Parses YAML as etcd does. etcd's parser follows YAML 1.1, which has more line break characters than 1.2, and it is
+ * lax about indentation. Messages give the line and never the parser's own message, which quotes the file.
  */
 import { type Document, isAlias, isMap, isScalar, isSeq, LineCounter, parseAllDocuments, type YAMLMap } from 'yaml';
 
@@ -28,8 +28,8 @@ export interface YamlFile {
 
 const LINE_END = /\r\n?|[\x85\u2028\u2029]/g;
 /**
- * Matches a key after a control character that comes from another encoding or only looks like a line break. A preceding comment would
- * swallow that key.
+ * Matches a key after a control character that comes from another encoding or only looks like a line break. A preceding
+ * comment would swallow that key.
  */
 const HIDDEN_KEY = /[\0\v\f][^\0\v\f:]*:/;
 const QUOTED = String.raw`"(?:[^"\\]|\\[^])*"|'(?:[^']|'')*'`;

@@ -25,7 +25,10 @@ export interface KeyToWrite {
 export class BatchWriter {
   readonly #store: ClientStore;
   readonly #inFlight = new Set<Promise<void>>();
-  /** Keys that are queued or in flight. Before such a key is written again, all pending writes must finish, so that the last value wins. */
+  /**
+   * Keys that are queued or in flight. Before such a key is written again, all pending writes must finish, so that the
+   * last value wins.
+   */
   readonly #pendingKeys = new Set<string>();
   /** Keys that belong to a queue's job groups. They are written last, in job order. */
   readonly #queueGroupKeys = new Map<string, KeyToWrite>();

@@ -1,13 +1,15 @@
 /**
- * Reads the input of `quorate import`: a sequence of JSON values, each of which may span lines. Their fields tell the formats apart:
+ * Reads the input of `quorate import`: a sequence of JSON values, each of which may span lines. Their fields tell the
+ * formats apart:
  *
- * - `quorate export`: one object for each key, with text in `key` and `value`, or bytes in `keyBase64` and `valueBase64`.
- *   A key that holds a queue job's position in its group also has `order`. Without that field, the producers' clocks order the group.
+ * - `quorate export`: one object for each key, with text in `key` and `value`, or bytes in `keyBase64` and
+ *   `valueBase64`. A key that holds a queue job's position in its group also has `order`. Without that field, the
+ *   producers' clocks order the group.
  * - `etcdctl get -w json`: an object with `header` and `kvs`. An entry has revisions, and its key and value are base64.
  * - `consul kv export` and Consul's HTTP API: an array. An entry has `flags`, and its value is base64.
  *
- * Entries of the last two are also read one by one, as `jq` prints them. An array of Quorate's entries is accepted too, unless every value
- * could be base64.
+ * Entries of the last two are also read one by one, as `jq` prints them. An array of Quorate's entries is accepted too,
+ * unless every value could be base64.
  */
 import { endOfString } from '@quorate/proto';
 import { TextFileError } from '@quorate/server/config';
@@ -17,7 +19,10 @@ type Fields = Readonly<Record<string, unknown>>;
 
 /** Counts of the data in another system's export that cannot be imported. */
 export interface SkippedCounts {
-  /** Keys that belong to a lease or a session. The export lacks their remaining time, and without it a lock would be held for ever. */
+  /**
+   * Keys that belong to a lease or a session. The export lacks their remaining time, and without it a lock would be
+   * held for ever.
+   */
   leased: number;
   /** Keys that were imported without Consul's flags. */
   flagged: number;
@@ -114,7 +119,10 @@ function isConsulEntry(fields: Fields): boolean {
   return typeof flags === 'number' || (typeof flags === 'string' && /^\d+$/.test(flags));
 }
 
-/** Whether Consul cannot have written the entry. Consul also imports entries without flags, so their absence proves nothing. */
+/**
+ * Whether Consul cannot have written the entry. Consul also imports entries without flags, so their absence proves
+ * nothing.
+ */
 function isQuorateEntry({ value }: Fields): boolean {
   return typeof value !== 'string' || value.length % 4 !== 0 || /[^A-Za-z\d+/=]/.test(value);
 }
@@ -134,8 +142,9 @@ function splitEntries(value: unknown, location: string): readonly (readonly [Fie
   }
   const unmarked = parts.filter(([fields]) => !isEtcdEntry(fields) && !isConsulEntry(fields));
   const [first] = unmarked;
-  if (first === undefined || (unmarked.length === parts.length && parts.some(([fields]) => isQuorateEntry(fields))))
+  if (first === undefined || (unmarked.length === parts.length && parts.some(([fields]) => isQuorateEntry(fields)))) {
     return parts;
+  }
   const advice = `give it Consul's "flags":0 if it is base64, or write one object a line if it is text (jq -c '.[]')`;
   throw importError(first[1], `does not show how its value is encoded: ${advice}`);
 }
@@ -144,7 +153,8 @@ function splitEntries(value: unknown, location: string): readonly (readonly [Fie
 function entryOf(fields: Fields, location: string, omissions: SkippedCounts): KeyToWrite | undefined {
   const read = (name: string, isBase64: boolean, absent?: string): Buffer =>
     bytesOf(fields[name] ?? absent, name, isBase64, location);
-  // etcd and Consul always write canonical base64. Any other text was decoded by a script, or belongs to an entry with similar fields.
+  // etcd and Consul always write canonical base64. Any other text was decoded by a script, or belongs to an entry with
+  // similar fields.
   const readBase64Field = (name: string, absent?: string): Buffer => {
     const text = read(name, false, absent).toString();
     const bytes = Buffer.from(text, 'base64');

@@ -1,4 +1,6 @@
-/** `quorate put`, `get` and `del`. They use etcd's API, so keys may have any bytes, and the limits of /key do not apply. */
+/**
+ * `quorate put`, `get` and `del`. They use etcd's API, so keys may have any bytes, and the limits of /key do not apply.
+ */
 
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';

@@ -84,10 +84,11 @@ export async function exportKeys(io: CliIo, prefix: string, options: ListOptions
       });
     });
     if (io.outputClosed?.aborted !== true) io.err(`exported ${count} keys\n`);
-    if (selection.revision > 0 && omitted.count > 0)
+    if (selection.revision > 0 && omitted.count > 0) {
       io.err(
         `quorate: warning: left out ${omitted.count} keys whose leases have ended; \`quorate get --prefix\` shows them\n`,
       );
+    }
   });
 }
 
@@ -114,7 +115,8 @@ async function* withExpiry(
       if (time === undefined) return { key, value, ...(sequenceOf({ key, value }) !== 0 && { modRevision }) };
       // Add one second, because the store rounds the remaining TTL down and an imported key must not expire early.
       const seconds = Math.min(time.TTL + 1, time.grantedTTL);
-      // Omit the id of a per-key TTL lease: an import grants every lease id that it finds, and granted leases are limited to a million.
+      // Omit the id of a per-key TTL lease: an import grants every lease id that it finds, and granted leases are
+      // limited to a million.
       if (seconds > 0) return { key, value, ...(!time.ofKey && { lease }), ttlMs: 1000 * seconds };
       omitted.count += 1;
       return [];

@@ -1,6 +1,6 @@
 /**
- * `quorate lock` and `quorate elect`: run a command while this process holds a lock or is the leader of an election. Both commands use the
- * same wait queue as etcdctl.
+ * `quorate lock` and `quorate elect`: run a command while this process holds a lock or is the leader of an election.
+ * Both commands use the same wait queue as etcdctl.
  */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -16,8 +16,8 @@ import { processesOf } from './process-tree.js';
 import { startCommand } from './start-command.js';
 
 /**
- * The signals that would end this process and leave the command running without the lock. Those of a crash, such as SIGSEGV, cannot be
- * handled safely, and runtimes use SIGPROF and SIGPWR themselves.
+ * The signals that would end this process and leave the command running without the lock. Those of a crash, such as
+ * SIGSEGV, cannot be handled safely, and runtimes use SIGPROF and SIGPWR themselves.
  */
 const STOP_SIGNALS = (
   [
@@ -71,8 +71,8 @@ export interface ElectOptions extends LockFlags {
 }
 
 /**
- * Campaigns in the election, and returns the exit code of the command that runs while this process leads. With the `listen` option, instead
- * prints each new leader until the program is stopped.
+ * Campaigns in the election, and returns the exit code of the command that runs while this process leads. With the
+ * `listen` option, instead prints each new leader until the program is stopped.
  */
 export async function elect(
   io: CliIo,
@@ -112,8 +112,8 @@ export async function elect(
 }
 
 /**
- * Runs the command while the lock is held, or waits for a signal if no command is given. If the lock is lost, terminates the command and
- * its descendants and waits for them to exit.
+ * Runs the command while the lock is held, or waits for a signal if no command is given. If the lock is lost,
+ * terminates the command and its descendants and waits for them to exit.
  */
 async function runWhileLocked(
   io: CliIo,
@@ -132,7 +132,8 @@ async function runWhileLocked(
     if (signal.aborted && !stopping.aborted) throw new CliFailure(EXIT.failed, 'the lock was lost');
     return EXIT.ok;
   }
-  // This environment variable identifies the command's processes. Its name is random, so that a nested `quorate lock` cannot overwrite it.
+  // This environment variable identifies the command's processes. Its name is random, so that a nested `quorate lock`
+  // cannot overwrite it.
   const marker = `_QUORATE_COMMAND_${randomBytes(12).toString('hex')}`;
   const env = { ...io.env, [marker]: '1', QUORATE_LOCK_KEY: key, QUORATE_LOCK_REVISION: String(revision) };
   const child = startOrThrow(program, words, env);
@@ -141,8 +142,8 @@ async function runWhileLocked(
     child.once('exit', (exitCode, exitSignal) => resolve([exitCode, exitSignal]));
   });
   const processes = processesOf(child, marker);
-  // Kill the command in an exit handler, so that it cannot outlive this process. A second signal, such as another Ctrl-C, makes this
-  // process exit immediately.
+  // Kill the command in an exit handler, so that it cannot outlive this process. A second signal, such as another
+  // Ctrl-C, makes this process exit immediately.
   const kill = (): void => processes.kill();
   process.once('exit', kill);
   let mayStillRun = false;
@@ -166,7 +167,10 @@ async function runWhileLocked(
   return code ?? 128 + (name === null ? 0 : constants.signals[name]);
 }
 
-/** Starts the command. spawn() throws some errors instead of emitting them, for example for a script that Windows cannot run directly. */
+/**
+ * Starts the command. spawn() throws some errors instead of emitting them, for example for a script that Windows cannot
+ * run directly.
+ */
 function startOrThrow(...given: Parameters<typeof startCommand>): ReturnType<typeof startCommand> {
   try {
     return startCommand(...given);

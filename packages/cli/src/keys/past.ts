@@ -22,8 +22,8 @@ export function floorToSecond(dateMs: number): number {
 }
 
 /**
- * Resolves `--revision` or `--at` to a revision; undefined if neither is given. For `--at`, prints the parsed time and its revision on
- * standard error.
+ * Resolves `--revision` or `--at` to a revision; undefined if neither is given. For `--at`, prints the parsed time and
+ * its revision on standard error.
  */
 export async function resolveRevision(
   context: CommandContext,

@@ -1,9 +1,10 @@
 /**
  * Finds and terminates the processes of a command that runs under a lock.
  *
- * Putting the command in its own process group would be simpler, but Node.js can create a group only by starting a new session. That would
- * detach the command from its terminal, and break password prompts, Ctrl-C and Ctrl-Z. Instead, this module finds the command's
- * descendants by their parent process ids. It recognizes orphaned descendants by an environment variable that they inherited.
+ * Putting the command in its own process group would be simpler, but Node.js can create a group only by starting a new
+ * session. That would detach the command from its terminal, and break password prompts, Ctrl-C and Ctrl-Z. Instead,
+ * this module finds the command's descendants by their parent process ids. It recognizes orphaned descendants by an
+ * environment variable that they inherited.
  */
 import { type ChildProcess, spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -30,7 +31,10 @@ export interface CommandProcesses {
   kill(): void;
 }
 
-/** `marker` names an environment variable that is set only for `child`. The child's descendants can be recognized by inheriting it. */
+/**
+ * `marker` names an environment variable that is set only for `child`. The child's descendants can be recognized by
+ * inheriting it.
+ */
 export function processesOf(child: ChildProcess, marker: string): CommandProcesses {
   if (operatingSystem().hasSignals) return new SignalledProcesses(child, marker);
   return { end: () => Promise.resolve(killTree(child)), kill: () => void killTree(child) };
@@ -60,13 +64,17 @@ class SignalledProcesses implements CommandProcesses {
     this.#marker = marker;
   }
 
-  /** Sends SIGTERM to the processes, and SIGKILL to any that outlast the grace period. Resolves when no process is left. */
+  /**
+   * Sends SIGTERM to the processes, and SIGKILL to any that outlast the grace period. Resolves when no process is left.
+   */
   async end(): Promise<boolean> {
     const found = this.#findPids();
-    // Send SIGTERM only once. A process may react by starting cleanup commands, and a second SIGTERM would interrupt those.
+    // Send SIGTERM only once. A process may react by starting cleanup commands, and a second SIGTERM would interrupt
+    // those.
     sendSignal(found, 'SIGTERM');
     const killAtMs = performance.now() + GRACE_MS;
-    // Wait until two consecutive scans find no process. A single scan can miss a process that is in the middle of fork or exec.
+    // Wait until two consecutive scans find no process. A single scan can miss a process that is in the middle of fork
+    // or exec.
     for (let emptyScans = found.length === 0 ? 1 : 0; emptyScans < 2; ) {
       await sleep(POLL_MS);
       const left = this.#findPids();
@@ -81,8 +89,8 @@ class SignalledProcesses implements CommandProcesses {
   }
 
   /**
-   * Returns the process ids of the command and its descendants. The command comes first, so that it is signalled before its children.
-   * Otherwise a shell script could see its child die and go on to its next step.
+   * Returns the process ids of the command and its descendants. The command comes first, so that it is signalled before
+   * its children. Otherwise a shell script could see its child die and go on to its next step.
    */
   #findPids(): readonly number[] {
     const { psEnvironmentOption } = operatingSystem();
@@ -122,7 +130,8 @@ function listFromProc(): readonly ListedProcess[] {
   return names.flatMap((name) => {
     const read = (file: string): string => tryOrUndefined(() => readFileSync(`/proc/${name}/${file}`, 'latin1')) ?? '';
     const stat = /^\d+$/.test(name) ? read('stat') : '';
-    // Skip past the program's name in /proc/PID/stat. The name is in parentheses and may contain any character, so search for the last `)`.
+    // Skip past the program's name in /proc/PID/stat. The name is in parentheses and may contain any character, so
+    // search for the last `)`.
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
     if (stat === '' || fields[0] === 'Z') return [];
     return {

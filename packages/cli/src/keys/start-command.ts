@@ -1,8 +1,9 @@
 /**
- * Starts the command of `quorate lock`. On Windows, npm and the programs in node_modules/.bin are batch files, which need cmd.exe.
+ * Starts the command of `quorate lock`. On Windows, npm and the programs in node_modules/.bin are batch files, which
+ * need cmd.exe.
  *
- * cmd.exe parses the arguments again wherever a batch file passes them on. Escaping with `^` survives only one parse, so this module
- * keeps every special character inside quotes instead.
+ * cmd.exe parses the arguments again wherever a batch file passes them on. Escaping with `^` survives only one parse,
+ * so this module keeps every special character inside quotes instead.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -24,7 +25,10 @@ export function startCommand(program: string, words: readonly string[], env: Cli
   });
 }
 
-/** Returns the full path of a program that comes with Windows. A bare name would first be looked up in the working directory. */
+/**
+ * Returns the full path of a program that comes with Windows. A bare name would first be looked up in the working
+ * directory.
+ */
 export function windowsProgram(name: string): string {
   return path.join(process.env['SystemRoot'] ?? 'C:\\Windows', 'System32', `${name}.exe`);
 }

@@ -1,4 +1,7 @@
-/** Defines the options and help text for the commands in listing.ts, import.ts, removal.ts, lock-commands.ts and transaction.ts. */
+/**
+ * Defines the options and help text for the commands in listing.ts, import.ts, removal.ts, lock-commands.ts and
+ * transaction.ts.
+ */
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { CliIo } from '../common/io.js';
 import { addExamples, type ClientFlags, clientCommand, parseDuration } from '../connection/client-command.js';

@@ -24,8 +24,9 @@ export function conditionOf(text: string): Condition {
     throw new CliFailure(EXIT.usage, `"${printable(text)}" is not a condition, such as "key = value" or "absent key"`);
   }
   if (target === undefined) return when.value(key, comparison, operand);
-  if (!/^\d+$/.test(operand))
+  if (!/^\d+$/.test(operand)) {
     throw new CliFailure(EXIT.usage, `"${printable(text)}" does not compare with a whole number`);
+  }
   const number = Number(operand);
   if (target === 'version') return when.version(key, comparison, number);
   return target === 'created'

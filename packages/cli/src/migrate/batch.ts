@@ -1,9 +1,9 @@
 /**
  * Groups changes into transactions that have no duplicate keys and fit etcd's default operation and size limits.
  *
- * All changes in a transaction get the same revision. This matters for locks and elections: the key with the lowest revision wins, so a
- * tie would produce two winners. Lock and election keys always have leases. Two leased keys therefore share a transaction only if they had
- * the same revision in the source.
+ * All changes in a transaction get the same revision. This matters for locks and elections: the key with the lowest
+ * revision wins, so a tie would produce two winners. Lock and election keys always have leases. Two leased keys
+ * therefore share a transaction only if they had the same revision in the source.
  */
 import { ClientError, type Operation } from '@quorate/client';
 import { printable, TransactionPacker } from '@quorate/server/common';
@@ -11,11 +11,14 @@ import { MigrationFailure } from './failure.js';
 import type { MigrationTarget } from './target.js';
 
 /**
- * Maximum number of operations in a batch. This stays below etcd's default limit of 128 per transaction, because each transaction also
- * writes the migration's progress marker (target.ts).
+ * Maximum number of operations in a batch. This stays below etcd's default limit of 128 per transaction, because each
+ * transaction also writes the migration's progress marker (target.ts).
  */
 const OPERATIONS_MAX = 120;
-/** Maximum size of a batch, below etcd's default limit of 1.5 MiB. A change that exceeds this size gets its own transaction. */
+/**
+ * Maximum size of a batch, below etcd's default limit of 1.5 MiB. A change that exceeds this size gets its own
+ * transaction.
+ */
 const BYTES_MAX = 1024 * 1024;
 /** Bytes reserved in each request for the progress marker and its condition. */
 const MARKER_BYTES_MAX = 1024;
@@ -28,8 +31,8 @@ export interface CopiedChange {
   /** The revision of this change in the source cluster. */
   readonly revision: number;
   /**
-   * Whether the order of this change relative to other revisions must be preserved. True for puts of leased keys. Two such changes share a
-   * batch only if they have the same source revision.
+   * Whether the order of this change relative to other revisions must be preserved. True for puts of leased keys. Two
+   * such changes share a batch only if they have the same source revision.
    */
   readonly isOrdered: boolean;
 }
@@ -65,8 +68,9 @@ export class CopyBatch {
     const name = key.toString('latin1');
     const needsOwnRevision = (isOrdered || this.#isOrdered) && revision !== this.#lastRevision;
     const needsOwnRequest = operation.requestPut !== undefined && bytes > REQUEST_BYTES_MAX - MARKER_BYTES_MAX;
-    if (!this.isEmpty && (needsOwnRequest || !this.#packer.fits(change) || needsOwnRevision || this.#keys.has(name)))
+    if (!this.isEmpty && (needsOwnRequest || !this.#packer.fits(change) || needsOwnRevision || this.#keys.has(name))) {
       await this.flush();
+    }
     if (needsOwnRequest && operation.requestPut !== undefined) {
       await this.#target.applyLargePut(operation.requestPut).catch((error: unknown) => {
         throw isTooLarge(error) ? tooLargeError(key, bytes, error) : error;

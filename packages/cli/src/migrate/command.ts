@@ -42,8 +42,8 @@ const STEPS: Readonly<Record<MigrationProgress['phase'], ProgressStep>> = {
   verify: { label: 'comparing source and target' },
 };
 /**
- * Number of HTTP failures, while gRPC works, after which the target is assumed to have no HTTP API. Fewer could be caused by a restart
- * between the two requests.
+ * Number of HTTP failures, while gRPC works, after which the target is assumed to have no HTTP API. Fewer could be
+ * caused by a restart between the two requests.
  */
 const HTTP_FAILURES_MAX = 3;
 /** HTTP statuses with which the target refuses to raise its revision for lack of permission. */
@@ -72,8 +72,9 @@ export async function migrate(io: CliIo, options: MigrateOptions): Promise<void>
       const obstacle = await raise(above);
       if (obstacle === undefined) return true;
       const problem = `the target's revision cannot be raised above the source's (${obstacle})`;
-      if (!allowLowerRevisions)
+      if (!allowLowerRevisions) {
         throw new MigrationFailure(`${problem}: --allow-lower-revisions copies anyway; then ${RESTART_CLIENTS_ADVICE}`);
+      }
       io.err(`${problem}: ${RESTART_CLIENTS_ADVICE}\n`);
       return false;
     };
@@ -100,7 +101,10 @@ export async function migrate(io: CliIo, options: MigrateOptions): Promise<void>
   }
 }
 
-/** A watch reports no change of users and roles, so they are copied again at the cut-over. The first copy makes a wrong login fail early. */
+/**
+ * A watch reports no change of users and roles, so they are copied again at the cut-over. The first copy makes a wrong
+ * login fail early.
+ */
 function userCopyHooks(
   io: CliIo,
   source: Client,
@@ -142,11 +146,15 @@ async function migrateUsers(io: CliIo, source: Client, target: Client, file: str
     const names = withoutPassword.map((name) => printable(name)).join(', ');
     io.err(`users without a password need QUORATE_TLS_CLIENT_CERT_AUTH at the target: ${names}\n`);
   }
-  if (isEnabled)
+  if (isEnabled) {
     io.err('the source has authentication enabled: run `quorate auth enable` at the target after the cut-over\n');
+  }
 }
 
-/** Returns a function that raises the target's revision. The function resolves with the reason why it cannot, or with undefined. */
+/**
+ * Returns a function that raises the target's revision. The function resolves with the reason why it cannot, or with
+ * undefined.
+ */
 function createRevisionRaiser(
   target: Client,
   connection: ConnectionSettings,
@@ -182,8 +190,9 @@ function createRevisionRaiser(
     });
     if (response === undefined) return 'it has no HTTP API';
     if (response instanceof CliFailure) return response.message;
-    if (DENIED_STATUSES.has(response.status))
+    if (DENIED_STATUSES.has(response.status)) {
       return `${errorTextOf(response)}; it needs a --to-user who has the role root`;
+    }
     if (response.status !== 200) return errorTextOf(response);
     // A proxy may send HTTP and gRPC to different servers.
     const { revision } = await withRetries(() => target.kv.range({ key: PROGRESS_MARKER_KEY, countOnly: true }));

@@ -1,8 +1,8 @@
 /**
  * Computes which keys must be deleted or written to turn the target into a copy of the source.
  *
- * The oldest leased key under a prefix wins a lock or election, so the target must create leased keys in the same order as the source did.
- * Two things can break that order:
+ * The oldest leased key under a prefix wins a lock or election, so the target must create leased keys in the same order
+ * as the source did. Two things can break that order:
  * - The target has lost a lease, and with it the lease's keys.
  * - The source has deleted and recreated a key.
  *
@@ -31,9 +31,9 @@ export class TargetDifference {
   readonly #unleasedKeys: SourceKey[] = [];
 
   /**
-   * `target` holds the target cluster's keys by name. An earlier run has already copied the source's changes up to `copiedRevision`.
-   * `isRaised` means that the target's revision was raised above the source's; the keys to which an earlier run gave a lower revision are
-   * then written again.
+   * `target` holds the target cluster's keys by name. An earlier run has already copied the source's changes up to
+   * `copiedRevision`. `isRaised` means that the target's revision was raised above the source's; the keys to which an
+   * earlier run gave a lower revision are then written again.
    */
   constructor(target: Map<string, TargetKey>, copiedRevision: number, isRaised: boolean) {
     this.#isRaised = isRaised;
@@ -53,8 +53,8 @@ export class TargetDifference {
   }
 
   /**
-   * Returns the difference. Call this after adding all source keys. Leased keys are sorted by creation revision, and the other keys by
-   * modification revision.
+   * Returns the difference. Call this after adding all source keys. Leased keys are sorted by creation revision, and
+   * the other keys by modification revision.
    */
   finish(): { readonly deleted: Iterable<string>; readonly leased: SourceKey[]; readonly others: SourceKey[] } {
     const leased: SourceKey[] = [];
@@ -64,8 +64,8 @@ export class TargetDifference {
       const found = this.#target.get(key.name);
       isInOrder &&= found !== undefined && isCreatedInOrder(key, found, last);
       if (!isInOrder || found === undefined) {
-        // This key is missing from the target cluster or out of order, so it must be recreated. Leave it in the #target map: the caller
-        // first deletes all keys left in that map from the target cluster.
+        // This key is missing from the target cluster or out of order, so it must be recreated. Leave it in the #target
+        // map: the caller first deletes all keys left in that map from the target cluster.
         leased.push(key);
         continue;
       }
@@ -84,8 +84,9 @@ export class TargetDifference {
 }
 
 /**
- * Whether `key` is in the right order in the target, that is, created after the preceding leased key. `last` holds the preceding key's
- * creation revision in each cluster. The two keys may share a creation revision in the target only if they also share one in the source.
+ * Whether `key` is in the right order in the target, that is, created after the preceding leased key. `last` holds the
+ * preceding key's creation revision in each cluster. The two keys may share a creation revision in the target only if
+ * they also share one in the source.
  */
 function isCreatedInOrder(
   key: SourceKey,

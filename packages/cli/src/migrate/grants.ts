@@ -1,10 +1,13 @@
-/** Lists what a cluster's users and roles allow, so that a migration can find what the target allows and the source no longer does. */
+/**
+ * Lists what a cluster's users and roles allow, so that a migration can find what the target allows and the source no
+ * longer does.
+ */
 import type { Client } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
 
 /**
- * Maps the description of each user, role, permission and role assignment to the call that removes it. An entry comes after the user or
- * role that it refers to.
+ * Maps the description of each user, role, permission and role assignment to the call that removes it. An entry comes
+ * after the user or role that it refers to.
  */
 export type Grants = ReadonlyMap<string, () => Promise<unknown>>;
 
@@ -30,7 +33,9 @@ export async function grantsOf(client: Client): Promise<Grants> {
   return grants;
 }
 
-/** Revokes the target's grants that the source no longer has, except the `preexisting` ones from before the migration. */
+/**
+ * Revokes the target's grants that the source no longer has, except the `preexisting` ones from before the migration.
+ */
 export async function revokeOutdated(source: Client, target: Client, preexisting: Grants): Promise<void> {
   const wanted = await grantsOf(source);
   for (const [grant, remove] of [...(await grantsOf(target))].toReversed()) {

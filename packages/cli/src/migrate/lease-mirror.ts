@@ -1,11 +1,15 @@
 /**
  * Mirrors the source's leases to the target, preserving their ids.
  *
- * A mirrored lease starts with a full TTL and is renewed as needed, so it never expires before the original. It may expire later:
- * - If the original is renewed after the copy, the mirror can outlive it by one polling interval. TTL rounding adds up to a second.
- * - If the original is never renewed again, the mirror outlives it by the time that the original had already used up when it was copied.
+ * A mirrored lease starts with a full TTL and is renewed as needed, so it never expires before the original. It may
+ * expire later:
+ * - If the original is renewed after the copy, the mirror can outlive it by one polling interval. TTL rounding adds up
+ *   to a second.
+ * - If the original is never renewed again, the mirror outlives it by the time that the original had already used up
+ *   when it was copied.
  *
- * When a lease expires in the source, the migration replays the deletion of its keys. The target's lease is left to expire.
+ * When a lease expires in the source, the migration replays the deletion of its keys. The target's lease is left to
+ * expire.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { type Client, ClientError } from '@quorate/client';
@@ -41,8 +45,8 @@ export class LeaseMirror {
   }
 
   /**
-   * Returns whether the target has lost a lease since the last call, and clears that flag. After a loss, the caller must compare the
-   * source's and the target's keys again.
+   * Returns whether the target has lost a lease since the last call, and clears that flag. After a loss, the caller
+   * must compare the source's and the target's keys again.
    */
   takeLostLeaseFlag(): boolean {
     const hasLost = this.#hasLostLease;
@@ -51,8 +55,8 @@ export class LeaseMirror {
   }
 
   /**
-   * Returns the lease id that a copied key gets in the target. Returns 0 (no lease) if the lease has expired in the source. The source is
-   * then about to delete the key anyway.
+   * Returns the lease id that a copied key gets in the target. Returns 0 (no lease) if the lease has expired in the
+   * source. The source is then about to delete the key anyway.
    */
   async leaseFor(id: bigint): Promise<bigint> {
     if (id === 0n || this.#leases.has(id)) return id;
@@ -60,8 +64,8 @@ export class LeaseMirror {
   }
 
   /**
-   * Returns a map from each leased key in the source (as a latin1 string) to its lease id. This takes one query per lease. A single
-   * keys-only range would not do, because etcd 3.7 and later omit the leases from its response.
+   * Returns a map from each leased key in the source (as a latin1 string) to its lease id. This takes one query per
+   * lease. A single keys-only range would not do, because etcd 3.7 and later omit the leases from its response.
    */
   async leasesByKey(): Promise<ReadonlyMap<string, bigint>> {
     const ids = await withRetries(() => this.#source.leases.list());
@@ -81,8 +85,8 @@ export class LeaseMirror {
   }
 
   /**
-   * Copies the source's new leases to the target, including leases without keys. Also checks each known lease whose polling interval has
-   * passed, or every one with `isFinal`, and repeats its renewals in the target.
+   * Copies the source's new leases to the target, including leases without keys. Also checks each known lease whose
+   * polling interval has passed, or every one with `isFinal`, and repeats its renewals in the target.
    */
   async poll(isFinal: boolean = false): Promise<void> {
     const ids = await withRetries(() => this.#source.leases.list());
@@ -96,8 +100,8 @@ export class LeaseMirror {
   }
 
   /**
-   * Polls the leases while `work` runs, so that none expires in the target during a long step. Then checks every lease once more, because
-   * no later poll would copy the source's latest renewals.
+   * Polls the leases while `work` runs, so that none expires in the target during a long step. Then checks every lease
+   * once more, because no later poll would copy the source's latest renewals.
    */
   async pollDuring<T>(work: Promise<T>): Promise<T> {
     const ended = Promise.allSettled([work]).then(() => true);
@@ -131,8 +135,8 @@ export class LeaseMirror {
     } catch (error) {
       if (!(error instanceof ClientError) || error.etcdName !== 'LeaseExists') throw error;
     }
-    // The lease already exists in the target, so renew it instead. Either an earlier migration run created the lease, or this run did and
-    // the response was lost.
+    // The lease already exists in the target, so renew it instead. Either an earlier migration run created the lease,
+    // or this run did and the response was lost.
     const ttlSeconds = await withRetries(() => this.#target.leases.keepAliveOnce(id));
     return ttlSeconds > 0 ? { ttlSeconds, renewedMs } : this.#grant(id, ttl);
   }

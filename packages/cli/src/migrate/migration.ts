@@ -1,20 +1,23 @@
 /**
  * Copies the keys of a live source cluster to a target cluster, then replicates changes until the cut-over.
  *
- * 1. Copy the keys at a fixed revision. List the keys first, then fetch the values in batches, so that the source never has to sort or
- * buffer the full result. Leased keys are written first, in creation order and in separate revisions (batch.ts), to preserve lock and
- * election queues. Keys without a lease follow in modification order, many per transaction.
+ * 1. Copy the keys at a fixed revision. List the keys first, then fetch the values in batches, so that the source never
+ *    has to sort or
+ * buffer the full result. Leased keys are written first, in creation order and in separate revisions (batch.ts), to
+ * preserve lock and election queues. Keys without a lease follow in modification order, many per transaction.
  *
  * 2. Watch the source and replay all later changes, revision by revision.
  *
- * 3. Cut over once clients have stopped writing to the source: apply the remaining changes, then compare the two clusters.
+ * 3. Cut over once clients have stopped writing to the source: apply the remaining changes, then compare the two
+ *    clusters.
  *
- * The target's revision stays above that of every key that it receives, so no key gets a revision that an older value had at the source.
- * Otherwise a client's compare-and-set with that old revision would succeed.
+ * The target's revision stays above that of every key that it receives, so no key gets a revision that an older value
+ * had at the source. Otherwise a client's compare-and-set with that old revision would succeed.
  *
- * A failed migration can always be restarted. A progress marker (target.ts) records the last fully copied revision. A restart skips keys
- * that are already in the target and unchanged since that revision, and deletes keys that exist only in the target. The migration also
- * resynchronizes this way if the source compacts unread revisions or the target loses a lease.
+ * A failed migration can always be restarted. A progress marker (target.ts) records the last fully copied revision. A
+ * restart skips keys that are already in the target and unchanged since that revision, and deletes keys that exist only
+ * in the target. The migration also resynchronizes this way if the source compacts unread revisions or the target loses
+ * a lease.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { withIdleTimeout } from '@quorate/api/common';
@@ -43,7 +46,8 @@ export interface MigrationOptions {
   readonly source: Client;
   readonly target: Client;
   /**
-   * Allows migrating into a non-empty target. The migration then deletes the keys that exist only in the target, up to a limit:
+   * Allows migrating into a non-empty target. The migration then deletes the keys that exist only in the target, up to
+   * a limit:
    * - a number: at most this many keys;
    * - `true`: at most as many keys as the source has.
    *
@@ -54,7 +58,10 @@ export interface MigrationOptions {
   readonly onReplace?: (replacement: TargetReplacement) => void;
   /** Called when the target has passed all checks, before anything is written to it. */
   readonly onAccepted?: () => Promise<void>;
-  /** Called at the cut-over, each time that the keys are found equal. If it rejects, another run continues the migration. */
+  /**
+   * Called at the cut-over, each time that the keys are found equal. If it rejects, another run continues the
+   * migration.
+   */
   readonly onVerified?: () => Promise<void>;
   /** Whether to cut over as soon as the target has caught up, without waiting for the `cutOver` signal. */
   readonly untilSynced: boolean;
@@ -64,9 +71,10 @@ export interface MigrationOptions {
   readonly keysPerSecond: number;
   readonly onProgress: (progress: MigrationProgress) => void;
   /**
-   * Raises the target's revision to more than `above`, and marks all earlier history as compacted. This protects clients that move from the
-   * source to the target. If such a client resumes a watch at a source revision, it gets a compaction error instead of silently missing
-   * changes. If the target cannot do this, it rejects to end the migration, or resolves with false to go on with lower revisions.
+   * Raises the target's revision to more than `above`, and marks all earlier history as compacted. This protects
+   * clients that move from the source to the target. If such a client resumes a watch at a source revision, it gets a
+   * compaction error instead of silently missing changes. If the target cannot do this, it rejects to end the
+   * migration, or resolves with false to go on with lower revisions.
    */
   readonly raiseRevision?: (above: number) => Promise<boolean>;
 }
@@ -82,15 +90,18 @@ export interface MigrationResult extends StoreDigest {
 const VALUES_PER_REQUEST = 100;
 const POLL_INTERVAL_MS = 500;
 /**
- * Number of revisions by which the target must be ahead of the source's last known revision. The margin is needed because clients may have
- * seen slightly newer source revisions than the migration has.
+ * Number of revisions by which the target must be ahead of the source's last known revision. The margin is needed
+ * because clients may have seen slightly newer source revisions than the migration has.
  */
 const REVISION_MARGIN = 1_000;
-/** Extra revisions added whenever the target's revision is raised during the copy, so that a busy source needs few raises. */
+/**
+ * Extra revisions added whenever the target's revision is raised during the copy, so that a busy source needs few
+ * raises.
+ */
 const REVISION_HEADROOM = 100_000;
 /**
- * The migration gives up after this many consecutive restarts without progress. It restarts when the source compacts unread revisions or
- * the target loses a lease.
+ * The migration gives up after this many consecutive restarts without progress. It restarts when the source compacts
+ * unread revisions or the target loses a lease.
  */
 const RESTARTS_MAX = 20;
 
@@ -112,7 +123,9 @@ export class Migration {
     this.#mustCompare = target.hadKeys;
   }
 
-  /** Resolves once the target is verified to match the source. Safe to retry after a MigrationFailure or ClientError. */
+  /**
+   * Resolves once the target is verified to match the source. Safe to retry after a MigrationFailure or ClientError.
+   */
   static async run(options: MigrationOptions): Promise<MigrationResult> {
     const [from, to] = await Promise.all([options.source.maintenance.status(), options.target.maintenance.status()]);
     if (from.clusterId === to.clusterId) throw new MigrationFailure('source and target are the same cluster');
@@ -149,8 +162,8 @@ export class Migration {
       } catch (error) {
         if (!(error instanceof ClientError) || !needsResync(error)) throw error;
       }
-      // This point is reached if the source compacted revisions that were not copied yet, or if the target lost a lease. Start over by
-      // comparing the two clusters.
+      // This point is reached if the source compacted revisions that were not copied yet, or if the target lost a
+      // lease. Start over by comparing the two clusters.
       restarts = this.#target.revision > before ? 0 : restarts + 1;
       if (restarts > RESTARTS_MAX) {
         throw new MigrationFailure(
@@ -182,8 +195,8 @@ export class Migration {
     }
     for (const part of chunkKeys(others)) {
       await this.#copyPart(batch, (await this.#fetchValues(part, revision)).toSorted(byRevisionAndJobOrder));
-      // Mark the copy as complete only up to the revision before this group's last one. The next group (`part`) may hold more keys of that
-      // last revision.
+      // Mark the copy as complete only up to the revision before this group's last one. The next group (`part`) may
+      // hold more keys of that last revision.
       batch.complete((part.at(-1)?.modRevision ?? 1) - 1);
       await batch.flush();
       await this.#reportAndThrottle(progress, part.length);
@@ -219,8 +232,9 @@ export class Migration {
     if (this.#mustCompare) {
       for await (const keyValue of target.kv.scan({ keysOnly: true })) {
         const { createRevision, modRevision, lease } = keyValue;
-        if (!isProgressMarker(keyValue))
+        if (!isProgressMarker(keyValue)) {
           there.set(keyValue.key.toString('latin1'), { createRevision, modRevision, lease });
+        }
       }
     }
     const leases = await this.#leases.leasesByKey();
@@ -271,8 +285,8 @@ export class Migration {
   }
 
   /**
-   * Replays the source's changes until the cut-over, then resolves with the source's revision. Resolves with undefined if the target has
-   * lost a lease, in which case the keys must be compared again.
+   * Replays the source's changes until the cut-over, then resolves with the source's revision. Resolves with undefined
+   * if the target has lost a lease, in which case the keys must be compared again.
    */
   async #follow(): Promise<number | undefined> {
     const { source, cutOver, untilSynced } = this.#options;
@@ -281,7 +295,8 @@ export class Migration {
     const batches = watch.batches();
     const batch = new CopyBatch(this.#target);
     let next = batches.next();
-    // Avoid an unhandled rejection. If this method returns early, the pending read rejects later, when the watch is aborted.
+    // Avoid an unhandled rejection. If this method returns early, the pending read rejects later, when the watch is
+    // aborted.
     next.catch(() => undefined);
     try {
       for (;;) {
@@ -384,7 +399,10 @@ export class Migration {
   }
 }
 
-/** Raises the target's revision well above `revision`. Resolves with the revision that it exceeds, or Infinity if it cannot be raised. */
+/**
+ * Raises the target's revision well above `revision`. Resolves with the revision that it exceeds, or Infinity if it
+ * cannot be raised.
+ */
 async function raiseTargetRevision({ raiseRevision }: MigrationOptions, revision: number): Promise<number> {
   const above = revision + REVISION_HEADROOM;
   return (await raiseRevision?.(above)) === true ? above : Infinity;
@@ -398,16 +416,16 @@ interface CopyProgress {
 }
 
 /**
- * Orders by revision, then by a queue job's position in its group. One revision's changes may be split over several transactions, which
- * must keep the job order.
+ * Orders by revision, then by a queue job's position in its group. One revision's changes may be split over several
+ * transactions, which must keep the job order.
  */
 function byRevisionAndJobOrder(one: KeyValue, other: KeyValue): number {
   return one.modRevision - other.modRevision || sequenceOf(one) - sequenceOf(other);
 }
 
 /**
- * Splits the keys into chunks. A queue group's keys of one revision stay in one chunk, because they can only be ordered by their values,
- * which are fetched per chunk.
+ * Splits the keys into chunks. A queue group's keys of one revision stay in one chunk, because they can only be ordered
+ * by their values, which are fetched per chunk.
  */
 function* chunkKeys(listed: readonly SourceKey[]): Generator<readonly SourceKey[], void, undefined> {
   let part: SourceKey[] = [];
@@ -426,7 +444,10 @@ function needsResync({ etcdName }: ClientError): boolean {
   return etcdName === 'Compacted' || etcdName === 'LeaseNotFound';
 }
 
-/** Leaves out the keys that one revision creates and deletes, as each message of a channel does. Each would cost a write. */
+/**
+ * Leaves out the keys that one revision creates and deletes, as each message of a channel does. Each would cost a
+ * write.
+ */
 function lastingEvents(events: readonly WatchEvent[]): readonly WatchEvent[] {
   const lasting = new Set(events);
   const created = new Map<string, WatchEvent>();

@@ -1,4 +1,7 @@
-/** Counts the keys that a migration would delete from the target, as a safeguard against swapping source and target by mistake. */
+/**
+ * Counts the keys that a migration would delete from the target, as a safeguard against swapping source and target by
+ * mistake.
+ */
 import type { Client } from '@quorate/client';
 import { MigrationFailure } from './failure.js';
 
@@ -10,8 +13,8 @@ export interface TargetReplacement {
 }
 
 /**
- * Rejects with a MigrationFailure if the source is empty, or if the migration would delete more than `deletedMax` keys from the target.
- * `deletedMax` defaults to the number of keys in the source.
+ * Rejects with a MigrationFailure if the source is empty, or if the migration would delete more than `deletedMax` keys
+ * from the target. `deletedMax` defaults to the number of keys in the source.
  */
 export async function checkReplacement(
   source: Client,
@@ -33,7 +36,9 @@ export async function checkReplacement(
   return replacement;
 }
 
-/** Counts the keys that exist only in the target. Scans both clusters in key order and walks the two lists side by side. */
+/**
+ * Counts the keys that exist only in the target. Scans both clusters in key order and walks the two lists side by side.
+ */
 async function compare(source: Client, target: Client): Promise<TargetReplacement> {
   const there = source.kv.scan({ keysOnly: true });
   let [sourceKeys, targetKeys, deleted] = [0, 0, 0];

@@ -1,7 +1,8 @@
 /**
- * Writes to the target cluster of a migration. Each transaction also updates a progress marker, and succeeds only if nothing else has
- * changed the marker since the previous transaction. This keeps a retried or delayed transaction from being applied twice or out of order,
- * and keeps two migrations from interleaving. The marker also tells the next run where to continue.
+ * Writes to the target cluster of a migration. Each transaction also updates a progress marker, and succeeds only if
+ * nothing else has changed the marker since the previous transaction. This keeps a retried or delayed transaction from
+ * being applied twice or out of order, and keeps two migrations from interleaving. The marker also tells the next run
+ * where to continue.
  */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -26,8 +27,8 @@ export class MigrationTarget {
   readonly client: Client;
   readonly sourceClusterId: string;
   /**
-   * Whether the target already had keys when this run started. The keys may be the target's own data or copies from an earlier run. In both
-   * cases they must be compared with the source.
+   * Whether the target already had keys when this run started. The keys may be the target's own data or copies from an
+   * earlier run. In both cases they must be compared with the source.
    */
   readonly hadKeys: boolean;
   #revision: number;
@@ -43,7 +44,10 @@ export class MigrationTarget {
     this.#markerRevision = markerRevision;
   }
 
-  /** Opens the target cluster. If the target already has its own keys, calls `mayReplace`, which can throw to abort the migration. */
+  /**
+   * Opens the target cluster. If the target already has its own keys, calls `mayReplace`, which can throw to abort the
+   * migration.
+   */
   static async open(
     client: Client,
     sourceCluster: bigint,
@@ -77,12 +81,12 @@ export class MigrationTarget {
   }
 
   /**
-   * Applies up to 120 operations on distinct keys in one transaction. The same transaction updates the progress marker, to record that the
-   * source has been copied up to `revision`.
+   * Applies up to 120 operations on distinct keys in one transaction. The same transaction updates the progress marker,
+   * to record that the source has been copied up to `revision`.
    */
   async apply(operations: readonly Operation[], revision: number): Promise<void> {
-    // Give each transaction a different progress marker. A retry can then tell whether the stored marker comes from its own earlier attempt
-    // or from another writer.
+    // Give each transaction a different progress marker. A retry can then tell whether the stored marker comes from its
+    // own earlier attempt or from another writer.
     this.#txnCount += 1;
     const text = JSON.stringify({
       sourceClusterId: this.sourceClusterId,
@@ -112,11 +116,11 @@ export class MigrationTarget {
   }
 
   /**
-   * Writes a value that is too large to share a transaction with the progress marker. The marker is updated before and after the write, to
-   * detect a concurrent migration.
+   * Writes a value that is too large to share a transaction with the progress marker. The marker is updated before and
+   * after the write, to detect a concurrent migration.
    *
-   * The write itself does not check the marker, so a delayed attempt could overwrite newer data. The final comparison of source and target
-   * would detect such an overwrite.
+   * The write itself does not check the marker, so a delayed attempt could overwrite newer data. The final comparison
+   * of source and target would detect such an overwrite.
    */
   async applyLargePut(put: MessageInit<PutRequest>): Promise<void> {
     await this.apply([], this.#revision);
@@ -130,7 +134,10 @@ export class MigrationTarget {
   }
 }
 
-/** Retries idempotent work after transient errors. Keeps trying for about 30 s or more, long enough for an election or a restart. */
+/**
+ * Retries idempotent work after transient errors. Keeps trying for about 30 s or more, long enough for an election or a
+ * restart.
+ */
 export async function withRetries<T>(
   work: () => Promise<T>,
   isTransient: (error: unknown) => boolean = isTransientError,

@@ -1,6 +1,7 @@
 /**
- * Copies users and roles between clusters. The API does not expose password hashes, so each copied user gets a new password. Users that
- * are known to have no password stay without one. A second run adds whatever is missing and leaves existing passwords unchanged.
+ * Copies users and roles between clusters. The API does not expose password hashes, so each copied user gets a new
+ * password. Users that are known to have no password stay without one. A second run adds whatever is missing and leaves
+ * existing passwords unchanged.
  */
 import { randomBytes } from 'node:crypto';
 import { type Client, ClientError, type Permission } from '@quorate/client';
@@ -21,8 +22,8 @@ export interface CopiedUsers {
 }
 
 /**
- * Copies the users and roles. Each new password is passed to `keep` before the user is added, so the password is known even if the copy
- * then fails.
+ * Copies the users and roles. Each new password is passed to `keep` before the user is added, so the password is known
+ * even if the copy then fails.
  */
 export async function copyUsers(
   source: Client,
@@ -30,8 +31,8 @@ export async function copyUsers(
   keep: (user: string, password: string) => void,
 ): Promise<CopiedUsers> {
   const isEnabled = await isAuthEnabled(source);
-  // On etcd, a trial login shows whether a user has a password. If the source is Quorate, skip these logins: they would reveal nothing and
-  // would trigger login throttling.
+  // On etcd, a trial login shows whether a user has a password. If the source is Quorate, skip these logins: they would
+  // reveal nothing and would trigger login throttling.
   const mayProbe = isEnabled && !(await isQuorate(source));
   const roles = await source.auth.roles();
   for (const role of roles) {
@@ -55,7 +56,10 @@ export async function copyUsers(
   return { roles: roles.length, added, withoutPassword, isEnabled };
 }
 
-/** Whether authentication is enabled. etcd 3.4 has no AuthStatus method, so there the state is inferred from a login attempt. */
+/**
+ * Whether authentication is enabled. etcd 3.4 has no AuthStatus method, so there the state is inferred from a login
+ * attempt.
+ */
 async function isAuthEnabled(source: Client): Promise<boolean> {
   try {
     return (await source.auth.status()).enabled;
@@ -78,8 +82,8 @@ async function isQuorate(source: Client): Promise<boolean> {
 }
 
 /**
- * Tries to log in with an empty password. Returns the error's code, or undefined on success. etcd offers no other way to detect that a user has
- * no password.
+ * Tries to log in with an empty password. Returns the error's code, or undefined on success. etcd offers no other way
+ * to detect that a user has no password.
  */
 async function probeLogin(source: Client, name: string): Promise<RefusalCode | undefined> {
   try {
@@ -93,8 +97,8 @@ async function probeLogin(source: Client, name: string): Promise<RefusalCode | u
 }
 
 async function grant({ auth }: Client, role: string, { access, key, rangeEnd }: Permission): Promise<void> {
-  // etcd 3.4 can store a permission that starts at the empty key and grants nothing. Skip it: the client would read it as starting at the
-  // first key.
+  // etcd 3.4 can store a permission that starts at the empty key and grants nothing. Skip it: the client would read it
+  // as starting at the first key.
   if (key.length === 0) return;
   if (rangeEnd.length === 0) await auth.grantPermission(role, access, { key });
   else if (rangeEnd.equals(END_OF_KEYS)) await auth.grantPermission(role, access, { from: key });

@@ -44,7 +44,10 @@ export class Actions {
     this.#announce = announce;
   }
 
-  /** Run one action at a time. A removal returns a function that waits for the cluster, so that other actions need not wait with it. */
+  /**
+   * Run one action at a time. A removal returns a function that waits for the cluster, so that other actions need not
+   * wait with it.
+   */
   async run(action: PlaygroundAction): Promise<(() => Promise<void>) | void> {
     if ('member' in action) return await this.#memberActions[action.kind](this.#find(action.member));
     switch (action.kind) {
@@ -127,8 +130,9 @@ export class Actions {
   }
 
   #setLinks({ name }: MemberProcess, state: LinkState): void {
-    for (const other of this.#cluster.members)
+    for (const other of this.#cluster.members) {
       if (other.name !== name) this.#cluster.network.set(name, other.name, state);
+    }
   }
 
   async #add(): Promise<void> {

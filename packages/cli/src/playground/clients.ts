@@ -1,6 +1,6 @@
 /**
- * The playground's clients: a writer that counts upwards, and a reader for each member. They use the HTTP API and never retry, so that the
- * page shows each outcome as a client sees it.
+ * The playground's clients: a writer that counts upwards, and a reader for each member. They use the HTTP API and never
+ * retry, so that the page shows each outcome as a client sees it.
  */
 import { type ClientRequest, type ClientResponse, RequestFailure, send } from '@quorate/server/calling';
 import type { PlaygroundClients, ReadConsistency, WriteOutcome } from '@quorate/ui/protocol/playground';
@@ -82,8 +82,8 @@ export class Clients {
   }
 
   /**
-   * Every second write goes to a member that believes it is the leader, so that a leader without a majority accumulates uncommitted
-   * entries. Few writes wait at each member, because the checker's work doubles with each concurrent write.
+   * Every second write goes to a member that believes it is the leader, so that a leader without a majority accumulates
+   * uncommitted entries. Few writes wait at each member, because the checker's work doubles with each concurrent write.
    */
   #nextWriter(): MemberProcess | undefined {
     const count = (this.#roundRobin.write += 1);

@@ -1,4 +1,6 @@
-/** One cluster of the playground, from its bootstrap to its end: members, links, clients, and what the members report. */
+/**
+ * One cluster of the playground, from its bootstrap to its end: members, links, clients, and what the members report.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MemberInfo, MemberStatus } from '@quorate/replica';
 import type { PlaygroundMember, PlaygroundMessage, PlaygroundState } from '@quorate/ui/protocol/playground';
@@ -132,7 +134,9 @@ export class PlaygroundCluster {
     return member;
   }
 
-  /** Starts a member after the bootstrap. Without data it can only join, so wiped members never form a second cluster. */
+  /**
+   * Starts a member after the bootstrap. Without data it can only join, so wiped members never form a second cluster.
+   */
   async start(member: MemberProcess): Promise<void> {
     await MemberProcess.choosePorts([member]);
     // The member may have been removed meanwhile.
@@ -189,8 +193,8 @@ export class PlaygroundCluster {
   };
 
   /**
-   * Adopts a newer member list, and discards the members missing from it. They may also have been removed on the Members page or with the
-   * CLI.
+   * Adopts a newer member list, and discards the members missing from it. They may also have been removed on the
+   * Members page or with the CLI.
    */
   #updateMemberList(status: MemberStatus): void {
     const gone = this.#members.filter(
@@ -212,8 +216,9 @@ export class PlaygroundCluster {
     this.#narrator.onDelivered(sent);
     const member = this.#members.find(({ name }) => name === sent.to);
     const { type } = sent.message;
-    if (member !== undefined && (type === 'append' || type === 'heartbeat'))
+    if (member !== undefined && (type === 'append' || type === 'heartbeat')) {
       member.leaderContactAtMs = performance.now();
+    }
   }
 
   #describe({ name, process, pid, address, status, leaderContactAtMs: heardAtMs }: MemberProcess): PlaygroundMember {

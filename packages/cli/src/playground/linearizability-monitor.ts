@@ -1,8 +1,9 @@
 /**
  * Runs the simulator's linearizability checker on the clients' operations, for hours, in bounded memory.
  *
- * A history cannot be cut at an arbitrary point, because a write of unknown outcome may take effect at any later time. But keys are
- * independent. So the clients move to a new key when a key's history is long, and that history is dropped after its last check.
+ * A history cannot be cut at an arbitrary point, because a write of unknown outcome may take effect at any later time.
+ * But keys are independent. So the clients move to a new key when a key's history is long, and that history is dropped
+ * after its last check.
  */
 import { checkKey, type Operation } from '@quorate/simulator';
 import type { LinearizabilityVerdict } from '@quorate/ui/protocol/playground';
@@ -72,8 +73,8 @@ export class LinearizabilityMonitor {
     operation.endedMs = this.#options.nowMs();
     operation.outcome = outcome;
     operation.found = found;
-    // The checker ignores operations without effect. Dropping them keeps the history short during an outage, so the clients read the same
-    // key again afterwards.
+    // The checker ignores operations without effect. Dropping them keeps the history short during an outage, so the
+    // clients read the same key again afterwards.
     const hasNoEffect = outcome === 'rejected' || (outcome === 'unknown' && operation.kind === 'get');
     if (hasNoEffect) this.#histories.get(operation.key)?.delete(operation);
   }
@@ -98,7 +99,10 @@ export class LinearizabilityMonitor {
     this.#verdict = { ...this.#verdict, operations: this.#droppedCount + kept };
   }
 
-  /** Reports and drops each read that violates linearizability, so that the rest can be checked. Returns false if the rest cannot. */
+  /**
+   * Reports and drops each read that violates linearizability, so that the rest can be checked. Returns false if the
+   * rest cannot.
+   */
   #checkKey(operations: Set<Operation>): boolean {
     for (;;) {
       const history = [...operations];
@@ -122,12 +126,14 @@ function valueOf({ kind, value, found }: Operation): string | null | undefined {
   return kind === 'put' ? value : found;
 }
 
-/** Describes the operation at which the checker failed, with an earlier operation that proves it stale, if there is one. */
+/**
+ * Describes the operation at which the checker failed, with an earlier operation that proves it stale, if there is one.
+ */
 function describeViolation(at: Operation, history: readonly Operation[]): string {
   if (at.kind !== 'get') return `No order of the operations explains the write of ${at.value} through ${at.via}.`;
   const earlier = history.filter((one) => one.outcome === 'ok' && one.endedMs < at.invokedMs);
-  // Written values are unique. So if another value was seen after the read's value took effect, the read's value was permanently
-  // overwritten.
+  // Written values are unique. So if another value was seen after the read's value took effect, the read's value was
+  // permanently overwritten.
   const ends = earlier.filter((one) => valueOf(one) === at.found).map(({ endedMs }) => endedMs);
   const inEffectMs = at.found === null ? -Infinity : Math.min(...ends);
   const proof = earlier.findLast(

@@ -1,8 +1,8 @@
 /**
  * Reconstructs the terms of any member's log from its last entry alone.
  *
- * Logs that agree on one entry agree on all earlier ones (Raft paper 5.3). So it is enough to know, for each term, the entry that its
- * leader had last when it was elected. The leader's request for votes names that entry.
+ * Logs that agree on one entry agree on all earlier ones (Raft paper 5.3). So it is enough to know, for each term, the
+ * entry that its leader had last when it was elected. The leader's request for votes names that entry.
  */
 
 export interface Position {
@@ -20,11 +20,15 @@ export class LogTerms {
 
   recordElection(term: number, last: Position): void {
     this.#entryBeforeTerm.set(term, last);
-    for (const old of this.#entryBeforeTerm.keys())
+    for (const old of this.#entryBeforeTerm.keys()) {
       if (this.#entryBeforeTerm.size > TERMS_KEPT) this.#entryBeforeTerm.delete(old);
+    }
   }
 
-  /** Returns the term at `index` of the log that ends with `last`. Undefined if that log has no such entry, or its term is not known. */
+  /**
+   * Returns the term at `index` of the log that ends with `last`. Undefined if that log has no such entry, or its term
+   * is not known.
+   */
   termAt(last: Position, index: number): number | undefined {
     if (index < 1) return undefined;
     for (let end: Position | undefined = last; end !== undefined && index <= end.index; ) {
@@ -44,7 +48,9 @@ export class LogTerms {
     });
   }
 
-  /** Counts the entries at the end of the log `before` that the log `after` has replaced with those of a later leader. */
+  /**
+   * Counts the entries at the end of the log `before` that the log `after` has replaced with those of a later leader.
+   */
   countReplaced(before: Position, after: Position): number {
     if (after.term <= before.term) return 0;
     let { index } = before;

@@ -1,6 +1,6 @@
 /**
- * Explains what the members do. Every sentence follows from evidence: messages on the links, lines of a member's log, or a change of its
- * status. Nothing is predicted from the user's clicks.
+ * Explains what the members do. Every sentence follows from evidence: messages on the links, lines of a member's log,
+ * or a change of its status. Nothing is predicted from the user's clicks.
  */
 import type { MemberInfo, MemberStatus } from '@quorate/replica';
 import { memberIdText } from '@quorate/server/common';
@@ -101,8 +101,9 @@ export class Narrator {
       this.#announce('warn', `${name} drops the last ${pluralize(replaced, 'entry', 'entries')} of its log.`, why);
     }
     const tracked = this.#trackedMember(name);
-    if (tracked.isStuck === true || performance.now() - (tracked.preVoteStartedAtMs ?? Infinity) < this.#electionMs)
+    if (tracked.isStuck === true || performance.now() - (tracked.preVoteStartedAtMs ?? Infinity) < this.#electionMs) {
       return;
+    }
     tracked.isStuck = tracked.shouldAnnounceLeader = true;
     const why =
       'Without pre-vote, each attempt would raise its term, and the higher term would depose a working leader later.';

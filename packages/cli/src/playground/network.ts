@@ -1,9 +1,10 @@
 /**
- * The links between members. Each member advertises the address of a relay in this process, so all Raft traffic passes through here.
+ * The links between members. Each member advertises the address of a relay in this process, so all Raft traffic passes
+ * through here.
  *
- * A connection's hello names its sender, and with that its link. The relay delays or ends the connection as the link's state demands, and
- * decodes a copy of the messages for the narrator. Queries (transport/src/tcp/query.ts) name no sender; they carry only addresses, and are
- * always forwarded.
+ * A connection's hello names its sender, and with that its link. The relay delays or ends the connection as the link's
+ * state demands, and decodes a copy of the messages for the narrator. Queries (transport/src/tcp/query.ts) name no
+ * sender; they carry only addresses, and are always forwarded.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { nodePlatform } from '@quorate/io/node';
@@ -43,7 +44,10 @@ export class PlaygroundNetwork {
     this.#options = options;
   }
 
-  /** Opens a member's relay, and resolves with its address. `port` returns the member's own peer port while it has a process. */
+  /**
+   * Opens a member's relay, and resolves with its address. `port` returns the member's own peer port while it has a
+   * process.
+   */
   async open(name: string, port: () => number | undefined): Promise<string> {
     const relay = await TcpRelay.open(port, (cut) => this.#connectionTo(name, cut));
     this.#relays.set(name, relay);

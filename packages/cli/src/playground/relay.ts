@@ -1,5 +1,6 @@
 /**
- * A TCP relay in front of a member's peer port. The caller (the playground's network, or a benchmark) decides when each chunk is forwarded.
+ * A TCP relay in front of a member's peer port. The caller (the playground's network, or a benchmark) decides when each
+ * chunk is forwarded.
  */
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
@@ -28,7 +29,10 @@ export class TcpRelay<Rules extends RelayRules = RelayRules> {
   readonly #disconnectors = new Map<Rules, () => void>();
   #address = '';
 
-  /** `port` returns the member's own peer port while it has a process. `cut` ends the new connection, and drops the bytes in flight. */
+  /**
+   * `port` returns the member's own peer port while it has a process. `cut` ends the new connection, and drops the
+   * bytes in flight.
+   */
   static async open<Rules extends RelayRules>(
     port: () => number | undefined,
     routeOf: (cut: () => void) => Rules,

@@ -1,8 +1,9 @@
 /**
  * The playground's temporary directory and its child processes, which must not outlive it.
  *
- * A killed playground cannot clean up, and a paused member cannot notice that its parent is gone. So a small guard process reads the ids
- * of the living children from a pipe. The kernel closes that pipe however the playground ends, and the guard then cleans up.
+ * A killed playground cannot clean up, and a paused member cannot notice that its parent is gone. So a small guard
+ * process reads the ids of the living children from a pipe. The kernel closes that pipe however the playground ends,
+ * and the guard then cleans up.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';

@@ -69,18 +69,20 @@ export async function changeJobs(
 ): Promise<void> {
   const { all, group } = options;
   const { state, done } = CHANGES[change];
-  if (given.length > 0 === (all !== undefined))
+  if (given.length > 0 === (all !== undefined)) {
     throw new CliFailure(EXIT.usage, 'give either the ids of jobs, or --all');
-  if (group !== undefined && all === undefined)
+  }
+  if (group !== undefined && all === undefined) {
     throw new CliFailure(EXIT.usage, '--group goes with --all, not with ids');
+  }
   await withStore(io, options, async (store) => {
     await requireQueue(store, name);
     const queue = store.queue(name);
     const chosen = all === true ? state : all;
     const missing: string[] = [];
     let count = 0;
-    // The listing skips jobs that have left the state meanwhile. Explicit ids may share a group, so treat them as one group to keep their
-    // order.
+    // The listing skips jobs that have left the state meanwhile. Explicit ids may share a group, so treat them as one
+    // group to keep their order.
     const jobs =
       chosen === undefined
         ? [...new Set(given)].map((id) => ({ id, group: '' }))

@@ -2,7 +2,10 @@
 
 const STRING_OR_NUMBER = /"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*/g;
 
-/** Returns the first number in valid JSON that would be written back as another one. `1.50` and `1.5` are the same number. */
+/**
+ * Returns the first number in valid JSON that would be written back as another one. `1.50` and `1.5` are the same
+ * number.
+ */
 export function findLossyNumber(json: string): string | undefined {
   return json.match(STRING_OR_NUMBER)?.find((token) => !token.startsWith('"') && losesPrecision(token));
 }

@@ -1,4 +1,7 @@
-/** `quorate queue list`, `show`, `jobs` and `get`. All stored text goes through table(), which escapes control characters. */
+/**
+ * `quorate queue list`, `show`, `jobs` and `get`. All stored text goes through table(), which escapes control
+ * characters.
+ */
 import { isAgeSampled } from '@quorate/api/internal';
 import {
   type ClientStore,
@@ -120,8 +123,8 @@ async function queueMayExist(store: ClientStore, name: string): Promise<boolean>
 }
 
 /**
- * Replaces values that JSON.parse() accepted but that are nested too deeply for JSON.stringify(), so that one such job cannot abort a
- * listing.
+ * Replaces values that JSON.parse() accepted but that are nested too deeply for JSON.stringify(), so that one such job
+ * cannot abort a listing.
  */
 function printableJob(job: QueuedJob<unknown>): QueuedJob<unknown> {
   const [value, result] = [job.value, job.result].map((one) => {
@@ -136,8 +139,8 @@ function printableJob(job: QueuedJob<unknown>): QueuedJob<unknown> {
 }
 
 /**
- * An `optional` column appears only if a row has a value for it. These columns come last, so that the others keep their positions for
- * scripts.
+ * An `optional` column appears only if a row has a value for it. These columns come last, so that the others keep their
+ * positions for scripts.
  */
 function tableWithOptionalColumns(head: readonly string[], optional: readonly string[], rows: readonly Row[]): string {
   const titles = [...head, ...optional];

@@ -19,8 +19,9 @@ export async function changeSchedule(
       const reason = `no process of ${printable(name)} can be ${CHANGES[change]}: that needs release 0.5.0 or later`;
       throw new CliFailure(EXIT.notFound, reason);
     }
-    if (change === 'trigger' && processes.length === 0)
+    if (change === 'trigger' && processes.length === 0) {
       io.err('no process runs this schedule; the run waits for one\n');
+    }
   });
   print(io, options, { [CHANGES[change]]: name }, `${CHANGES[change]} ${printable(name)}\n`);
 }

@@ -1,4 +1,7 @@
-/** Monitors that run for a server process's lifetime: one reloads the settings file, the other logs a blocked main thread. */
+/**
+ * Monitors that run for a server process's lifetime: one reloads the settings file, the other logs a blocked main
+ * thread.
+ */
 import { statSync } from 'node:fs';
 import path from 'node:path';
 import { WatchedFiles } from '@quorate/io/node';
@@ -38,7 +41,10 @@ export function startMonitors(config: Config, live: LiveSettings, log: Log): () 
   return () => watched.close();
 }
 
-/** `COMMAND > FILE` empties the file long before it writes. Applying that state would turn off the audit log and the limits meanwhile. */
+/**
+ * `COMMAND > FILE` empties the file long before it writes. Applying that state would turn off the audit log and the
+ * limits meanwhile.
+ */
 export function isBeingWritten(file: string, dateMs: number = Date.now()): boolean {
   try {
     const { size, mtimeMs } = statSync(file);

@@ -9,8 +9,8 @@ export async function loadMemberModules(): Promise<ServeModules> {
   const { optimizeEarly } = await import('@quorate/server/runtime/early-optimization');
   const { letSmallHeapGrow } = await import('@quorate/server/runtime/heap-growth');
   let isTuned = false;
-  // V8's flags wait until the member opens, when the server has loaded its modules. After a change of flags, Node.js has to recompile every
-  // built-in module that it loads, and V8 would optimize loading code that never runs again.
+  // V8's flags wait until the member opens, when the server has loaded its modules. After a change of flags, Node.js
+  // has to recompile every built-in module that it loads, and V8 would optimize loading code that never runs again.
   const openTuned = (open: () => Promise<Member>): Promise<Member> => {
     if (!isTuned) {
       isTuned = true;

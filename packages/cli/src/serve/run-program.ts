@@ -14,14 +14,19 @@ const STANDARD_STREAMS = [0, 1, 2] as const;
 /** Error codes of a write to a pipe without a reader. Windows may report EOF, and a socket ECONNRESET. */
 const BROKEN_PIPE_CODES: ReadonlySet<unknown> = new Set(['EPIPE', 'EOF', 'ECONNRESET']);
 
-/** Prompts for one line. The terminal edits the line, and Ctrl-C ends the process. The end of the input gives an empty line. */
+/**
+ * Prompts for one line. The terminal edits the line, and Ctrl-C ends the process. The end of the input gives an empty
+ * line.
+ */
 async function ask(question: string): Promise<string> {
   process.stderr.write(question);
   for await (const line of process.stdin) return String(line);
   return '';
 }
 
-/** Runs the command with this process's arguments, environment and output. The command's result becomes the exit code. */
+/**
+ * Runs the command with this process's arguments, environment and output. The command's result becomes the exit code.
+ */
 export async function runProgram(
   command: (argv: readonly string[], io: CliIo, loadServe: () => Promise<ServeModules>) => Promise<number>,
 ): Promise<void> {
@@ -75,7 +80,10 @@ function standardOutput(): Writable {
   });
 }
 
-/** Closes the descriptors of disconnected terminals at exit. Otherwise Node.js aborts when it tries to restore their modes. */
+/**
+ * Closes the descriptors of disconnected terminals at exit. Otherwise Node.js aborts when it tries to restore their
+ * modes.
+ */
 function closeDeadTerminalsAtExit(): void {
   const terminals = STANDARD_STREAMS.filter((descriptor) => isatty(descriptor));
   process.on('exit', () => {

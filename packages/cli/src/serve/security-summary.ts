@@ -1,4 +1,6 @@
-/** Summarizes a member's TLS and authentication settings for its first log line, so that a missing setting is noticed. */
+/**
+ * Summarizes a member's TLS and authentication settings for its first log line, so that a missing setting is noticed.
+ */
 import { type Config, declaresRoot, type EtcdOptions, tlsPlan } from '@quorate/server/config';
 
 /** `optional` means that the port also serves connections without TLS. */
@@ -7,7 +9,10 @@ type TlsState = 'on' | 'optional' | 'off';
 export interface SecuritySummary {
   readonly clientTls: TlsState;
   readonly peerTls: TlsState;
-  /** Whether authentication is on. Without a root user in the settings, that depends on the cluster's data, which has not been read yet. */
+  /**
+   * Whether authentication is on. Without a root user in the settings, that depends on the cluster's data, which has
+   * not been read yet.
+   */
   readonly users: 'on' | 'off unless enabled in the cluster';
 }
 

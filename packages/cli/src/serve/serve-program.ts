@@ -88,7 +88,8 @@ function settingOption(key: SettingKey): Option {
   // Commander accepts `short` as a second spelling, and leaves it out of the help, which prints `flags`.
   if (flag !== flagName(name)) option.short = `--${flagName(name)}`;
   if (key === 'settingsFile') return refuseRepeated(option);
-  // A repeated list flag accumulates its values, except that a later value replaces `*`. Any other flag keeps its last value.
+  // A repeated list flag accumulates its values, except that a later value replaces `*`. Any other flag keeps its last
+  // value.
   return option.argParser((text: string, earlier: unknown) => {
     const addsUp = typeof earlier === 'string' && earlier !== '' && earlier !== '*' && Array.isArray(kind.parse(text));
     return addsUp ? [...new Set(`${earlier},${text}`.split(','))].join(',') : text;

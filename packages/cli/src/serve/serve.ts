@@ -46,11 +46,17 @@ export interface ServeOptions {
   readonly envFile: string | undefined;
   readonly printConfig: boolean;
   readonly json: boolean;
-  /** Available only as a command-line flag. In a config file, the option could stay set and force a new cluster at every restart. */
+  /**
+   * Available only as a command-line flag. In a config file, the option could stay set and force a new cluster at every
+   * restart.
+   */
   readonly forceNewCluster: boolean;
 }
 
-/** Runs the server and resolves after a requested shutdown. Rejects with a CliFailure if the server stops for any other reason. */
+/**
+ * Runs the server and resolves after a requested shutdown. Rejects with a CliFailure if the server stops for any other
+ * reason.
+ */
 export async function serve(io: CliIo, options: ServeOptions, load: () => Promise<ServeModules>): Promise<void> {
   const { flags, envFile } = options;
   const isTerminal = isatty(2);
@@ -68,8 +74,9 @@ export async function serve(io: CliIo, options: ServeOptions, load: () => Promis
     io.out(options.json ? configJson(result.entries) : configTable(result.entries));
     return;
   }
-  if (options.forceNewCluster)
+  if (options.forceNewCluster) {
     warnings.push('--force-new-cluster: all other members are removed for good; start without it next time');
+  }
   await runServer(result.config, options.forceNewCluster ? () => load().then(withForceNewCluster) : load, {
     read,
     files,
@@ -87,7 +94,10 @@ function withFlagNames(message: string): string {
   return result;
 }
 
-/** Returns a copy of the modules in which openMember() sets `forceNewCluster`. That option removes all other members from the cluster. */
+/**
+ * Returns a copy of the modules in which openMember() sets `forceNewCluster`. That option removes all other members
+ * from the cluster.
+ */
 function withForceNewCluster(modules: ServeModules): ServeModules {
   const openMember: OpenMember = (options) => {
     const forced = { forceNewCluster: true };
@@ -148,7 +158,8 @@ export async function runServer(
       setAside(raftStoreDir, log);
       ending = await run();
     }
-    // Restart a member whose data differs from the others': the start repairs it, or fails if the last repair was less than a day ago.
+    // Restart a member whose data differs from the others': the start repairs it, or fails if the last repair was less
+    // than a day ago.
     while (config.repair !== false && haltedAsCorrupt(ending) && !stop.signal.aborted) ending = await run();
     const { error } = ending;
     if (error !== undefined) throw new CliFailure(EXIT.failed, error.message, { cause: error });
@@ -160,8 +171,8 @@ export async function runServer(
     throw new CliFailure(EXIT.failed, messageOf(error), { cause: error });
   } finally {
     endWatch();
-    // After a shutdown request, keep the signal handlers installed. The same signal may arrive twice, and without a handler the duplicate
-    // would kill the process.
+    // After a shutdown request, keep the signal handlers installed. The same signal may arrive twice, and without a
+    // handler the duplicate would kill the process.
     if (!stop.signal.aborted) removeHandlers();
   }
 }
@@ -175,8 +186,9 @@ async function runMember(
   const { log, signal } = modules;
   const server = await startServer(config, modules, etcdOptions);
   const { electionTimeoutMs: electionMs, raftAdvertiseAddress: peerAddress } = config;
-  if (peerAddress !== undefined)
+  if (peerAddress !== undefined) {
     startHealthMonitor(server.member, log, { electionMs, peerAddress, access: memberCredentialsOf(server) });
+  }
   const { removeAbsentAfterMs: afterMs, expect: keep } = config;
   if (afterMs !== undefined) removeAbsentMembers(server.member, log, { afterMs, keep });
   let wasReady = false;
@@ -207,8 +219,8 @@ function effectiveConnectionLimit({ connectionsMax: wanted }: Config, log: Log):
 }
 
 /**
- * Calls `stop` on SIGINT and SIGTERM. SIGHUP also calls `stop` if the process has a terminal. Without a terminal (systemd, nohup), SIGHUP
- * reloads the settings and the certificates instead.
+ * Calls `stop` on SIGINT and SIGTERM. SIGHUP also calls `stop` if the process has a terminal. Without a terminal
+ * (systemd, nohup), SIGHUP reloads the settings and the certificates instead.
  */
 function onStopRequest(log: Log, live: LiveSettings, stop: (signal: StopSignal) => void): () => void {
   if ([0, 1, 2].some(isatty)) return onStopSignals(['SIGINT', 'SIGTERM', 'SIGHUP'], stop);

@@ -1,4 +1,7 @@
-/** Reads what the backup knows about a cluster's history and the cluster itself does not: wrong clocks, lost writes and other clusters. */
+/**
+ * Reads what the backup knows about a cluster's history and the cluster itself does not: wrong clocks, lost writes and
+ * other clusters.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   type Archive,
@@ -23,7 +26,10 @@ import { statusOf, UNVERIFIED_BACKUP_WARNING } from './from-backup.js';
 
 /** Timeout for listing the bucket, so that it cannot stall an undo that only needs the cluster's history. */
 const LISTING_TIMEOUT_MS = 5000;
-/** Timeout for the full listing, needed if the backup has several timelines, or files that no leader has checked against its log. */
+/**
+ * Timeout for the full listing, needed if the backup has several timelines, or files that no leader has checked against
+ * its log.
+ */
 const CATALOG_TIMEOUT_MS = 60_000;
 /** Milliseconds between status polls of a leader that is about to compare the backup with its log. */
 const STATUS_POLL_MS = 100;
@@ -36,8 +42,8 @@ export interface LostWrites {
 }
 
 /**
- * Another cluster's history in the same backup: a timeline that is not an ancestor of this cluster's, or that grew after this one branched
- * off. Clients may have used that cluster instead.
+ * Another cluster's history in the same backup: a timeline that is not an ancestor of this cluster's, or that grew
+ * after this one branched off. Clients may have used that cluster instead.
  */
 export interface CompetingTimeline extends Pick<TimelineRecord, 'id' | 'timeMs' | 'revision'> {
   readonly latestMs: number;
@@ -50,15 +56,17 @@ export interface HistoryAnomalies {
   /** Restores and rollbacks that lost writes, newest first. */
   readonly losses?: readonly LostWrites[];
   readonly competingTimelines?: readonly CompetingTimeline[];
-  /** The point up to which no leader has checked the backup against its log. An earlier rollback would go undetected. */
+  /**
+   * The point up to which no leader has checked the backup against its log. An earlier rollback would go undetected.
+   */
   readonly unverifiedUntil?: Pick<TimelineRecord, 'timeMs' | 'revision'> | undefined;
   /** The reason why the backup cannot show a rollback. */
   readonly caveat?: string | undefined;
 }
 
 /**
- * Reads the backup's records of wrong clocks and lost writes. A bucket that is down must not stop an undo from the history, so a failure is
- * a warning.
+ * Reads the backup's records of wrong clocks and lost writes. A bucket that is down must not stop an undo from the
+ * history, so a failure is a warning.
  */
 export async function findAnomalies(context: CommandContext, flags: BucketFlags): Promise<HistoryAnomalies> {
   const { io } = context;
@@ -69,8 +77,9 @@ export async function findAnomalies(context: CommandContext, flags: BucketFlags)
     const options = backupOptions(bucketSettings(io, flags));
     if (options === undefined) {
       const problem = status?.backup?.problem ?? status?.backup?.warning;
-      if (problem !== undefined)
+      if (problem !== undefined) {
         warn(io, [`only the backup's settings show whether the history has lost writes: ${problem}`]);
+      }
       return { forcedRestarts: forces };
     }
     const archive = await openArchive(options, { mustExist: true, env: io.env });
@@ -85,13 +94,14 @@ export async function findAnomalies(context: CommandContext, flags: BucketFlags)
     const { timeline, writer, uploadedIndex = 0 } = status?.backup ?? {};
     if (timeline === undefined) throw new Error('the member names no timeline of a backup');
     const own = await archive.readTimeline(timeline, signal);
-    if (own === undefined)
+    if (own === undefined) {
       return {
         forcedRestarts: forces,
         caveat: `${archive.bucket.url} lacks timeline ${timeline}, which this cluster writes, so nothing shows whether the history has lost writes`,
       };
-    // The leader may be writing to another location, such as the mount point of an unmounted volume. A leader of release 0.6.0 reports no
-    // writer id.
+    }
+    // The leader may be writing to another location, such as the mount point of an unmounted volume. A leader of
+    // release 0.6.0 reports no writer id.
     const upload = { timeline, index: uploadedIndex, writer };
     const isCompared = uploadedIndex > 0 && (writer === undefined || (await containsUpload(archive, upload, signal)));
     return {
@@ -155,9 +165,11 @@ function branchesOf(
     const { id, timeMs, revision, clusterId, parent: branch } = record;
     if (branch === undefined) continue;
     const parent = timelines.find((timeline) => timeline.id === branch.timeline);
-    if (parent !== undefined && parent.lastIndex > branch.lastIndex)
+    if (parent !== undefined && parent.lastIndex > branch.lastIndex) {
       competingTimelines.push(toCompetingTimeline(parent, record));
-    // A cluster on copied disks may branch only after writes of its own, so the indexes hide its loss. Only a note in the backup shows it.
+    }
+    // A cluster on copied disks may branch only after writes of its own, so the indexes hide its loss. Only a note in
+    // the backup shows it.
     if (branch.index >= branch.lastIndex && !unchosen.includes(id)) continue;
     const isRestored = !unchosen.includes(id) && parent?.record?.clusterId !== clusterId;
     const isRaised = isRestored && revision - (parent?.highestRevision ?? 0) > REVISION_GAP / 2;

@@ -1,6 +1,6 @@
 /**
- * Checks against the backup that an undo's target time or revision is unambiguous. The cluster cannot: a member forgets a wrong clock when
- * it loads a snapshot, and a cluster that was rolled back does not know which writes it has lost.
+ * Checks against the backup that an undo's target time or revision is unambiguous. The cluster cannot: a member forgets
+ * a wrong clock when it loads a snapshot, and a cluster that was rolled back does not know which writes it has lost.
  */
 import { warn } from '../backup/bucket.js';
 import { CliFailure, EXIT } from '../common/io.js';
@@ -9,7 +9,10 @@ import type { CommandContext } from '../connection/client-command.js';
 import { BeforeHistoryFailure, resolveRevision, WrongClockFailure } from '../keys/past.js';
 import type { HistoryAnomalies } from './anomalies.js';
 
-/** How long undo warns after --force-new-cluster or a rollback, because the user may still mean a revision from before it. */
+/**
+ * How long undo warns after --force-new-cluster or a rollback, because the user may still mean a revision from before
+ * it.
+ */
 const WARNING_PERIOD_MS = 7 * 86_400_000;
 const UNVERIFIABLE_BACKUP_WARNING =
   "a later leader could not compare the backup with its own log: if the cluster's disks were copied or rolled back, this state may be that of the other copy";
@@ -19,8 +22,8 @@ function isRecent(timeMs: number): boolean {
 }
 
 /**
- * Throws if the changes after `revision`, the history's revision at `timeMs`, may be older than that time, or if the history lacks some.
- * Returns true, after a warning, if clients may have seen another state at that time.
+ * Throws if the changes after `revision`, the history's revision at `timeMs`, may be older than that time, or if the
+ * history lacks some. Returns true, after a warning, if clients may have seen another state at that time.
  */
 export async function checkTime(
   context: CommandContext,
@@ -29,7 +32,8 @@ export async function checkTime(
   revision: number,
 ): Promise<boolean> {
   const quiet = { ...context, io: { ...context.io, err: () => {} } };
-  // Ignore a refusal of these other times: the member then knows of that clock fault itself, and has still accepted `timeMs`.
+  // Ignore a refusal of these other times: the member then knows of that clock fault itself, and has still accepted
+  // `timeMs`.
   const revisionAt = (at: number): Promise<number | undefined> =>
     resolveRevision(quiet, { at }).catch((error: unknown) => {
       if (error instanceof WrongClockFailure || error instanceof BeforeHistoryFailure) return undefined;
@@ -39,11 +43,12 @@ export async function checkTime(
   const caveat =
     anomalies.caveat ?? (timeMs < (unverifiedUntil?.timeMs ?? 0) ? UNVERIFIABLE_BACKUP_WARNING : undefined);
   const lossMs = losses[0]?.timeMs ?? 0;
-  if (timeMs < lossMs)
+  if (timeMs < lossMs) {
     throw new BeforeHistoryFailure(
       EXIT.failed,
       `the history lacks writes from before ${formatLocalTime(lossMs)}, when the cluster was forced or rolled back`,
     );
+  }
   for (const { fromMs, untilMs } of clocks) {
     if (timeMs > untilMs) continue;
     // A time before the clock fault is unreliable too, unless a correctly timestamped change lies between the two.
@@ -65,8 +70,8 @@ export async function checkTime(
 }
 
 /**
- * Warns, and returns true, if another cluster was running at `timeMs`. That cluster may have kept serving after its last write, for as long
- * as this one received no writes.
+ * Warns, and returns true, if another cluster was running at `timeMs`. That cluster may have kept serving after its
+ * last write, for as long as this one received no writes.
  */
 export async function checkCompetingTimelines(
   { io }: CommandContext,
@@ -80,17 +85,18 @@ export async function checkCompetingTimelines(
       warn(io, [`timeline ${id} has another state for that time: a restored or copied cluster was running`]);
       return true;
     }
-    if (timeMs - latestMs < WARNING_PERIOD_MS)
+    if (timeMs - latestMs < WARNING_PERIOD_MS) {
       warn(io, [
         `the cluster of timeline ${id} wrote until ${formatLocalTime(latestMs)}, and clients may still have used it at that time`,
       ]);
+    }
   }
   return false;
 }
 
 /**
- * Warns if the revision number may have been used for two different states. Returns true if the backup confirms that, or cannot rule it
- * out.
+ * Warns if the revision number may have been used for two different states. Returns true if the backup confirms that,
+ * or cannot rule it out.
  */
 export function checkRevision(context: CommandContext, anomalies: HistoryAnomalies, revision: number): boolean {
   const { forcedRestarts: forces = [], losses = [], competingTimelines = [], unverifiedUntil } = anomalies;
@@ -114,10 +120,11 @@ export function checkRevision(context: CommandContext, anomalies: HistoryAnomali
       ({ id }) => `timeline ${id} has another state at revision ${revision}: a forced or copied cluster was running`,
     );
   if (caveat !== undefined) caveats.push(caveat);
-  else if (unverifiedUntil !== undefined && isRecent(unverifiedUntil.timeMs))
+  else if (unverifiedUntil !== undefined && isRecent(unverifiedUntil.timeMs)) {
     warn(context.io, [
       `if the cluster was rolled back before ${formatLocalTime(unverifiedUntil.timeMs)}, revision ${revision} may have named another state before then`,
     ]);
+  }
   warn(context.io, caveats);
   return loss !== undefined || caveats.length > 0;
 }

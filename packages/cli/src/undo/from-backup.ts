@@ -1,4 +1,7 @@
-/** Reads a past state from the continuous backup, for an undo that goes further back than the history. The state is rebuilt in memory. */
+/**
+ * Reads a past state from the continuous backup, for an undo that goes further back than the history. The state is
+ * rebuilt in memory.
+ */
 import { setImmediate } from 'node:timers/promises';
 import { type Archive, type Catalog, containsUpload, type RestoreTarget, readCatalog, rebuild } from '@quorate/backup';
 import type { MemberStatus } from '@quorate/replica';
@@ -82,7 +85,8 @@ export async function readBackup(
   if (isPastEnd) {
     // The backup may lack writes from before that time, which the undo would then revert too.
     const end = `${formatLocalTime(moment.timeMs)}, revision ${moment.revision}`;
-    // Suggest --revision only within the current timeline: the cluster may have reused an earlier timeline's revision numbers.
+    // Suggest --revision only within the current timeline: the cluster may have reused an earlier timeline's revision
+    // numbers.
     const advice =
       read === timeline
         ? 'to go back to its end, give that --revision'
@@ -103,9 +107,9 @@ export const UNVERIFIED_BACKUP_WARNING =
   "the leader has not yet compared the backup with its own log: if the cluster's disks were copied or rolled back, this state may be that of the other copy";
 
 /**
- * Refuses the backup of a cluster that runs on a copy of this one's disks, and so has the same ids. The URL proves nothing, because one
- * location may have two URLs, and one URL two endpoints. So the backup must have the cluster's last file, and end where the cluster's own
- * does. `before` is the status from before the catalog was read.
+ * Refuses the backup of a cluster that runs on a copy of this one's disks, and so has the same ids. The URL proves
+ * nothing, because one location may have two URLs, and one URL two endpoints. So the backup must have the cluster's
+ * last file, and end where the cluster's own does. `before` is the status from before the catalog was read.
  */
 async function requireOwnBackup(
   context: CommandContext,

@@ -1,8 +1,9 @@
 /**
  * The difference between the present and a past state of a prefix.
  *
- * The whole difference is read before the first write, because the writes make history themselves, and may cause the compaction of the
- * state that they come from. It is packed into buffers, so that a million keys take little more memory than their bytes.
+ * The whole difference is read before the first write, because the writes make history themselves, and may cause the
+ * compaction of the state that they come from. It is packed into buffers, so that a million keys take little more
+ * memory than their bytes.
  */
 import { dueMsOf, groupPrefixOf, inGroupOrder } from '@quorate/api/internal';
 import { hasRecipePrefix, reasonToSkip, TransactionPacker } from '@quorate/server/common';
@@ -20,8 +21,8 @@ export type OrderedKeys = AsyncIterable<StoredKey>;
 
 const KINDS = ['create', 'change', 'delete', 'leased', 'recipe'] as const;
 /**
- * The kind of write that reverts a key, or why the key is skipped: `leased`, or `recipe` for an internal record of Quorate's recipes, such
- * as queues.
+ * The kind of write that reverts a key, or why the key is skipped: `leased`, or `recipe` for an internal record of
+ * Quorate's recipes, such as queues.
  */
 export type UndoKind = (typeof KINDS)[number];
 
@@ -49,7 +50,10 @@ const BATCH_KEYS_MAX = 100;
 const BATCH_BYTES_MAX = 512 * 1024;
 /** Bytes of a present value that are kept for display. */
 export const SHOWN_BYTES = 160;
-/** Fixed bytes of a packed difference: kind u8 | revision f64 | dueMs f64 | key, value and present value, each after its length u32. */
+/**
+ * Fixed bytes of a packed difference: kind u8 | revision f64 | dueMs f64 | key, value and present value, each after its
+ * length u32.
+ */
 const HEAD_BYTES = 29;
 const EMPTY = Buffer.alloc(0);
 
@@ -79,9 +83,9 @@ export class UndoPlan {
     while (then !== undefined || now !== undefined) {
       const order = then === undefined ? 1 : now === undefined ? -1 : then.key.compare(now.key);
       const difference = differenceOf(order <= 0 ? then : undefined, order >= 0 ? now : undefined, scope);
-      if (difference?.kind === 'create' && groupPrefixOf(difference.key) !== undefined)
+      if (difference?.kind === 'create' && groupPrefixOf(difference.key) !== undefined) {
         jobGroupKeys.push({ difference, modRevision: (then as StoredKey).modRevision });
-      else if (difference !== undefined) plan.#add(difference);
+      } else if (difference !== undefined) plan.#add(difference);
       compared();
       if (order <= 0) then = await next(pastKeys);
       if (order >= 0) now = await next(presentKeys);
@@ -99,8 +103,8 @@ export class UndoPlan {
   }
 
   /**
-   * Yields the differences in batches that each fit a transaction. They are in key order, except that recreated keys of job groups come
-   * last.
+   * Yields the differences in batches that each fit a transaction. They are in key order, except that recreated keys of
+   * job groups come last.
    */
   *batches(): Generator<readonly UndoWrite[], undefined> {
     for (const packed of this.#packedBatches) yield unpack(packed);
@@ -178,8 +182,9 @@ function differenceOf(
   const { key } = (then ?? now) as StoredKey;
   const skipped = { key, value: EMPTY, present: EMPTY, modRevision: now?.modRevision ?? 0, dueMs: 0 };
   const dueMs = (then && dueMsOf(then)) ?? 0;
-  if (now === undefined && then !== undefined && dueMs > Date.now())
+  if (now === undefined && then !== undefined && dueMs > Date.now()) {
     return { ...skipped, kind: 'create', value: then.value, dueMs };
+  }
   const reason = reasonToSkip({
     isRecord: hasRecipePrefix(key) && !hasRecipePrefix(scope.prefix),
     hadLease: (then?.lease ?? 0n) !== 0n,

@@ -1,4 +1,7 @@
-/** Checks that the endpoints still lead to the cluster that the undo was planned on, and that it has all of the undo's writes. */
+/**
+ * Checks that the endpoints still lead to the cluster that the undo was planned on, and that it has all of the undo's
+ * writes.
+ */
 import type { ClientStore } from '@quorate/client';
 import { isWrite, type UndoPlan, type UndoWrite } from './plan.js';
 
@@ -16,8 +19,8 @@ export function fetchClusterIdentity({ client }: ClientStore, before: ClusterAnd
 }
 
 /**
- * Returns the writes that the store lacks, unless their keys were written after the comparison at `comparedRevision`. A cluster that was
- * restarted with --force-new-cluster or rolled back keeps its id, and may even have the same term.
+ * Returns the writes that the store lacks, unless their keys were written after the comparison at `comparedRevision`. A
+ * cluster that was restarted with --force-new-cluster or rolled back keeps its id, and may even have the same term.
  */
 export async function missingWrites(
   store: ClientStore,

@@ -12,7 +12,8 @@ import { jsonField } from '../keys/keys.js';
 import type { UndoWrite } from './plan.js';
 
 /**
- * Saves the old values in the format of `quorate export`, and the keys to delete in that of `quorate ls --json`. Prints the files' paths.
+ * Saves the old values in the format of `quorate export`, and the keys to delete in that of `quorate ls --json`. Prints
+ * the files' paths.
  */
 export function saveUnwritten(io: CliIo, revision: number, what: string, differences: Iterable<UndoWrite>): void {
   const [values, deletions]: [UndoWrite[], UndoWrite[]] = [[], []];
@@ -37,7 +38,8 @@ function lineOf({ kind, key, value }: UndoWrite): string {
 }
 
 /**
- * Writes the differences to a file and returns its path. Falls back to standard output, because a container may have no writable directory.
+ * Writes the differences to a file and returns its path. Falls back to standard output, because a container may have no
+ * writable directory.
  */
 function writeToFileOrStdout(io: CliIo, name: string, differences: readonly UndoWrite[]): string {
   for (const directory of ['.', tmpdir()]) {

@@ -74,8 +74,9 @@ export async function undo(io: CliIo, options: UndoOptions): Promise<void> {
       return;
     }
     await warnOfQueues(run, plan);
-    if (isSuspect && (options.yes === true || io.ask === undefined))
+    if (isSuspect && (options.yes === true || io.ask === undefined)) {
       throw new CliFailure(EXIT.failed, SUSPECT_STATE_MESSAGE);
+    }
     if (options.yes !== true) await confirm(io, plan);
     await requireSameCluster(run, comparison);
     await applyPlan(run, comparison);
@@ -83,8 +84,8 @@ export async function undo(io: CliIo, options: UndoOptions): Promise<void> {
 }
 
 /**
- * Checks that the endpoints have not switched to a restored or force-restarted cluster, which may lack acknowledged writes. `skippedWrites`
- * is given once the whole plan was written, and lists the keys reported as skipped.
+ * Checks that the endpoints have not switched to a restored or force-restarted cluster, which may lack acknowledged
+ * writes. `skippedWrites` is given once the whole plan was written, and lists the keys reported as skipped.
  */
 async function requireSameCluster(
   run: UndoContext,
@@ -159,9 +160,9 @@ async function compare({ context, options, store, prefix }: UndoContext, progres
     return { ...(await compareWith('history', revision, store.kv.scan({ prefix, revision }))), isSuspect };
   } catch (error) {
     if (error instanceof BeforeHistoryFailure) [historyProblem, revision] = [error.message, undefined];
-    else if (error instanceof StoreError && error.code === 'compacted')
+    else if (error instanceof StoreError && error.code === 'compacted') {
       historyProblem = `revision ${revision} has been compacted`;
-    else throw error;
+    } else throw error;
   }
   const { readBackup } = await import('./from-backup.js');
   const target =
@@ -169,8 +170,9 @@ async function compare({ context, options, store, prefix }: UndoContext, progres
       ? ({ kind: 'time', timeMs: timeMs ?? 0 } as const)
       : ({ kind: 'revision', revision } as const);
   const past = await readBackup(context, { flags, target, prefix, historyProblem }, progress);
-  if (timeMs !== undefined)
+  if (timeMs !== undefined) {
     isSuspect ||= await checkRivals(context, anomalies, timeMs, (sinceMs) => past.timeMs < sinceMs);
+  }
   // The cluster's own timeline may have other writes under an earlier timeline's revision.
   const byTime =
     past.isEarlierTimeline && target.kind === 'time' ? `--at ${new Date(target.timeMs).toISOString()}` : undefined;
@@ -242,17 +244,18 @@ async function probeTargetRevision(
 }
 
 /**
- * Returns the `mayRetry` of an undo. The undo's own writes add to the history, so the plan may be the last copy of the old values. The
- * command therefore retries every transient failure, unless a rerun is safe: nothing has been written, and the target revision is still
- * readable.
+ * Returns the `mayRetry` of an undo. The undo's own writes add to the history, so the plan may be the last copy of the
+ * old values. The command therefore retries every transient failure, unless a rerun is safe: nothing has been written,
+ * and the target revision is still readable.
  */
 function createRetryPolicy(run: UndoContext, comparison: Comparison, hasWritten: () => boolean) {
   let lastReported: string | undefined;
   return async (error: unknown): Promise<boolean> => {
     if (!(error instanceof StoreError)) return false;
     const isFull = error.code === 'no-space';
-    if (isFull ? comparison.source === 'backup' : error.kind !== 'unavailable' && error.kind !== 'outcome-unknown')
+    if (isFull ? comparison.source === 'backup' : error.kind !== 'unavailable' && error.kind !== 'outcome-unknown') {
       return false;
+    }
     const hasBegun = lastReported !== undefined || hasWritten() || error.kind === 'outcome-unknown';
     if (!hasBegun) {
       const past = await probeTargetRevision(run, comparison);
@@ -272,8 +275,9 @@ function createRetryPolicy(run: UndoContext, comparison: Comparison, hasWritten:
 
 /** Tells the user how to finish an incomplete undo. */
 function adviceOf(past: RevisionAvailability, isSaved: boolean, { revision, rerunFlag }: Comparison): string {
-  if (past === 'compacted')
+  if (past === 'compacted') {
     return `revision ${revision} has been compacted, so the rest is only in what was saved above`;
+  }
   const rerun = `for the rest, run this command again with ${rerunFlag}`;
   return isSaved ? `${rerun}, or use what was saved above if that revision has been compacted` : rerun;
 }
@@ -282,7 +286,8 @@ function failureOf(cause: StoreError, rest: string): CliFailure {
   const { exitCode, message } = storeFailure(cause);
   // The usual advice for a full store is a compaction, which would discard the state needed to finish the undo.
   const reason = cause.code === 'no-space' ? `${QUOTA_MESSAGE}, and do not compact` : message;
-  // The exit code for an unreachable cluster promises that nothing was changed, but an earlier attempt may have lost its response.
+  // The exit code for an unreachable cluster promises that nothing was changed, but an earlier attempt may have lost
+  // its response.
   return new CliFailure(exitCode === EXIT.unavailable ? EXIT.failed : exitCode, `${reason}. ${rest}`, { cause });
 }
 
@@ -324,7 +329,8 @@ async function applyPlan(run: UndoContext, comparison: Comparison): Promise<void
   });
   const isUnfinished = written + conflicts.length + tooLarge.length < plan.writes;
   const past = written < plan.writes ? await probeTargetRevision(run, comparison) : 'readable';
-  // Save even if the target revision is still readable: the undo's own writes may trigger its compaction a moment later.
+  // Save even if the target revision is still readable: the undo's own writes may trigger its compaction a moment
+  // later.
   const isAtRisk = source === 'history' && (written > 0 || isStopped || conflicts.length > 0);
   const isSaved = past !== 'readable' || (isAtRisk && (isUnfinished || tooLarge.length + conflicts.length > 0));
   process.off('exit', saveRest);
@@ -348,6 +354,7 @@ async function applyPlan(run: UndoContext, comparison: Comparison): Promise<void
       `${tooLarge.length} keys are too large for a transaction, and need a plain put; ${values}`,
     );
   }
-  if (conflicts.length > 0)
+  if (conflicts.length > 0) {
     throw new CliFailure(EXIT.failed, `${conflicts.length} keys were changed meanwhile, and keep that change`);
+  }
 }

@@ -1,4 +1,6 @@
-/** Applies an undo plan. Each key has its own compare-and-set, so a concurrent change is kept and blocks no other key. */
+/**
+ * Applies an undo plan. Each key has its own compare-and-set, so a concurrent change is kept and blocks no other key.
+ */
 import { ttlMsUntil } from '@quorate/api/internal';
 import { ClientError, type ClientStore, type Condition, type Operation, op, StoreError, when } from '@quorate/client';
 import { isWrite, type UndoPlan, type UndoWrite } from './plan.js';
@@ -9,7 +11,9 @@ const ATTEMPTS_MAX = 5;
 export interface WritingListener {
   /** Whether to begin no further transaction. */
   isStopped(): boolean;
-  /** Called for each transaction, with the number of reverted keys, and the keys that somebody has changed meanwhile. */
+  /**
+   * Called for each transaction, with the number of reverted keys, and the keys that somebody has changed meanwhile.
+   */
   onWritten(count: number, conflicts: readonly UndoWrite[]): void;
   /** Called for a key whose value fits into a put, but not into a transaction with its comparison. */
   onTooLarge(difference: UndoWrite): void;
@@ -22,8 +26,8 @@ type Batch = readonly UndoWrite[];
 /** The writes of a plan that are not known to be done. */
 export class PendingWrites {
   /**
-   * Maximum number of concurrent transactions; 1 if order matters. The key that delays a job sorts before the job, and must be written
-   * first.
+   * Maximum number of concurrent transactions; 1 if order matters. The key that delays a job sorts before the job, and
+   * must be written first.
    */
   readonly concurrency: number;
   readonly #batches: Iterator<Batch, undefined>;
@@ -98,7 +102,10 @@ function exceedsLimit(error: unknown): boolean {
   return error instanceof ClientError && (error.code === 'request-too-large' || error.etcdName === 'TooManyOps');
 }
 
-/** Runs a conditional transaction for each difference, all in one revision. Returns the differences whose condition was false. */
+/**
+ * Runs a conditional transaction for each difference, all in one revision. Returns the differences whose condition was
+ * false.
+ */
 async function commitConditionally(
   store: ClientStore,
   differences: readonly UndoWrite[],

@@ -1,4 +1,6 @@
-/** Defines the options and help text for `quorate user`, `role` and `auth`. The implementations are loaded on demand. */
+/**
+ * Defines the options and help text for `quorate user`, `role` and `auth`. The implementations are loaded on demand.
+ */
 import { type Command, Option } from 'commander';
 import type { CliIo } from '../common/io.js';
 import { addExamples, type ClientFlags, clientCommand, contextOf } from '../connection/client-command.js';
@@ -83,7 +85,8 @@ function addKeyRangeArguments(command: Command, key: string, description: string
 }
 
 /**
- * Builds the key range as its own object, separate from the command's options. In those options, `key` already means the TLS private key.
+ * Builds the key range as its own object, separate from the command's options. In those options, `key` already means
+ * the TLS private key.
  */
 function keysOf(
   key: string | undefined,

@@ -41,7 +41,8 @@ export async function enable(io: CliIo, options: ClientFlags): Promise<void> {
       await auth.enable();
     }
   });
-  // Print both ways to log in as root (password and certificate), because the API does not reveal whether root has a password.
+  // Print both ways to log in as root (password and certificate), because the API does not reveal whether root has a
+  // password.
   const text =
     'authentication is enabled: add --user root:PASSWORD to commands, unless they use the client certificate named root\n' +
     'that certificate works at members with QUORATE_TLS_DIR or QUORATE_TLS_CLIENT_CERT_AUTH=true\n' +

@@ -1,4 +1,7 @@
-/** Tests which member a backup comes from, and the advice for a lost majority. processes/lost-majority.slow.test.ts has real members. */
+/**
+ * Tests which member a backup comes from, and the advice for a lost majority. processes/lost-majority.slow.test.ts has
+ * real members.
+ */
 import assert from 'node:assert/strict';
 import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

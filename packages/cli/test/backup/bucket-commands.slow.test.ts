@@ -315,8 +315,9 @@ it("prunes by the members' retention, and does not guess it", async (t) => {
   t.mock.method(Date, 'now', () => laterMs);
   const prune = (): Promise<CliResult> => quorate(['backup', 'prune', '--url', site.url, '--key-file', site.keyFile]);
   assert.equal((await prune()).out, 'no timeline is old enough to be deleted\n');
-  for (const { id } of (await site.json<Listing>('list')).timelines)
+  for (const { id } of (await site.json<Listing>('list')).timelines) {
     rmSync(path.join(site.bucket, id, '_notes'), { recursive: true });
+  }
   assert.match((await prune()).err, /set QUORATE_BACKUP_KEEP/);
   assert.match((await site.run('prune')).out, /^deleted timeline/);
 });

@@ -57,7 +57,8 @@ async function start(
   restore?: (flags: string[]) => Promise<unknown>,
   flags: Record<string, string> = {},
 ): Promise<EtcdServers> {
-  // etcd waits for an election at its start. Quorate does not, and its leader resigns if one sync outlasts the election timeout.
+  // etcd waits for an election at its start. Quorate does not, and its leader resigns if one sync outlasts the election
+  // timeout.
   const timing = command === QUORATE_ETCD ? STEADY_FLAGS : { 'heartbeat-interval': '20', 'election-timeout': '200' };
   const servers = await EtcdServers.start({
     command,
@@ -103,12 +104,12 @@ async function fill({ kv, leases, auth }: Client): Promise<void> {
   for (let round = 0; round < 60; round++) {
     const key = `app/${round % 7}`;
     if (round % 9 === 5) await kv.deleteRange({ prefix: 'app/' });
-    else if (round % 4 === 0)
+    else if (round % 4 === 0) {
       await kv
         .txn()
         .do(op.put(`z/${round}`, ''), op.put(key, `${round}`), op.delete(`z/${round - 8}`))
         .commit();
-    else await kv.put(key, `${round}`, round % 5 === 0 ? { lease: (round < 50 ? revoked : kept).id } : {});
+    } else await kv.put(key, `${round}`, round % 5 === 0 ? { lease: (round < 50 ? revoked : kept).id } : {});
   }
   for (const filling of 'ab') await kv.put(Buffer.of(0xff, 0, 1), filling.repeat(1_000_000));
   await kv.put('leased', 'x', { lease: kept.id });
@@ -124,13 +125,17 @@ async function fill({ kv, leases, auth }: Client): Promise<void> {
   await auth.enable();
 }
 
-/** Returns all that a client can see: the keys at several revisions, every event since the compaction, the leases and the users. */
+/**
+ * Returns all that a client can see: the keys at several revisions, every event since the compaction, the leases and
+ * the users.
+ */
 function viewOf(servers: EtcdServers): Promise<unknown> {
   return as(servers, 'root', async (client) => {
     const last = (await client.call(Range, EVERY_KEY)).header?.revision ?? 0;
     const past = [];
-    for (const revision of [COMPACTED, 45, last - 1, last])
+    for (const revision of [COMPACTED, 45, last - 1, last]) {
       past.push((await client.call(Range, { ...EVERY_KEY, revision })).kvs);
+    }
     await assert.rejects(client.call(Range, { ...EVERY_KEY, revision: COMPACTED - 1 }), /compacted/);
     const events = [];
     const stream = await client.stream(Watch);
@@ -172,8 +177,9 @@ async function thereAndBack(t: TestContext, release: Release): Promise<void> {
   const atEtcd = await viewOf(first);
   const there = await save(release, first, path.join(folder, 'there.db'));
   const { dataDirectory } = first.member(0);
-  if (process.platform === 'linux')
+  if (process.platform === 'linux') {
     assert.match((await quorate(['snapshot', 'status', dataDirectory])).err, /is using it: stop etcd/);
+  }
   await first.member(0).kill('SIGTERM');
   const hashOf = async (file: string): Promise<unknown> =>
     JSON.parse(await succeeds('snapshot', 'status', file, '-w', 'json')).hash;
@@ -271,8 +277,9 @@ it('a change to the empty password locks the user, as at etcd 3.7, and a hash se
     await assert.rejects(client.call(UserChangePassword, { name: 'root', hashedPassword: 'JDJh' }), /send password/);
     await client.call(UserChangePassword, { name: 'anna' });
     await client.auth.enable();
-    for (const password of ['', PASSWORDS.anna])
+    for (const password of ['', PASSWORDS.anna]) {
       await assert.rejects(client.call(Authenticate, { name: 'anna', password }), /authentication failed/);
+    }
   });
   await as(servers, 'root', async (client) => {
     await client.call(UserChangePassword, { name: 'anna', password: 'new' });

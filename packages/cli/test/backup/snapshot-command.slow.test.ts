@@ -1,4 +1,7 @@
-/** Tests `quorate snapshot` with real members: saves a snapshot of a live cluster, verifies it, and restores it on three members. */
+/**
+ * Tests `quorate snapshot` with real members: saves a snapshot of a live cluster, verifies it, and restores it on three
+ * members.
+ */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';

@@ -117,8 +117,8 @@ test('a second run renews certificates, keeps the CAs, and lets nobody else read
   for (const name of second.keys()) {
     if (name.endsWith('.key')) assert.equal(statSync(path.join(dir, name)).mode & 0o777, 0o600, name);
   }
-  // The command must refuse to run if a CA's key or certificate is missing. In practice, the keys are missing when someone runs the command
-  // on a member's machine.
+  // The command must refuse to run if a CA's key or certificate is missing. In practice, the keys are missing when
+  // someone runs the command on a member's machine.
   for (const missing of ['ca.key', 'members-ca.key', 'ca.crt']) {
     const kept = contents();
     rmSync(path.join(dir, missing));

@@ -16,7 +16,9 @@ function folderOf(t: TestContext): string {
   return folder;
 }
 
-/** Pastes the refusal into a shell, and returns the arguments that `quorate` gets there. A second paste must do nothing. */
+/**
+ * Pastes the refusal into a shell, and returns the arguments that `quorate` gets there. A second paste must do nothing.
+ */
 async function pasteAdvice(dir: string, ...flags: string[]): Promise<readonly string[]> {
   let text = '';
   const print = (more: string): void => void (text += more);

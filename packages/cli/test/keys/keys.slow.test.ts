@@ -190,7 +190,10 @@ testModes(
   },
 );
 
-/** Starts a member that never responds to a read or write. Resolves with the address of a relay, which then hangs up if `hangsUp` is set. */
+/**
+ * Starts a member that never responds to a read or write. Resolves with the address of a relay, which then hangs up if
+ * `hangsUp` is set.
+ */
 async function runSilent(t: TestContext, { runEtcd }: Mode, hangsUp: boolean): Promise<string> {
   const ignore = (): void => (hangsUp ? link.cut() : undefined);
   const { address } = await runEtcd(t, {

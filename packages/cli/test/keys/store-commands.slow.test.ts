@@ -1,4 +1,6 @@
-/** Tests the commands built on the recipes package: listings, exports, transactions, locks, elections and completion. */
+/**
+ * Tests the commands built on the recipes package: listings, exports, transactions, locks, elections and completion.
+ */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

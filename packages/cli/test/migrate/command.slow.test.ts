@@ -53,8 +53,9 @@ async function withBoth(use: (scene: Scene) => Promise<void>): Promise<void> {
 
 async function contents(client: Client): Promise<readonly string[]> {
   const all: string[] = [];
-  for await (const { key, value, lease } of client.kv.scan())
+  for await (const { key, value, lease } of client.kv.scan()) {
     all.push(`${key.toString()}=${value.toString()}@${lease}`);
+  }
   return all;
 }
 
@@ -134,7 +135,8 @@ describe('quorate migrate', { skip, timeout: 4 * CONDITION_TIMEOUT_MS }, () => {
   test('copies values of any size and keys of any bytes', async () => {
     await withBoth(async ({ source, target, migrate }) => {
       const { Put } = SERVICES['etcdserverpb.KV'];
-      // This is the largest value that etcd accepts. It is a little below etcd's 1.5 MiB limit, which applies to the whole request.
+      // This is the largest value that etcd accepts. It is a little below etcd's 1.5 MiB limit, which applies to the
+      // whole request.
       const largest = { key: Buffer.from('largest'), value: Buffer.alloc(1_572_864 - 40, 7) };
       await source.call(Put, largest);
       const keys = [Buffer.from([0]), Buffer.from([0, 0]), Buffer.from([0x61, 0, 0xff]), Buffer.from([0xff, 0xff])];

@@ -1,6 +1,6 @@
 /**
- * Tests `quorate migrate` between in-process servers. A migration must preserve the order in which keys were created. A refused migration
- * must not delete any key.
+ * Tests `quorate migrate` between in-process servers. A migration must preserve the order in which keys were created. A
+ * refused migration must not delete any key.
  */
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
@@ -14,7 +14,10 @@ import { Migration, type MigrationOptions } from '../../src/migrate/migration.js
 import type { TargetReplacement } from '../../src/migrate/replacement.js';
 import { MigrationTarget } from '../../src/migrate/target.js';
 
-/** Imitates a separate cluster of etcd 3.7 or later. Those versions omit lease ids when a range request asks only for keys. */
+/**
+ * Imitates a separate cluster of etcd 3.7 or later. Those versions omit lease ids when a range request asks only for
+ * keys.
+ */
 function otherEtcd(door: MemberDoor): MemberDoor {
   const store = door.store();
   const range = (operation: RangeOperation): ReturnType<Store['range']> => {
@@ -161,8 +164,8 @@ describe('a migration', () => {
     const lease = await source.leases.grant(60);
     const candidates = ['e/3', 'e/1', 'e/2'];
     for (const key of candidates) await source.kv.put(key, key, { lease: lease.id });
-    // Update the oldest key, as an election leader does when it changes its value. The key is now the last one modified, but the migration
-    // must still treat it as the first one created.
+    // Update the oldest key, as an election leader does when it changes its value. The key is now the last one
+    // modified, but the migration must still treat it as the first one created.
     await source.kv.put('e/3', 'new', { lease: lease.id });
     await migrate();
     const copied = await queue(target, 'e/');

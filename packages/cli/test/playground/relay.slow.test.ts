@@ -17,7 +17,8 @@ test('a member that pauses gets all that was sent before the sender closed', asy
     () => ({ toMember: atOnce, fromMember: atOnce }),
   );
   t.after(() => [relay.close(), member.close()]);
-  // One of the sizes is a little more than the kernel's buffers take, so that the relay holds the rest when the sender closes.
+  // One of the sizes is a little more than the kernel's buffers take, so that the relay holds the rest when the sender
+  // closes.
   for (let bytes = 2 ** 19; bytes <= 2 ** 23; bytes += 2 ** 19) {
     connect(Number(relay.address.split(':')[1]), HOST).end(Buffer.alloc(bytes));
     const [socket] = (await once(member, 'connection')) as [Socket];

@@ -52,8 +52,9 @@ test('an election is told with the votes that reached the winner in its term', (
   role('node3', 'pre-candidate', 2);
   narrator.onDelivered(sent('node2', 'node3', { type: 'pre-vote-response', granted: false, term: 2 }));
   role('node2', 'candidate', 3);
-  for (const to of ['node1', 'node3'])
+  for (const to of ['node1', 'node3']) {
     narrator.onSent(sent('node2', to, { type: 'vote', term: 3, lastIndex: 9, lastTerm: 2 }));
+  }
   narrator.onDelivered(sent('node1', 'node2', { type: 'vote-response', granted: true, term: 2 }));
   narrator.onDelivered(sent('node1', 'node2', { type: 'vote-response', granted: false, term: 3 }));
   narrator.onDelivered(sent('node3', 'node2', { type: 'vote-response', granted: true, term: 3 }));

@@ -20,11 +20,12 @@ test('a port that is taken at the second address of localhost is not free', {
     const done = rest.at(-1) as (...result: unknown[]) => void;
     if (host !== 'localhost') Reflect.apply(lookup, dns, [host, ...rest]);
     else if ((rest[0] as dns.LookupOptions).all !== true) setImmediate(done, null, '::1', 6);
-    else
+    else {
       setImmediate(done, null, [
         { address: '::1', family: 6 },
         { address: '127.0.0.1', family: 4 },
       ]);
+    }
   });
   assert.deepEqual([await isFree(taken), await isFree(free)], [false, true]);
 });

@@ -1,4 +1,7 @@
-/** Rewrites valid files of settings as people and their tools do. Each must give the same settings or a refusal, and show no secret. */
+/**
+ * Rewrites valid files of settings as people and their tools do. Each must give the same settings or a refusal, and
+ * show no secret.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { closeSync, constants, mkdtempSync, openSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -196,8 +199,9 @@ test('a protecting setting that the environment has lost is reported, without it
     'quorate_root_password',
     'QUORATE-ROOT-PASSWORD',
     'quorate_settings_file',
-  ])
+  ]) {
     assert.deepEqual(problemsOf({ [name]: SECRET }), [false, false]);
+  }
 });
 
 const outputOf = (joint: string): string =>
@@ -207,8 +211,9 @@ const said = (section: string): string =>
   delivered(Buffer.from(`client-transport-security: ${section}`), 'file', ofConfigFile).output;
 
 test('a key of TLS that has lost its value or its space is named', () => {
-  for (const joint of [':', '=', ' '])
+  for (const joint of [':', '=', ' ']) {
     assert.match(said(`{auto-tls: true, client-cert-auth${joint}true}`), /is unknown and has no value/);
+  }
   const crl = delivered(Buffer.from('{name: a, client-crl-file=r.crl}'), 'file', ofConfigFile).output;
   assert.match(crl, /is unknown and has no value/);
   assert.match(said('{trusted-ca-file: [""]}'), /trusted-ca-file is empty/);

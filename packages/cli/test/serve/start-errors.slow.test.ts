@@ -27,7 +27,8 @@ function serve(env: Readonly<Record<string, string>>): string {
 }
 
 test('the sentence comes without a stack trace', () => {
-  // Try two invalid settings: a data directory that is really a file, and a listen address that this machine does not have.
+  // Try two invalid settings: a data directory that is really a file, and a listen address that this machine does not
+  // have.
   for (const [env, sentence] of [
     [{ SERVICE_RAFT_STORE_DIR: BIN }, /^quorate: .*directory.*$/m],
     [{ SERVER_ADDRESS: '192.0.2.1:8888' }, /^quorate: --listen: cannot listen on 192\.0\.2\.1:8888: /m],

@@ -113,8 +113,9 @@ for (const lastIndex of [2, 1]) {
     await waitUntil(() => (cluster.status().backup?.uploadedIndex ?? 0) >= appliedIndex);
     const id = status?.timeline ?? '';
     const parent = { timeline: '1'.repeat(16), index: 1, lastIndex };
-    if (lastIndex === 1)
+    if (lastIndex === 1) {
       await recordAutoBranch(await openArchive({ url: backup.QUORATE_BACKUP_URL }), parent.timeline, id);
+    }
     const forced = { id, clusterId, parent, timeMs: Date.now() + 1_000, revision: 2 };
     t.mock.method(Archive.prototype, 'readTimeline', async () => forced);
     const { err } = await run('undo', '--prefix', 'a/', '--at', at, '--dry-run');
@@ -210,8 +211,9 @@ test('an undo takes no time from the history that a wrong clock has dated, by th
   assert.match((await undoAt(spoiltMs, backup)).err, refusal);
   const missing = await undoAt(soundMs, { QUORATE_BACKUP_URL: `${backup.QUORATE_BACKUP_URL}-missing` });
   assert.match(missing.err, /warning: the backup's notes of wrong clocks and lost writes were not read/);
-  for (const { code, out } of [missing, await undoAt(soundMs, backup)])
+  for (const { code, out } of [missing, await undoAt(soundMs, backup)]) {
     assert.deepEqual([code, out.includes('2 to delete')], [0, true]);
+  }
 });
 
 test("an undo into an earlier timeline names its state by the time, because the cluster's own revision may differ", async (t) => {

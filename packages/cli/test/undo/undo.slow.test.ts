@@ -48,11 +48,12 @@ async function started(t: TestContext, options: TestEtcdOptions = {}) {
 async function fill(store: ClientStore, values: Readonly<Record<string, string>>): Promise<number> {
   const puts = Object.entries(values).map(([key, value]) => op.put(key, value));
   let revision = 0;
-  while (puts.length > 0)
+  while (puts.length > 0) {
     ({ revision } = await store
       .txn()
       .do(...puts.splice(0, 100))
       .commit());
+  }
   return revision;
 }
 
@@ -205,7 +206,10 @@ test('an undo that has the only copy of the old values waits for room in a full 
   assert.match(out, /put back 250 keys/);
 });
 
-/** Starts an undo of 250 deleted keys and a new one, whose past is compacted. `fail` takes the place of each transaction after the first. */
+/**
+ * Starts an undo of 250 deleted keys and a new one, whose past is compacted. `fail` takes the place of each transaction
+ * after the first.
+ */
 async function failingHalfWay(
   t: TestContext,
   fail: () => Promise<never>,

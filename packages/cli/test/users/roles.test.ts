@@ -17,6 +17,7 @@ test('a grant says which keys it covers', async (t) => {
     ['write a --from-key', 'may write the keys from "a" on'],
     ['write a b', 'may write the keys from "a" to before "b"'],
     ['monitor', 'has the permission monitor'],
-  ])
+  ]) {
     assert.equal((await role(`grant-permission bank ${words}`)).out, `bank ${expected}\n`);
+  }
 });
