@@ -51,7 +51,10 @@ export class Auth {
     return { enabled, revision: authRevision };
   }
 
-  /** Enables authentication, so that later calls need an authorized user. The user `root` must exist and have the role `root`. */
+  /**
+   * Enables authentication, so that later calls need an authorized user. The user `root` must exist and have the role
+   * `root`.
+   */
   async enable(options?: CallOptions): Promise<void> {
     await this.#calls.call(METHODS.AuthEnable, {}, optionsOf('enable', options, CALL_CHECKS));
   }
@@ -71,13 +74,18 @@ export class Auth {
     await this.#calls.call(METHODS.UserAdd, { ...request, options: { noPassword: password === undefined } }, validated);
   }
 
-  /** Deletes a user and invalidates the user's tokens. The user `root` cannot be deleted while authentication is enabled. */
+  /**
+   * Deletes a user and invalidates the user's tokens. The user `root` cannot be deleted while authentication is
+   * enabled.
+   */
   async deleteUser(name: string, options?: CallOptions): Promise<void> {
     const validated = optionsOf('deleteUser', options, CALL_CHECKS);
     await this.#calls.call(METHODS.UserDelete, { name: checks.text('name', name) }, validated);
   }
 
-  /** Sets a user's password and invalidates the user's tokens. Has no effect on a user who was added without a password. */
+  /**
+   * Sets a user's password and invalidates the user's tokens. Has no effect on a user who was added without a password.
+   */
   async changePassword(name: string, password: string, options?: CallOptions): Promise<void> {
     const validated = optionsOf('changePassword', options, CALL_CHECKS);
     const request = { name: checks.text('name', name), password: checkPassword(password) };
@@ -147,8 +155,8 @@ export class Auth {
   }
 
   /**
-   * Grants a role access to keys: `grantPermission('writer', 'readwrite', { prefix: 'jobs/' })`. Replaces an earlier grant for the same
-   * keys.
+   * Grants a role access to keys: `grantPermission('writer', 'readwrite', { prefix: 'jobs/' })`. Replaces an earlier
+   * grant for the same keys.
    */
   async grantPermission<Given extends SelectingKeys<Given>>(
     role: string,

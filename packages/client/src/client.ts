@@ -26,8 +26,8 @@ export function wireOf(client: Client): GrpcWire {
 }
 
 /**
- * A client for a Quorate or etcd cluster. It connects on first use, and failed calls reject with a ClientError. The client keeps the
- * process alive only while it has a call, a stream, a watch or a lease to renew.
+ * A client for a Quorate or etcd cluster. It connects on first use, and failed calls reject with a ClientError. The
+ * client keeps the process alive only while it has a call, a stream, a watch or a lease to renew.
  */
 export class Client {
   readonly kv: Kv;
@@ -50,7 +50,10 @@ export class Client {
     this.auth = new Auth(this.#calls);
   }
 
-  /** Calls any unary method of etcd's API: `client.call(SERVICES['etcdserverpb.KV'].Range, { key }, { deadlineMs: 500 })`. */
+  /**
+   * Calls any unary method of etcd's API: `client.call(SERVICES['etcdserverpb.KV'].Range, { key }, { deadlineMs: 500
+   * })`.
+   */
   async call<Request, Response>(
     method: Method<Request, Response, 'unary'>,
     request: MessageInit<Request>,
@@ -62,7 +65,10 @@ export class Client {
     return await this.#calls.call(method, request, validated);
   }
 
-  /** Calls any streaming method of etcd's API. Resolves when the stream is open. If the stream fails later, it is not reopened. */
+  /**
+   * Calls any streaming method of etcd's API. Resolves when the stream is open. If the stream fails later, it is not
+   * reopened.
+   */
   async stream<Request, Response>(
     method: Method<Request, Response, 'server-stream' | 'duplex'>,
     options?: CallOptions,
@@ -73,14 +79,17 @@ export class Client {
   }
 
   /**
-   * Reports changes: `for await (const event of client.watch({ prefix: 'jobs/' }))`. Without options it watches every key. The watch starts
-   * when you iterate it.
+   * Reports changes: `for await (const event of client.watch({ prefix: 'jobs/' }))`. Without options it watches every
+   * key. The watch starts when you iterate it.
    */
   watch<Given extends Selecting<Given, WatchOptions>>(options?: Given): Watch {
     return new Watch(this.#calls, options);
   }
 
-  /** Ends all calls, streams, watches and lease renewals. Resolves once the client no longer keeps the process alive. Idempotent. */
+  /**
+   * Ends all calls, streams, watches and lease renewals. Resolves once the client no longer keeps the process alive.
+   * Idempotent.
+   */
   async close(): Promise<void> {
     this.#wire.leases.close();
     await this.#calls.close();

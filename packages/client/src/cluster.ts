@@ -28,7 +28,10 @@ function memberOf({ ID, name, peerURLs, clientURLs, isLearner }: Member): Member
 const METHODS = SERVICES['etcdserverpb.Cluster'];
 
 export interface MembersOptions extends CallOptions {
-  /** Whether the member list must include every change acknowledged before the call. Default: true. etcd 3.4 ignores this option. */
+  /**
+   * Whether the member list must include every change acknowledged before the call. Default: true. etcd 3.4 ignores
+   * this option.
+   */
   readonly linearizable?: boolean;
 }
 

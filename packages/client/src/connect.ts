@@ -37,8 +37,8 @@ export function connect(
   options: Omit<ClientOptions<Password>, 'endpoints'> | undefined,
 ): Promise<ClientStore>;
 /**
- * Connects to a Quorate or etcd cluster. Takes endpoints, as in `connect('10.0.0.1:2379,10.0.0.2:2379')`, or Client options. Rejects if no
- * endpoint responds.
+ * Connects to a Quorate or etcd cluster. Takes endpoints, as in `connect('10.0.0.1:2379,10.0.0.2:2379')`, or Client
+ * options. Rejects if no endpoint responds.
  */
 export function connect(to: string | readonly string[] | ClientOptions<Password>): Promise<ClientStore>;
 export async function connect(

@@ -15,9 +15,9 @@ export async function runDispatchStream(calls: Calls, worker: DispatchWorker, si
     const stream = await calls.stream(SERVICES['quoratepb.Queue'].Dispatch, call, Infinity);
     let hasSuccessors = false;
     const ask: SendToDispatcher = (request) => {
-      // If the worker returns an offered job, send its writes through the dispatcher's member again. The dispatcher offers a group's next
-      // job when it sees the previous job claimed. If that claim went directly to the leader, a short job has ended by then and the offer
-      // is returned, which costs more time than the extra hop.
+      // If the worker returns an offered job, send its writes through the dispatcher's member again. The dispatcher
+      // offers a group's next job when it sees the previous job claimed. If that claim went directly to the leader, a
+      // short job has ended by then and the offer is returned, which costs more time than the extra hop.
       if (hasSuccessors && request.returned?.length) calls.router?.suspendLeaderRoute();
       void stream.send(request);
     };

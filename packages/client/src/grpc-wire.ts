@@ -1,4 +1,7 @@
-/** The calls, watches and leases of one client over gRPC. The Client and the store that connect() builds on it share them. */
+/**
+ * The calls, watches and leases of one client over gRPC. The Client and the store that connect() builds on it share
+ * them.
+ */
 
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { hostname } from 'node:os';
@@ -52,8 +55,8 @@ export class GrpcWire implements Wire {
       ...leaseCallsOf(this),
       keepAliveOnce: (id, call) => this.#renewals.renewOnce(id, call),
       renew: (id, timeoutMs) => this.#renewals.renewShared(id, timeoutMs),
-      // A server on a Unix socket, such as the host of a shared data directory, is suspended together with its clients, and its leases
-      // pause too.
+      // A server on a Unix socket, such as the host of a shared data directory, is suspended together with its clients,
+      // and its leases pause too.
       isElsewhere: () => config.origins.some((origin) => socketPathOf(origin) === undefined),
       idle: () => this.#renewals.end(),
       lossOf,
@@ -72,7 +75,8 @@ export class GrpcWire implements Wire {
   readSource(): unknown {
     const { calls } = this;
     if (this.isQuorate) return calls.readSource;
-    // Detect the server's features now. Otherwise a client that was created without connect() and never writes would never learn them.
+    // Detect the server's features now. Otherwise a client that was created without connect() and never writes would
+    // never learn them.
     if (calls.readSource !== undefined && !calls.hasAskedForFeatures) calls.detectFeatures().catch(() => undefined);
     return undefined;
   }

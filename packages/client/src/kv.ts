@@ -1,4 +1,7 @@
-/** `client.kv`: wraps the Kv of @quorate/api with the client's options and errors, and omits the stores' extensions to etcd's API. */
+/**
+ * `client.kv`: wraps the Kv of @quorate/api with the client's options and errors, and omits the stores' extensions to
+ * etcd's API.
+ */
 
 import { Kv as CommonKv, type KeyValue, type PutSettings, type RangeResult } from '@quorate/api';
 import type { Bytes, OptionChecks } from '@quorate/api/arguments';
@@ -16,7 +19,8 @@ export interface PutOptions extends CallOptions, PutSettings {
   /**
    * Time to live of the key in milliseconds. Cannot be combined with `lease` or `keepLease`.
    *
-   * Only Quorate servers support this option. With etcd, use the store that connect() returns, which emulates the option.
+   * Only Quorate servers support this option. With etcd, use the store that connect() returns, which emulates the
+   * option.
    */
   readonly ttlMs?: number;
 }
@@ -99,7 +103,10 @@ export class Kv {
     return { revision, created, previous: undefined };
   }
 
-  /** Writes a value only if the key's modRevision equals `expectedModRevision`. Pass 0 to require that the key does not exist. */
+  /**
+   * Writes a value only if the key's modRevision equals `expectedModRevision`. Pass 0 to require that the key does not
+   * exist.
+   */
   compareAndSet(key: Bytes, expectedModRevision: number, value: Bytes, options?: PutOptions): Promise<SetResult> {
     return this.#kv.compareAndSet(key, expectedModRevision, value, options as object);
   }
@@ -119,7 +126,9 @@ export class Kv {
     return new Txn(this.#kv.txn());
   }
 
-  /** Deletes the history before `revision`. Unlike a store's compact(), it fails if that revision is already compacted. */
+  /**
+   * Deletes the history before `revision`. Unlike a store's compact(), it fails if that revision is already compacted.
+   */
   async compact(revision: number, options?: CompactOptions): Promise<void> {
     const validated = optionsOf('compact', options, COMPACT_CHECKS);
     const request = { revision: checks.count('revision', revision), physical: validated.physical };

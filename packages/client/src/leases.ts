@@ -54,7 +54,10 @@ export class Leases {
     return this.#leases.timeToLive(id, options);
   }
 
-  /** Returns the IDs of all leases, ordered by expiry. Beyond a million, or fewer with a small heap, Quorate omits those of keys with `ttlMs`. */
+  /**
+   * Returns the IDs of all leases, ordered by expiry. Beyond a million, or fewer with a small heap, Quorate omits those
+   * of keys with `ttlMs`.
+   */
   list(options?: CallOptions): Promise<readonly bigint[]> {
     return this.#leases.list(options);
   }

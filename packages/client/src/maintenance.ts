@@ -16,7 +16,10 @@ export interface Status {
   readonly clusterId: bigint;
   readonly memberId: bigint;
   readonly version: string;
-  /** The member's revision. Without `options.endpoint`, it includes a write of this client that the member is about to apply. */
+  /**
+   * The member's revision. Without `options.endpoint`, it includes a write of this client that the member is about to
+   * apply.
+   */
   readonly revision: number;
   /** ID of the leader, or 0n if the member knows of no leader. */
   readonly leaderId: bigint;
@@ -91,7 +94,10 @@ export class Maintenance {
     };
   }
 
-  /** Streams a backup of one revision in chunks. If the connection is lost, the iterator throws and you must restart the backup. */
+  /**
+   * Streams a backup of one revision in chunks. If the connection is lost, the iterator throws and you must restart the
+   * backup.
+   */
   snapshotPieces(options?: CallOptions): AsyncGenerator<SnapshotPiece, void, undefined> {
     return readSnapshot(this.#calls, optionsOf('snapshotPieces', options, CALL_CHECKS));
   }
@@ -128,7 +134,10 @@ export class Maintenance {
     await this.#calls.call(METHODS.Defragment, {}, optionsOf('defragment', options, CALL_CHECKS));
   }
 
-  /** Makes another member the leader. Without `options.endpoint` the client looks for the current leader among its endpoints. */
+  /**
+   * Makes another member the leader. Without `options.endpoint` the client looks for the current leader among its
+   * endpoints.
+   */
   async moveLeader(targetId: bigint, options?: CallOptions): Promise<void> {
     const validated = optionsOf('moveLeader', options, CALL_CHECKS);
     const request = { targetID: memberId('targetId', targetId) };
@@ -171,7 +180,8 @@ function alarmOf(given: unknown): MemberAlarm {
 const CATCH_UP_MS = 1_000;
 
 /**
- * Waits until the preferred endpoint has applied the writes that went directly to the leader. Returns the options with the remaining time.
+ * Waits until the preferred endpoint has applied the writes that went directly to the leader. Returns the options with
+ * the remaining time.
  */
 async function catchUp(calls: Calls, options: CallOptions): Promise<CallOptions> {
   if (options.endpoint !== undefined || !calls.router?.lastWrite()(calls.highWater.highest)) return options;

@@ -3,7 +3,10 @@
 import type * as Store from '@quorate/api';
 import type { CallOptions } from './arguments/options.js';
 
-/** A `linearizable` read sees every write acknowledged before it began. A `serializable` read sees one member's possibly stale state. */
+/**
+ * A `linearizable` read sees every write acknowledged before it began. A `serializable` read sees one member's possibly
+ * stale state.
+ */
 export type Consistency = 'linearizable' | 'serializable';
 
 export interface ReadOptions extends CallOptions, Store.ReadOptions {}

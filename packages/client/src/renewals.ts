@@ -1,9 +1,10 @@
 /**
- * Renews leases over gRPC. The lease keeper's renewals share one stream, as in etcd's clients. If that stream fails or stops responding,
- * the renewals on it fail, and the keeper sends them again at the next endpoint. Renewing a lease twice is harmless.
+ * Renews leases over gRPC. The lease keeper's renewals share one stream, as in etcd's clients. If that stream fails or
+ * stops responding, the renewals on it fail, and the keeper sends them again at the next endpoint. Renewing a lease
+ * twice is harmless.
  *
- * A renewal that is late is also sent over a spare connection. On a slow link, megabytes of the program's own requests or responses may be
- * ahead of it, partly in the kernel's buffers, where nothing can overtake them.
+ * A renewal that is late is also sent over a spare connection. On a slow link, megabytes of the program's own requests
+ * or responses may be ahead of it, partly in the kernel's buffers, where nothing can overtake them.
  */
 import { systemClock } from '@quorate/api';
 import { GRPC_CODES, type LeaseKeepAliveRequest, type LeaseKeepAliveResponse, SERVICES } from '@quorate/proto';
@@ -15,7 +16,10 @@ import { ClientError, isTransient } from './common/errors.js';
 import { abandonCall } from './transport/grpc-call.js';
 
 const KEEP_ALIVE = SERVICES['etcdserverpb.Lease'].LeaseKeepAlive;
-/** A member cannot renew leases without a leader. This metadata asks the member to close the stream whenever there is no leader. */
+/**
+ * A member cannot renew leases without a leader. This metadata asks the member to close the stream whenever there is no
+ * leader.
+ */
 const REQUIRE_LEADER = { hasleader: 'true' };
 
 /** Fraction of a renewal's timeout after which it is also sent over the spare connection. */
@@ -51,7 +55,8 @@ export class Renewals {
       let isLate = false;
       const stopTimer = systemClock.after(timeoutMs * HEDGE_AFTER_FRACTION, () => {
         isLate = true;
-        // Ignore a failure of the spare connection: a server at its connection limit may still respond on the usual one.
+        // Ignore a failure of the spare connection: a server at its connection limit may still respond on the usual
+        // one.
         this.#renew('spare', id, timeoutMs).then(resolve, () => {});
       });
       const renewed = (seconds: number): void => {
@@ -68,8 +73,9 @@ export class Renewals {
     let stopTimer: (() => void) | undefined;
     const armTimer = (responses: number | undefined): void => {
       stopTimer = systemClock.after(timeoutMs, () => {
-        if (renewals.stream === undefined || renewals.responses !== responses)
+        if (renewals.stream === undefined || renewals.responses !== responses) {
           return armTimer(renewals.stream && renewals.responses);
+        }
         // Fail over, because the member, or a proxy in front of it, may respond to pings and still renew nothing.
         if (kind === 'usual') this.#calls.avoid(renewals.stream.endpoint);
         renewals.ended.abort('no response to a renewal');
@@ -97,7 +103,9 @@ export class Renewals {
     this.#streams.delete(kind);
   }
 
-  /** Renews a lease on a stream of its own, because the options may name another endpoint. Retries until the deadline. */
+  /**
+   * Renews a lease on a stream of its own, because the options may name another endpoint. Retries until the deadline.
+   */
   async renewOnce(id: bigint, options: CallOptions): Promise<number> {
     return await retryStreamOpen(this.#calls, options, isTransient, (deadlineMs) =>
       this.#attempt(id, { ...options, deadlineMs }),

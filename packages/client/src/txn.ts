@@ -1,4 +1,7 @@
-/** The client's transactions. Wraps the Txn of @quorate/api, and also validates and copies hand-built conditions and operations. */
+/**
+ * The client's transactions. Wraps the Txn of @quorate/api, and also validates and copies hand-built conditions and
+ * operations.
+ */
 
 import type { Txn as CommonTxn, Condition, Operation, TxnResult } from '@quorate/api';
 import type { CallOptions } from './arguments/options.js';
@@ -6,8 +9,8 @@ import { conditionsOf } from './conditions.js';
 import { operationsOf } from './operations.js';
 
 /**
- * A transaction: `kv.txn().when(when.absent('a')).do(op.put('a', '1')).otherwise(op.get('a')).commit()`. You may call each method several
- * times. Only commit() sends the transaction.
+ * A transaction: `kv.txn().when(when.absent('a')).do(op.put('a', '1')).otherwise(op.get('a')).commit()`. You may call
+ * each method several times. Only commit() sends the transaction.
  */
 export class Txn {
   readonly #txn: CommonTxn;

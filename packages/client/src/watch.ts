@@ -1,12 +1,12 @@
 /**
- * Watches. Each watch has its own stream, so a slow reader does not delay other watches. Unread events fill a bounded buffer in the client,
- * which then applies backpressure to the server.
+ * Watches. Each watch has its own stream, so a slow reader does not delay other watches. Unread events fill a bounded
+ * buffer in the client, which then applies backpressure to the server.
  *
- * If the stream is lost, the watch resumes at another endpoint after the last complete revision, without missing or repeating events. If
- * that revision has been compacted, the watch fails.
+ * If the stream is lost, the watch resumes at another endpoint after the last complete revision, without missing or
+ * repeating events. If that revision has been compacted, the watch fails.
  *
- * A server may split one revision's events across several response fragments. A revision counts as complete once the client receives the
- * last fragment, an event from a later revision, or a progress notification for that revision.
+ * A server may split one revision's events across several response fragments. A revision counts as complete once the
+ * client receives the last fragment, an event from a later revision, or a progress notification for that revision.
  */
 
 import {
@@ -47,8 +47,8 @@ export interface WatchOptions extends CommonWatchOptions {
 type Stream = ClientStream<WatchRequest, WatchResponse>;
 
 /**
- * An async iterable of a watch's events. You can loop over it only once. The loop ends when you break out, abort the signal or close
- * the client. If the watch cannot continue, the loop throws a ClientError.
+ * An async iterable of a watch's events. You can loop over it only once. The loop ends when you break out, abort the
+ * signal or close the client. If the watch cannot continue, the loop throws a ClientError.
  */
 export class Watch implements AsyncIterable<WatchEvent> {
   readonly #watch: StoreWatch;
@@ -64,7 +64,8 @@ export class Watch implements AsyncIterable<WatchEvent> {
   }
 
   /**
-   * Next revision that the watch will report. For a watch without a start revision, the value is 0 until the server has created the watch.
+   * Next revision that the watch will report. For a watch without a start revision, the value is 0 until the server has
+   * created the watch.
    */
   get nextRevision(): number {
     return this.#watch.nextRevision;
@@ -79,7 +80,10 @@ export class Watch implements AsyncIterable<WatchEvent> {
     return this.#watch[Symbol.asyncIterator]();
   }
 
-  /** Yields events in batches, each with its revision. The first batch is empty and signals that the server has created the watch. */
+  /**
+   * Yields events in batches, each with its revision. The first batch is empty and signals that the server has created
+   * the watch.
+   */
   batches(): AsyncGenerator<WatchBatch, void, undefined> {
     return this.#watch.batches();
   }
@@ -95,8 +99,8 @@ export class WatchStreams {
   #nextRevision: number;
   readonly #clusterGuard = new ClusterGuard();
   /**
-   * Returns the revision of the client's last write before the watch. A watch without a start revision must skip that write, even if its
-   * member lags.
+   * Returns the revision of the client's last write before the watch. A watch without a start revision must skip that
+   * write, even if its member lags.
    */
   readonly #lastWrite: ((header: ResponseHeader | undefined) => number) | undefined;
 
@@ -132,8 +136,9 @@ export class WatchStreams {
         }
       } catch (error) {
         if (cancellation.isCanceled) return;
-        if (!(error instanceof ClientError) || !this.#canResumeAfter(error, wasCreated))
+        if (!(error instanceof ClientError) || !this.#canResumeAfter(error, wasCreated)) {
           throw explainDenial(error, this.#calls.user(), this.#range);
+        }
       } finally {
         stream?.cancel();
       }
@@ -144,8 +149,9 @@ export class WatchStreams {
   }
 
   /**
-   * Abandons an unresponsive connection if the watch can resume on another. If an idle watch's revision is compacted, a failover would end
-   * the watch, although the connection may recover. Such a watch stays until the heartbeat closes the connection.
+   * Abandons an unresponsive connection if the watch can resume on another. If an idle watch's revision is compacted, a
+   * failover would end the watch, although the connection may recover. Such a watch stays until the heartbeat closes
+   * the connection.
    */
   async #failOverIfResumable(unresponsive: GrpcCall): Promise<void> {
     if (this.#nextRevision > 0) {
@@ -160,11 +166,12 @@ export class WatchStreams {
   }
 
   #canResumeAfter(error: ClientError, wasCreated: boolean): boolean {
-    // The client itself refuses new calls once `callsMax` streams are open. If this happens while an established watch reconnects, the watch
-    // retries instead of failing.
+    // The client itself refuses new calls once `callsMax` streams are open. If this happens while an established watch
+    // reconnects, the watch retries instead of failing.
     const isAtCallsMax = error.endpoint === undefined && error.grpcCode === GRPC_CODES.RESOURCE_EXHAUSTED;
     const isDelayed = isAtCallsMax || REFUSALS[error.refusal].retry === 'later';
-    // A client with a certificate has no token to renew, but needs a new stream if its stream began before authentication was enabled.
+    // A client with a certificate has no token to renew, but needs a new stream if its stream began before
+    // authentication was enabled.
     const isOutdated = wasCreated && error.refusal === 'InvalidAuthToken';
     return (
       isTransient(error) ||
@@ -197,8 +204,8 @@ export class WatchStreams {
       const isComplete = (event: WireEvent): boolean => !fragment || (event.kv?.modRevision ?? 0) < lastRevision;
       const complete = all.filter(isComplete);
       incomplete = all.filter((event) => !isComplete(event));
-      // Take the revision from the last complete event. The header's revision can be newer, so use the header only if the response has no
-      // events.
+      // Take the revision from the last complete event. The header's revision can be newer, so use the header only if
+      // the response has no events.
       const upTo = complete.at(-1)?.kv?.modRevision ?? (all.length === 0 ? revision : 0);
       if (upTo < this.#nextRevision) continue;
       const fresh = complete.filter(({ kv }) => (kv?.modRevision ?? upTo) >= this.#nextRevision);

@@ -22,7 +22,10 @@ function hexOf(bytes: unknown): string {
   return Buffer.from(bytes as Uint8Array).toString('hex');
 }
 
-/** Runs `work` and returns its result. If the result is an async iterable, reads its first item and then closes the iterator. */
+/**
+ * Runs `work` and returns its result. If the result is an async iterable, reads its first item and then closes the
+ * iterator.
+ */
 async function run(work: () => unknown): Promise<unknown> {
   const result = work();
   if (typeof result === 'object' && result !== null && Symbol.asyncIterator in result) {
@@ -325,8 +328,8 @@ function publicFunctions(): Readonly<Record<string, Functions>> {
       put: ['a', 'b', {}],
       increment: ['a', 1],
       append: ['a', 'b'],
-      // This table lists the arguments that the test replaces with invalid values. merge()'s patch is left out, because any JSON value is a
-      // valid patch.
+      // This table lists the arguments that the test replaces with invalid values. merge()'s patch is left out, because
+      // any JSON value is a valid patch.
       merge: ['a'],
       delete: ['a', {}],
       txn: [[], [], []],

@@ -1,4 +1,7 @@
-/** A fake clock that advances only when a test says so. It controls `performance.now()` and all timers created after the clock. */
+/**
+ * A fake clock that advances only when a test says so. It controls `performance.now()` and all timers created after the
+ * clock.
+ */
 import type { TestContext } from 'node:test';
 
 const STEP_MS = 10;

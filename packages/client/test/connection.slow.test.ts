@@ -242,7 +242,8 @@ for (const kind of KINDS) {
         assert.deepEqual(await client.maintenance.alarms(), []);
         await client.maintenance.disarm();
         await client.kv.put('a', 'b');
-        // Each member hashes its own state, so make sure that every member has caught up. A linearizable read does that.
+        // Each member hashes its own state, so make sure that every member has caught up. A linearizable read does
+        // that.
         for (const endpoint of servers.endpoints) await client.kv.get('a', { endpoint });
         const hashes = await Promise.all(
           servers.endpoints.map((endpoint) => client.maintenance.hash({ endpoint, revision: 2 })),

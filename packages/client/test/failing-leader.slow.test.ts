@@ -78,12 +78,13 @@ test('a client logs in again at its home if only the leader refuses its token', 
     const serve = async (stream: ServerHttp2Stream, path: string, token: unknown): Promise<void> => {
       if (id === HOME) await sleep(50);
       if (stream.destroyed) return;
-      if (path.endsWith('/Authenticate'))
+      if (path.endsWith('/Authenticate')) {
         succeed(stream, frameOf(AuthenticateResponse, { token: `token${logins.push(id)}` }));
-      else if (id === LEADER && token === 'token1')
+      } else if (id === LEADER && token === 'token1') {
         refuse(stream, GRPC_CODES.UNAUTHENTICATED, 'etcdserver: invalid auth token');
-      else
+      } else {
         succeed(stream, isProbe(path) ? frameOf(StatusResponse, status) : frameOf(PutResponse, { header, prevKv: {} }));
+      }
     };
     const server = await fakeServer((stream, path, headers) => void serve(stream.resume(), path, headers['token']), {
       takesTickets: true,

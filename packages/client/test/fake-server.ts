@@ -9,7 +9,10 @@ export interface FakeServer {
   readonly stop: () => Promise<void>;
 }
 
-/** A server that passes every stream to `onStream`. Like etcd, it first refuses an encoding that it does not know, such as a ticket's. */
+/**
+ * A server that passes every stream to `onStream`. Like etcd, it first refuses an encoding that it does not know, such
+ * as a ticket's.
+ */
 export async function fakeServer(
   onStream: (stream: ServerHttp2Stream, path: string, headers: IncomingHttpHeaders) => void,
   options: ServerOptions & { readonly takesTickets?: boolean } = {},
@@ -20,9 +23,9 @@ export async function fakeServer(
   server.on('sessionError', () => undefined);
   server.on('stream', (stream, headers) => {
     stream.on('error', () => undefined);
-    if (headers['grpc-encoding'] === undefined || options.takesTickets)
+    if (headers['grpc-encoding'] === undefined || options.takesTickets) {
       onStream(stream, headers[':path'] ?? '', headers);
-    else refuse(stream.resume(), GRPC_CODES.UNIMPLEMENTED, 'grpc: Decompressor is not installed');
+    } else refuse(stream.resume(), GRPC_CODES.UNIMPLEMENTED, 'grpc: Decompressor is not installed');
   });
   await new Promise<void>((resolve) => {
     server.listen(0, '127.0.0.1', resolve);

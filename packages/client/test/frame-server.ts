@@ -1,4 +1,7 @@
-/** A server that reads and writes single HTTP/2 frames, so that a test can be as odd or as broken as a real server or proxy. */
+/**
+ * A server that reads and writes single HTTP/2 frames, so that a test can be as odd or as broken as a real server or
+ * proxy.
+ */
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import type { TestContext } from 'node:test';
 import {
@@ -109,7 +112,8 @@ export class Peer {
 
   /** Resolves when the client has handled all frames so far, and all that the client could send has arrived. */
   async settle(): Promise<void> {
-    // The client answers a ping before it sends the data that became ready in the same turn, so one round trip is not enough.
+    // The client answers a ping before it sends the data that became ready in the same turn, so one round trip is not
+    // enough.
     for (let round = 0; round < 2; round += 1) {
       const before = this.received(FrameType.ping).length;
       this.write(frame(FrameType.ping, Flag.none, 0, Buffer.alloc(8)));

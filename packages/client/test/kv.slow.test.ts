@@ -85,8 +85,9 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
     });
 
     test('ranges by prefix and by ends; a scan of several pages is of one revision', async () => {
-      for (let index = 0; index < 25; index += 1)
+      for (let index = 0; index < 25; index += 1) {
         await client.kv.put(`s/${String(index).padStart(2, '0')}`, `${index}`);
+      }
       await client.kv.put('s0', 'behind the prefix');
       const page = await client.kv.range({ prefix: 's/', limit: 10 });
       assert.deepEqual([page.keyValues.length, page.count, page.more], [10, 25, true]);
@@ -126,8 +127,9 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
 
     test('a scan asks for fewer keys at a time where values are large', async () => {
       for (let index = 0; index < 40; index += 1) await client.kv.put(`w/a${100 + index}`, 'x');
-      for (let index = 0; index < 60; index += 1)
+      for (let index = 0; index < 60; index += 1) {
         await client.kv.put(`w/b${100 + index}`, Buffer.alloc(100_000, index));
+      }
       const small = new Client({ endpoints: servers.endpoints, messageBytesMax: 2 * 1024 * 1024 });
       let seen = 0;
       for await (const { value } of small.kv.scan({ prefix: 'w/' })) {
@@ -180,7 +182,8 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       assert.equal(Buffer.from(answer.kvs[0]?.value ?? []).toString(), 'level');
       const aborted = await failure(client.call(Range, { key }, { signal: AbortSignal.abort(new Error('no more')) }));
       assert.deepEqual([aborted.grpcName, aborted.outcome], ['CANCELED', 'rejected']);
-      // Check the status code but not the outcome. The outcome of a cancelled write depends on whether the request had already been sent.
+      // Check the status code but not the outcome. The outcome of a cancelled write depends on whether the request had
+      // already been sent.
       const stop = new AbortController();
       const written = failure(client.call(Txn, { success: [op.put('low', 'x')] }, { signal: stop.signal }));
       stop.abort();

@@ -1,4 +1,7 @@
-/** Tests that a client finds its own writes at its home. The members are fakes, and the home catches up only when a request forces it to. */
+/**
+ * Tests that a client finds its own writes at its home. The members are fakes, and the home catches up only when a
+ * request forces it to.
+ */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { systemClock } from '@quorate/api';

@@ -1,4 +1,7 @@
-/** A process that is suspended while it holds a lease, and tries to write after it resumes. Used by lease-terms.slow.test.ts. */
+/**
+ * A process that is suspended while it holds a lease, and tries to write after it resumes. Used by
+ * lease-terms.slow.test.ts.
+ */
 
 import { waitUntil } from '@quorate/testkit/common/waiting';
 import { Client } from '../src/index.js';
@@ -11,7 +14,8 @@ const signal = await waitUntil(async () => {
   return lease.signal;
 });
 await new Promise((resolve) => process.send?.('holding', resolve));
-// The process suspends itself with SIGSTOP below. This timer fires only after the process resumes, when the lease has already expired.
+// The process suspends itself with SIGSTOP below. This timer fires only after the process resumes, when the lease has
+// already expired.
 const late = new Promise<string>((resolve) => {
   setTimeout(() => {
     const written = client.kv.put('holder', 'late', { signal });

@@ -1,4 +1,7 @@
-/** A client never considers a lease valid for longer than the server does. The lease's signal aborts as soon as the lease ends. */
+/**
+ * A client never considers a lease valid for longer than the server does. The lease's signal aborts as soon as the
+ * lease ends.
+ */
 import assert from 'node:assert/strict';
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -51,7 +54,10 @@ describe('the terms of leases', () => {
     await server.stop();
   });
 
-  /** Advances the clock in steps. After each step, every client reads a key. The round trip lets pending lease renewals complete. */
+  /**
+   * Advances the clock in steps. After each step, every client reads a key. The round trip lets pending lease renewals
+   * complete.
+   */
   async function live(clock: TestClock, ms: number, clients: readonly Client[] = [client]): Promise<void> {
     for (let leftMs = ms; leftMs > 0; leftMs -= TICK_MS) {
       clock.pass(TICK_MS);
@@ -74,8 +80,8 @@ describe('the terms of leases', () => {
     for (let turns = 0; turns < 40; turns += 8) {
       const { signal } = await client.leases.grant(1);
       const late = failure(client.kv.put('a', 'late', { signal }));
-      // Let the put advance by a different number of microtasks in each run before its lease expires. Some runs thus catch the request
-      // while it is buffered but not yet written to the socket.
+      // Let the put advance by a different number of microtasks in each run before its lease expires. Some runs thus
+      // catch the request while it is buffered but not yet written to the socket.
       for (let turn = 0; turn < turns; turn += 1) await Promise.resolve();
       clock.stall(TTL_MS);
       assert.equal(signal.aborted, true);
@@ -150,8 +156,9 @@ describe('the terms of leases', () => {
     while (!firsts.every(({ id }) => renewals.includes(id))) await live(clock, TICK_MS, clients);
     const seconds: Lease[] = [];
     for (const [turns, one] of clients.entries()) {
-      // Test a race between two leases of one client: the client stops renewing one lease while it is being granted another. To cover
-      // different orders, each client stops a different number of microtasks (`turns`) after the grant's response.
+      // Test a race between two leases of one client: the client stops renewing one lease while it is being granted
+      // another. To cover different orders, each client stops a different number of microtasks (`turns`) after the
+      // grant's response.
       onGranted = () => {
         void (async () => {
           for (let turn = 0; turn < turns; turn += 1) await Promise.resolve();

@@ -16,7 +16,10 @@ import { failure } from './failure.js';
 import { answeringServer, fakeServer, isProbe, refuse, succeed } from './fake-server.js';
 import { withoutTickets } from './without-tickets.js';
 
-/** Blocks this process for at least `durationMs`, and then up to a minute until the condition is true. Returns the condition. */
+/**
+ * Blocks this process for at least `durationMs`, and then up to a minute until the condition is true. Returns the
+ * condition.
+ */
 function busy(durationMs: number, condition = (): boolean => true): boolean {
   const endMs = performance.now() + durationMs;
   while (performance.now() < endMs || (!condition() && performance.now() < endMs + 60_000));
@@ -81,8 +84,8 @@ describe('connections', () => {
     const server = fork(fileURLToPath(new URL('fake-server-process.js', import.meta.url)), [answers]);
     t.after(() => server.kill());
     const [endpoint] = (await once(server, 'message')) as [string];
-    // The client counts these timeouts in intervals. Each interval fires once after a block, as in Node.js, and never otherwise, so a slow
-    // server misses no ping.
+    // The client counts these timeouts in intervals. Each interval fires once after a block, as in Node.js, and never
+    // otherwise, so a slow server misses no ping.
     t.mock.timers.enable({ apis: ['setInterval'] });
     const intervalMs = 10;
     const client = new Client({
@@ -96,8 +99,9 @@ describe('connections', () => {
     busy(200);
     t.mock.timers.tick(intervalMs);
     assert.equal(await first, undefined);
-    // Block this process past the call's deadline. The call must still succeed, because its response arrived on the socket in the meantime.
-    // The clock stands until the request is written, because a request that is already late is never sent.
+    // Block this process past the call's deadline. The call must still succeed, because its response arrived on the
+    // socket in the meantime. The clock stands until the request is written, because a request that is already late is
+    // never sent.
     const nowMs = performance.now();
     const standing = t.mock.method(performance, 'now', () => nowMs);
     const second = client.kv.put('a', 'b', { deadlineMs: 100 });

@@ -59,7 +59,8 @@ describe('a write whose response is lost', () => {
   before(async () => {
     servers = await startWithTickets();
     root = await connect({ endpoints: servers.endpoints, auth: ROOT });
-    // The member forgets this write's session when it enables authentication, and then refuses sessions that claim an earlier start.
+    // The member forgets this write's session when it enables authentication, and then refuses sessions that claim an
+    // earlier start.
     await root.kv.put('first', '');
     const { auth } = root.client;
     for (const { user, password } of [ROOT, APP]) {
@@ -214,8 +215,9 @@ describe('a write whose response is lost', () => {
         () => false,
         ({ code }: { code: string }) => code === 'request-too-large',
       )
-    )
+    ) {
       fits -= 1;
+    }
     const { relay, store } = await relayed(t, servers, { auth: APP });
     relay.loseNext();
     await putLargest(store, fits);

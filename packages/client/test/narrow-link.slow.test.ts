@@ -1,4 +1,7 @@
-/** Tests that the library's own reads and its leases outlast a narrow link, and that caches read again only from a cluster that has lost its data. */
+/**
+ * Tests that the library's own reads and its leases outlast a narrow link, and that caches read again only from a
+ * cluster that has lost its data.
+ */
 import assert from 'node:assert/strict';
 import { rmSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
@@ -48,8 +51,9 @@ for (const [name, open] of [
       ),
       far().then((store) => assert.rejects(store.cache({ prefix: 'a/', deadlineMs: 3_000 }), { code: 'timeout' })),
     ]);
-    for (const value of [cache.get('1'), scanned.value?.value, listed.value?.value, stop.signal.reason])
+    for (const value of [cache.get('1'), scanned.value?.value, listed.value?.value, stop.signal.reason]) {
       assert.ok(String(value) === LARGE);
+    }
 
     const [store, bytes] = [await far(), link.bytesBack];
     const stalled = store.kv.scan({ prefix: 'a/' }).next();

@@ -26,7 +26,10 @@ async function member(t: TestContext, id: number) {
   return Object.assign(state, { link });
 }
 
-/** Connects a client through a balancer that gives each connection to the next of `targets`, and all later ones to the last. */
+/**
+ * Connects a client through a balancer that gives each connection to the next of `targets`, and all later ones to the
+ * last.
+ */
 async function behindBalancer(t: TestContext, ...targets: readonly { readonly link: Link }[]) {
   const counts = { dials: 0 };
   const balancer = await Link.to(() => (targets[counts.dials++] ?? targets.at(-1))?.link.endpoint);

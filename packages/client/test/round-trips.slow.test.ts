@@ -43,7 +43,9 @@ async function requestsAt(endpoint: string): Promise<number> {
   return [...lines].reduce((sum, [, count]) => sum + Number(count), 0);
 }
 
-/** Repeats a call until the members receive so many requests for it. The search for the leader runs in the background. */
+/**
+ * Repeats a call until the members receive so many requests for it. The search for the leader runs in the background.
+ */
 async function takes(expected: Readonly<Record<string, number>>, call: () => Promise<unknown>): Promise<void> {
   let counts: readonly number[] = [];
   const isExpected = async (): Promise<boolean> => {
@@ -71,7 +73,10 @@ async function connected(t: TestContext, ...endpoints: string[]): Promise<Client
   return store;
 }
 
-/** Connects a store whose writes go to the leader. The home is far away, so that a busy machine cannot make the leader look farther. */
+/**
+ * Connects a store whose writes go to the leader. The home is far away, so that a busy machine cannot make the leader
+ * look farther.
+ */
 async function routed(t: TestContext): Promise<Roles & { readonly store: ClientStore; readonly toLeader: Link }> {
   const { home, other, leader } = await roles();
   const [toHome, toLeader] = [await linkTo(t, home, 30), await linkTo(t, leader, 0)];

@@ -11,8 +11,8 @@ const COMMANDS: Readonly<Record<Kind, readonly string[]>> = {
 };
 
 /**
- * Returns the reason for skipping the tests of this server, or false if they should run. CI never skips them: there, a missing server makes
- * the tests fail.
+ * Returns the reason for skipping the tests of this server, or false if they should run. CI never skips them: there, a
+ * missing server makes the tests fail.
  */
 export function skipOf(kind: Kind): string | false {
   return kind === 'etcd' && skipWithoutEtcd();

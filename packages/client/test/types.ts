@@ -1,8 +1,8 @@
 /**
  * Type tests: examples of client code that must compile, and examples that must not. Nothing here runs.
  *
- * The normal build compiles this file with exactOptionalPropertyTypes. types.slow.test.ts compiles the file again without that option, because
- * most users leave it off.
+ * The normal build compiles this file with exactOptionalPropertyTypes. types.slow.test.ts compiles the file again
+ * without that option, because most users leave it off.
  */
 import { type Client, type KeySelection, op, type RangeOptions, type WatchOptions, when } from '@quorate/client';
 

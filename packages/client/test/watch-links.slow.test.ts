@@ -1,4 +1,6 @@
-/** Tests watches when the connection goes silent, when the token becomes invalid, and when a waiting watch is closed. */
+/**
+ * Tests watches when the connection goes silent, when the token becomes invalid, and when a waiting watch is closed.
+ */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { SERVICES } from '@quorate/proto';
@@ -22,7 +24,9 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       await servers.stop();
     });
 
-    /** Advances the clock in steps until `isDone`. A round trip after each step lets the sockets keep up with the clock. */
+    /**
+     * Advances the clock in steps until `isDone`. A round trip after each step lets the sockets keep up with the clock.
+     */
     async function passUntil(clock: TestClock, isDone: () => boolean): Promise<void> {
       for (const endMs = clock.nowMs + 30_000; !isDone(); clock.pass(10)) {
         assert.ok(clock.nowMs < endMs, `still false: ${isDone.toString()}`);

@@ -99,7 +99,8 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       await other.leases.revoke(lease.id);
       await other.close();
       const lost = once(lease.signal, 'abort');
-      // Advance the clock by half the TTL. The client then tries to renew the revoked lease, but does not yet consider the lease expired.
+      // Advance the clock by half the TTL. The client then tries to renew the revoked lease, but does not yet consider
+      // the lease expired.
       clock.pass(3_000);
       await lost;
       await holder.close();
@@ -120,8 +121,8 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       await waitUntil(() => watch.nextRevision > 0, 'the watch stands');
       const lease = await client.leases.grant(20);
       await client.kv.put('survivor', 'x', { lease: lease.id });
-      // The test kills the first member, which serves the watch. Write through the other members, so that the kill does not stop the
-      // writes.
+      // The test kills the first member, which serves the watch. Write through the other members, so that the kill does
+      // not stop the writes.
       const writer = new Client({ endpoints: servers.endpoints.slice(1), callTimeoutMs: CONDITION_TIMEOUT_MS });
       for (let index = 0; index < 60; index += 1) {
         if (index === 20) await servers.member(0).kill();
@@ -143,7 +144,10 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
   });
 }
 
-/** Writes a key exactly once. Retrying after an unknown outcome is safe, because create() writes only if the key is missing. */
+/**
+ * Writes a key exactly once. Retrying after an unknown outcome is safe, because create() writes only if the key is
+ * missing.
+ */
 async function putSurely(client: Client, key: string, value: string): Promise<void> {
   await waitUntil(async () => {
     await client.kv.create(key, value, { deadlineMs: 2_000 });

@@ -16,15 +16,15 @@ export interface Credentials<Secret = string> {
 /** `Secret` is the type of the password: options with a function are, for example, `ClientOptions<() => string>`. */
 export interface ClientOptions<Secret = string> {
   /**
-   * Up to 64 endpoints: `host:port`, `http://host:port`, `https://host:port`, or `unix:PATH` for a Unix socket or a Windows pipe. The
-   * client tries them in this order.
+   * Up to 64 endpoints: `host:port`, `http://host:port`, `https://host:port`, or `unix:PATH` for a Unix socket or a
+   * Windows pipe. The client tries them in this order.
    */
   readonly endpoints: readonly string[];
   /** TLS options for `https://` endpoints. */
   readonly tls?: TlsOptions;
   /**
-   * Credentials for a cluster with authentication enabled. The client calls a `password` function before each login, so that the password
-   * can change while the program runs.
+   * Credentials for a cluster with authentication enabled. The client calls a `password` function before each login, so
+   * that the password can change while the program runs.
    */
   readonly auth?: Credentials<Secret>;
   /** Timeout for calls without `deadlineMs`, including retries. Default: 10,000 ms. */
@@ -32,8 +32,8 @@ export interface ClientOptions<Secret = string> {
   /** Timeout for connecting to an endpoint. Default: 2,000 ms. */
   readonly connectTimeoutMs?: number;
   /**
-   * The client pings a connection that has active calls but has received nothing for this long. Default: 10,000 ms. etcd servers require
-   * at least 5,000 ms. A call that waits causes a ping much sooner.
+   * The client pings a connection that has active calls but has received nothing for this long. Default: 10,000 ms.
+   * etcd servers require at least 5,000 ms. A call that waits causes a ping much sooner.
    */
   readonly keepAliveMs?: number;
   /** How long to wait for data after a ping before closing the connection. Default: 5,000 ms. */
@@ -43,8 +43,8 @@ export interface ClientOptions<Secret = string> {
   /** Longest pause after all endpoints have failed. Default: 2,000 ms. */
   readonly backoffMaxMs?: number;
   /**
-   * Maximum number of concurrent calls and streams. Further calls wait, up to their deadline. They are rejected at once if streams, such as
-   * watches, take up the whole number. Default: 8,192.
+   * Maximum number of concurrent calls and streams. Further calls wait, up to their deadline. They are rejected at once
+   * if streams, such as watches, take up the whole number. Default: 8,192.
    */
   readonly callsMax?: number;
   /** Maximum response size in bytes. Default: 256 MiB, because a range read returns all its keys in one response. */
@@ -72,8 +72,9 @@ const checkSetting: Check<number> = checks.integer(1, DURATION_MAX_MS);
 const checkCredentials: Check<PasswordSource> = (_, value) => {
   const { user, password } = (value ?? {}) as Partial<Credentials>;
   // Error messages omit the value, which may contain a password.
-  if (typeof user !== 'string' || password === undefined || !['string', 'function'].includes(typeof password))
+  if (typeof user !== 'string' || password === undefined || !['string', 'function'].includes(typeof password)) {
     throw invalidRequest('auth is not { user, password }, two strings; the password may also be a function');
+  }
   return { user, password };
 };
 

@@ -6,12 +6,16 @@ const ENDPOINTS_MAX = 64;
 
 const ENDPOINT = /^(?:(https?):\/\/)?((?:\[[0-9A-Fa-f:.]+(?:%[\w.-]+)?\]|[^\s:/@[\]?#]+):\d{1,5})\/?$/;
 
-/** Matches a Unix socket or a Windows pipe as etcd's clients write it: `unix:PATH` or `unix://PATH`. `unix:2379` is a host and a port. */
+/**
+ * Matches a Unix socket or a Windows pipe as etcd's clients write it: `unix:PATH` or `unix://PATH`. `unix:2379` is a
+ * host and a port.
+ */
 const LOCAL_ENDPOINT = /^unix:(?:\/\/|(?!\/\/|\d+\/?$))(.+)$/s;
 
 export function originsOf(endpoints: unknown): readonly string[] {
-  if (!Array.isArray(endpoints))
+  if (!Array.isArray(endpoints)) {
     throw checks.invalidValue('endpoints', endpoints, "a list of host:port, such as ['127.0.0.1:2379']");
+  }
   if (endpoints.length < 1 || endpoints.length > ENDPOINTS_MAX) {
     throw invalidRequest(`from 1 to ${ENDPOINTS_MAX} endpoints are needed, not ${endpoints.length}`);
   }
@@ -22,8 +26,9 @@ export function originOf(name: string, endpoint: unknown): string {
   if (typeof endpoint === 'string' && LOCAL_ENDPOINT.test(endpoint)) return endpoint;
   const [, scheme = 'http', address] = (typeof endpoint === 'string' && ENDPOINT.exec(endpoint)) || [];
   const port = Number(address?.split(':').at(-1));
-  if (address === undefined || port < 1 || port > 65_535)
+  if (address === undefined || port < 1 || port > 65_535) {
     throw checks.invalidValue(name, endpoint, '[http://]host:port or unix:PATH');
+  }
   return `${scheme}://${address}`;
 }
 

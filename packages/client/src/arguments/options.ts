@@ -6,8 +6,8 @@ import { originOf } from './endpoints.js';
 
 export interface CallOptions {
   /**
-   * Timeout in milliseconds, including retries. Default: the client's `callTimeoutMs`. For a stream, the default limits only the time to
-   * open it.
+   * Timeout in milliseconds, including retries. Default: the client's `callTimeoutMs`. For a stream, the default limits
+   * only the time to open it.
    */
   readonly deadlineMs?: number;
   /** Cancels the call when aborted. */
@@ -27,8 +27,9 @@ const metadata: Check<Readonly<Record<string, string>>> = (name, value) => {
   }
   const entries = Object.entries(value);
   for (const [header, content] of entries) {
-    if (!METADATA_NAME.test(header))
+    if (!METADATA_NAME.test(header)) {
       throw checks.invalidValue(`a name in ${name}`, header, 'letters, digits, and . _ -');
+    }
     // Error messages omit the value, which may be a password.
     if (!METADATA_VALUE.test(checks.text(`${name}.${header}`, content))) {
       throw invalidRequest(`${name}.${header} has characters beyond printable ASCII`);
@@ -39,8 +40,9 @@ const metadata: Check<Readonly<Record<string, string>>> = (name, value) => {
 
 /** Validates a timeout. Negative values are allowed and make the call fail with DEADLINE_EXCEEDED. */
 const milliseconds: Check<number> = (name, value) => {
-  if (typeof value !== 'number' || Number.isNaN(value))
+  if (typeof value !== 'number' || Number.isNaN(value)) {
     throw checks.invalidValue(name, value, 'a number of milliseconds');
+  }
   return value;
 };
 

@@ -27,7 +27,8 @@ function fieldsOf(message: string): ReadonlyMap<string, FieldCheck> | undefined 
   const table = (MESSAGES as Readonly<Record<string, Readonly<Record<string, Field>>>>)[message];
   if (table === undefined) return undefined;
   const fields = new Map(
-    // Convert field names to camelCase, as @quorate/proto does. For example, `range_end` becomes `rangeEnd`, and `peerURLs` is unchanged.
+    // Convert field names to camelCase, as @quorate/proto does. For example, `range_end` becomes `rangeEnd`, and
+    // `peerURLs` is unchanged.
     Object.entries(table).map(([name, field]) => [
       name.replaceAll(/_(.)/g, (_, letter: string) => letter.toUpperCase()),
       field.repeated === true ? listCheckOf(checkOf(field)) : checkOf(field),
@@ -71,13 +72,17 @@ function listCheckOf(check: FieldCheck): FieldCheck {
   };
 }
 
-/** Throws a ClientError that names the invalid field. `message` is the full type name; types outside etcd's API are not checked. */
+/**
+ * Throws a ClientError that names the invalid field. `message` is the full type name; types outside etcd's API are not
+ * checked.
+ */
 export function checkMessage(name: string, given: unknown, message: string, depth: number = 0): void {
   const fields = fieldsOf(message);
   if (fields === undefined) return;
   if (depth > MAX_DEPTH) throw invalidRequest(`${name}: messages are nested deeper than ${MAX_DEPTH}`);
-  if (typeof given !== 'object' || given === null || Array.isArray(given))
+  if (typeof given !== 'object' || given === null || Array.isArray(given)) {
     throw checks.invalidValue(name, given, `one ${message}`);
+  }
   for (const property in given) {
     const check = fields.get(property);
     if (check === undefined) throw checks.unknownName(`${name}: ${message} has no field`, property, [...fields.keys()]);
@@ -109,8 +114,9 @@ export function checkAndCopyMessage<Message>(name: string, given: unknown, codec
 export function checkMethod(apiName: string, given: unknown, ...kinds: readonly MethodKind[]): void {
   const { path, kind, request, response } = (given ?? {}) as Partial<AnyMethod>;
   const isMethod = typeof path === 'string' && typeof request === 'object' && typeof response === 'object';
-  if (!isMethod)
+  if (!isMethod) {
     throw checks.invalidValue('method', given, "one of SERVICES, such as SERVICES['etcdserverpb.KV'].Range");
+  }
   if (kind !== undefined && !kinds.includes(kind)) {
     throw invalidRequest(`${path} is a ${kind} method; ${apiName} takes those that are ${kinds.join(' or ')}`);
   }

@@ -35,7 +35,10 @@ type Trust =
   | 'maxVersion';
 
 export interface TlsOptions extends Pick<SecureContextOptions, Trust>, Pick<ConnectionOptions, 'checkServerIdentity'> {
-  /** Path of a PEM file with trusted CAs, instead of `ca`. This file, `certFile` and `keyFile` are reread for each new connection. */
+  /**
+   * Path of a PEM file with trusted CAs, instead of `ca`. This file, `certFile` and `keyFile` are reread for each new
+   * connection.
+   */
   readonly caFile?: string;
   /** PEM file with the client's certificate, in place of `cert`. */
   readonly certFile?: string;
@@ -47,7 +50,10 @@ export interface TlsOptions extends Pick<SecureContextOptions, Trust>, Pick<Conn
   readonly servername?: string;
 }
 
-/** A validator that accepts any value. Node.js validates these TLS options itself, when tlsConnectOptionsOf() loads them. */
+/**
+ * A validator that accepts any value. Node.js validates these TLS options itself, when tlsConnectOptionsOf() loads
+ * them.
+ */
 const acceptAny = (_: string, value: unknown): never => value as never;
 
 export const TLS_CHECKS: OptionChecks<TlsOptions> = {
@@ -75,7 +81,9 @@ export const TLS_CHECKS: OptionChecks<TlsOptions> = {
 
 type IdentityCheck = NonNullable<TlsOptions['checkServerIdentity']>;
 
-/** Wraps the caller's `checkServerIdentity`, so that an exception fails the connection instead of crashing the process. */
+/**
+ * Wraps the caller's `checkServerIdentity`, so that an exception fails the connection instead of crashing the process.
+ */
 function safeIdentityCheck(verify: IdentityCheck): IdentityCheck {
   return (host, certificate) => {
     try {
@@ -97,7 +105,10 @@ export interface TlsConnectOptions extends ConnectionOptions {
   readonly watchExpiry?: (signal: AbortSignal) => void;
 }
 
-/** Builds the TLS connection options. Loads the certificate and key eagerly, so that invalid files fail in the Client constructor. */
+/**
+ * Builds the TLS connection options. Loads the certificate and key eagerly, so that invalid files fail in the Client
+ * constructor.
+ */
 export function tlsConnectOptionsOf(options: TlsOptions): TlsConnectOptions {
   const { rejectUnauthorized, servername, checkServerIdentity, caFile, certFile, keyFile, ...material } = options;
   if (material.crl !== undefined && ('bun' in process.versions || 'deno' in process.versions)) {
@@ -126,7 +137,10 @@ type Files = Readonly<Record<'ca' | 'cert' | 'key', string | undefined>>;
 /** The day's warnings. A program may create a client for each request. */
 const warned = { day: 0, texts: new Set<string>() };
 
-/** A TLS context that reloads when its files change. If the files are invalid (half-written, say), the last good context is kept. */
+/**
+ * A TLS context that reloads when its files change. If the files are invalid (half-written, say), the last good context
+ * is kept.
+ */
 class ReloadingSecureContext {
   certificateProblem: string | undefined;
   commonName: string | undefined;
@@ -199,8 +213,8 @@ class ReloadingSecureContext {
   }
 
   /**
-   * Returns a TLS option's content, with a file or option name for error messages. Returns undefined for forms that only Node.js validates,
-   * such as several keys.
+   * Returns a TLS option's content, with a file or option name for error messages. Returns undefined for forms that
+   * only Node.js validates, such as several keys.
    */
   #tlsFileOf(option: keyof Files, value: unknown): TlsFile | undefined {
     const file = this.#files.find(([name]) => name === option)?.[1];

@@ -20,8 +20,8 @@ import { type Password, passwordOf } from '../common/password.js';
 
 export interface HttpOptions<Secret = string> {
   /**
-   * Member URLs, such as `https://store.example.org`. An empty string means this page's origin. A failed call is retried at the next URL,
-   * unless the retry could apply a write twice.
+   * Member URLs, such as `https://store.example.org`. An empty string means this page's origin. A failed call is
+   * retried at the next URL, unless the retry could apply a write twice.
    */
   readonly endpoints: readonly string[];
   readonly auth?: { readonly user: string; readonly password: Secret };
@@ -51,7 +51,10 @@ interface HttpCall {
 }
 
 const CALL_TIMEOUT_MS = 10_000;
-/** Delay before retrying a rate-limited call. A member never asks for longer, and a cross-origin page cannot read `retry-after`. */
+/**
+ * Delay before retrying a rate-limited call. A member never asks for longer, and a cross-origin page cannot read
+ * `retry-after`.
+ */
 const RATE_LIMIT_MS = 1_000;
 
 export class HttpCalls {
@@ -116,8 +119,8 @@ export class HttpCalls {
   }
 
   /**
-   * Sends all messages in one HTTP request and yields the responses. The generator always ends by throwing, even if the server ends the
-   * stream normally. The caller must then abort `signal` to release the HTTP request.
+   * Sends all messages in one HTTP request and yields the responses. The generator always ends by throwing, even if the
+   * server ends the stream normally. The caller must then abort `signal` to release the HTTP request.
    */
   async *stream<Request, Response>(
     method: Method<Request, Response>,
@@ -143,16 +146,23 @@ export class HttpCalls {
     }
   }
 
-  /** Discards the auth token if the error says that it is invalid. Returns true if the request can be retried with a new token. */
+  /**
+   * Discards the auth token if the error says that it is invalid. Returns true if the request can be retried with a new
+   * token.
+   */
   discardInvalidToken(error: unknown): boolean {
-    if (this.#options.auth === undefined || !(error instanceof ClientError) || !needsNewToken(error.refusal))
+    if (this.#options.auth === undefined || !(error instanceof ClientError) || !needsNewToken(error.refusal)) {
       return false;
+    }
     // Many calls may fail with the same stale token. If a login is already in progress, do not start another one.
     if (!this.#isLoggingIn) this.#token = undefined;
     return true;
   }
 
-  /** Makes later calls use the next endpoint. If several calls fail on the same endpoint, only the first failure causes a switch. */
+  /**
+   * Makes later calls use the next endpoint. If several calls fail on the same endpoint, only the first failure causes
+   * a switch.
+   */
   #failOver({ endpointIndex: position, signal }: HttpCall, error: unknown): void {
     if (signal.aborted || position !== this.#currentIndex || !(error instanceof StoreError)) return;
     if (error.code === 'timeout' || error.code === 'busy' || (error instanceof ClientError && isTransient(error))) {
@@ -160,7 +170,10 @@ export class HttpCalls {
     }
   }
 
-  /** Sends the request and passes the response to `consume`. Tries the next endpoint, or a new token, when a retry is safe. */
+  /**
+   * Sends the request and passes the response to `consume`. Tries the next endpoint, or a new token, when a retry is
+   * safe.
+   */
   async #send<Result>(exchange: HttpCall, consume: (response: Response) => Promise<Result>): Promise<Result> {
     const { endpoints } = this.#options;
     const isLogin = exchange.method.path === SERVICES['etcdserverpb.Auth'].Authenticate.path;

@@ -7,8 +7,8 @@ import { createRequestOf, eventsOf } from '../common/watch-messages.js';
 import type { HttpWatches, Subscriber } from './http-watches.js';
 
 /**
- * Limit on a watch's unread events, in bytes. A watch that reaches the limit is removed from the stream that all watches share. The watch
- * rejoins the stream once the application has read its events.
+ * Limit on a watch's unread events, in bytes. A watch that reaches the limit is removed from the stream that all
+ * watches share. The watch rejoins the stream once the application has read its events.
  */
 const UNREAD_BYTES_MAX = 1024 * 1024;
 /** Estimated size of an event in bytes, excluding its key and values. */

@@ -1,11 +1,12 @@
 /**
- * Multiplexes all watches of a store over one streaming request, because browsers allow only six HTTP/1.1 connections per server.
+ * Multiplexes all watches of a store over one streaming request, because browsers allow only six HTTP/1.1 connections
+ * per server.
  *
- * fetch() cannot append to a request body, so adding a watch replaces the request with a new one. In the new request, every watch resumes
- * where it left off.
+ * fetch() cannot append to a request body, so adding a watch replaces the request with a new one. In the new request,
+ * every watch resumes where it left off.
  *
- * There is one exception. A watch that has had no events for a while may be at a compacted revision, from which it cannot resume. The old
- * request then stays open for that watch, alongside the new request.
+ * There is one exception. A watch that has had no events for a while may be at a compacted revision, from which it
+ * cannot resume. The old request then stays open for that watch, alongside the new request.
  */
 
 import { StoreError, systemClock } from '@quorate/api';
@@ -61,13 +62,14 @@ export class HttpWatches {
   }
 
   /**
-   * Fixes the watch's start revision just after the store's current revision. The watch then misses no write while it waits for a stream.
+   * Fixes the watch's start revision just after the store's current revision. The watch then misses no write while it
+   * waits for a stream.
    */
   async #pinStart(subscriber: Subscriber): Promise<void> {
     this.#starting.add(subscriber);
     const request = { key: subscriber.request().key, countOnly: true, serializable: true };
-    // If reading the current revision fails, the watch starts without one and the server picks the start revision. A permanent error is not
-    // lost, because the watch request will report it.
+    // If reading the current revision fails, the watch starts without one and the server picks the start revision. A
+    // permanent error is not lost, because the watch request will report it.
     const response = await this.calls.call(SERVICES['etcdserverpb.KV'].Range, request).catch(() => undefined);
     if (!this.#starting.delete(subscriber)) return;
     if (response?.header !== undefined) subscriber.startAt(response.header.revision + 1);
@@ -89,8 +91,8 @@ export class HttpWatches {
   }
 
   /**
-   * Moves all watches onto one stream, where possible. If watches are added in the meantime, the method repeats the move once for all of
-   * them.
+   * Moves all watches onto one stream, where possible. If watches are added in the meantime, the method repeats the
+   * move once for all of them.
    */
   async #update(): Promise<void> {
     this.#hasChanged = true;
@@ -100,8 +102,8 @@ export class HttpWatches {
     this.#isUpdating = true;
     while (this.#hasChanged && this.#cancelRetry === undefined) {
       this.#hasChanged = false;
-      // A watch without a start revision misses every write made before its stream opens. If such a watch is waiting, open its stream at
-      // once instead of waiting for the compaction check below.
+      // A watch without a start revision misses every write made before its stream opens. If such a watch is waiting,
+      // open its stream at once instead of waiting for the compaction check below.
       if ([...this.#waiting].some((one) => one.request().startRevision === 0)) await this.#open();
       const streams = [...this.#streams];
       const compacted = await Promise.all(
@@ -122,8 +124,8 @@ export class HttpWatches {
   }
 
   /**
-   * Returns true if any watch on the stream is at a compacted revision, and so could not resume on a new stream. To be safe, also returns
-   * true if a transient error prevents the check.
+   * Returns true if any watch on the stream is at a compacted revision, and so could not resume on a new stream. To be
+   * safe, also returns true if a transient error prevents the check.
    */
   async #mayBeCompacted({ subscribers, ended: { signal } }: Stream): Promise<boolean> {
     const [oldest] = Array.from(subscribers, (one) => one.request()).toSorted(
@@ -143,12 +145,15 @@ export class HttpWatches {
             (error instanceof StoreError && ['compacted', 'timeout', 'busy'].includes(error.code)) ||
             (error instanceof ClientError && isTransient(error)),
         );
-    // Avoid reading at `startRevision` if possible: that revision may not exist yet, and browsers log every failed read to the console. Try
-    // the revision before it first. If that one is not compacted, neither is `startRevision`.
+    // Avoid reading at `startRevision` if possible: that revision may not exist yet, and browsers log every failed read
+    // to the console. Try the revision before it first. If that one is not compacted, neither is `startRevision`.
     return (await isCompacted(Math.max(1, oldest.startRevision - 1))) && (await isCompacted(oldest.startRevision));
   }
 
-  /** Opens a stream for the waiting watches. Resolves when the server has accepted or refused every watch, or the stream has ended. */
+  /**
+   * Opens a stream for the waiting watches. Resolves when the server has accepted or refused every watch, or the stream
+   * has ended.
+   */
   #open(): Promise<void> {
     const stream = { subscribers: new Set(this.#waiting), ended: new AbortController(), isStale: false };
     this.#waiting.clear();
@@ -179,8 +184,8 @@ export class HttpWatches {
       stream.ended.signal,
     )) {
       const { created, canceled, watchId, events } = response;
-      // Assign each `created` response to the oldest unanswered create request. The watch id cannot be used here, because the response for
-      // a rejected watch has no id.
+      // Assign each `created` response to the oldest unanswered create request. The watch id cannot be used here,
+      // because the response for a rejected watch has no id.
       const subscriber = created ? unanswered.shift() : byId.get(watchId);
       if (created && !canceled) byId.set(watchId, subscriber);
       if (subscriber !== undefined && stream.subscribers.has(subscriber)) this.#deliver(subscriber, response);

@@ -1,6 +1,6 @@
 /**
- * `quorate/client` for browsers: the Store interface over fetch(). There is no `Client`, so membership, maintenance, raw etcd calls and TLS
- * options are unavailable. Cross-origin pages must be allowed by the server's `cors` option.
+ * `quorate/client` for browsers: the Store interface over fetch(). There is no `Client`, so membership, maintenance,
+ * raw etcd calls and TLS options are unavailable. Cross-origin pages must be allowed by the server's `cors` option.
  */
 
 import { type CloseOptions, LeaseKeeper, STORE_CLOSED, Store, systemClock } from '@quorate/api';

@@ -1,8 +1,8 @@
 /**
  * Sends calls to an endpoint, and retries them when that is safe.
  *
- * api/store/retries.ts decides which failures are retried. For all other failures, the error's `outcome` says whether the request may have
- * been applied.
+ * api/store/retries.ts decides which failures are retried. For all other failures, the error's `outcome` says whether
+ * the request may have been applied.
  */
 
 import { type DeduplicatedWrite, RequestIdIssuer, systemClock } from '@quorate/api';
@@ -41,8 +41,8 @@ import { WatchedRanges } from './watched-ranges.js';
 import { WriteRouter } from './write-router.js';
 
 /**
- * Maximum number of times that a call is retried with a new auth token. Without a limit, a call could retry forever, because every change
- * to the cluster's users can invalidate the new token too.
+ * Maximum number of times that a call is retried with a new auth token. Without a limit, a call could retry forever,
+ * because every change to the cluster's users can invalidate the new token too.
  */
 const TOKEN_RENEWALS_MAX = 3;
 
@@ -64,8 +64,8 @@ interface StreamOptions extends CallOptions {
 export class Calls {
   readonly settings: Settings;
   /**
-   * Returns the user name from the `auth` option, or else from the client certificate, unless credentials in `metadata` override the
-   * certificate.
+   * Returns the user name from the `auth` option, or else from the client certificate, unless credentials in `metadata`
+   * override the certificate.
    */
   readonly user: (metadata?: ReadonlyMap<string, string>) => string | undefined;
   readonly highWater: RevisionHighWater = new RevisionHighWater();
@@ -75,7 +75,9 @@ export class Calls {
   readonly router: WriteRouter | undefined;
   /** The connection and member that served the last read. The object is replaced whenever either changes. */
   readSource: { readonly connection: Connection; readonly memberId: bigint | undefined } | undefined;
-  /** Returns the reason why no member responds, if the code that created the client knows it. Used in error messages. */
+  /**
+   * Returns the reason why no member responds, if the code that created the client knows it. Used in error messages.
+   */
   outageReason: (() => string | undefined) | undefined;
   hasReachedVoter = false;
   hasAskedForFeatures = false;
@@ -123,7 +125,9 @@ export class Calls {
     return new Backoff(this.settings, this.origins.length);
   }
 
-  /** Makes a unary call. `onSend` is called before each attempt, with whether an earlier attempt may have been applied. */
+  /**
+   * Makes a unary call. `onSend` is called before each attempt, with whether an earlier attempt may have been applied.
+   */
   async call<Request, Response>(
     method: Method<Request, Response>,
     request: MessageInit<Request>,
@@ -148,7 +152,10 @@ export class Calls {
     const facts = this.#retryContextOf(options, isRepeatable, write);
     const onUnresponsive = isAnyEndpoint ? this.#failoverHandlerOf(facts, frame.length, options) : undefined;
     const router = isAnyEndpoint && write !== undefined ? this.router : undefined;
-    /** Id of the cluster that may have applied the write. After a restore, the same endpoints lead to a different cluster. */
+    /**
+     * Id of the cluster that may have applied the write. After a restore, the same endpoints lead to a different
+     * cluster.
+     */
     let clusterId = 0n;
     try {
       for (;;) {
@@ -165,8 +172,8 @@ export class Calls {
           const send = (to: Connection): Promise<Response> => sendUnary(to, head, message, method.response);
           let response: Response | undefined;
           if (router !== undefined) {
-            // Use the preferred endpoint instead of the leader if the write cannot be retried, so that it depends on one member only, or if
-            // `metadata` may hold credentials, which the leader would verify again.
+            // Use the preferred endpoint instead of the leader if the write cannot be retried, so that it depends on
+            // one member only, or if `metadata` may hold credentials, which the leader would verify again.
             const needsPreferred =
               write?.isDeduplicated !== true || metadata !== undefined || this.watches.mayOverlapWrite(method, request);
             response = await router.send(connection, call, needsPreferred, send);
@@ -198,8 +205,8 @@ export class Calls {
   }
 
   /**
-   * Opens a stream. There are two timeouts: `openingMs` limits the time to open the stream, and `options.deadlineMs` limits the whole call.
-   * Once the stream is open, errors are thrown when the caller reads from it.
+   * Opens a stream. There are two timeouts: `openingMs` limits the time to open the stream, and `options.deadlineMs`
+   * limits the whole call. Once the stream is open, errors are thrown when the caller reads from it.
    */
   async stream<Request, Response>(
     method: Method<Request, Response>,
@@ -256,7 +263,10 @@ export class Calls {
     }
   }
 
-  /** Discards the cached auth token if the error says that it is invalid. Returns true if the call can be retried with a new token. */
+  /**
+   * Discards the cached auth token if the error says that it is invalid. Returns true if the call can be retried with a
+   * new token.
+   */
   discardInvalidToken({ refusal }: ClientError): boolean {
     return this.#tokens.discardIfInvalid(refusal);
   }
@@ -274,7 +284,10 @@ export class Calls {
     if (connection !== undefined) void this.#endpoints.avoid(connection);
   }
 
-  /** Asks whether the cluster deduplicates retried writes. Concurrent callers share one request. `metadata` may hold credentials. */
+  /**
+   * Asks whether the cluster deduplicates retried writes. Concurrent callers share one request. `metadata` may hold
+   * credentials.
+   */
   detectFeatures(metadata?: CallOptions['metadata']): Promise<void> {
     this.hasAskedForFeatures = true;
     this.#featureDetection ??= this.call(STATUS, { tickets: true }, metadata && { metadata })
@@ -295,8 +308,9 @@ export class Calls {
   #begin(timeoutMs: number, signal: AbortSignal | undefined): PendingCall {
     if (this.#isClosed) throw tracedError(unsentFailure(GRPC_CODES.CANCELED, 'the client is closed'), false);
     if (this.#limiter.isFullOfStreams) throw tracedError(this.#limiter.refusal, false);
-    if (timeoutMs <= 0)
+    if (timeoutMs <= 0) {
       throw tracedError(unsentFailure(GRPC_CODES.DEADLINE_EXCEEDED, 'the deadline has passed'), false);
+    }
     return this.#pending.add(timeoutMs, signal);
   }
 
@@ -317,8 +331,8 @@ export class Calls {
   #failoverHandlerOf(facts: RetryContext, requestBytes: number, { metadata }: CallOptions): OnUnresponsive {
     let hasMoved = false;
     const move = (attempt: GrpcCall): void => {
-      // Fail a large request over only once. On a very slow link, every upload would look like an unresponsive member, and none would
-      // finish.
+      // Fail a large request over only once. On a very slow link, every upload would look like an unresponsive member,
+      // and none would finish.
       const mayBeUploading = hasMoved && attempt.stage === 'sent' && requestBytes > LARGE_REQUEST_BYTES;
       if (mayBeUploading || !mayAbandonMember(attempt.stage, facts)) return;
       hasMoved ||= attempt.stage === 'sent';
@@ -327,7 +341,8 @@ export class Calls {
     return (attempt) => {
       move(attempt);
       if (attempt.isOver || facts.write?.requestId === undefined || facts.write.isDeduplicated) return;
-      // At its first write, the client does not know whether the cluster deduplicates retries. Ask a responsive member, then decide again.
+      // At its first write, the client does not know whether the cluster deduplicates retries. Ask a responsive member,
+      // then decide again.
       this.detectFeatures(metadata).then(
         () => move(attempt),
         () => undefined,
@@ -341,13 +356,14 @@ export class Calls {
 
   #recordReadSource(connection: Connection): void {
     const { memberId } = connection;
-    if (this.readSource?.connection !== connection || this.readSource.memberId !== memberId)
+    if (this.readSource?.connection !== connection || this.readSource.memberId !== memberId) {
       this.readSource = { connection, memberId };
+    }
   }
 
   /**
-   * Returns the response to a serializable read. If the member lags behind a revision that the client has seen, repeats the read
-   * linearizably.
+   * Returns the response to a serializable read. If the member lags behind a revision that the client has seen, repeats
+   * the read linearizably.
    */
   async #ensureMonotonicRead<Request, Response>(
     sent: Promise<Response>,
@@ -393,15 +409,17 @@ export class Calls {
     const timedOut = failure.grpcCode === GRPC_CODES.DEADLINE_EXCEEDED;
     const failedOver =
       connection && (timedOut || shouldTryOtherMember(failure, facts)) ? this.#endpoints.avoid(connection) : undefined;
-    // If the deadline passes before a retry is sent, report the previous attempt's error, which is more useful. A backoff does the same.
+    // If the deadline passes before a retry is sent, report the previous attempt's error, which is more useful. A
+    // backoff does the same.
     if (timedOut && failure.stage === 'unsent' && call.lastError !== undefined) throw call.lastError;
     if (verdict === 'fail' || verdict === 'unknown') throw clientFailure;
-    // The server refused only the request id. That does not concern the caller, so resend without recording it as the last error.
+    // The server refused only the request id. That does not concern the caller, so resend without recording it as the
+    // last error.
     if (verdict === 'resend' && !isRenewed) return Promise.resolve();
     call.backoff ??= this.backoff();
     const backoffMs = isRenewed ? 0 : call.backoff.nextMs(connection === undefined || options.endpoint !== undefined);
-    // A write with an unknown outcome ignores `retry-after`, which is rounded up. Retrying sooner may settle the outcome before the
-    // deadline.
+    // A write with an unknown outcome ignores `retry-after`, which is rounded up. Retrying sooner may settle the
+    // outcome before the deadline.
     const askedMs =
       failedOver === undefined && facts.write?.isOutcomeUnknown !== true ? failure.retryAfterMs : undefined;
     const pauseMs = askedMs ?? backoffMs;
@@ -444,8 +462,9 @@ export class Calls {
 
   #statusForRoute(connection: Connection): Promise<StatusResponse | undefined> {
     return this.#status(connection).catch((error: unknown) => {
-      if (error instanceof UnaryAttemptFailure)
+      if (error instanceof UnaryAttemptFailure) {
         this.#tokens.refresh(refusalOf(error.failure), () => this.#readyConnection(NO_OPTIONS));
+      }
       return undefined;
     });
   }
@@ -496,16 +515,17 @@ export class Calls {
         this.#endStream(call);
         if (failure === undefined) return;
         this.#tokens.discardIfInvalid(refusalOf(failure));
-        if (shouldTryOtherMember(failure, this.#retryContextOf(NO_OPTIONS, true)))
+        if (shouldTryOtherMember(failure, this.#retryContextOf(NO_OPTIONS, true))) {
           void this.#endpoints.avoid(connection);
+        }
       },
     });
   }
 }
 
 /**
- * Throws a failure that marks the request as unsent if the call was interrupted, or if the connection has closed in the meantime.
- * Returns false if other calls have filled the connection with streams, so that the call must connect again.
+ * Throws a failure that marks the request as unsent if the call was interrupted, or if the connection has closed in the
+ * meantime. Returns false if other calls have filled the connection with streams, so that the call must connect again.
  */
 function maySend(call: PendingCall, connection: Connection): boolean {
   if (call.interruption !== undefined) throw interruptionFailure(call);

@@ -1,8 +1,8 @@
 /**
  * Limits concurrent calls and streams to `callsMax`. Excess calls wait in a FIFO queue.
  *
- * A stream takes a slot but never waits, because a lease renewal must not queue behind a burst of calls. If streams take every slot, a wait
- * might never end, so the client refuses the next call or stream.
+ * A stream takes a slot but never waits, because a lease renewal must not queue behind a burst of calls. If streams
+ * take every slot, a wait might never end, so the client refuses the next call or stream.
  */
 import { GRPC_CODES } from '@quorate/proto';
 import type { CallFailure } from '../common/errors.js';

@@ -1,9 +1,9 @@
 /**
  * Logs a client in, and decides what a refused password means.
  *
- * A password changes in two places, the cluster and the application's secret, and never in both at once. So once a password function has
- * worked, a failed login is a transient error: calls, watches and recipes (locks, queues) keep retrying. Any other refused password fails
- * the calls.
+ * A password changes in two places, the cluster and the application's secret, and never in both at once. So once a
+ * password function has worked, a failed login is a transient error: calls, watches and recipes (locks, queues) keep
+ * retrying. Any other refused password fails the calls.
  */
 import { systemClock } from '@quorate/api';
 import { backoffMs, messageOf, pause } from '@quorate/api/common';
@@ -13,7 +13,10 @@ import { type PasswordSource, passwordOf } from '../common/password.js';
 import type { Token } from './tokens.js';
 import { UnaryAttemptFailure } from './unary.js';
 
-/** Pause between a failed login and the next, which doubles up to PAUSE_MS_MAX. Without it, each call would cost the server a login. */
+/**
+ * Pause between a failed login and the next, which doubles up to PAUSE_MS_MAX. Without it, each call would cost the
+ * server a login.
+ */
 const PAUSE_MS = 50;
 const PAUSE_MS_MAX = 1_000;
 
@@ -54,8 +57,9 @@ export class Logins {
   /** Records a wrong or missing password, delays the next login, and returns the error for the waiting calls. */
   #recordFailure(cause: unknown): unknown {
     this.#nextLoginAtMs = performance.now() + backoffMs(this.#failures++, PAUSE_MS, PAUSE_MS_MAX);
-    if (!this.#hasLoggedIn || typeof this.#credentials.password === 'string' || this.#limits.signal.aborted)
+    if (!this.#hasLoggedIn || typeof this.#credentials.password === 'string' || this.#limits.signal.aborted) {
       return cause;
+    }
     const message = `the user ${JSON.stringify(this.#credentials.user)} waits for a valid password: ${messageOf(cause)}`;
     // Emit a warning, because a program that only watches has no failing call to report the bad password.
     if (this.#failures === 1) process.emitWarning(message, { code: 'QUORATE_BACKGROUND' });

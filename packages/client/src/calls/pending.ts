@@ -1,8 +1,9 @@
 /**
  * The calls in flight, with their deadlines and signals.
  *
- * All calls share one timer, which is set for the earliest deadline and is left running when that call ends. Calls with the same signal
- * share one listener. A call that succeeds in time therefore costs no timer, and no listener unless it has a signal of its own.
+ * All calls share one timer, which is set for the earliest deadline and is left running when that call ends. Calls with
+ * the same signal share one listener. A call that succeeds in time therefore costs no timer, and no listener unless it
+ * has a signal of its own.
  */
 import { setMaxListeners } from 'node:events';
 import { type OnProgress, onlyNewProgress } from '@quorate/api/common';
@@ -65,7 +66,10 @@ export class PendingCall implements CallLimits {
     this.#interrupt(GRPC_CODES.DEADLINE_EXCEEDED, `no response within ${Math.ceil(this.#timeoutMs)} ms`, undefined);
   }
 
-  /** Waits for `work`, or until the call is interrupted. The work itself is not canceled, because other calls may share it. */
+  /**
+   * Waits for `work`, or until the call is interrupted. The work itself is not canceled, because other calls may share
+   * it.
+   */
   waitFor<T>(work: Promise<T>): Promise<T | undefined> {
     return new Promise((resolve, reject) => {
       work.then(resolve, reject);
@@ -73,7 +77,10 @@ export class PendingCall implements CallLimits {
     });
   }
 
-  /** Resolves after the delay, or once `failedOver` resolves with true. Rejects with `lastError` as soon as the call is interrupted. */
+  /**
+   * Resolves after the delay, or once `failedOver` resolves with true. Rejects with `lastError` as soon as the call is
+   * interrupted.
+   */
   pause(pauseMs: number, lastError: Error, failedOver?: Promise<boolean>): Promise<void> {
     this.lastError = lastError;
     return new Promise((resolve, reject) => {
@@ -113,7 +120,8 @@ export class PendingCalls {
   /** Time for which the timer is set, in milliseconds of performance.now(). */
   #timerMs = Infinity;
   /**
-   * The setTimeout() that created the timer. If an application's test had faked it, the timer never fires after the real one is restored.
+   * The setTimeout() that created the timer. If an application's test had faked it, the timer never fires after the
+   * real one is restored.
    */
   #timerFunction: unknown;
   readonly #idleWaiters: (() => void)[] = [];
@@ -135,8 +143,9 @@ export class PendingCalls {
       this.#calls[call.index] = last;
     }
     if (call.signal !== undefined) this.#unsubscribe(call.signal, call);
-    if (this.#idleWaiters.length > 0 && this.#calls.length === 0)
+    if (this.#idleWaiters.length > 0 && this.#calls.length === 0) {
       for (const resolve of this.#idleWaiters.splice(0)) resolve();
+    }
   }
 
   /** Cancels every call, and resolves when all have ended. */
@@ -184,7 +193,8 @@ export class PendingCalls {
   }
 
   /**
-   * Fails the calls whose deadline has passed, but only after the next I/O poll: a response may have arrived while the process was busy.
+   * Fails the calls whose deadline has passed, but only after the next I/O poll: a response may have arrived while the
+   * process was busy.
    */
   #onTimer(timerMs: number): void {
     const dueMs = Math.max(timerMs, performance.now());

@@ -1,4 +1,7 @@
-/** Classifies requests as reads or writes. As in etcd's clients, a request that was already sent is retried only if it is a read. */
+/**
+ * Classifies requests as reads or writes. As in etcd's clients, a request that was already sent is retried only if it
+ * is a read.
+ */
 import type { AlarmRequest, AnyMethod, MessageInit, RangeRequest, RequestOp, TxnRequest } from '@quorate/proto';
 import { hasOperations, isSerializable } from '@quorate/proto/txn-parts';
 

@@ -1,10 +1,15 @@
-/** Retries opening a stream. A stream reports a server error only when it is read, so Calls cannot retry it like a unary call. */
+/**
+ * Retries opening a stream. A stream reports a server error only when it is read, so Calls cannot retry it like a unary
+ * call.
+ */
 import type { CallOptions } from '../arguments/options.js';
 import { ClientError } from '../common/errors.js';
 import { Cancellation } from '../transport/cancellation.js';
 import type { Calls } from './calls.js';
 
-/** Retries `attempt` until the deadline, after an expired auth token and after each error that `isRetryable` accepts. */
+/**
+ * Retries `attempt` until the deadline, after an expired auth token and after each error that `isRetryable` accepts.
+ */
 export async function retryStreamOpen<Result>(
   calls: Calls,
   options: CallOptions,

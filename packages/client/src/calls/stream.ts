@@ -23,8 +23,8 @@ export interface StreamDependencies<Request, Response> {
 }
 
 /**
- * A streaming call. Iterate it to read the server's messages. The iteration ends when the server ends the call, and throws a ClientError if
- * the call fails. Leaving a `for await` loop early cancels the call.
+ * A streaming call. Iterate it to read the server's messages. The iteration ends when the server ends the call, and
+ * throws a ClientError if the call fails. Leaving a `for await` loop early cancels the call.
  */
 export class ClientStream<Request, Response> implements AsyncIterableIterator<Response> {
   /** The endpoint of the member that serves this stream. */
@@ -54,9 +54,11 @@ export class ClientStream<Request, Response> implements AsyncIterableIterator<Re
   }
 
   /**
-   * Sends a message, and resolves when the send buffer has room again. Rejects if the message is invalid or end() was called.
+   * Sends a message, and resolves when the send buffer has room again. Rejects if the message is invalid or end() was
+   * called.
    *
-   * If the call has already finished or failed, the message is silently dropped. Read from the stream to get the call's error.
+   * If the call has already finished or failed, the message is silently dropped. Read from the stream to get the call's
+   * error.
    */
   send(request: MessageInit<Request>): Promise<void> {
     let frame: Uint8Array;

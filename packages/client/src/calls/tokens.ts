@@ -45,8 +45,9 @@ export class TokenCache {
   }
 
   /**
-   * Replaces, in the background, a token that only some members refuse. Using a token extends its life only at the member that receives it,
-   * so an old token stays valid at the preferred endpoint while a new leader would always refuse it.
+   * Replaces, in the background, a token that only some members refuse. Using a token extends its life only at the
+   * member that receives it, so an old token stays valid at the preferred endpoint while a new leader would always
+   * refuse it.
    */
   refresh(error: RefusalCode, preferred: () => Connection | undefined): void {
     if (this.#fetch === undefined || !needsNewToken(error)) return;
@@ -58,7 +59,10 @@ export class TokenCache {
     systemClock.after(Math.random() * REFRESH_SPREAD_MS, logIn, true);
   }
 
-  /** Discards the cached auth token if the error says that it is invalid. Returns true if the call can be retried with a new token. */
+  /**
+   * Discards the cached auth token if the error says that it is invalid. Returns true if the call can be retried with a
+   * new token.
+   */
   discardIfInvalid(error: RefusalCode): boolean {
     if (this.#fetch === undefined || !needsNewToken(error)) return false;
     this.#isUsable = false;

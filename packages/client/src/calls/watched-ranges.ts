@@ -1,7 +1,7 @@
 /**
- * Tracks the key ranges that a client watches. A write to a watched key goes through the watch's member, which sends the event with the
- * response. If it went directly to the leader, the response would arrive before a follower's event, and a cache would miss the client's own
- * write for longer.
+ * Tracks the key ranges that a client watches. A write to a watched key goes through the watch's member, which sends
+ * the event with the response. If it went directly to the leader, the response would arrive before a follower's event,
+ * and a cache would miss the client's own write for longer.
  */
 import type { KeyRange } from '@quorate/api';
 import { type KeySpan, overlaps, spanOf } from '@quorate/api/arguments';
@@ -28,8 +28,9 @@ export class WatchedRanges {
     if (this.#spans.size > COMPARED_RANGES_MAX || path === LeaseRevoke.path) return true;
     if (path === Put.path || path === DeleteRange.path) return this.#overlaps(spanOf(request as Partial<KeyRange>));
     if (path !== Txn.path) return false;
-    for (const part of txnKeyRanges(request as MessageInit<TxnRequest>))
+    for (const part of txnKeyRanges(request as MessageInit<TxnRequest>)) {
       if (!part.isRead && this.#overlaps(spanOf(part))) return true;
+    }
     return false;
   }
 

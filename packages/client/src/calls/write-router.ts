@@ -1,6 +1,6 @@
 /**
- * Sends writes directly to the leader, using the LeaderRoute of @quorate/api. Each connection to the preferred endpoint gets a new route,
- * because it may reach a different cluster.
+ * Sends writes directly to the leader, using the LeaderRoute of @quorate/api. Each connection to the preferred endpoint
+ * gets a new route, because it may reach a different cluster.
  */
 import { systemClock } from '@quorate/api';
 import { LeaderRoute } from '@quorate/api/internal';
@@ -14,7 +14,8 @@ import type { PendingCall } from './pending.js';
 import { UnaryAttemptFailure } from './unary.js';
 
 /**
- * Milliseconds for which the last write's revision is trusted. Behind a proxy, a cluster can restart empty while the connection stays open.
+ * Milliseconds for which the last write's revision is trusted. Behind a proxy, a cluster can restart empty while the
+ * connection stays open.
  */
 const LAST_WRITE_TTL_MS = 5_000;
 
@@ -39,7 +40,10 @@ export class WriteRouter {
     this.#searchDeps = { origins, status, dial: (origin) => this.#dial(origin) };
   }
 
-  /** Makes one attempt at a write. Resolves with undefined if the attempt has had no effect, and the caller should begin another. */
+  /**
+   * Makes one attempt at a write. Resolves with undefined if the attempt has had no effect, and the caller should begin
+   * another.
+   */
   send<Response>(
     connection: Connection,
     call: PendingCall,
@@ -52,8 +56,9 @@ export class WriteRouter {
       preferred.route.send(needsPreferred || this.#isLeaderRouteDisabled, (link) => {
         if (!link.isOpen) preferred.route.drop(link);
         const target = link.isOpen ? link : connection;
-        if (call.interruption !== undefined || preferred !== this.#preferred || !target.isOpen)
+        if (call.interruption !== undefined || preferred !== this.#preferred || !target.isOpen) {
           return Promise.resolve(resolve(undefined));
+        }
         return exchange(target).then(
           (response) => {
             observeResponse(preferred, target, headerOf(response));
@@ -71,16 +76,16 @@ export class WriteRouter {
   }
 
   /**
-   * Stops sending writes directly to the leader. A client with serializable reads relies on its preferred endpoint after a loss of quorum,
-   * so that member must already have all of the client's writes.
+   * Stops sending writes directly to the leader. A client with serializable reads relies on its preferred endpoint
+   * after a loss of quorum, so that member must already have all of the client's writes.
    */
   disableLeaderRoute(): void {
     this.#isLeaderRouteDisabled = true;
   }
 
   /**
-   * Captures the last write sent directly to the leader, which the preferred endpoint may not have applied yet. The returned function gives
-   * that write's revision, or 0 if the member that sent `header` may have a different history.
+   * Captures the last write sent directly to the leader, which the preferred endpoint may not have applied yet. The
+   * returned function gives that write's revision, or 0 if the member that sent `header` may have a different history.
    */
   lastWrite(): (header: ResponseHeader | undefined) => number {
     const { connection, lastWriteHeader: written, lastWriteAtMs: writtenMs = 0 } = this.#preferred ?? {};
@@ -104,8 +109,8 @@ export class WriteRouter {
       findLeader: () => findLeader(this.#searchDeps, connection).catch(() => undefined),
       isLeader: async (link) => {
         const status = await this.#searchDeps.status(connection);
-        // If the preferred endpoint refuses the request (overload, say), keep the leader. If its connection has closed, drop the leader,
-        // because no leader change could be reported.
+        // If the preferred endpoint refuses the request (overload, say), keep the leader. If its connection has closed,
+        // drop the leader, because no leader change could be reported.
         return status === undefined ? connection.isOpen : status.leader === link.memberId;
       },
       retire: (link) => link.retire(),
@@ -117,7 +122,10 @@ export class WriteRouter {
     return this.#preferred;
   }
 
-  /** Opens a connection to a possible leader. It is closed if unresponsive, which fails no call: it carries only deduplicated writes. */
+  /**
+   * Opens a connection to a possible leader. It is closed if unresponsive, which fails no call: it carries only
+   * deduplicated writes.
+   */
   #dial(origin: string): Connection {
     const plan = { dials: this.#dialCount++, addressTimeoutMs: undefined };
     const connection: Connection = new Connection(origin, plan, this.#deps, () => connection.destroy());
@@ -141,15 +149,16 @@ function observeResponse(preferred: PreferredEndpoint, link: Connection, header:
 }
 
 /**
- * Drops the route to the leader after an error that the preferred endpoint might not give, because members differ in limits, settings and
- * health. Returns true if the leader refused the write, so that it can be retried at once.
+ * Drops the route to the leader after an error that the preferred endpoint might not give, because members differ in
+ * limits, settings and health. Returns true if the leader refused the write, so that it can be retried at once.
  */
 function dropLeaderOnError({ route }: PreferredEndpoint, error: unknown): boolean {
   if (!(error instanceof UnaryAttemptFailure)) return false;
   const { failure, connection } = error;
   const refusal = refusalOf(failure);
-  if (failure.isFinal === true || refusal === 'PermissionDenied' || failure.grpcCode === GRPC_CODES.CANCELED)
+  if (failure.isFinal === true || refusal === 'PermissionDenied' || failure.grpcCode === GRPC_CODES.CANCELED) {
     return false;
+  }
   route.drop(connection);
   return failure.stage === 'answered' && REFUSALS[refusal].outcome !== 'unknown';
 }

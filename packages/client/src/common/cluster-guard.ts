@@ -8,7 +8,9 @@ import type { Wire } from './wire-backend.js';
 export class ClusterGuard {
   /** The header with the highest revision so far. */
   #latest: ResponseHeader | undefined;
-  /** Ids of the cluster's data directories when the watch was last created. etcd and releases up to 0.9.0 report none. */
+  /**
+   * Ids of the cluster's data directories when the watch was last created. etcd and releases up to 0.9.0 report none.
+   */
   #directoryIds: readonly string[] = [];
 
   /** Whether the watch has had a response. */
@@ -25,7 +27,9 @@ export class ClusterGuard {
     return undefined;
   }
 
-  /** Checks the data directories in a `created` response, because a restored or refilled store may keep its cluster id. */
+  /**
+   * Checks the data directories in a `created` response, because a restored or refilled store may keep its cluster id.
+   */
   checkDirectories({ instances }: WatchResponse, { onDoubt, isChannel }: WatchSettings): ClientError | undefined {
     const known = this.#directoryIds;
     this.#directoryIds = instances;
@@ -35,9 +39,10 @@ export class ClusterGuard {
   }
 
   /**
-   * Checks the `created` response of a resumed watch, and resolves with an error if the store's revision has gone backwards. That happens
-   * when a container without a volume restarts empty under its old cluster id. A linearizable read distinguishes this from a lagging
-   * member. If that read fails, the result is `unknown`, and the watch must resume again.
+   * Checks the `created` response of a resumed watch, and resolves with an error if the store's revision has gone
+   * backwards. That happens when a container without a volume restarts empty under its old cluster id. A linearizable
+   * read distinguishes this from a lagging member. If that read fails, the result is `unknown`, and the watch must
+   * resume again.
    */
   async checkRewind(
     { header }: WatchResponse,

@@ -1,5 +1,6 @@
 /**
- * Adds the user and the keys to a "permission denied" error. A server cannot, because etcd's clients recognise the error by its exact text.
+ * Adds the user and the keys to a "permission denied" error. A server cannot, because etcd's clients recognise the
+ * error by its exact text.
  */
 import { textOf } from '@quorate/api/arguments';
 import { type TxnKeyRange, txnKeyRanges } from '@quorate/proto/txn-parts';
@@ -21,8 +22,8 @@ export function explainDenial(error: unknown, user: string | undefined, request:
 }
 
 /**
- * Chooses up to KEYS_MAX descriptions, each with the shortest prefix in common with those chosen before. A server does not say which key
- * it has denied, but permissions usually cover prefixes.
+ * Chooses up to KEYS_MAX descriptions, each with the shortest prefix in common with those chosen before. A server does
+ * not say which key it has denied, but permissions usually cover prefixes.
  */
 function mostDistinct(descriptions: readonly string[]): readonly string[] {
   const keys = descriptions.map((text) => ({

@@ -53,8 +53,8 @@ export class ClientError extends StoreError {
 }
 
 /**
- * A transient error from a new or replaced member that is still a learner. A client that has only ever reached a learner gets a plain
- * ClientError, and does not retry.
+ * A transient error from a new or replaced member that is still a learner. A client that has only ever reached a
+ * learner gets a plain ClientError, and does not retry.
  */
 class JoiningError extends ClientError {
   override readonly code: AnyErrorCode = 'unavailable';
@@ -104,7 +104,8 @@ const GRPC_NAMES: ReadonlyMap<number, GrpcCodeName> = new Map(
 );
 
 /**
- * Creates the error for a failed call. If the call only reads, its outcome is never 'unknown', because it cannot have changed anything.
+ * Creates the error for a failed call. If the call only reads, its outcome is never 'unknown', because it cannot have
+ * changed anything.
  */
 export function clientError(failure: CallFailure, isRead: boolean, endpoint?: string): ClientError {
   const { grpcCode, message, cause, refusal } = failure;

@@ -6,8 +6,9 @@ import type { ResponseOp, TxnResponse, KeyValue as WireKeyValue } from '@quorate
 const hasBuffer = typeof globalThis.Buffer === 'function';
 
 /**
- * Converts a slice of a response to a Buffer. A slice of at most half the response is copied, because a view would keep the whole response
- * in memory. The copy is not from the buffer pool, whose slabs (64 KiB on Node.js 24) it would keep likewise.
+ * Converts a slice of a response to a Buffer. A slice of at most half the response is copied, because a view would keep
+ * the whole response in memory. The copy is not from the buffer pool, whose slabs (64 KiB on Node.js 24) it would keep
+ * likewise.
  */
 export function bufferOf(bytes: Uint8Array): Buffer {
   if (!hasBuffer || bytes.byteLength * 2 > bytes.buffer.byteLength) return octets(bytes);

@@ -1,4 +1,6 @@
-/** A backend built on etcd's API. The Node.js and browser clients each pass in a `Wire`, which makes the network calls. */
+/**
+ * A backend built on etcd's API. The Node.js and browser clients each pass in a `Wire`, which makes the network calls.
+ */
 
 import {
   type Backend,
@@ -36,8 +38,8 @@ const KV = SERVICES['etcdserverpb.KV'];
 const LEASE = SERVICES['etcdserverpb.Lease'];
 const MAINTENANCE = SERVICES['etcdserverpb.Maintenance'];
 /**
- * Largest value that is sent to etcd as a Put request. etcd ignores `omit_prev` and returns the previous value, which is usually just as
- * large.
+ * Largest value that is sent to etcd as a Put request. etcd ignores `omit_prev` and returns the previous value, which
+ * is usually just as large.
  */
 const PUT_BYTES_MAX = 1024;
 
@@ -46,7 +48,10 @@ export interface Wire extends Pick<Backend, 'name' | 'leases' | 'watch' | 'callT
   readonly dispatch?: Backend['dispatch'];
   /** @internal */
   readSource?(): unknown;
-  /** Whether `messageBytesMax` allows a put's response with a previous value of any size. If not, puts are sent as transactions. */
+  /**
+   * Whether `messageBytesMax` allows a put's response with a previous value of any size. If not, puts are sent as
+   * transactions.
+   */
   readonly takesAnyValue?: boolean;
   /** Whether the server is known to have Quorate's extensions. */
   readonly isQuorate?: boolean;
@@ -69,8 +74,8 @@ export class WireBackend implements Backend {
   readonly #wire: Wire;
   readonly #closed = new AbortController();
   /**
-   * Whether the server refuses status requests. etcd may allow them only for root, and the process that hosts a shared data directory has
-   * no status.
+   * Whether the server refuses status requests. etcd may allow them only for root, and the process that hosts a shared
+   * data directory has no status.
    */
   #isStatusRefused = false;
 
@@ -124,15 +129,17 @@ export class WireBackend implements Backend {
 
   async txn(request: MessageInit<TxnRequest>, options: CallOptions): Promise<TxnResult> {
     if (hasOperations(request)) return txnResultOf(await this.#wire.call(KV.Txn, request, options));
-    // A member evaluates a transaction without operations on its local state, which may be stale. Add a linearizable range to force a
-    // quorum read. Without a condition, no readable key is known, so add a nested transaction, which needs no permission [E14].
+    // A member evaluates a transaction without operations on its local state, which may be stale. Add a linearizable
+    // range to force a quorum read. Without a condition, no readable key is known, so add a nested transaction, which
+    // needs no permission [E14].
     const key = request.compare?.[0]?.key;
     const failure = [key === undefined ? { requestTxn: {} } : { requestRange: { key, countOnly: true } }];
     return { ...txnResultOf(await this.#wire.call(KV.Txn, { ...request, failure }, options)), results: [] };
   }
 
   put(key: Bytes, value: Bytes, options: PlainPutOptions): Promise<PutResult> | undefined {
-    // etcd has no `ttl_ms`. Its release 3.4 checks every key of the lease for a Put request, so filling one lease would take quadratic time.
+    // etcd has no `ttl_ms`. Its release 3.4 checks every key of the lease for a Put request, so filling one lease would
+    // take quadratic time.
     const suitsEtcd = (options.ttlMs ?? options.lease) === undefined && value.length <= PUT_BYTES_MAX;
     if (this.#wire.takesAnyValue !== true || !(suitsEtcd || this.#wire.isQuorate === true)) return undefined;
     const { requestPut } = putOf(toOwnedBytes(key), toOwnedBytes(value), options);
@@ -146,10 +153,11 @@ export class WireBackend implements Backend {
       isRepeated = isOutcomeUnknown;
     });
     const revision = header?.revision ?? 0;
-    if (!isRepeated || prevKv !== undefined)
+    if (!isRepeated || prevKv !== undefined) {
       return { revision, created: (prevKv?.version ?? 0) === 0, previous: undefined };
-    // Read the key to learn whether the retried put created it. In a rolling upgrade, one member may omit the previous key-value pair, and
-    // a 0.7.0 member then responds to the retry as if the key were new.
+    }
+    // Read the key to learn whether the retried put created it. In a rolling upgrade, one member may omit the previous
+    // key-value pair, and a 0.7.0 member then responds to the retry as if the key were new.
     const createdAt = async (at: number): Promise<number> =>
       (await this.range({ key: put.key, keysOnly: true, revision: at }, left())).keyValues[0]?.createRevision ??
       Infinity;

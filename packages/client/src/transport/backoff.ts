@@ -1,4 +1,7 @@
-/** Retry backoff: no delay while untried endpoints remain, then a delay that doubles each time all endpoints have failed. */
+/**
+ * Retry backoff: no delay while untried endpoints remain, then a delay that doubles each time all endpoints have
+ * failed.
+ */
 import { backoffMs, jittered } from '@quorate/api/common';
 import type { Settings } from '../arguments/client-options.js';
 

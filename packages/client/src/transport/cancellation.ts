@@ -1,5 +1,6 @@
 /**
- * Combines abort signals. AbortSignal.any() would leak memory, because each call would stay registered on the client's long-lived signal.
+ * Combines abort signals. AbortSignal.any() would leak memory, because each call would stay registered on the client's
+ * long-lived signal.
  */
 import { setMaxListeners } from 'node:events';
 import { inspect } from 'node:util';
@@ -31,7 +32,10 @@ export class Cancellation {
     return cancelMessageOf(this.reason);
   }
 
-  /** Calls the listener once when any signal aborts, or immediately if already canceled. Returns a function that unsubscribes. */
+  /**
+   * Calls the listener once when any signal aborts, or immediately if already canceled. Returns a function that
+   * unsubscribes.
+   */
   listen(listener: () => void): () => void {
     const once = (): void => {
       stop();

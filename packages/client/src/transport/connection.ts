@@ -1,8 +1,9 @@
 /**
  * An HTTP/2 connection with an endpoint: the socket and its lifecycle, from the preface to the close.
  *
- * No request is sent until the server's SETTINGS frame arrives. If the endpoint turns out not to speak HTTP/2, every request can therefore
- * be retried safely at another endpoint. An open connection keeps the process alive only while it has calls.
+ * No request is sent until the server's SETTINGS frame arrives. If the endpoint turns out not to speak HTTP/2, every
+ * request can therefore be retried safely at another endpoint. An open connection keeps the process alive only while it
+ * has calls.
  */
 import type { Socket } from 'node:net';
 import {
@@ -45,7 +46,10 @@ import { Sender } from './sender.js';
 import { afterPolling, realTimers, setStallTolerantTimeout } from './timers.js';
 import { LARGE_REQUEST_BYTES, TICK_MS, UnresponsiveDetector } from './unresponsive-detector.js';
 
-/** Limit on the bytes that wait in the socket. Only replies to a server that sends pings or settings and does not read can reach it. */
+/**
+ * Limit on the bytes that wait in the socket. Only replies to a server that sends pings or settings and does not read
+ * can reach it.
+ */
 const UNWRITTEN_BYTES_MAX = 1024 * 1024;
 /** Number of calls after which a connection has used all stream ids. Only odd ids are the client's. */
 const CONNECTION_CALLS_MAX = (STREAM_ID_MAX + 1) / 2;
@@ -54,7 +58,10 @@ const STALE_MS = 100;
 /** Number of new calls that are written without waiting for the end of the event-loop iteration. */
 const BATCH_CALLS = 32;
 
-/** Fraction of the server's stream limit that long-lived calls may use. The rest stays free, because a watch may depend on another call. */
+/**
+ * Fraction of the server's stream limit that long-lived calls may use. The rest stays free, because a watch may depend
+ * on another call.
+ */
 const LONG_LIVED_FRACTION = 0.75;
 
 const POOL = new OutputPool();
@@ -74,7 +81,10 @@ export interface ConnectionDependencies {
   readonly connectionCallsMax?: number;
 }
 
-/** Tracks when the client's leases expire. A call that uses a lease's abort signal must not be sent after that lease has expired. */
+/**
+ * Tracks when the client's leases expire. A call that uses a lease's abort signal must not be sent after that lease has
+ * expired.
+ */
 export interface LeaseClock {
   /** Aborts the signal of each expired lease. */
   endExpired(): unknown;
@@ -112,8 +122,8 @@ export class Connection implements CallConnection {
   /** Number of calls started since the last write. */
   #newCalls = 0;
   /**
-   * Whether a new call has an abort signal. If so, nothing is written before the event-loop iteration ends, because a chain of abort
-   * listeners may still cancel the call.
+   * Whether a new call has an abort signal. If so, nothing is written before the event-loop iteration ends, because a
+   * chain of abort listeners may still cancel the call.
    */
   #hasNewSignal = false;
   #isFlushing = false;
@@ -188,7 +198,10 @@ export class Connection implements CallConnection {
     return count > 0 && count + 1 > this.#sender.streamsMax * LONG_LIVED_FRACTION && this.#state === 'open';
   }
 
-  /** True from a ping's timeout until the next byte arrives. New calls stay queued meanwhile, so that they can still fail over. */
+  /**
+   * True from a ping's timeout until the next byte arrives. New calls stay queued meanwhile, so that they can still
+   * fail over.
+   */
   get isUnresponsive(): boolean {
     return this.#detector.isUnresponsive && this.#state !== 'closed';
   }
@@ -234,7 +247,10 @@ export class Connection implements CallConnection {
     return call;
   }
 
-  /** Writes the new calls now if there are many, so that the server works on them while this process prepares the next ones. */
+  /**
+   * Writes the new calls now if there are many, so that the server works on them while this process prepares the next
+   * ones.
+   */
   flushIfMany(): void {
     if (this.#newCalls < BATCH_CALLS || this.#hasNewSignal || this.#isFlushing || this.#state !== 'open') return;
     if (performance.now() - this.#flushedMs <= STALE_MS) this.#write();
@@ -288,8 +304,8 @@ export class Connection implements CallConnection {
   #newHeartbeat(origin: string): Heartbeat {
     const deps: HeartbeatDependencies = {
       bytesRead: () => this.#bytesRead,
-      // Unwritten data counts, because a stuck write keeps the process alive after its call has ended. A pending ping counts, so that an
-      // unresponsive connection is eventually closed.
+      // Unwritten data counts, because a stuck write keeps the process alive after its call has ended. A pending ping
+      // counts, so that an unresponsive connection is eventually closed.
       isBusy: () => this.#callCount > 0 || this.#socket.writableLength > 0 || this.#detector.isPingPending,
       ping: () => this.#detector.ping(),
       giveUp: () => this.#fail(new Error(`${origin} no longer responds`)),
@@ -370,8 +386,8 @@ export class Connection implements CallConnection {
   }
 
   /**
-   * Flushes, but after a pause first polls the socket: the server may have disconnected while this process was busy. A queued request can
-   * then be retried, and a written one cannot.
+   * Flushes, but after a pause first polls the socket: the server may have disconnected while this process was busy. A
+   * queued request can then be retried, and a written one cannot.
    */
   readonly #pollThenFlush = (): void => {
     if (performance.now() - this.#flushedMs > STALE_MS) afterPolling(this.#flush);

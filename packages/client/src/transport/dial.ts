@@ -50,8 +50,9 @@ export function dial(
 }
 
 /**
- * Does the check of the server's name that Bun 1.3 leaves out: it accepts any certificate of a trusted CA, and ignores the
- * `checkServerIdentity` option. This listener comes before the connection's, so nothing is sent to the wrong server.
+ * Does the check of the server's name that Bun 1.3 leaves out: it accepts any certificate of a trusted CA, and ignores
+ * the `checkServerIdentity` option. This listener comes before the connection's, so nothing is sent to the wrong
+ * server.
  */
 function verifyIdentity(socket: TLSSocket, host: string, security: TlsConnectOptions): void {
   if (!(security.rejectUnauthorized ?? process.env['NODE_TLS_REJECT_UNAUTHORIZED'] !== '0')) return;
@@ -63,8 +64,8 @@ function verifyIdentity(socket: TLSSocket, host: string, security: TlsConnectOpt
 }
 
 /**
- * Explains a disconnect between the TLS handshake and the server's first frame. With TLS 1.3, the server verifies the client's certificate
- * only after the `secureConnect` event, and disconnects if the certificate is bad.
+ * Explains a disconnect between the TLS handshake and the server's first frame. With TLS 1.3, the server verifies the
+ * client's certificate only after the `secureConnect` event, and disconnects if the certificate is bad.
  */
 export function certificateRejectedError({ certificateProblem: unfitness }: TlsConnectOptions): Error {
   return new Error(`it closed the connection: ${unfitness ?? CERTIFICATE_ADVICE}`);

@@ -1,13 +1,17 @@
 /**
- * The connections to one address. A new connection is opened when the others are lost or saturated with long-lived calls.
+ * The connections to one address. A new connection is opened when the others are lost or saturated with long-lived
+ * calls.
  *
- * An address is not a member: behind a load balancer, or under a name with changing addresses, the next connection may reach another one.
- * So redial() looks for a healthy member at the same address.
+ * An address is not a member: behind a load balancer, or under a name with changing addresses, the next connection may
+ * reach another one. So redial() looks for a healthy member at the same address.
  */
 import { backoffMs, jittered } from '@quorate/api/common';
 import { Connection, type ConnectionDependencies } from './connection.js';
 
-/** Minimum time between two redials. It doubles with consecutive redials, to spare a single struggling server a reconnection storm. */
+/**
+ * Minimum time between two redials. It doubles with consecutive redials, to spare a single struggling server a
+ * reconnection storm.
+ */
 const REDIAL_MS = 125;
 const REDIAL_MS_MAX = 2_000;
 
@@ -49,7 +53,10 @@ export class Endpoint {
     return [...this.#activeConnections].some(({ isUnresponsive, isRetired }) => isUnresponsive && !isRetired);
   }
 
-  /** Lets the calls on an unresponsive member fail over. This includes connections with only idle watches, which have not noticed yet. */
+  /**
+   * Lets the calls on an unresponsive member fail over. This includes connections with only idle watches, which have
+   * not noticed yet.
+   */
   offerFailover(): void {
     const { isUnresponsive } = this;
     const left = [...this.#activeConnections].filter(({ isRetired }) => isUnresponsive || isRetired);
@@ -73,15 +80,18 @@ export class Endpoint {
     return this.#dial();
   }
 
-  /** Dials again, and replaces the present connections if the new one is better. Resolves with whether it has replaced them. */
+  /**
+   * Dials again, and replaces the present connections if the new one is better. Resolves with whether it has replaced
+   * them.
+   */
   async redial(): Promise<boolean> {
     const old =
       [...this.#activeConnections].find(({ isUnresponsive, isRetired }) => isUnresponsive && !isRetired) ?? this.ready;
     if (old === undefined || !this.#tryBeginRedial()) return false;
     const fresh = await this.#dial().catch(() => undefined);
     if (fresh === undefined) return false;
-    // The old connection stays until the new one has had a response, because a member at its connection limit accepts a connection and
-    // refuses its requests.
+    // The old connection stays until the new one has had a response, because a member at its connection limit accepts a
+    // connection and refuses its requests.
     if (!(await this.#deps.probe(fresh)) || !shouldReplace(fresh, old)) {
       fresh.destroy();
       return false;
@@ -110,8 +120,8 @@ export class Endpoint {
 
   async #dial(): Promise<Connection> {
     if (this.#isClosed) throw new Error('the client is closed');
-    // Node.js gives up on an address after 250 ms if the name has another, so a distant member needs a longer timeout on every second
-    // attempt.
+    // Node.js gives up on an address after 250 ms if the name has another, so a distant member needs a longer timeout
+    // on every second attempt.
     const addressMs =
       this.#dialsSinceSuccess++ % 2 === 1 ? Math.ceil(this.#deps.settings.connectTimeoutMs / 2) : undefined;
     const connection = new Connection(
@@ -142,7 +152,8 @@ function shouldReplace(fresh: Connection, old: Connection): boolean {
   if (old.isRetired) return false;
   const areKnown = old.memberId !== undefined && fresh.memberId !== undefined;
   const isOther = areKnown && fresh.memberId !== old.memberId;
-  // If the same member responds on a new connection only, the network has dropped the old one, or the ping is stuck behind a slow upload.
+  // If the same member responds on a new connection only, the network has dropped the old one, or the ping is stuck
+  // behind a slow upload.
   if (old.isUnresponsive) return isOther || !old.isUploading;
   return old.hasFailedCall && (isOther || !areKnown);
 }

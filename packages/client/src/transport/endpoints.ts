@@ -1,6 +1,6 @@
 /**
- * Endpoint failover. All calls use the same endpoint until it fails or stops responding. Concurrent calls share one search for a reachable
- * endpoint.
+ * Endpoint failover. All calls use the same endpoint until it fails or stops responding. Concurrent calls share one
+ * search for a reachable endpoint.
  */
 import { messageOf } from '@quorate/api/common';
 import { socketPathOf } from '../arguments/endpoints.js';
@@ -67,8 +67,8 @@ export class Endpoints {
   }
 
   /**
-   * Fails over to the next responsive endpoint, if `connection` belongs to the current one. If that endpoint has failed too, as is always
-   * so with a single endpoint, redials it. Resolves with true if the redial reached another member.
+   * Fails over to the next responsive endpoint, if `connection` belongs to the current one. If that endpoint has failed
+   * too, as is always so with a single endpoint, redials it. Resolves with true if the redial reached another member.
    */
   async avoid(connection: Connection): Promise<boolean> {
     connection.hasFailedCall = true;
@@ -93,7 +93,10 @@ export class Endpoints {
     return [...this.#configuredEndpoints.slice(at), ...this.#configuredEndpoints.slice(0, at)];
   }
 
-  /** Fails over the calls of an unresponsive member, if another is reachable. Otherwise the next `onUnresponsive` call tries again. */
+  /**
+   * Fails over the calls of an unresponsive member, if another is reachable. Otherwise the next `onUnresponsive` call
+   * tries again.
+   */
   async #failOver(unresponsive: Endpoint): Promise<void> {
     const found = await firstOpen(this.#inFailoverOrder().filter(({ isUnresponsive }) => !isUnresponsive)).then(
       ({ endpoint }) => endpoint,
@@ -116,7 +119,8 @@ export class Endpoints {
 }
 
 /**
- * Dials the endpoints in order, each when the previous one has failed or HEAD_START_MS has passed. Resolves with the first that connects.
+ * Dials the endpoints in order, each when the previous one has failed or HEAD_START_MS has passed. Resolves with the
+ * first that connects.
  */
 function firstOpen(candidates: readonly Endpoint[]): Promise<{ endpoint: Endpoint; connection: Connection }> {
   return new Promise((resolve, reject) => {

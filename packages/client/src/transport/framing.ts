@@ -12,7 +12,10 @@ const SHARED_BYTES_MAX = 8192;
 const PARTIAL_BYTES_MIN = 65_536;
 const PARTIAL_GROWTH = 4;
 
-/** The writer that requests share. It is taken away while in use, because a getter in a request could start another call. */
+/**
+ * The writer that requests share. It is taken away while in use, because a getter in a request could start another
+ * call.
+ */
 let spareWriter: Writer | undefined;
 
 /** Encodes a message as a frame. Throws RangeError if it cannot be encoded. */
@@ -30,7 +33,10 @@ export function frameOf<Message>(codec: Codec<Message>, message: MessageInit<Mes
   return frame;
 }
 
-/** Returns a copy of the frame with the request id prepended to its message, and the compression flag set to indicate that. */
+/**
+ * Returns a copy of the frame with the request id prepended to its message, and the compression flag set to indicate
+ * that.
+ */
 export function withRequestId(frame: Uint8Array, requestId: RequestId, clusterId: bigint): Uint8Array {
   const copy = Buffer.allocUnsafe(REQUEST_ID_BYTES + frame.length);
   // The request id and the new prefix overwrite the copy's prefix.
@@ -50,7 +56,10 @@ export interface MessageSink {
   message(bytes: Uint8Array): void;
 }
 
-/** Splits received data into messages. Its memory grows with the bytes that arrive, not with the length that a prefix announces. */
+/**
+ * Splits received data into messages. Its memory grows with the bytes that arrive, not with the length that a prefix
+ * announces.
+ */
 export class MessageReader {
   readonly #bytesMax: number;
   readonly #sink: MessageSink;
@@ -70,7 +79,10 @@ export class MessageReader {
     return this.#length < 0 && this.#partialBytes === 0;
   }
 
-  /** Delivers each complete message. `bytes` must not change afterwards. Throws FrameError if a message is compressed or too large. */
+  /**
+   * Delivers each complete message. `bytes` must not change afterwards. Throws FrameError if a message is compressed or
+   * too large.
+   */
   push(bytes: Buffer, start: number, end: number): void {
     for (let at = start; at < end || this.#length === 0; ) {
       const wanted = this.#length < 0 ? GRPC_PREFIX_BYTES : this.#length;

@@ -31,7 +31,10 @@ export interface CallLimits {
   /** Time of the deadline, in milliseconds of performance.now(). Infinity if there is none. */
   readonly deadlineMs: number;
   readonly signal: AbortSignal | undefined;
-  /** Set if the timeout is an idle timeout, which each transferred byte restarts. The deadline is then not sent to the server. */
+  /**
+   * Set if the timeout is an idle timeout, which each transferred byte restarts. The deadline is then not sent to the
+   * server.
+   */
   readonly onProgress?: OnProgress | undefined;
   /** Sets the work that is canceled when a limit is reached. */
   interruptWith(work: Interruptible): void;
@@ -43,9 +46,14 @@ export interface GrpcRequest extends RequestHead {
   readonly limits: CallLimits;
   /** Whether the call may keep its stream for ever, as a watch does. */
   readonly isLongLived?: boolean;
-  /** Whether the call always counts as waiting for a response, so that a frozen member is noticed within about a second. */
+  /**
+   * Whether the call always counts as waiting for a response, so that a frozen member is noticed within about a second.
+   */
   readonly isUrgent?: boolean | undefined;
-  /** Called about once a second while the member is unresponsive and another one is reachable. Default: the call keeps waiting. */
+  /**
+   * Called about once a second while the member is unresponsive and another one is reachable. Default: the call keeps
+   * waiting.
+   */
   readonly onUnresponsive?: OnUnresponsive | undefined;
 }
 
@@ -137,12 +145,17 @@ export class GrpcCall implements Interruptible, MessageSink {
     this.#connection.wake(this);
   }
 
-  /** Cancels the call locally and on the server. Drops unsent frames, and received messages that have not been delivered yet. */
+  /**
+   * Cancels the call locally and on the server. Drops unsent frames, and received messages that have not been delivered
+   * yet.
+   */
   cancel(grpcCode: number, message: string, cause?: unknown): void {
     this.#finish({ grpcCode, message, stage: this.stage, cause });
   }
 
-  /** Stops delivering messages after the current DATA frame. The server must stop too, once it has used up the window. */
+  /**
+   * Stops delivering messages after the current DATA frame. The server must stop too, once it has used up the window.
+   */
   pause(): void {
     this.#isPaused = true;
   }
@@ -195,7 +208,10 @@ export class GrpcCall implements Interruptible, MessageSink {
     this.cancel(GRPC_CODES.UNAVAILABLE, `connection lost: ${reason}`, cause);
   }
 
-  /** Fails a call that the server says it did not process. The call counts as unsent, unless response headers have already arrived. */
+  /**
+   * Fails a call that the server says it did not process. The call counts as unsent, unless response headers have
+   * already arrived.
+   */
   failAsRefused(reason: string): void {
     const stage = this.#hasHeaders ? 'sent' : 'unsent';
     this.#finish({ grpcCode: GRPC_CODES.UNAVAILABLE, message: `connection lost: ${reason}`, stage });
@@ -221,7 +237,10 @@ export class GrpcCall implements Interruptible, MessageSink {
     }
   }
 
-  /** Reads one frame's worth of the data buffered during a pause. The data is copied, because the inbox overwrites its buffer. */
+  /**
+   * Reads one frame's worth of the data buffered during a pause. The data is copied, because the inbox overwrites its
+   * buffer.
+   */
   #readPausedData(held: Inbox): void {
     const piece = Buffer.allocUnsafeSlow(Math.min(held.to - held.from, FRAME_BYTES_DEFAULT));
     held.from += held.buffer.copy(piece, 0, held.from, held.to);

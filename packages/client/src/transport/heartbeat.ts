@@ -1,6 +1,6 @@
 /**
- * Detects dead connections: pings the server after a period of silence, and closes the connection if nothing comes back. Any incoming data
- * counts as a reply, so a ping stuck behind a large response does not cause a timeout.
+ * Detects dead connections: pings the server after a period of silence, and closes the connection if nothing comes
+ * back. Any incoming data counts as a reply, so a ping stuck behind a large response does not cause a timeout.
  */
 import type { Settings } from '../arguments/client-options.js';
 
@@ -14,9 +14,11 @@ export interface HeartbeatDependencies {
 }
 
 /**
- * Number of liveness checks per period. The period is the keep-alive interval or the ping timeout, whichever is shorter.
+ * Number of liveness checks per period. The period is the keep-alive interval or the ping timeout, whichever is
+ * shorter.
  *
- * The heartbeat measures time by counting these checks. With a clock, a stalled event loop could cause a false timeout (see timers.ts).
+ * The heartbeat measures time by counting these checks. With a clock, a stalled event loop could cause a false timeout
+ * (see timers.ts).
  */
 const CHECKS_PER_PERIOD = 5;
 
@@ -27,7 +29,8 @@ export class Heartbeat {
   readonly #checkMs: number;
   #timer: NodeJS.Timeout | undefined;
   /**
-   * The setInterval() that created the timer. If an application's test had faked it, the timer never fires after the real one is restored.
+   * The setInterval() that created the timer. If an application's test had faked it, the timer never fires after the
+   * real one is restored.
    */
   #timerFunction: unknown;
   #bytesRead = 0;
@@ -44,8 +47,8 @@ export class Heartbeat {
   }
 
   /**
-   * Monitors the connection until a check finds it idle, so that calls in quick succession share one timer. After a long idle period, pings
-   * immediately to detect a dropped connection.
+   * Monitors the connection until a check finds it idle, so that calls in quick succession share one timer. After a
+   * long idle period, pings immediately to detect a dropped connection.
    */
   start(): void {
     if (this.#timer !== undefined && this.#timerFunction === setInterval) return;

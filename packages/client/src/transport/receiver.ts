@@ -153,7 +153,10 @@ export class Receiver implements FrameSink {
   }
 }
 
-/** Returns the end of a frame's content, which begins at `from`. A padded frame has the padding's length in its first byte. */
+/**
+ * Returns the end of a frame's content, which begins at `from`. A padded frame has the padding's length in its first
+ * byte.
+ */
 function unpaddedEnd(flags: number, bytes: Buffer, start: number, from: number, end: number): number {
   const to = (flags & Flag.padded) === 0 ? end : end - (bytes[start] ?? 0);
   expect(from <= to, 'padding that is longer than its frame');

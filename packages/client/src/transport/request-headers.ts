@@ -1,8 +1,9 @@
 /**
  * Encodes the header blocks of one connection's requests (RFC 7541).
  *
- * Fields that repeat are added to the server's dynamic table until that table is full, so no entry is ever evicted. A usual block then has
- * about 30 bytes, and is the same for every call to a method. Both this encoder and a Quorate server cache such blocks.
+ * Fields that repeat are added to the server's dynamic table until that table is full, so no entry is ever evicted. A
+ * usual block then has about 30 bytes, and is the same for every call to a method. Both this encoder and a Quorate
+ * server cache such blocks.
  */
 import { ENTRY_OVERHEAD_BYTES, pushInteger, pushString, STATIC_ENTRIES, TABLE_BYTES_DEFAULT } from '@quorate/grpc/wire';
 import { REQUEST_ID_ENCODING } from '@quorate/proto/request-ids';
@@ -23,7 +24,9 @@ export interface RequestHead {
 /** Matches metadata keys that are reserved for gRPC and HTTP. */
 const RESERVED =
   /^(?::|grpc-|(?:te|host|content-type|content-length|connection|proxy-connection|keep-alive|transfer-encoding|upgrade)$)/;
-/** Limit on a call's metadata. A server may react to much larger headers by closing the connection that all calls share. */
+/**
+ * Limit on a call's metadata. A server may react to much larger headers by closing the connection that all calls share.
+ */
 const METADATA_BYTES_MAX = 65_536;
 
 /** References to the static table: `:method: POST`, `:scheme: http` and `:scheme: https`. */
@@ -68,7 +71,10 @@ export class RequestEncoder {
     this.#authority = authority;
   }
 
-  /** Applies the server's SETTINGS_HEADER_TABLE_SIZE. Below the default size, the encoder stops using the table (RFC 7541 4.2). */
+  /**
+   * Applies the server's SETTINGS_HEADER_TABLE_SIZE. Below the default size, the encoder stops using the table (RFC
+   * 7541 4.2).
+   */
   setTableBytesMax(bytes: number): void {
     if (bytes >= TABLE_BYTES_DEFAULT) return;
     this.#table.clear();
@@ -132,7 +138,10 @@ function pushLiteral(bytes: number[], kind: number, name: string, value: string)
   pushString(bytes, value);
 }
 
-/** Rounds a timeout up to whole milliseconds and three significant digits, so that calls with the same timeout share a header block. */
+/**
+ * Rounds a timeout up to whole milliseconds and three significant digits, so that calls with the same timeout share a
+ * header block.
+ */
 function roundUpTimeout(timeoutMs: number): number {
   if (timeoutMs > DURATION_MAX_MS) return Infinity;
   let stepMs = 1;

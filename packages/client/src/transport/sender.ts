@@ -1,8 +1,9 @@
 /**
  * Writes a connection's requests, within the server's limits on streams and flow control.
  *
- * A request stays an object in a queue until the socket can take it. The requests of one event-loop iteration are then framed and written
- * in batches. Until that moment a call can be canceled without a trace, so a request whose lease has expired never leaves the process.
+ * A request stays an object in a queue until the socket can take it. The requests of one event-loop iteration are then
+ * framed and written in batches. Until that moment a call can be canceled without a trace, so a request whose lease has
+ * expired never leaves the process.
  */
 import {
   CallQueue,
@@ -93,7 +94,10 @@ export class Sender {
     checkWindow(call === undefined ? this.#window : this.#initialWindow + call.sendCredit);
   }
 
-  /** Writes as many frames as flow control and WRITE_BYTES_MAX allow. Calls without a stream stay queued unless `mayOpen`. */
+  /**
+   * Writes as many frames as flow control and WRITE_BYTES_MAX allow. Calls without a stream stay queued unless
+   * `mayOpen`.
+   */
   fill(mayOpen: boolean): void {
     this.#writeBytesLeft = WRITE_BYTES_MAX;
     const nowMs = performance.now();

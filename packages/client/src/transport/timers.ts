@@ -1,6 +1,6 @@
 /**
- * Timers for network timeouts. After the process was busy or paused, Node.js runs due timers before it reads received data. A plain timer
- * could then close a connection even though the response has already arrived.
+ * Timers for network timeouts. After the process was busy or paused, Node.js runs due timers before it reads received
+ * data. A plain timer could then close a connection even though the response has already arrived.
  */
 import timers from 'node:timers';
 
@@ -16,8 +16,8 @@ export const realTimers: Pick<typeof timers, 'setInterval' | 'clearInterval'> = 
 const STEPS = 5;
 
 /**
- * Starts a timeout that a stalled event loop cannot use up. The timeout fires after STEPS timer ticks, and a stall of any length counts as
- * only one tick. Returns a function that cancels the timeout.
+ * Starts a timeout that a stalled event loop cannot use up. The timeout fires after STEPS timer ticks, and a stall of
+ * any length counts as only one tick. Returns a function that cancels the timeout.
  */
 export function setStallTolerantTimeout(durationMs: number, callback: () => void): () => void {
   let left = STEPS;

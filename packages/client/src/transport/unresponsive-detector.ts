@@ -1,16 +1,17 @@
 /**
- * Distinguishes an unresponsive member from a slow request, by sending a ping. Decision 0040 explains what happens then.
+ * Distinguishes an unresponsive member from a slow request, by sending a ping. Decision 0040 explains what happens
+ * then.
  *
  * Time is counted in ticks of the connection's timer, so a pause of this process counts as one tick (see timers.ts).
  *
- * The ping's timeout grows by twice the slowest recent round trip. An overloaded member thus gets more time after each wrong suspicion,
- * which ends a chain of moves. The timeout also allows for the largest pending request, because the ping travels after it. On a slower
- * link, such a request moves only once, and never to the same member. A download needs no allowance, because any received byte ends a
- * silence.
+ * The ping's timeout grows by twice the slowest recent round trip. An overloaded member thus gets more time after each
+ * wrong suspicion, which ends a chain of moves. The timeout also allows for the largest pending request, because the
+ * ping travels after it. On a slower link, such a request moves only once, and never to the same member. A download
+ * needs no allowance, because any received byte ends a silence.
  *
- * etcd and Quorate count a strike for a ping that follows another within 5 s, and close the connection at the third. A response makes the
- * next ping free. If a request still waits a second after that ping, the client risks one strike and asks for the status, whose response
- * clears the strike. This works whatever interval the server is set to.
+ * etcd and Quorate count a strike for a ping that follows another within 5 s, and close the connection at the third. A
+ * response makes the next ping free. If a request still waits a second after that ping, the client risks one strike and
+ * asks for the status, whose response clears the strike. This works whatever interval the server is set to.
  */
 
 export const TICK_MS = 50;
@@ -21,8 +22,8 @@ const RECHECK_MS = 1_000;
 /** Minimum timeout for a ping. */
 const PING_TIMEOUT_MS = 250;
 /**
- * Cap on the round-trip time that extends the ping timeout. One ping delayed by a network outage must not make a later call miss its
- * deadline.
+ * Cap on the round-trip time that extends the ping timeout. One ping delayed by a network outage must not make a later
+ * call miss its deadline.
  */
 const ROUND_TRIP_MS_MAX = 1_000;
 /** Time for which one slow ping extends the ping timeout. */
@@ -30,7 +31,8 @@ const SLOW_PING_TTL_MS = 60_000;
 /** Interval at which an unresponsive member is reported again. */
 const REPORT_MS = 1_000;
 /**
- * Slowest upload rate for which the ping timeout allows. A server acknowledges requests above UPLOAD_BYTES_MAX in parts, by window updates.
+ * Slowest upload rate for which the ping timeout allows. A server acknowledges requests above UPLOAD_BYTES_MAX in
+ * parts, by window updates.
  */
 const UPLOAD_BYTES_PER_MS = 64;
 const UPLOAD_BYTES_MAX = 256 * 1024;
@@ -65,8 +67,8 @@ export class UnresponsiveDetector {
   #hasDataThisTick = false;
   #reportAtMs = 0;
   /**
-   * Whether a ping since the last response came sooner than the server permits. gRPC servers tolerate two such "strikes", and the second is
-   * reserved for a ping that crosses a response in transit.
+   * Whether a ping since the last response came sooner than the server permits. gRPC servers tolerate two such
+   * "strikes", and the second is reserved for a ping that crosses a response in transit.
    */
   #hasPingStrike = false;
   #mayPingWithoutStrike = true;
@@ -75,7 +77,10 @@ export class UnresponsiveDetector {
     this.#deps = deps;
   }
 
-  /** Called when the handshake, which takes at least two round trips, has ended. Estimates the round-trip time from its duration. */
+  /**
+   * Called when the handshake, which takes at least two round trips, has ended. Estimates the round-trip time from its
+   * duration.
+   */
   onOpen(): void {
     this.#isOpen = true;
     this.#roundTripMs = this.#idleMs / 2;
@@ -91,8 +96,8 @@ export class UnresponsiveDetector {
   }
 
   /**
-   * Called for response headers or data, after which a gRPC server clears its ping strikes and allows one ping. A ping in flight may be
-   * that one.
+   * Called for response headers or data, after which a gRPC server clears its ping strikes and allows one ping. A ping
+   * in flight may be that one.
    */
   onResponse(): void {
     this.#hasPingStrike = false;
@@ -127,8 +132,8 @@ export class UnresponsiveDetector {
     if (this.isPingPending) this.#checkPingTimeout();
     else if (this.#isOpen && this.#idleMs >= FIRST_PING_AFTER_MS && this.#mayPingWithoutStrike) this.ping();
     else if (this.#isOpen && this.#idleMs >= RECHECK_MS && !this.#hasPingStrike) {
-      // Ping again, because a failing machine is often slow first: it acknowledges the first ping, then freezes before it responds to the
-      // request.
+      // Ping again, because a failing machine is often slow first: it acknowledges the first ping, then freezes before
+      // it responds to the request.
       this.#hasPingStrike = true;
       this.ping();
       this.#deps.probe();
