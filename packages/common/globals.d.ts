@@ -1,4 +1,7 @@
-/** Declares globals that every JavaScript runtime has. Platform-independent code is compiled without Node.js and DOM types. */
+/**
+ * Declares globals that every JavaScript runtime has. Platform-independent code is compiled without Node.js and DOM
+ * types.
+ */
 
 declare class TextEncoder {
   encode(text: string): Uint8Array<ArrayBuffer>;

@@ -1,6 +1,7 @@
 /**
- * Reads the fields of log entries, snapshots and messages between members. The reader is strict, because each value has one encoding and
- * hashes rely on that. A corrupt length cannot cause a large allocation: byte ranges are views, and counts are checked against the input.
+ * Reads the fields of log entries, snapshots and messages between members. The reader is strict, because each value has
+ * one encoding and hashes rely on that. A corrupt length cannot cause a large allocation: byte ranges are views, and
+ * counts are checked against the input.
  */
 import { INT64_BYTES, readInt64, readU32, readU64, readVarint, VARINT_TRUNCATED, varintBytes } from './integers.js';
 
@@ -86,7 +87,10 @@ export class ByteReader {
     return value;
   }
 
-  /** Reads an item count. Throws if the remaining bytes cannot hold that many items, so the count is safe to use as an allocation size. */
+  /**
+   * Reads an item count. Throws if the remaining bytes cannot hold that many items, so the count is safe to use as an
+   * allocation size.
+   */
   count(itemBytesMin: number, what: string = 'items'): number {
     const count = this.varint();
     if (count * itemBytesMin > this.remaining) this.fail(`${count} ${what} in ${this.remaining} bytes`);

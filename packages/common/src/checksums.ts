@@ -1,8 +1,9 @@
 /**
- * Arithmetic on CRC-32 values. A snapshot has a checksum for each block and one for the whole state, and these functions derive both from
- * one pass over the bytes.
+ * Arithmetic on CRC-32 values. A snapshot has a checksum for each block and one for the whole state, and these
+ * functions derive both from one pass over the bytes.
  *
- * A CRC-32 is a polynomial over GF(2), stored with the lowest power in the highest bit. Each further byte multiplies the seed by x^8.
+ * A CRC-32 is a polynomial over GF(2), stored with the lowest power in the highest bit. Each further byte multiplies
+ * the seed by x^8.
  */
 
 const POLYNOMIAL = 0xedb8_8320;

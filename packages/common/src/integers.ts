@@ -1,8 +1,9 @@
 /**
  * Reads and writes the integers in all on-disk and wire formats. All integers are little-endian.
  *
- * A varint encodes an integer from 0 to 2^53-1 with 7 bits per byte, lowest bits first. Every byte except the last has its top bit set.
- * Only the shortest form is accepted, so the encoding is canonical, and the length of a varint follows from its value.
+ * A varint encodes an integer from 0 to 2^53-1 with 7 bits per byte, lowest bits first. Every byte except the last has
+ * its top bit set. Only the shortest form is accepted, so the encoding is canonical, and the length of a varint follows
+ * from its value.
  */
 
 export const VARINT_BYTES_MAX = 8;
@@ -34,8 +35,8 @@ export function writeVarint(bytes: Uint8Array, offset: number, value: number): n
 }
 
 /**
- * Reads the varint at `offset`. Call varintBytes() on the result to get its length. On an error, returns one of the negative values
- * VARINT_TRUNCATED and VARINT_MALFORMED.
+ * Reads the varint at `offset`. Call varintBytes() on the result to get its length. On an error, returns one of the
+ * negative values VARINT_TRUNCATED and VARINT_MALFORMED.
  */
 export function readVarint(bytes: Uint8Array, offset: number, end: number): number {
   let value = 0;
@@ -83,8 +84,8 @@ export function writeU64(bytes: Uint8Array, offset: number, value: number): void
 }
 
 /**
- * Reads an 8-byte integer. Values above 2^53-1 lose precision. writeU64() never writes such values, but if the input is untrusted, check
- * the result with Number.isSafeInteger().
+ * Reads an 8-byte integer. Values above 2^53-1 lose precision. writeU64() never writes such values, but if the input is
+ * untrusted, check the result with Number.isSafeInteger().
  */
 export function readU64(bytes: Uint8Array, offset: number): number {
   return readU32(bytes, offset + 4) * TWO_32 + readU32(bytes, offset);
