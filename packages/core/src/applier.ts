@@ -1,8 +1,8 @@
 /**
  * Applies committed entries to the state machine in order, and completes their requests.
  *
- * Watchers receive the events of all these entries in one batch, because notifying watchers is expensive. Notifying a thousand watchers
- * takes longer than all other work in a turn of the main loop.
+ * Watchers receive the events of all these entries in one batch, because notifying watchers is expensive. Notifying a
+ * thousand watchers takes longer than all other work in a turn of the main loop.
  */
 import type { Entry } from '@quorate/raft';
 import type { Raft } from '@quorate/raft/internal';
@@ -17,8 +17,8 @@ import type { WorkMeter } from './state/work-meter.js';
 import type { ClusterTime } from './time/cluster-time.js';
 
 /**
- * Maximum number of watch events to buffer while applying entries. At this limit the events are delivered early, so that their memory can
- * be freed.
+ * Maximum number of watch events to buffer while applying entries. At this limit the events are delivered early, so
+ * that their memory can be freed.
  */
 const BUFFERED_EVENTS_MAX = 4_096;
 
@@ -59,7 +59,10 @@ export class Applier {
     this.#tooManyResults = tooManyResults(deps.resultsMax);
   }
 
-  /** Applies entries until the turn's budget of work is spent, and returns their number. Raft hands the others out again in the next turn. */
+  /**
+   * Applies entries until the turn's budget of work is spent, and returns their number. Raft hands the others out again
+   * in the next turn.
+   */
   apply(state: StateMachine, entries: readonly Entry[]): number {
     if (entries.length === 0) return 0;
     const { raft, requests, watches, work, workBytesMax } = this.#deps;
@@ -101,20 +104,20 @@ export class Applier {
     } else {
       this.#deps.onNonCommandApplied(entry);
     }
-    if (applied?.hasTooManyResults === true)
+    if (applied?.hasTooManyResults === true) {
       requests.appliedWithoutResponse(entry.index, entry.term, this.#tooManyResults);
-    else if (applied !== undefined && applied.kind !== 'alarm' && this.#deps.isQuarantined())
+    } else if (applied !== undefined && applied.kind !== 'alarm' && this.#deps.isQuarantined()) {
       requests.appliedWithoutResponse(entry.index, entry.term, appliedInQuarantine);
-    else if (applied?.walks !== undefined)
+    } else if (applied?.walks !== undefined) {
       requests.appliedLong(entry.index, { response: applied.response, walks: applied.walks }, resultsMax);
-    else requests.applied(entry.index, entry.term, applied?.response);
+    } else requests.applied(entry.index, entry.term, applied?.response);
     if (applied === undefined) return;
     const { events } = applied;
     // A `raise-revision` command skips revisions, so resynchronise the watchers as if a snapshot had been installed.
     if (applied.kind === 'raise-revision') watches.onStoreReplaced();
     if (applied.hasTooManyEvents === true) {
-      // The command produced too many events to publish directly, so make all watchers read them from the history instead. A watcher is
-      // closed if its events do not fit into memory (catch-up.ts).
+      // The command produced too many events to publish directly, so make all watchers read them from the history
+      // instead. A watcher is closed if its events do not fit into memory (catch-up.ts).
       watches.onStoreReplaced();
       return;
     }
@@ -130,7 +133,8 @@ export class Applier {
   #updateCountersAndTime(state: StateMachine, entry: Entry, applied: AppliedCommand): void {
     const { raft, counters, time } = this.#deps;
     const isOwn = raft.role === 'leader' && entry.term === raft.term;
-    // Only the leader counts lease renewals, as in etcd, so that summing the metric over all members gives the true total.
+    // Only the leader counts lease renewals, as in etcd, so that summing the metric over all members gives the true
+    // total.
     if (isOwn || applied.kind !== 'lease-renew') countCommand(counters, applied, entry.data.length);
     if (!hasTimestamp(entry.data)) return;
     time.syncTo(state.store.timeMs, isOwn);

@@ -21,7 +21,10 @@ export interface ReplicaDependencies {
   requestTurn(): void;
   /** Schedules a call of sendPostponed() after COMMIT_NOTICE_PAUSE_MS. Repeated requests are coalesced. */
   requestPostponed(): void;
-  /** Called when the replica cannot go on, because the disk failed or this member was removed. The owner may then call only stop(). */
+  /**
+   * Called when the replica cannot go on, because the disk failed or this member was removed. The owner may then call
+   * only stop().
+   */
   halted(reason: Failure | DiskError): void;
   /** Reports an error thrown by an application's response or watch callback. The replica continues its work. */
   faulted(error: unknown): void;

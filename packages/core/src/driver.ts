@@ -1,24 +1,27 @@
 /**
- * Drives a replica: delivers its inputs, schedules its ticks and turns, and halts it on an uncaught error. A turn is one iteration of the
- * replica's main loop.
+ * Drives a replica: delivers its inputs, schedules its ticks and turns, and halts it on an uncaught error. A turn is
+ * one iteration of the replica's main loop.
  *
  *   an input (frame, request, completion, tick) -> requestTurn() -> turn(), once for all inputs that have arrived
  *
- * Batching. Each turn costs messages and a disk write, so a turn waits until the event loop has read all inputs that have arrived. If
- * inputs keep arriving, the turn waits for a few more rounds of the event loop. The exception is light load: while at most one request is
- * in progress, the turn runs at once (docs/internals/decisions/0004-one-request-at-a-time.md).
+ * Batching. Each turn costs messages and a disk write, so a turn waits until the event loop has read all inputs that
+ * have arrived. If inputs keep arriving, the turn waits for a few more rounds of the event loop. The exception is light
+ * load: while at most one request is in progress, the turn runs at once
+ * (docs/internals/decisions/0004-one-request-at-a-time.md).
  *
  * Time. The timer only wakes the driver. The driver then reads the clock to count the ticks that are due.
  * - A slightly late timer loses no ticks.
  * - An idle member batches its ticks (timing/idle.ts), and runs the overdue ticks before it handles a frame.
- * - A long pause (a busy loop, a debugger) counts as a single tick. Otherwise the member would time out on peers whose messages it has
- *   merely not read yet.
- * - Skipped ticks cannot extend a leader's read lease, because the clock measures that lease (read-index.ts in packages/raft).
+ * - A long pause (a busy loop, a debugger) counts as a single tick. Otherwise the member would time out on peers whose
+ *   messages it has merely not read yet.
+ * - Skipped ticks cannot extend a leader's read lease, because the clock measures that lease (read-index.ts in
+ *   packages/raft).
  *
- * Pauses. While a member was paused, another process may have taken over its data directory and identity. The member therefore runs no turn
- * and sends nothing until it has confirmed that it still owns the data directory [D2].
+ * Pauses. While a member was paused, another process may have taken over its data directory and identity. The member
+ * therefore runs no turn and sends nothing until it has confirmed that it still owns the data directory [D2].
  *
- * Errors. An uncaught error in a turn or in the handling of an input halts the member, because its state may be inconsistent.
+ * Errors. An uncaught error in a turn or in the handling of an input halts the member, because its state may be
+ * inconsistent.
  */
 
 import {
@@ -44,27 +47,35 @@ import type { ReplicaDependencies, ReplicaIo } from './dependencies.js';
 import { Replica } from './replica.js';
 
 /**
- * Maximum number of back-to-back iterations of the replica's main loop. The driver then yields to the event loop, so that sockets and
- * timers are served.
+ * Maximum number of back-to-back iterations of the replica's main loop. The driver then yields to the event loop, so
+ * that sockets and timers are served.
  */
 const TURNS_AT_ONCE_MAX = 8;
-/** Maximum number of extra event loop iterations for which the replica waits to gather more inputs before processing them. */
+/**
+ * Maximum number of extra event loop iterations for which the replica waits to gather more inputs before processing
+ * them.
+ */
 const GATHER_ROUNDS_MAX = 8;
 /**
- * Maximum milliseconds for which the replica gathers more inputs before processing them. The limit is checked between event loop
- * iterations.
+ * Maximum milliseconds for which the replica gathers more inputs before processing them. The limit is checked between
+ * event loop iterations.
  */
 const GATHER_MS_MAX = 1;
 
 export interface DriverIo extends ReplicaIo {
   readonly loop: EventLoop;
-  /** The member's renewable lock on its data directory; undefined if no other process can take over the data directory. */
+  /**
+   * The member's renewable lock on its data directory; undefined if no other process can take over the data directory.
+   */
   readonly ownership?: Ownership | undefined;
 }
 
 export interface DriverDependencies
   extends Pick<ReplicaDependencies, 'faulted' | 'leaderChanged' | 'turnEnded' | 'work'> {
-  /** Called when the member cannot go on. The callee must call stop(), and release the network, the files and the data directory's lock. */
+  /**
+   * Called when the member cannot go on. The callee must call stop(), and release the network, the files and the data
+   * directory's lock.
+   */
   halted(reason: HaltReason): void;
 }
 
@@ -91,7 +102,8 @@ export class Driver implements NetworkInput {
   /** When the next tick is due, in the clock's milliseconds. */
   #nextTickMs: number;
   /**
-   * Number of ticks that an idle member may postpone. Example: with a value of 3, the member skips three ticks and then runs four at once.
+   * Number of ticks that an idle member may postpone. Example: with a value of 3, the member skips three ticks and then
+   * runs four at once.
    */
   #deferrableTicks = 0;
   #turnRequested = false;
@@ -126,8 +138,8 @@ export class Driver implements NetworkInput {
   }
 
   /**
-   * True if the load is light and at most one request is pending. In that case batching gains nothing, and a blocking disk write delays no
-   * other request (docs/internals/decisions/0004-one-request-at-a-time.md).
+   * True if the load is light and at most one request is pending. In that case batching gains nothing, and a blocking
+   * disk write delays no other request (docs/internals/decisions/0004-one-request-at-a-time.md).
    */
   get isLightlyLoaded(): boolean {
     const { turns, requests, reads } = this.replica;
@@ -137,8 +149,8 @@ export class Driver implements NetworkInput {
   // ---- inputs ----------------------------------------------------------------------------------------------------
 
   frame(from: MemberId, channel: PeerChannel, frame: Uint8Array): void {
-    // An idle member postpones its ticks, so run any overdue ticks (#wake) before handling the frame. #wake() also restarts the timer, so
-    // calling it for every frame would slow down linearizable reads.
+    // An idle member postpones its ticks, so run any overdue ticks (#wake) before handling the frame. #wake() also
+    // restarts the timer, so calling it for every frame would slow down linearizable reads.
     if (this.#deferrableTicks > 0 && this.#clock.nowMs() >= this.#nextTickMs) this.#wake();
     if (this.#isStopped) return;
     try {
@@ -155,7 +167,8 @@ export class Driver implements NetworkInput {
   }
 
   gone(peer: MemberId): void {
-    // An idle member first runs its overdue ticks. It then stops batching ticks, because it may have to start an early election.
+    // An idle member first runs its overdue ticks. It then stops batching ticks, because it may have to start an early
+    // election.
     if (this.#deferrableTicks > 0) this.#wake();
     this.#run(() => this.replica.gone(peer));
     if (this.#deferrableTicks === 0 || this.replica.deferrableTicks > 0) return;
@@ -183,7 +196,10 @@ export class Driver implements NetworkInput {
 
   // ---- turns -----------------------------------------------------------------------------------------------------
 
-  /** Schedules one iteration of the replica's main loop (a turn). Further calls before that iteration runs do not schedule another. */
+  /**
+   * Schedules one iteration of the replica's main loop (a turn). Further calls before that iteration runs do not
+   * schedule another.
+   */
   requestTurn(): void {
     this.#hasNewInputs = this.#turnRequested;
     if (this.#turnRequested || this.#isStopped) return;
@@ -234,7 +250,10 @@ export class Driver implements NetworkInput {
     });
   }
 
-  /** Wraps the network to drop outgoing frames while ownership of the data directory is unconfirmed. The protocol tolerates lost frames. */
+  /**
+   * Wraps the network to drop outgoing frames while ownership of the data directory is unconfirmed. The protocol
+   * tolerates lost frames.
+   */
   #guardNetwork(network: Network): Network {
     const ownership = this.#ownership;
     if (ownership === undefined) return network;

@@ -24,21 +24,24 @@ export class HaltCheck {
   get isRemovalConfirmed(): boolean {
     const { options, raft, peers, state, leaderless } = this.#parts;
     const { removalReporters } = peers;
-    // Even if peers report that this member was removed, keep running while a configuration change is unapplied. That change may add voters
-    // that cannot reach a quorum without this member.
+    // Even if peers report that this member was removed, keep running while a configuration change is unapplied. That
+    // change may add voters that cannot reach a quorum without this member.
     if (removalReporters.size === 0 || raft.core.hasUnappliedConfig) return false;
     return isRemovalConfirmed(state().config, removalReporters, leaderless.ticks, options.electionTicks);
   }
 
-  /** Returns the reason to halt now, if any. `disputedBy` is a peer that knows this member's id with another data directory. */
+  /**
+   * Returns the reason to halt now, if any. `disputedBy` is a peer that knows this member's id with another data
+   * directory.
+   */
   reason(disputedBy?: MemberId): Failure | undefined {
     const { options, raft, peers, requests, state, storeTasks, quarantine } = this.#parts;
     const reason =
       storeTasks.reasonToStop ??
       quarantine.reasonToStop ??
       reasonToStop(options, state(), raft, peers.handshaken, disputedBy);
-    // A removed member stops only after its forwarded requests have completed. One of them may be the removal request itself, whose client
-    // needs the response.
+    // A removed member stops only after its forwarded requests have completed. One of them may be the removal request
+    // itself, whose client needs the response.
     return reason === removedFailure && requests.forwarded > 0 ? undefined : reason;
   }
 }

@@ -12,7 +12,10 @@ export function validateRaftMessage(message: WireMessage): void {
   for (const entry of message.entries) if (entry.type === 'config') validateConfigEntry(entry);
 }
 
-/** Throws a WireError for invalid snapshot metadata. Saving such a snapshot would prevent this member from ever starting again. */
+/**
+ * Throws a WireError for invalid snapshot metadata. Saving such a snapshot would prevent this member from ever starting
+ * again.
+ */
 export function validateSnapshotBegin({ term, metadata }: SnapshotBegin): void {
   if (term === 0 || metadata.term > term) throw new WireError(`a snapshot of term ${metadata.term} in term ${term}`);
   try {

@@ -3,7 +3,8 @@
  *
  * Two kinds of message are delayed briefly, because they usually become redundant:
  * - An append that carries only a commit index (timing/commit-notices.ts).
- * - A heartbeat that confirms a read, if the other followers will probably form a quorum without it (timing/spare-heartbeats.ts).
+ * - A heartbeat that confirms a read, if the other followers will probably form a quorum without it
+ *   (timing/spare-heartbeats.ts).
  */
 import type { AppendMessage, HeartbeatMessage, MemberId, Message, Ready } from '@quorate/raft';
 import { PeerEncoder, type PeerMessage } from '@quorate/transport/wire';
@@ -38,13 +39,13 @@ export class Outbox {
   }
 
   /**
-   * Handles the messages in a batch of Raft's output (a Ready): sends each one now or postpones it. Messages that must wait for the log
-   * write are not handled here.
+   * Handles the messages in a batch of Raft's output (a Ready): sends each one now or postpones it. Messages that must
+   * wait for the log write are not handled here.
    */
   sendReady({ messages, committedEntries }: Ready, nowTick: number): void {
     if (messages.length === 0) return;
-    // Notify followers at once when a configuration change is committed. Any delay would hold up the next configuration change, which waits
-    // until all members have seen the previous one.
+    // Notify followers at once when a configuration change is committed. Any delay would hold up the next configuration
+    // change, which waits until all members have seen the previous one.
     const mayWait = committedEntries.length > 0 && committedEntries.every(({ type }) => type === 'normal');
     const asksAll = this.#deps.turns.isQuiet && !this.#deps.isEncrypted;
     let sent = 0;
@@ -79,8 +80,8 @@ export class Outbox {
   }
 
   sendPeer(to: MemberId, message: PeerMessage): void {
-    // Before replying to a forwarded request, send any postponed commit index to the forwarding member. That member cannot respond to its
-    // client until it has learned the commit index and applied the entry.
+    // Before replying to a forwarded request, send any postponed commit index to the forwarding member. That member
+    // cannot respond to its client until it has learned the commit index and applied the entry.
     if (message.kind === 'forward-reply') this.notices.sendTo(to);
     this.#deps.turns.messagesSent += 1;
     this.#deps.network.send(to, channelOf(message), this.#encoder.encode(message));

@@ -3,7 +3,8 @@
  *
  *     write(ready) --> wal: one write and one sync --> send messagesAfterPersist, call raft.persisted
  *
- * A Ready with nothing to write still waits for earlier writes, because its messages may depend on that data being durable.
+ * A Ready with nothing to write still waits for earlier writes, because its messages may depend on that data being
+ * durable.
  */
 
 import type { DiskError } from '@quorate/io';
@@ -32,8 +33,8 @@ export class Persistence {
   readonly #deps: PersistenceDependencies;
   #unpersisted: PendingReady[] = [];
   /**
-   * A new commit index that is saved with the next log write. It needs no write of its own, because Raft did not require a sync for it
-   * (Ready.mustSync was false).
+   * A new commit index that is saved with the next log write. It needs no write of its own, because Raft did not
+   * require a sync for it (Ready.mustSync was false).
    */
   #lazyHardState: Ready['hardState'];
 
@@ -42,8 +43,8 @@ export class Persistence {
   }
 
   /**
-   * Writes a batch of Raft's output (a Ready) to the log. Once the write is on disk, calls `durable` and then sends the messages that
-   * waited for the write. If the batch needs no write, `durable` is not called.
+   * Writes a batch of Raft's output (a Ready) to the log. Once the write is on disk, calls `durable` and then sends the
+   * messages that waited for the write. If the batch needs no write, `durable` is not called.
    */
   write(ready: Ready, durable: () => void): void {
     const { wal } = this.#deps;

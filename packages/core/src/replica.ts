@@ -1,8 +1,9 @@
 /**
  * The main loop of a cluster member. It does all its I/O through injected interfaces.
  *
- * One iteration of the loop is a turn. An input (a request, a frame from a peer, a tick or a finished disk write) only updates state and
- * asks for a turn. The turn handles all inputs so far by processing ONE batch of Raft's output, called a Ready:
+ * One iteration of the loop is a turn. An input (a request, a frame from a peer, a tick or a finished disk write) only
+ * updates state and asks for a turn. The turn handles all inputs so far by processing ONE batch of Raft's output,
+ * called a Ready:
  *
  *   inputs ... -> turn:  all waiting reads share one read index
  *                        send Ready.messages                      followers write while this member writes (thesis 10.2.1)
@@ -11,8 +12,9 @@
  *                        readStates -> serve reads that are due
  *   write ended ->       send messagesAfterPersist, call raft.persisted
  *
- * Raft requires this order (see Ready). A message that promises durability is sent only after the disk has confirmed the write. A snapshot
- * transfer starts before later entries are applied, so that the state being sent matches the snapshot's index.
+ * Raft requires this order (see Ready). A message that promises durability is sent only after the disk has confirmed
+ * the write. A snapshot transfer starts before later entries are applied, so that the state being sent matches the
+ * snapshot's index.
  */
 
 import type { DiskError, NetworkInput, PeerAddress, PeerChannel, PeerHandshake, PeerRefusal } from '@quorate/io';
@@ -136,8 +138,8 @@ export class Replica implements NetworkInput {
       send: (message) => this.#outbox.send(message),
       hasHalted: () => this.#halted,
       written: () => {
-        // The leader is waiting for this member to acknowledge the write. Send the queued frames now instead of in the next iteration of
-        // the main loop.
+        // The leader is waiting for this member to acknowledge the write. Send the queued frames now instead of in the
+        // next iteration of the main loop.
         io.network.flush();
         this.#requestTurnIfDue();
       },
@@ -290,8 +292,8 @@ export class Replica implements NetworkInput {
   }
 
   /**
-   * Sets the listener that is called before a date entry (a wall-clock timestamp) is applied, when the state has all writes of the previous
-   * second.
+   * Sets the listener that is called before a date entry (a wall-clock timestamp) is applied, when the state has all
+   * writes of the previous second.
    */
   beforeDate(listener: () => void): void {
     this.#applier.beforeDateEntry = listener;
@@ -305,8 +307,8 @@ export class Replica implements NetworkInput {
   // ---- inputs: requests ------------------------------------------------------------------------------------------
 
   /**
-   * Proposes an encoded store command, here or at the leader; the caller must not use `data` afterwards. `done` is called once, possibly
-   * synchronously.
+   * Proposes an encoded store command, here or at the leader; the caller must not use `data` afterwards. `done` is
+   * called once, possibly synchronously.
    */
   execute(data: Uint8Array, done: (result: Result<Response>) => void): void {
     this.submit(data, { done });
@@ -354,8 +356,8 @@ export class Replica implements NetworkInput {
     this.#peers.onDisconnected(peer);
     if (peer === this.#raft.leader) this.#leaderless.unreachableLeader.disconnected(peer);
     this.#raft.reportUnreachable(peer);
-    // A peer does not respond to a removed member. So if this member has been removed, fail the commands that it forwarded to the peer.
-    // Otherwise keep them pending: this member will ask the peer for their status.
+    // A peer does not respond to a removed member. So if this member has been removed, fail the commands that it
+    // forwarded to the peer. Otherwise keep them pending: this member will ask the peer for their status.
     if (this.#state.directory.isRemoved(this.#options.memberId)) this.#requests.giveUp(peer);
     else this.#requests.disconnected(peer);
   }
@@ -386,7 +388,10 @@ export class Replica implements NetworkInput {
     return this.#peers.reachedAt(this.#options.peerAddress);
   }
 
-  /** True if no leader has been heard from for an election timeout. One possible cause is that the peers' addresses have changed. */
+  /**
+   * True if no leader has been heard from for an election timeout. One possible cause is that the peers' addresses have
+   * changed.
+   */
   get hasLostLeader(): boolean {
     return this.#peers.hasLostLeader(this.#raft.leader, this.#options.electionTicks);
   }
@@ -458,7 +463,10 @@ export class Replica implements NetworkInput {
     );
   }
 
-  /** Number of ticks that the caller may postpone and then run together. Any postponed ticks must run before the next call to frame(). */
+  /**
+   * Number of ticks that the caller may postpone and then run together. Any postponed ticks must run before the next
+   * call to frame().
+   */
   get deferrableTicks(): number {
     return this.#halted ? 0 : this.#idle.deferrableTicks(this.#raft.idleTicks);
   }
@@ -467,7 +475,9 @@ export class Replica implements NetworkInput {
     if (this.#haltCheck.isRemovalConfirmed) this.#halt(removedFailure);
   }
 
-  /** Halts the member if it must not keep running, for example after its removal. Returns true if the member is halted. */
+  /**
+   * Halts the member if it must not keep running, for example after its removal. Returns true if the member is halted.
+   */
   #haltIfRequired(disputedBy?: MemberId): boolean {
     if (this.#halted) return true;
     const reason = this.#haltCheck.reason(disputedBy);
@@ -479,7 +489,8 @@ export class Replica implements NetworkInput {
   // ---- the turn --------------------------------------------------------------------------------------------------
 
   /**
-   * Schedules an iteration of the main loop only if there is work to do. A tick, a heartbeat or a completed write often creates no work.
+   * Schedules an iteration of the main loop only if there is work to do. A tick, a heartbeat or a completed write often
+   * creates no work.
    *
    * Components that are not checked here, such as the snapshot receiver, schedule iterations themselves.
    */
@@ -505,7 +516,8 @@ export class Replica implements NetworkInput {
     this.turns.keysSwept = this.#storeTasks.sweeper.turn();
     this.turns.snapshotBytes += this.#snapshots.turn();
     this.checks.turn();
-    // Let lagging watchers catch up by only one batch per iteration of the main loop, so that they do not delay other work.
+    // Let lagging watchers catch up by only one batch per iteration of the main loop, so that they do not delay other
+    // work.
     if (this.watches.poll(WATCH_SLICE)) this.#deps.requestTurn();
     if (this.#raft.hasReady()) this.#deps.requestTurn();
     this.#checkDrained();
@@ -605,7 +617,10 @@ export class Replica implements NetworkInput {
 
   // ---- stopping --------------------------------------------------------------------------------------------------
 
-  /** Hands over leadership, and runs the callback when no request is in progress. Until then, the member keeps serving requests. */
+  /**
+   * Hands over leadership, and runs the callback when no request is in progress. Until then, the member keeps serving
+   * requests.
+   */
   drain(drained: () => void): void {
     if (this.#halted) {
       drained();
@@ -616,7 +631,9 @@ export class Replica implements NetworkInput {
     this.#deps.requestTurn();
   }
 
-  /** Begins the overdue background tasks of a drained member. Call it repeatedly, until it returns false: none is left. */
+  /**
+   * Begins the overdue background tasks of a drained member. Call it repeatedly, until it returns false: none is left.
+   */
   catchUp(): boolean {
     return !this.#halted && (this.#storeTasks.catchUp() || this.#requests.pending > 0 || this.#snapshots.catchUp());
   }
@@ -631,8 +648,9 @@ export class Replica implements NetworkInput {
   }
 
   #failAll(): void {
-    for (const work of [this.#requests, this.#earlyCommands, this.#adminHandler, this.#reads, this.checks])
+    for (const work of [this.#requests, this.#earlyCommands, this.#adminHandler, this.#reads, this.checks]) {
       work.failAll(stopping);
+    }
   }
 
   #checkDrained(): void {

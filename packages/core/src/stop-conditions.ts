@@ -1,20 +1,23 @@
 /**
- * Decides whether a member may keep running. A member must stop if it was removed, or if it has lost the data directory that recorded its
- * votes and acknowledged entries [B35]. static-bootstrap.ts makes the corresponding checks before a member bootstraps.
+ * Decides whether a member may keep running. A member must stop if it was removed, or if it has lost the data directory
+ * that recorded its votes and acknowledged entries [B35]. static-bootstrap.ts makes the corresponding checks before a
+ * member bootstraps.
  *
- * Removal [M7]: a peer's report that this member was removed may be wrong. A peer started with `--force-new-cluster` considers all other
- * members removed, although they keep running. This member therefore trusts such reports only in these cases:
+ * Removal [M7]: a peer's report that this member was removed may be wrong. A peer started with `--force-new-cluster`
+ * considers all other members removed, although they keep running. This member therefore trusts such reports only in
+ * these cases:
  * - This member knows no voters.
  * - No quorum is possible without the reporting peers.
- * - This member has had no leader for a long time (REMOVAL_ELECTION_TIMEOUTS). This case covers a member that was removed while offline,
- *   and that can reach only one peer that knows of the removal.
+ * - This member has had no leader for a long time (REMOVAL_ELECTION_TIMEOUTS). This case covers a member that was
+ *   removed while offline, and that can reach only one peer that knows of the removal.
  *
- * Unknown members [M6]: if the member that created a cluster loses its data directory, it can bootstrap the cluster again with the same ids
- * (decision 0010). The new log reuses the old log's indexes and terms for different entries, so the two logs must never mix. A cluster's
- * only voter therefore ignores messages from unknown members. Briefly ignoring a legitimate member is as harmless as losing a message.
+ * Unknown members [M6]: if the member that created a cluster loses its data directory, it can bootstrap the cluster
+ * again with the same ids (decision 0010). The new log reuses the old log's indexes and terms for different entries, so
+ * the two logs must never mix. A cluster's only voter therefore ignores messages from unknown members. Briefly ignoring
+ * a legitimate member is as harmless as losing a message.
  *
- * After that voter has become leader and applied an entry of its term, it knows every past and present member of its cluster. If an unknown
- * member then connects, that member must belong to the old cluster, so the voter stops.
+ * After that voter has become leader and applied an entry of its term, it knows every past and present member of its
+ * cluster. If an unknown member then connects, that member must belong to the old cluster, so the voter stops.
  */
 import { type ConfigState, configMembers, type MemberId, type Raft, voteResult } from '@quorate/raft';
 import { type Failure, failure } from './common/failure.js';
@@ -34,7 +37,9 @@ export const duplicateFailure: Failure = failure(
     '`quorate member list` shows its address. Stop the copy for good ("Move or copy a member" in docs/operating/membership.md)',
 );
 
-/** Number of election timeouts without a leader after which this member believes a peer's report that it was removed. */
+/**
+ * Number of election timeouts without a leader after which this member believes a peer's report that it was removed.
+ */
 export const REMOVAL_ELECTION_TIMEOUTS = 60;
 
 type OwnIdentity = Pick<ReplicaOptions, 'memberId' | 'directoryOfGivenId'>;
@@ -42,8 +47,8 @@ type AppliedState = Pick<StateMachine, 'appliedIndex' | 'appliedTerm' | 'config'
 type RaftView = Pick<Raft, 'role' | 'term'> & { readonly core: Pick<Raft['core'], 'pendingConfigIndex'> };
 
 /**
- * Returns the reason why this member must stop, if any. `met` lists the peers that have connected since startup. `disputedBy` is a
- * refused peer that knows this member's id with another data directory.
+ * Returns the reason why this member must stop, if any. `met` lists the peers that have connected since startup.
+ * `disputedBy` is a refused peer that knows this member's id with another data directory.
  */
 export function reasonToStop(
   self: OwnIdentity,
@@ -77,8 +82,8 @@ export function isOnlyVoter({ voters, votersOutgoing }: ConfigState, id: MemberI
 }
 
 /**
- * Returns a failure if this member's id was first used with a different data directory. Only that data directory records the votes cast
- * under this id, so this member could vote twice in one term.
+ * Returns a failure if this member's id was first used with a different data directory. Only that data directory
+ * records the votes cast under this id, so this member could vote twice in one term.
  */
 export function reusedIdFailure(
   { memberId, directoryOfGivenId }: OwnIdentity,
@@ -90,9 +95,9 @@ export function reusedIdFailure(
 }
 
 /**
- * Returns a failure if this member must stop because `peer` knows its id with another data directory. A member whose own log confirms its
- * directory keeps running, as does a restored one: the peer may be a leftover, which must not stop a working cluster. A sole voter confirms
- * itself, though, so it still stops for an unknown peer.
+ * Returns a failure if this member must stop because `peer` knows its id with another data directory. A member whose
+ * own log confirms its directory keeps running, as does a restored one: the peer may be a leftover, which must not stop
+ * a working cluster. A sole voter confirms itself, though, so it still stops for an unknown peer.
  */
 function directoryMismatchFailure(
   { memberId, directoryOfGivenId }: OwnIdentity,
@@ -111,8 +116,8 @@ function alreadyBootstrapped(memberId: MemberId): Failure {
 }
 
 /**
- * True if `id` belongs to no known member and the local member is the only voter. With several voters the result is always false, because
- * another voter could have become leader and added a member with that id.
+ * True if `id` belongs to no known member and the local member is the only voter. With several voters the result is
+ * always false, because another voter could have become leader and added a member with that id.
  */
 export function isUnknownPeer(
   id: MemberId,
@@ -125,7 +130,8 @@ export function isUnknownPeer(
 /**
  * Returns a failure if this member is the only voter and an unknown member with the same cluster id has connected.
  *
- * After `--force-new-cluster` there is no failure, because the original cluster may legitimately have added members since then.
+ * After `--force-new-cluster` there is no failure, because the original cluster may legitimately have added members
+ * since then.
  */
 function unknownPeerFailure(
   self: MemberId,

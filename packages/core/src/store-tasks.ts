@@ -1,8 +1,9 @@
 /**
- * The store's background tasks that the leader proposes: lease expiry, compactions, alarms and cluster version upgrades. Only one proposal
- * of each kind is in progress at a time.
+ * The store's background tasks that the leader proposes: lease expiry, compactions, alarms and cluster version
+ * upgrades. Only one proposal of each kind is in progress at a time.
  *
- * Every member, leader or not, also samples the size of its history and reports to the leader which revisions its watchers need.
+ * Every member, leader or not, also samples the size of its history and reports to the leader which revisions its
+ * watchers need.
  */
 
 import type { Clock, Platform, Tracer, WallClock } from '@quorate/io';
@@ -246,7 +247,8 @@ export class StoreTasks {
   }
 
   /**
-   * Whether the store has applied every committed write, such as a rate limit's reset, and every correction of its time after an outage.
+   * Whether the store has applied every committed write, such as a rate limit's reset, and every correction of its time
+   * after an outage.
    */
   #isCurrent(data: Uint8Array): boolean {
     const { commit, core } = this.#deps.raft;
@@ -260,8 +262,8 @@ export class StoreTasks {
   }
 
   /**
-   * Returns the current term if this member leads and has applied an entry of that term. All earlier entries are then applied too.
-   * Otherwise returns undefined.
+   * Returns the current term if this member leads and has applied an entry of that term. All earlier entries are then
+   * applied too. Otherwise returns undefined.
    */
   #establishedLeaderTerm(): number | undefined {
     const { raft } = this.#deps;
@@ -305,8 +307,8 @@ export class StoreTasks {
 
   #compact(store: Store): void {
     if (this.#isCompacting) return;
-    // A compaction keeps the keys that its own revision deleted [B76]. If these keys fill the store, no put can create the later revision
-    // that a compaction needs to free them, so the leader skips a revision.
+    // A compaction keeps the keys that its own revision deleted [B76]. If these keys fill the store, no put can create
+    // the later revision that a compaction needs to free them, so the leader skips a revision.
     const mustSkip = store.compactRevision === store.revision && store.isSwept && this.#quota.isFullOfHistory(store);
     const revision = mustSkip
       ? store.revision

@@ -1,15 +1,18 @@
 /**
  * Measures how long each turn of a member's main loop takes, and reports the work done in long turns.
  *
- * Clients and other members wait while a turn runs, so each part of a turn has a limit on its work or its duration. This meter shows
- * whether the limits hold. Measuring a turn costs two readings of the clock and a few additions.
+ * Clients and other members wait while a turn runs, so each part of a turn has a limit on its work or its duration.
+ * This meter shows whether the limits hold. Measuring a turn costs two readings of the clock and a few additions.
  */
 import type { Clock, Tracer } from '@quorate/io';
 
 /** A turn of the main loop or a tick is reported if it takes longer than this many milliseconds. */
 export const SLOW_TURN_MS = 50;
 
-/** A member counts as lightly loaded after this many consecutive main loop turns that each handled at most one entry or read. */
+/**
+ * A member counts as lightly loaded after this many consecutive main loop turns that each handled at most one entry or
+ * read.
+ */
 const QUIET_TURNS = 16;
 /** A member also counts as lightly loaded after this many milliseconds without work. */
 const QUIET_MS = 20;
@@ -28,8 +31,8 @@ export class TurnMeter {
   watchEvents = 0;
   keysSwept = 0;
   /**
-   * Milliseconds spent waiting for the disk. Starts at -0 so that V8 stores a double from the beginning. A plain 0 is stored as an
-   * integer, and adding a fraction to it would deoptimise the code.
+   * Milliseconds spent waiting for the disk. Starts at -0 so that V8 stores a double from the beginning. A plain 0 is
+   * stored as an integer, and adding a fraction to it would deoptimise the code.
    */
   diskMs = -0;
   slowTotal = 0;

@@ -1,6 +1,6 @@
 /**
- * Connects a Driver to its network, backup and reports. The product, the simulator and the tests all use this file, so that a simulation
- * cannot test wiring that the product lacks.
+ * Connects a Driver to its network, backup and reports. The product, the simulator and the tests all use this file, so
+ * that a simulation cannot test wiring that the product lacks.
  */
 
 import type { NetworkInput } from '@quorate/io';

@@ -10,15 +10,16 @@ function ticksOf({ replica }: VirtualMember): number {
 }
 
 /**
- * Counts the event loop iterations that pass before the member processes its pending writes. The parameter `first` is the number of writes
- * in the first iteration. After that, one write arrives per iteration, for `further` iterations.
+ * Counts the event loop iterations that pass before the member processes its pending writes. The parameter `first` is
+ * the number of writes in the first iteration. After that, one write arrives per iteration, for `further` iterations.
  */
 function roundsUntilTurn(first: number, further: number, roundMs: number): number {
   const cluster = new VirtualCluster(1);
   const member = cluster.theLeader;
   const replica = member.replica ?? assert.fail();
   const write = (): unknown => member.execute(putOf('key', Buffer.from('value')));
-  // First send two writes together, to make the member start batching its inputs. Under lighter load, it would process each input at once.
+  // First send two writes together, to make the member start batching its inputs. Under lighter load, it would process
+  // each input at once.
   const answers = [write(), write()] as { result?: unknown }[];
   cluster.until(() => answers.every(({ result }) => result !== undefined));
   member.turnDelayMs = roundMs;
@@ -93,7 +94,9 @@ describe('ticks', () => {
     const replica = follower.replica ?? assert.fail();
     assert.ok(replica.deferrableTicks > 0, 'the follower is idle');
     const frame = replica.frame.bind(replica);
-    /** How far the follower's ticks lag behind the clock, in milliseconds. One sample is taken for each received frame. */
+    /**
+     * How far the follower's ticks lag behind the clock, in milliseconds. One sample is taken for each received frame.
+     */
     const lagsMs: number[] = [];
     replica.frame = (...input) => {
       lagsMs.push(cluster.nowMs - ticksOf(follower) * TICK_MS);

@@ -1,4 +1,7 @@
-/** Tests deleting thousands of keys at once. All members must agree, watchers must see every event, and other writes must not stall. */
+/**
+ * Tests deleting thousands of keys at once. All members must agree, watchers must see every event, and other writes
+ * must not stall.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { nodePlatform } from '@quorate/io/node';
@@ -65,7 +68,8 @@ describe('a large deletion', () => {
     cluster.until(() => deletion.result !== undefined && put.result !== undefined);
     assert.ok(cluster.nowMs - beganMs < 100, `${cluster.nowMs - beganMs} ms`);
     assert.equal(cluster.leader, leader);
-    // Restart one member. It replays the deletion from its log, so its key tree gets a different shape, but its contents must be the same.
+    // Restart one member. It replays the deletion from its log, so its key tree gets a different shape, but its
+    // contents must be the same.
     other.kill();
     other.start();
     cluster.run(500);
@@ -236,8 +240,9 @@ describe('a deletion that returns the previous key-values', () => {
       const [walk] = walks;
       assert.ok(walk !== undefined && walks.length === 1);
       const found: string[] = [];
-      while (!walk.isDone)
+      while (!walk.isDone) {
         found.push(...nextSlice(walk).map(({ key, value }) => `${key}=${Buffer.from(value).toString()}`));
+      }
       assert.deepEqual(
         found,
         Array.from({ length: KEYS }, (_, number) => `${name(number)}=x`),

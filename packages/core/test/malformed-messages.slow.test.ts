@@ -1,6 +1,6 @@
 /**
- * Tests frames that can be decoded but have invalid content. The receiver closes the sender's connection or rejects the request, and
- * nothing else is affected.
+ * Tests frames that can be decoded but have invalid content. The receiver closes the sender's connection or rejects the
+ * request, and nothing else is affected.
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';

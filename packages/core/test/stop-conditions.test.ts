@@ -1,4 +1,6 @@
-/** Tests when a member must stop itself: after it was removed from the cluster, or after it has lost its stored vote. */
+/**
+ * Tests when a member must stop itself: after it was removed from the cluster, or after it has lost its stored vote.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { nodePlatform } from '@quorate/io/node';
@@ -26,8 +28,8 @@ function configOf(voters: readonly number[], learners: readonly number[] = []): 
 }
 
 /**
- * Builds a cluster state. `ids` lists everyone who has ever been a member, and `config` holds the current members. `instance` identifies
- * the data directory of member 1.
+ * Builds a cluster state. `ids` lists everyone who has ever been a member, and `config` holds the current members.
+ * `instance` identifies the data directory of member 1.
  */
 function stateOf(config: ConfigState, ids: readonly number[] = [1], instance = 'folder'): State {
   const members = ids.map((id) => ({
@@ -45,7 +47,10 @@ function stateOf(config: ConfigState, ids: readonly number[] = [1], instance = '
   return { appliedIndex: 9, appliedTerm: 3, config, directory };
 }
 
-/** True if a member decides to stop after the peers in `reporters` have told it that it was removed. The election timeout is ten ticks. */
+/**
+ * True if a member decides to stop after the peers in `reporters` have told it that it was removed. The election
+ * timeout is ten ticks.
+ */
 function isStopped(voters: readonly number[], reporters: readonly number[], leaderlessTicks = 0): boolean {
   return isRemovalConfirmed(configOf(voters), new Set(reporters), leaderlessTicks, 10);
 }
@@ -125,8 +130,8 @@ describe('a member that is alone in its cluster', () => {
     member.start();
     cluster.until(() => member.replica !== undefined);
     const replica = member.replica as Replica;
-    // Send an append from an unknown member, which has an unrelated log. Choose the previous index and term to match the receiver's last
-    // entry, so that the append looks valid.
+    // Send an append from an unknown member, which has an unrelated log. Choose the previous index and term to match
+    // the receiver's last entry, so that the append looks valid.
     const { index: previousIndex, term: previousTerm } = replica.state.position;
     const append = {
       type: 'append',

@@ -1,4 +1,7 @@
-/** Tests the commands that the leader proposes by itself: quota alarms and compactions. Includes compaction with slow watchers. */
+/**
+ * Tests the commands that the leader proposes by itself: quota alarms and compactions. Includes compaction with slow
+ * watchers.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Alarm, Response, WatchEvent, Watcher } from '@quorate/store';

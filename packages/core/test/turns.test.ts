@@ -36,7 +36,8 @@ test('a read ends, even with a leader that never receives its request', () => {
   const [follower] = cluster.followers;
   assert.ok(follower?.replica);
   const leader = cluster.theLeader;
-  // Cut only the direction from the follower to the leader. The leader's heartbeats still arrive, over a separate connection.
+  // Cut only the direction from the follower to the leader. The leader's heartbeats still arrive, over a separate
+  // connection.
   cluster.network.cut(follower.id, leader.id);
   let code: string | undefined;
   follower.replica.read((result) => {

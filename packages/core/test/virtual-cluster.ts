@@ -1,6 +1,6 @@
 /**
- * A cluster of replicas in virtual time, with a virtual disk and network. Tests can stop, kill, pause or isolate its members, and each run
- * gives the same results.
+ * A cluster of replicas in virtual time, with a virtual disk and network. Tests can stop, kill, pause or isolate its
+ * members, and each run gives the same results.
  */
 import assert from 'node:assert/strict';
 import { type Clock, type EventLoop, noTrace, type Random, type Timer } from '@quorate/io';
@@ -255,8 +255,8 @@ export class VirtualMember {
   }
 
   /**
-   * Resumes a paused member. As in a real event loop, pending inputs run first, then the main loop iterations that they request, and then
-   * the timers.
+   * Resumes a paused member. As in a real event loop, pending inputs run first, then the main loop iterations that they
+   * request, and then the timers.
    */
   release(): void {
     this.#isPaused = false;

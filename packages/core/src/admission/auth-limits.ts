@@ -1,15 +1,18 @@
 /**
- * Limits the size of users and roles, which live on the heap but are not part of the store's quota. Also limits the leases of each
- * user, because a user needs no permission to ask for a lease.
+ * Limits the size of users and roles, which live on the heap but are not part of the store's quota. Also limits the
+ * leases of each user, because a user needs no permission to ask for a lease.
  *
- * A member checks a change before submitting it. The leader checks the change again, together with the other changes in flight. The state
- * machine does not enforce the limit, because existing logs must replay with the same results.
+ * A member checks a change before submitting it. The leader checks the change again, together with the other changes in
+ * flight. The state machine does not enforce the limit, because existing logs must replay with the same results.
  */
 import { type AuthChange, type AuthState, isSameRange, ROOT, type Store } from '@quorate/store';
 import { type Failure, failure } from '../common/failure.js';
 import type { QuotaOptions } from '../common/options.js';
 
-/** Maximum length of a user or role name. Every token and every write carries the user's name, and a token must fit into an HTTP header. */
+/**
+ * Maximum length of a user or role name. Every token and every write carries the user's name, and a token must fit into
+ * an HTTP header.
+ */
 const NAME_BYTES_MAX = 1024;
 const STATE_BYTES_MAX = 64 * 1024 * 1024;
 /** Users and roles may use at most this fraction of the store's heap quota. This limit matters only on a small heap. */
@@ -45,8 +48,8 @@ export class AuthLimits {
   }
 
   /**
-   * Checks on the leader whether `user` may have another lease. The user's `pending` grants count as leases. Waiting for their outcome
-   * would hold up all later writes, so that any user could stall the cluster with grants that fail.
+   * Checks on the leader whether `user` may have another lease. The user's `pending` grants count as leases. Waiting
+   * for their outcome would hold up all later writes, so that any user could stall the cluster with grants that fail.
    */
   checkLease(store: Store, user: string, pending: number): Failure | undefined {
     const leases = store.usageOf(user).leases + pending;
@@ -56,14 +59,14 @@ export class AuthLimits {
   }
 
   /**
-   * Reserves memory for a change to users or roles that the leader is about to propose at `index`. Returns false if the change does not fit
-   * together with the other changes in flight.
+   * Reserves memory for a change to users or roles that the leader is about to propose at `index`. Returns false if the
+   * change does not fit together with the other changes in flight.
    */
   reserve(state: AuthState, change: AuthChange, index: number, appliedIndex: number): boolean {
     const bytes = addedBytes(state, change);
     if (bytes === 0) return true;
-    // Drop the reservations that are applied already. Also drop those at `index` or later: that index is free again, so their proposals
-    // were refused or overwritten.
+    // Drop the reservations that are applied already. Also drop those at `index` or later: that index is free again, so
+    // their proposals were refused or overwritten.
     this.#proposed = this.#proposed.filter((one) => one.index > appliedIndex && one.index < index);
     if (this.#proposed.reduce((sum, one) => sum + one.bytes, stateBytes(state) + bytes) > this.#bytesMax) return false;
     this.#proposed.push({ index, bytes });

@@ -1,5 +1,6 @@
 /**
- * The leader's limits on the JSON merges of one command. Every member applies them in one turn, in which it sends no heartbeat.
+ * The leader's limits on the JSON merges of one command. Every member applies them in one turn, in which it sends no
+ * heartbeat.
  *
  * The state machine does not enforce the limits, because existing logs must replay with the same results.
  *
@@ -8,7 +9,10 @@
 import type { Key, PutOperation, Store } from '@quorate/store';
 import { type Failure, failure } from '../common/failure.js';
 
-/** Maximum number of JSON properties outside arrays, in the patches and the values together. A merge indexes those, in about 2 µs each. */
+/**
+ * Maximum number of JSON properties outside arrays, in the patches and the values together. A merge indexes those, in
+ * about 2 µs each.
+ */
 const PROPERTIES_MAX = 50_000;
 /** Length of the shortest property, `"":0,`. */
 const PROPERTY_BYTES_MIN = 5;

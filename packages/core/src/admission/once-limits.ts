@@ -1,12 +1,12 @@
 /**
- * The leader's rules for the markers of `once`, the keys that record an idempotent write. A permission on a single key lets a user put any
- * number of that key's markers. So these markers must expire, and no user's markers may take more memory than the store has left for
- * everybody else.
+ * The leader's rules for the markers of `once`, the keys that record an idempotent write. A permission on a single key
+ * lets a user put any number of that key's markers. So these markers must expire, and no user's markers may take more
+ * memory than the store has left for everybody else.
  *
  * The state machine does not enforce the rules, because existing logs must replay with the same results.
  *
- * A marker needs a lease that the same user was granted for at most TTL_SECONDS_MAX, and has no `ttlMs`. A permission on all of
- * `quorate/once/` lifts that rule.
+ * A marker needs a lease that the same user was granted for at most TTL_SECONDS_MAX, and has no `ttlMs`. A permission
+ * on all of `quorate/once/` lifts that rule.
  */
 import { type ErrorResponse, type LeaseId, putOf, ROOT, type Store } from '@quorate/store';
 import { type MarkerUsage, ONCE_MARKER_PREFIX } from '@quorate/store/keyspace/marker-usage';
@@ -16,7 +16,10 @@ import { type Failure, failure, type Result, success } from '../common/failure.j
 
 /** Longest time to live of a marker's lease. Every release of the client asks for 20 minutes. */
 export const TTL_SECONDS_MAX = 3_600;
-/** A put that tests for permission on the whole marker prefix. This key belongs to no user key, so it inherits no permission. */
+/**
+ * A put that tests for permission on the whole marker prefix. This key belongs to no user key, so it inherits no
+ * permission.
+ */
 const ANY_MARKER = putOf(ONCE_MARKER_PREFIX, new Uint8Array(0));
 
 const MARKER_MUST_EXPIRE = failure(
@@ -25,12 +28,15 @@ const MARKER_MUST_EXPIRE = failure(
   `a key below ${ONCE_MARKER_PREFIX} is a record of once: it needs a plain put with a lease that this user was granted for at most ${TTL_SECONDS_MAX} s`,
 );
 
-/** Every release of the client reacts to this error by asking for a lease of its own, as it must after authentication was enabled. */
+/**
+ * Every release of the client reacts to this error by asking for a lease of its own, as it must after authentication
+ * was enabled.
+ */
 const NO_OWN_LEASE: Result<ErrorResponse> = success({ kind: 'error', code: 'lease-not-found' });
 
 /**
- * Refuses `once` markers that would not expire, or would not count towards their author's limit. A user who was granted the markers' prefix
- * may put any key there.
+ * Refuses `once` markers that would not expire, or would not count towards their author's limit. A user who was granted
+ * the markers' prefix may put any key there.
  */
 export function checkMarkerLeases(
   store: Store,
@@ -49,8 +55,8 @@ export function checkMarkerLeases(
 }
 
 /**
- * Refuses a user whose `once` markers, including the `pending` ones, use more memory than is `free`. A single user can thus fill half of
- * the space.
+ * Refuses a user whose `once` markers, including the `pending` ones, use more memory than is `free`. A single user can
+ * thus fill half of the space.
  */
 export function checkMarkerMemory(
   store: Store,

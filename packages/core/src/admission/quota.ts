@@ -1,36 +1,39 @@
 /**
  * Enforces the store's quota: once keys, values and history use too much memory, writes that add data are refused.
  *
- * Three kinds of command add data: a put, a transaction with a put in any branch, and a lease grant. The leader checks the quota before
- * proposing such a command, and refuses the command while the no-space alarm is active. Deletes, compactions, lease renewals, lease
- * revocations and alarm commands are always allowed.
+ * Three kinds of command add data: a put, a transaction with a put in any branch, and a lease grant. The leader checks
+ * the quota before proposing such a command, and refuses the command while the no-space alarm is active. Deletes,
+ * compactions, lease renewals, lease revocations and alarm commands are always allowed.
  *
- * The first write that exceeds the quota raises the alarm. The leader proposes the alarm and then the write, so that the alarm is already
- * visible when the client gets the error. The state machine rejects that write, unless it is a lease grant.
+ * The first write that exceeds the quota raises the alarm. The leader proposes the alarm and then the write, so that
+ * the alarm is already visible when the client gets the error. The state machine rejects that write, unless it is a
+ * lease grant.
  *
- * A write is charged the most that it can store (packages/store/src/write/cost.ts). The leader reserves that cost until the write is
- * applied, so pending writes cannot take the store beyond the quota. A write that does not fit beside the reservations waits for them to
- * end, because they are only upper bounds. Concurrent writes thus raise the alarm no sooner than the same writes would in sequence.
+ * A write is charged the most that it can store (packages/store/src/write/cost.ts). The leader reserves that cost until
+ * the write is applied, so pending writes cannot take the store beyond the quota. A write that does not fit beside the
+ * reservations waits for them to end, because they are only upper bounds. Concurrent writes thus raise the alarm no
+ * sooner than the same writes would in sequence.
  *
- * A transaction that copies many values can cost far more than any request. While the largest request would still fit, such a transaction
- * is refused without an alarm, because the store has space for all other writes.
+ * A transaction that copies many values can cost far more than any request. While the largest request would still fit,
+ * such a transaction is refused without an alarm, because the store has space for all other writes.
  *
- * Some writes add a little in order to free more: a queue's worker must claim a job before it can delete the job. Such a write asks for the
- * reserve (QUOTA_RESERVE_BYTES), and passes the alarm as long as it fits there. The history that these writes leave is compacted early,
- * because it would otherwise use up the reserve. A write that asks for the reserve and adds nothing only requests that compaction, as a
- * queue does before it deletes results.
+ * Some writes add a little in order to free more: a queue's worker must claim a job before it can delete the job. Such
+ * a write asks for the reserve (QUOTA_RESERVE_BYTES), and passes the alarm as long as it fits there. The history that
+ * these writes leave is compacted early, because it would otherwise use up the reserve. A write that asks for the
+ * reserve and adds nothing only requests that compaction, as a queue does before it deletes results.
  *
- * Rate limits would fill any quota with the keys of allowed calls. They are refused earlier, without an alarm (rate-limit-memory.ts).
+ * Rate limits would fill any quota with the keys of allowed calls. They are refused earlier, without an alarm
+ * (rate-limit-memory.ts).
  *
- * The quota has two limits: one for all memory, and one for the part on the JavaScript heap. A store with long keys reaches the heap limit
- * first.
+ * The quota has two limits: one for all memory, and one for the part on the JavaScript heap. A store with long keys
+ * reaches the heap limit first.
  *
- * A new leader may raise a limit, up to a maximum, if the store is already too large for that limit. Otherwise, upgrading from a release
- * with a larger limit would stop all writes.
+ * A new leader may raise a limit, up to a maximum, if the store is already too large for that limit. Otherwise,
+ * upgrading from a release with a larger limit would stop all writes.
  *
- * The alarm is cleared automatically when usage falls below a fraction of the quota (ALARM_CLEAR_FRACTION) and the rejected write would fit. Without
- * this margin, the next put would raise the alarm again. If an operator raised the alarm while the store had free space, the alarm stays
- * active.
+ * The alarm is cleared automatically when usage falls below a fraction of the quota (ALARM_CLEAR_FRACTION) and the
+ * rejected write would fit. Without this margin, the next put would raise the alarm again. If an operator raised the
+ * alarm while the store had free space, the alarm stays active.
  */
 import { type Alarm, type Cost, type ErrorResponse, type Store } from '@quorate/store';
 import {
@@ -43,8 +46,8 @@ import {
 import type { QuotaOptions } from '../common/options.js';
 
 /**
- * `full` means that the command would exceed the quota but the no-space alarm has not been raised yet. `wait` means that the verdict depends
- * on pending writes.
+ * `full` means that the command would exceed the quota but the no-space alarm has not been raised yet. `wait` means
+ * that the verdict depends on pending writes.
  */
 export type QuotaVerdict = 'fits' | 'wait' | 'refused' | 'full';
 
@@ -57,13 +60,16 @@ export class Quota {
   #bytesMax = 0;
   #heapBytesMax = 0;
   /**
-   * Ids of the members whose no-space alarms may be cleared automatically. This applies to alarms from an earlier term, and to alarms that
-   * were active while the store was nearly full.
+   * Ids of the members whose no-space alarms may be cleared automatically. This applies to alarms from an earlier term,
+   * and to alarms that were active while the store was nearly full.
    */
   #clearableAlarms = new Set<number>();
   /** Size in bytes of the write that triggered the no-space alarm; 0 if this leader has not raised the alarm. */
   #rejectedWriteBytes = 0;
-  /** Whether a write has needed more than half of QUOTA_RESERVE_BYTES, or has requested a compaction, since the last compaction. */
+  /**
+   * Whether a write has needed more than half of QUOTA_RESERVE_BYTES, or has requested a compaction, since the last
+   * compaction.
+   */
   #isReserveLow = false;
 
   constructor(options: QuotaOptions, store: Store) {
@@ -87,8 +93,8 @@ export class Quota {
   }
 
   /**
-   * Returns the free space after subtracting the `reserved` cost of pending writes. The history counts as free, because a compaction frees
-   * it.
+   * Returns the free space after subtracting the `reserved` cost of pending writes. The history counts as free, because
+   * a compaction frees it.
    */
   freeSpaceOf(store: Store, reserved: MemoryCost): Pick<MemoryCost, 'bytes' | 'heapBytes'> {
     if (this.#bytesMax < 0) return { bytes: Number.POSITIVE_INFINITY, heapBytes: Number.POSITIVE_INFINITY };
@@ -118,15 +124,15 @@ export class Quota {
     if (fitsHeap && cost.bytes <= freeBytes) return 'fits';
     if (reserved.bytes > 0) return 'wait';
     if (fitsHeap && freeBytes >= COMMAND_BYTES_MAX) return 'refused';
-    // Remember the write's size, capped at the largest request and at half the quota. The no-space alarm is cleared only once that many
-    // bytes are free. Without the cap, a huge write could keep the alarm active forever.
+    // Remember the write's size, capped at the largest request and at half the quota. The no-space alarm is cleared
+    // only once that many bytes are free. Without the cap, a huge write could keep the alarm active forever.
     this.#rejectedWriteBytes = Math.min(cost.bytes, COMMAND_BYTES_MAX, this.#bytesMax / 2);
     return 'full';
   }
 
   /**
-   * Whether to compact all history to free the reserve above the quota. False while the store has free space, however much a write has
-   * asked for.
+   * Whether to compact all history to free the reserve above the quota. False while the store has free space, however
+   * much a write has asked for.
    */
   isReserveLow(store: Store): boolean {
     this.#isReserveLow &&= !this.#hasSpace(store, 0);
@@ -138,14 +144,17 @@ export class Quota {
     this.#isReserveLow = false;
   }
 
-  /** Call this when the leader's own alarm has been applied. The sweep may free space before review() has seen the store full. */
+  /**
+   * Call this when the leader's own alarm has been applied. The sweep may free space before review() has seen the store
+   * full.
+   */
   onAlarmRaised(member: number): void {
     this.#clearableAlarms.add(member);
   }
 
   /**
-   * Returns a no-space alarm that can now be cleared, if any. The leader calls this at every tick, with `isNew` true on the first tick of
-   * its term.
+   * Returns a no-space alarm that can now be cleared, if any. The leader calls this at every tick, with `isNew` true on
+   * the first tick of its term.
    */
   review(store: Store, isNew: boolean): Alarm | undefined {
     if (isNew) {
@@ -169,7 +178,10 @@ export class Quota {
     return noSpaceAlarms(store).length > 0 && !this.#hasSpace(store, 0) && this.#hasSpace(store, store.historyBytes);
   }
 
-  /** Whether the store has enough free space to clear the alarm, once `freedBytes` are freed. They may all be on the heap. */
+  /**
+   * Whether the store has enough free space to clear the alarm, once `freedBytes` are freed. They may all be on the
+   * heap.
+   */
   #hasSpace({ bytes, heapBytes }: Store, freedBytes: number): boolean {
     return (
       this.#bytesMax < 0 ||
@@ -187,11 +199,11 @@ export class Quota {
       heapQuotaGrownBytes,
     } = this.#options;
     this.#bytesMax = raisedLimit(store.bytes, quotaBytes, quotaGrownBytes);
-    // Raise the heap limit only for a store that is more than QUOTA_GROWTH times as large as the limit. Such a store must have been filled
-    // under a higher limit.
+    // Raise the heap limit only for a store that is more than QUOTA_GROWTH times as large as the limit. Such a store
+    // must have been filled under a higher limit.
     //
-    // If a merely full store qualified too, every election would raise the limit further. Eventually a follower would lack the memory to
-    // load a snapshot beside its old state.
+    // If a merely full store qualified too, every election would raise the limit further. Eventually a follower would
+    // lack the memory to load a snapshot beside its old state.
     const isOversized = store.heapBytes > heapQuotaBytes * QUOTA_GROWTH;
     this.#heapBytesMax = isOversized
       ? raisedLimit(store.heapBytes, heapQuotaBytes, heapQuotaGrownBytes)

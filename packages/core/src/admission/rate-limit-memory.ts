@@ -1,9 +1,9 @@
 /**
- * Bounds the memory of rate limits, which would otherwise fill any quota. The leader applies this bound before it proposes a rate-limit
- * check.
+ * Bounds the memory of rate limits, which would otherwise fill any quota. The leader applies this bound before it
+ * proposes a rate-limit check.
  *
- * A check may add a key while all limits together take less than a share of the space that other data leaves. The share depends on the
- * algorithm and the user, so that callers who exhaust one share leave space for the others.
+ * A check may add a key while all limits together take less than a share of the space that other data leaves. The share
+ * depends on the algorithm and the user, so that callers who exhaust one share leave space for the others.
  *
  * The size of all limits is estimated from the new key's length, so an unusually long name is refused sooner.
  */
@@ -22,8 +22,8 @@ const LIGHT_USER_SHARE = 0.65;
 const LIGHT_USER_KEYS: number = 1 / 16;
 
 /**
- * Approximate memory of a slot (one call counted by a sliding window), without its key. Its record, with the lease and a TTL as the value,
- * takes about 20 bytes.
+ * Approximate memory of a slot (one call counted by a sliding window), without its key. Its record, with the lease and
+ * a TTL as the value, takes about 20 bytes.
  */
 const BYTES_PER_SLOT: number = KEY_OVERHEAD_BYTES + VERSION_OVERHEAD_BYTES + 20 + PACKED_LEASE_BYTES;
 const HEAP_BYTES_PER_SLOT: number = KEY_OVERHEAD_BYTES + PACKED_LEASE_HEAP_BYTES;
@@ -55,7 +55,8 @@ function isWithinShare(share: number, store: Store, { key }: PutOperation, free:
   if (fits(usedBytes, store.heapBytes)) return true;
   const { slots, keys } = store.keyspace;
   const count = slots.keyCount;
-  // Estimate all rate-limit keys by the length of this key. The store's totals bound the error if this key is much longer than the others.
+  // Estimate all rate-limit keys by the length of this key. The store's totals bound the error if this key is much
+  // longer than the others.
   const bytes = Math.min(count * (BYTES_PER_SLOT + key.length), usedBytes);
   const stringBytes = key.length > PACKED_BYTES_MAX ? Math.min(count * key.length, keys.stringBytes) : 0;
   return count === 0 || fits(bytes, count * HEAP_BYTES_PER_SLOT + slots.reservedBytes + stringBytes);
@@ -70,8 +71,8 @@ function addsKey({ keyspace }: Store, put: PutOperation): boolean {
   const { key, update } = put;
   const { tree, versions, slots } = keyspace;
   if (hasOneKey(put)) return countLatest(tree.root, versions, { key, rangeEnd: `${key}\0` }) === 0;
-  // An exhausted rate limit adds no key, and its caller needs the response. If the limit's index is not cached, applying the check builds
-  // it.
+  // An exhausted rate limit adds no key, and its caller needs the response. If the limit's index is not cached,
+  // applying the check builds it.
   return update?.slots === undefined || (slots.atHand(key)?.size ?? update.slots) < update.slots;
 }
 

@@ -1,8 +1,10 @@
 /**
- * The cost of the entries in the leader's log that are not applied yet. The store does not show that cost, so the quota adds it.
+ * The cost of the entries in the leader's log that are not applied yet. The store does not show that cost, so the quota
+ * adds it.
  *
- * Costs are summed in two batches instead of being kept for each entry. The older batch is dropped once all its entries are applied, and
- * the newer batch takes its place. The sum may therefore include applied entries, which only makes a command wait a little longer.
+ * Costs are summed in two batches instead of being kept for each entry. The older batch is dropped once all its entries
+ * are applied, and the newer batch takes its place. The sum may therefore include applied entries, which only makes a
+ * command wait a little longer.
  */
 
 import type { Platform } from '@quorate/io';
@@ -31,12 +33,15 @@ export class Reservations {
   #newerBatch = new Cost();
   /** Index of the last entry in the older batch. */
   #olderIndex = 0;
-  /** Log indexes of each user's lease grants, in ascending order. A grant is refused instead of waiting, so this count must be exact. */
+  /**
+   * Log indexes of each user's lease grants, in ascending order. A grant is refused instead of waiting, so this count
+   * must be exact.
+   */
   readonly #grants = new Map<string, number[]>();
   readonly #markers = new Map<string, PendingMarkers>();
   /**
-   * Log index of each pending lease grant whose TTL is too long for a `once` marker. After a revocation, such a grant can replace a short
-   * lease with the same id.
+   * Log index of each pending lease grant whose TTL is too long for a `once` marker. After a revocation, such a grant
+   * can replace a short lease with the same id.
    */
   readonly #longGrants = new Map<LeaseId, number>();
   /** The latest unapplied rate-limit update for each key, in each of the two batches. */
@@ -85,15 +90,19 @@ export class Reservations {
     return pending;
   }
 
-  /** Releases the cost of applied entries. In a new term, reserves the cost of the entries that earlier leaders have left. */
+  /**
+   * Releases the cost of applied entries. In a new term, reserves the cost of the entries that earlier leaders have
+   * left.
+   */
   syncWithLog(log: PendingLog, term: number): void {
     const isNew = term !== this.#term;
     if (!isNew && log.applied < this.#olderIndex) return;
     const isReleased = isNew || log.applied === log.lastIndex;
     if (isReleased && this.#grants.size > 0) this.#grants.clear();
     if (isReleased && this.#markers.size > 0) this.#markers.clear();
-    for (const [lease, index] of this.#longGrants)
+    for (const [lease, index] of this.#longGrants) {
       if (isReleased || index <= log.applied) this.#longGrants.delete(lease);
+    }
     this.#olderBatch = isReleased ? new Cost() : this.#newerBatch;
     this.#newerBatch = new Cost();
     this.#olderChecks = isReleased ? undefined : this.#newerChecks;
@@ -131,8 +140,9 @@ export class Reservations {
       pending.heapBytes += heapBytes;
       this.#markers.set(author.user, pending);
     }
-    if (cost.grant !== undefined && cost.grant.ttlSeconds > TTL_SECONDS_MAX)
+    if (cost.grant !== undefined && cost.grant.ttlSeconds > TTL_SECONDS_MAX) {
       this.#longGrants.set(cost.grant.lease, index);
+    }
     if (cost.leaseUser === undefined) return;
     const indexes = this.#grants.get(cost.leaseUser) ?? [];
     indexes.push(index);
@@ -148,8 +158,8 @@ export class Reservations {
   }
 
   /**
-   * Returns an upper bound on the length of a key's value. Any pending put of a small value may have replaced the value, and every other
-   * pending put of the key may have lengthened it.
+   * Returns an upper bound on the length of a key's value. Any pending put of a small value may have replaced the
+   * value, and every other pending put of the key may have lengthened it.
    */
   readonly valueBytesBound = (key: Key): number => {
     const [older, newer] = [this.#olderBatch, this.#newerBatch];

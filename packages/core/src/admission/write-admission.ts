@@ -1,6 +1,6 @@
 /**
- * Decides whether a write may enter the log. The member that receives the write calls refusalOf(), and the leader then calls checkQuota().
- * The other files of this folder hold the individual limits.
+ * Decides whether a write may enter the log. The member that receives the write calls refusalOf(), and the leader then
+ * calls checkQuota(). The other files of this folder hold the individual limits.
  */
 
 import type { Platform } from '@quorate/io';
@@ -60,7 +60,9 @@ export class WriteAdmission {
     this.#authLimits.limitLeasesTo(userLeasesMax);
   }
 
-  /** Refuses a command that is too long, that some member may not support, or that exceeds a limit of users and roles. */
+  /**
+   * Refuses a command that is too long, that some member may not support, or that exceeds a limit of users and roles.
+   */
   refusalOf(data: Uint8Array): Failure | undefined {
     // The request id does not count towards the limit: its length varies, and the caller has not asked for it.
     const bytes = data.length > COMMAND_BYTES_MAX ? bytesWithoutRequestId(this.#deps.platform, data) : data.length;
@@ -72,18 +74,19 @@ export class WriteAdmission {
   }
 
   /**
-   * Checks a command against the quota and reserves its cost, on the leader. Rejects a command that adds data while the no-space alarm is
-   * active, a change to users or roles that exceeds their own memory limit, a lease or a `once` marker beyond its user's limit, and a
-   * rate-limit key beyond the memory share of rate limits. Also responds to a check of an exhausted rate limit, and returns the bytes to
-   * propose instead if a check needs other keys.
+   * Checks a command against the quota and reserves its cost, on the leader. Rejects a command that adds data while the
+   * no-space alarm is active, a change to users or roles that exceeds their own memory limit, a lease or a `once`
+   * marker beyond its user's limit, and a rate-limit key beyond the memory share of rate limits. Also responds to a
+   * check of an exhausted rate limit, and returns the bytes to propose instead if a check needs other keys.
    *
-   * The first command to exceed the quota is not rejected here. Instead, this method proposes the alarm, which the state machine applies
-   * before that command (see quota.ts).
+   * The first command to exceed the quota is not rejected here. Instead, this method proposes the alarm, which the
+   * state machine applies before that command (see quota.ts).
    */
   checkQuota(data: Uint8Array): Result<Response> | Uint8Array | 'wait' | undefined {
     const refusal = this.#checkQuota(data);
-    if (refusal === undefined || refusal instanceof Uint8Array || requiredVersionOf(data) < SINCE.sessions)
+    if (refusal === undefined || refusal instanceof Uint8Array || requiredVersionOf(data) < SINCE.sessions) {
       return refusal;
+    }
     // Admit a retry of a write that is already applied: it adds no data, and its caller needs the original result.
     const command = tryDecodeCommand(this.#deps.platform, data);
     return command !== undefined && this.#deps.store().deduplicator.isDuplicate(command) ? undefined : refusal;
@@ -135,9 +138,9 @@ export class WriteAdmission {
   }
 
   /**
-   * Returns the response if the command checks an exhausted rate limit. That refusal needs no log entry, and the router confirms it like a
-   * read. The checks that are still in the log can only use up more of the limit. For the same reason, an earlier attempt of this check
-   * that is among them will be refused too.
+   * Returns the response if the command checks an exhausted rate limit. That refusal needs no log entry, and the router
+   * confirms it like a read. The checks that are still in the log can only use up more of the limit. For the same
+   * reason, an earlier attempt of this check that is among them will be refused too.
    */
   #rateLimitResponse(store: Store, command: Command): Result<Response> | undefined {
     const response = precheckRateLimits(store, command, this.#deps.time.nowMs);
@@ -145,8 +148,8 @@ export class WriteAdmission {
   }
 
   /**
-   * Refuses new rate-limit keys beyond their share of memory, without an alarm, so that other writes go on. Earlier cluster versions are
-   * exempt: they charge each key so much that half the free space would be too little.
+   * Refuses new rate-limit keys beyond their share of memory, without an alarm, so that other writes go on. Earlier
+   * cluster versions are exempt: they charge each key so much that half the free space would be too little.
    */
   #checkRateLimitMemory(
     store: Store,

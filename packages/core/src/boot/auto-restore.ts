@@ -1,10 +1,10 @@
 /**
- * Restores a cluster from its continuous backup, at the point of the boot where an empty cluster would be bootstrapped (`restore:
- * 'if-empty'`). A member that has data, or finds a cluster to join, never gets here.
+ * Restores a cluster from its continuous backup, at the point of the boot where an empty cluster would be bootstrapped
+ * (`restore: 'if-empty'`). A member that has data, or finds a cluster to join, never gets here.
  *
- * Only one member restores, so a cluster cannot start from two different points in time. In a list of bootstrap members that is the first
- * by name. Its state names all listed members as voters, under a new cluster id. The others join with an empty log, and receive the state
- * as a snapshot (listed-start.ts).
+ * Only one member restores, so a cluster cannot start from two different points in time. In a list of bootstrap members
+ * that is the first by name. Its state names all listed members as voters, under a new cluster id. The others join with
+ * an empty log, and receive the state as a snapshot (listed-start.ts).
  *
  * Reading a bucket can take long. After every wait the boot therefore starts over, and looks for a cluster again.
  */
@@ -27,8 +27,8 @@ import type { DirectoryIo } from './bootstrap.js';
 /** Milliseconds between two queries to the members of the cluster that wrote the backup. */
 const QUERY_INTERVAL_MS = 1_000;
 /**
- * A stalled member of the old cluster can miss a query or drop its connection, so it counts as dead only after several queries with a long
- * timeout.
+ * A stalled member of the old cluster can miss a query or drop its connection, so it counts as dead only after several
+ * queries with a long timeout.
  */
 const QUERY_ATTEMPTS = 2;
 const QUERY_TIMEOUT_MS = 5_000;
@@ -52,15 +52,18 @@ export class AutoRestore {
     this.#io = io;
   }
 
-  /** Whether the bucket holds a backup. Returns undefined if the bucket could not be read: the boot must then start over. */
+  /**
+   * Whether the bucket holds a backup. Returns undefined if the bucket could not be read: the boot must then start
+   * over.
+   */
   *hasBackup(): BootSequence<boolean | undefined> {
     const { kind } = (yield { kind: 'read-backup', isWhole: false }) as ReadBackupResult;
     return kind === 'again' ? undefined : kind !== 'empty';
   }
 
   /**
-   * Builds the first state of a new cluster with these voters. `own` is this member's response to its peers in the meantime. Returns
-   * undefined if the boot must start over.
+   * Builds the first state of a new cluster with these voters. `own` is this member's response to its peers in the
+   * meantime. Returns undefined if the boot must start over.
    */
   *restore(
     identity: Identity,
@@ -68,8 +71,9 @@ export class AutoRestore {
     own: PeerView,
   ): BootSequence<InitialMembership | undefined> {
     if (this.#runningFormerCluster !== undefined) {
-      if ((yield* this.#findRunningMember(this.#runningFormerCluster, own, QUERY_INTERVAL_MS)) === undefined)
+      if ((yield* this.#findRunningMember(this.#runningFormerCluster, own, QUERY_INTERVAL_MS)) === undefined) {
         this.#runningFormerCluster = undefined;
+      }
       return undefined;
     }
     const response = (yield { kind: 'read-backup', isWhole: true }) as ReadBackupResult;
@@ -99,8 +103,8 @@ export class AutoRestore {
   }
 
   /**
-   * Waits while a cluster dials this member, and returns whether one did. A backup that failed before the cluster grew from one member to
-   * three does not name the other two.
+   * Waits while a cluster dials this member, and returns whether one did. A backup that failed before the cluster grew
+   * from one member to three does not name the other two.
    */
   *#waitWhileDialled(): BootSequence<boolean> {
     const listen = { kind: 'await-caller', forMs: AWAIT_PEER_CONNECTION_MS } as const;

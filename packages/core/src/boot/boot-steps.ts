@@ -14,21 +14,30 @@ export type BootStep =
   /** Sends a join request to a member of the cluster. The result is a JoinStepResult. */
   | { readonly kind: 'join'; readonly request: JoiningMember }
   /**
-   * Waits up to `forMs` for a connection from a cluster that has already added this member. The result describes the connecting peer
-   * (ConnectingPeer), or is undefined if no peer connected.
+   * Waits up to `forMs` for a connection from a cluster that has already added this member. The result describes the
+   * connecting peer (ConnectingPeer), or is undefined if no peer connected.
    */
   | { readonly kind: 'await-caller'; readonly forMs: number }
   /**
-   * Waits for `pauseMs`, then asks each peer for its view of the cluster. The result is a PeerQueryResult object. During this step, this
-   * member responds to the same query from its peers with the view in `own`.
+   * Waits for `pauseMs`, then asks each peer for its view of the cluster. The result is a PeerQueryResult object.
+   * During this step, this member responds to the same query from its peers with the view in `own`.
    */
   | ({ readonly kind: 'consult'; readonly pauseMs: number } & BootPeerQuery)
-  /** Gives the caller a chance to prevent an empty cluster, or with `mayRestore` a restored one. This step has no result. */
+  /**
+   * Gives the caller a chance to prevent an empty cluster, or with `mayRestore` a restored one. This step has no
+   * result.
+   */
   | { readonly kind: 'before-bootstrap'; readonly isAlone: boolean; readonly mayRestore?: boolean }
-  /** Checks whether the bucket holds a backup. With `isWhole`, rebuilds its latest state. The result is a ReadBackupResult. */
+  /**
+   * Checks whether the bucket holds a backup. With `isWhole`, rebuilds its latest state. The result is a
+   * ReadBackupResult.
+   */
   | { readonly kind: 'read-backup'; readonly isWhole: boolean };
 
-/** Milliseconds for which a new member listens for a cluster that knows it. Members redial within a second (transport/src/tcp/limits.ts). */
+/**
+ * Milliseconds for which a new member listens for a cluster that knows it. Members redial within a second
+ * (transport/src/tcp/limits.ts).
+ */
 export const AWAIT_PEER_CONNECTION_MS = 1_500;
 
 export type BootStepResult = undefined | JoinStepResult | ConnectingPeer | PeerQueryResult | ReadBackupResult;
@@ -78,13 +87,16 @@ export interface BootstrapList {
   /** The listed members. One of them has this member's name. */
   readonly members: readonly FoundingMember[];
   /**
-   * `new` if the listed members create the cluster together; `existing` if a running cluster has already added this member's
-   * peer URLs.
+   * `new` if the listed members create the cluster together; `existing` if a running cluster has already added this
+   * member's peer URLs.
    */
   readonly state: 'new' | 'existing';
 }
 
-/** A peer that has connected to this member. The connection proves that the peer's cluster has already added this member. */
+/**
+ * A peer that has connected to this member. The connection proves that the peer's cluster has already added this
+ * member.
+ */
 export interface ConnectingPeer {
   readonly clusterId: number;
   readonly from: number;

@@ -5,8 +5,8 @@
  *          |                                               |
  *          +--(yes)--------------------------> read snapshot and log -> the member may send messages
  *
- * The caller passes each step's result to next(). If a step fails, the caller aborts the boot. The next boot then resumes from whatever
- * was written to the data directory (bootstrap.ts).
+ * The caller passes each step's result to next(). If a step fails, the caller aborts the boot. The next boot then
+ * resumes from whatever was written to the data directory (bootstrap.ts).
  */
 import { type Clock, type Disk, DiskError, type PeerAddress, type Random } from '@quorate/io';
 import { VERSIONS, type VersionRange } from '@quorate/transport/wire';
@@ -89,7 +89,8 @@ export const FORCED_FILE: string = 'forced';
 export const MEMBER_DATA: readonly string[] = [WAL_DIRECTORY, SNAPSHOT_DIRECTORY, FORCED_FILE];
 
 /**
- * Runs the boot sequence. Throws StartRefused if the member must not start, or WalError if the data directory has lost acknowledged data.
+ * Runs the boot sequence. Throws StartRefused if the member must not start, or WalError if the data directory has lost
+ * acknowledged data.
  */
 export function* boot(options: BootOptions, io: BootIo): BootSequence<BootResult> {
   const { segmentBytes, onSync, onWrite } = options;
@@ -110,7 +111,10 @@ export function* boot(options: BootOptions, io: BootIo): BootSequence<BootResult
   return { identity, peers, isListed, recovered };
 }
 
-/** Writes the initial files of a new member's data directory. The identity file is written last, and makes the others valid. */
+/**
+ * Writes the initial files of a new member's data directory. The identity file is written last, and makes the others
+ * valid.
+ */
 function* initialise(
   io: BootIo,
   { identity, batch, restored }: InitialMembership,
@@ -154,7 +158,8 @@ function holdsEtcdData(disk: Disk): boolean {
 }
 
 /**
- * Returns the data directory's identity. If the data directory is empty, creates an identity from the member's name and a new instance id.
+ * Returns the data directory's identity. If the data directory is empty, creates an identity from the member's name and
+ * a new instance id.
  */
 function* readOrCreateIdentity(name: string, { disk, platform, random }: BootIo): BootSequence<Identity> {
   const present = readIdentity(disk, platform);
@@ -163,8 +168,8 @@ function* readOrCreateIdentity(name: string, { disk, platform, random }: BootIo)
     if (disk.list(WAL_DIRECTORY).length > 0) {
       throw new StartRefused(`the data directory has a log but no identity: its member is unknown; ${RESTORE_ADVICE}`);
     }
-    // A snapshot without an identity file suggests an interrupted restore. Refuse to start: a new, empty cluster would make it seem that
-    // the restored data was lost.
+    // A snapshot without an identity file suggests an interrupted restore. Refuse to start: a new, empty cluster would
+    // make it seem that the restored data was lost.
     if (disk.list(SNAPSHOT_DIRECTORY).length > 0) {
       throw new StartRefused(`the data directory has a snapshot but no identity: ${RESTORE_ADVICE}`);
     }
@@ -215,14 +220,15 @@ function* tryJoinOrBootstrap(
   if (response.kind === 'found' && response.list !== undefined) {
     return yield* startFromMemberList(io, identity, response.list, { ...context, isFromJoin: true });
   }
-  // Check whether an existing cluster has already added this member. That is only possible if the member has a peer address.
+  // Check whether an existing cluster has already added this member. That is only possible if the member has a peer
+  // address.
   if (response.kind === 'nothing' && peerAddress !== '') yield* refuseIfKnown();
   return yield* bootstrapAlone(options, io, identity, context);
 }
 
 /**
- * Throws StartRefused if an existing cluster has just added this member. Without this check, the member would create a second cluster (a
- * split brain).
+ * Throws StartRefused if an existing cluster has just added this member. Without this check, the member would create a
+ * second cluster (a split brain).
  */
 function* refuseIfKnown(): BootSequence<void> {
   const caller = (yield { kind: 'await-caller', forMs: AWAIT_PEER_CONNECTION_MS }) as ConnectingPeer | undefined;
@@ -286,8 +292,8 @@ function* recoverInSlices(io: BootIo, options: WalOptions, restored?: StateMachi
 }
 
 /**
- * Applies `forceNewCluster` only at the first of several starts in a row that have it. A flag that stays in a systemd unit after a recovery
- * would otherwise split the new cluster at the next restart.
+ * Applies `forceNewCluster` only at the first of several starts in a row that have it. A flag that stays in a systemd
+ * unit after a recovery would otherwise split the new cluster at the next restart.
  */
 function* forceNewClusterOnce(io: BootIo, log: WalOptions, options: BootOptions, isFresh: boolean): BootSequence<void> {
   const { disk, trace } = io;
@@ -303,7 +309,10 @@ function* forceNewClusterOnce(io: BootIo, log: WalOptions, options: BootOptions,
   yield writeStep((done) => disk.syncDirectory('', done));
 }
 
-/** Durably appends the entries that make this member the only one in its cluster. Idempotent, so it can be repeated after a crash. */
+/**
+ * Durably appends the entries that make this member the only one in its cluster. Idempotent, so it can be repeated
+ * after a crash.
+ */
 function* becomeOnlyMember(io: BootIo, options: WalOptions, timeMs: number): BootSequence<void> {
   const { initial, wal, state } = yield* recoverInSlices(io, options);
   yield writeStep((done) => wal.whenStarted(done));

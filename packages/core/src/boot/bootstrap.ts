@@ -1,16 +1,18 @@
 /**
  * Initialises an empty data directory on a member's first start. The writes happen in this order:
  *
- * 1. The identity file, with the member's name and the data directory's instance id, but without cluster id and member id.
+ * 1. The identity file, with the member's name and the data directory's instance id, but without cluster id and member
+ *    id.
  * 2. The log, with cluster id and member id. A bootstrap member also writes its first entry.
  * 3. The identity file again, now with cluster id and member id.
  *
- * This order makes a lost log detectable: an identity file with both ids proves that the log once existed. A member that has lost its log
- * refuses to start (WalOptions.mustExist), because it has forgotten its votes and must not vote again [B35].
+ * This order makes a lost log detectable: an identity file with both ids proves that the log once existed. A member
+ * that has lost its log refuses to start (WalOptions.mustExist), because it has forgotten its votes and must not vote
+ * again [B35].
  *
- * The bootstrap members of a static cluster all write identical first entries in term 1, derived only from the member list. No member can
- * have different entries at those indexes, so the entries count as committed without a leader. The first election, in term 2, needs a
- * majority as usual.
+ * The bootstrap members of a static cluster all write identical first entries in term 1, derived only from the member
+ * list. No member can have different entries at those indexes, so the entries count as committed without a leader. The
+ * first election, in term 2, needs a majority as usual.
  */
 
 import type { Disk, DiskDone, Platform } from '@quorate/io';
@@ -71,8 +73,9 @@ export function initialMemberRecord({ id, name, peerUrls }: FoundingMember): Rec
 }
 
 /**
- * Builds the first log entries of a static cluster: one committed configuration entry per member, in term 1, ordered by member id. The
- * bytes must never change between releases, because a member that bootstraps much later, on a newer release, must write the same entries.
+ * Builds the first log entries of a static cluster: one committed configuration entry per member, in term 1, ordered by
+ * member id. The bytes must never change between releases, because a member that bootstraps much later, on a newer
+ * release, must write the same entries.
  */
 export function staticBootstrapBatch(members: readonly FoundingMember[]): WalBatch {
   const entries = members
@@ -89,8 +92,8 @@ export function staticBootstrapBatch(members: readonly FoundingMember[]): WalBat
 }
 
 /**
- * Initialises the data directory: creates the log, containing `batch` if given, then writes `identity`. Any log left by an earlier attempt
- * is deleted first, which is safe because none of its entries were acknowledged.
+ * Initialises the data directory: creates the log, containing `batch` if given, then writes `identity`. Any log left by
+ * an earlier attempt is deleted first, which is safe because none of its entries were acknowledged.
  */
 export function initialiseDirectory(
   io: DirectoryIo,

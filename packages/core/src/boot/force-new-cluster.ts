@@ -1,16 +1,18 @@
 /**
- * Implements `--force-new-cluster`: builds the log entries that remove all other members, while this member keeps its data.
+ * Implements `--force-new-cluster`: builds the log entries that remove all other members, while this member keeps its
+ * data.
  *
- * All entries in this member's log count as committed, even those that were not. This is safe, because an ordinary election can also commit
- * such entries. etcd instead truncates the log at the member's last known commit index. Truncating can lose an acknowledged write, because
- * the member may have stored the write without learning that it was committed.
+ * All entries in this member's log count as committed, even those that were not. This is safe, because an ordinary
+ * election can also commit such entries. etcd instead truncates the log at the member's last known commit index.
+ * Truncating can lose an acknowledged write, because the member may have stored the write without learning that it was
+ * committed.
  *
- * The entries that remove the other members are appended and committed in a single write, in the current term. Each entry is a change that
- * a leader could have made, so the result is an ordinary log [B61] [B62]. As with any removal, the member list records the removed ids, so
- * those members are refused if they reconnect.
+ * The entries that remove the other members are appended and committed in a single write, in the current term. Each
+ * entry is a change that a leader could have made, so the result is an ordinary log [B61] [B62]. As with any removal,
+ * the member list records the removed ids, so those members are refused if they reconnect.
  *
- * Use the flag only if the cluster has permanently lost its majority. If the other members are still running, the result is two clusters
- * that share an id and refuse each other's connections (second-cluster.ts).
+ * Use the flag only if the cluster has permanently lost its majority. If the other members are still running, the
+ * result is two clusters that share an id and refuse each other's connections (second-cluster.ts).
  */
 import {
   applyConfigChange,
@@ -77,8 +79,8 @@ export function planSoleMember(initial: InitialState, self: MemberId, start: For
 }
 
 /**
- * Builds the configuration changes that leave `self` as the only member. They change one voter at a time, because a change by joint
- * consensus could not complete without the other members.
+ * Builds the configuration changes that leave `self` as the only member. They change one voter at a time, because a
+ * change by joint consensus could not complete without the other members.
  */
 function changesToRemoveOthers(config: ConfigState, self: MemberId, removalBytes: Uint8Array): ConfigChange[] {
   const changes: ConfigChange[] = [];

@@ -1,9 +1,10 @@
 /**
- * Bootstraps a member of a static cluster from an empty data directory. All members are given the same list of names and peer URLs, as with
- * etcd's `--initial-cluster`.
+ * Bootstraps a member of a static cluster from an empty data directory. All members are given the same list of names
+ * and peer URLs, as with etcd's `--initial-cluster`.
  *
- * Creating the cluster needs a majority, so members that start together must wait for each other. Each member polls the others for their
- * views of the cluster, and responds to their polls meanwhile. may-bootstrap.ts evaluates the responses.
+ * Creating the cluster needs a majority, so members that start together must wait for each other. Each member polls the
+ * others for their views of the cluster, and responds to their polls meanwhile. may-bootstrap.ts evaluates the
+ * responses.
  */
 import type { Clock, PeerAddress, Tracer } from '@quorate/io';
 import type { Identity } from '@quorate/wal';
@@ -32,8 +33,8 @@ export interface BootstrapTimes {
   /** How long to wait for any response from the cluster being joined. */
   readonly joinTimeoutMs: number;
   /**
-   * How long to trust a member list returned by the `join` callback. The list can go stale, because members may restart elsewhere with new
-   * data directories.
+   * How long to trust a member list returned by the `join` callback. The list can go stale, because members may restart
+   * elsewhere with new data directories.
    */
   readonly listTimeoutMs: number;
   /** Initial backoff between rounds of queries. Grows up to `pauseMaxMs`. */
@@ -84,16 +85,16 @@ interface BootstrapAttempt extends Omit<BootstrapContext, 'times'> {
 }
 
 /**
- * The result of polling the listed members: a cluster to join, no member has data (`all-empty`), some have bootstrapped (`begun`), or a
- * stale list.
+ * The result of polling the listed members: a cluster to join, no member has data (`all-empty`), some have bootstrapped
+ * (`begun`), or a stale list.
  */
 type PollOutcome = JoinTarget | 'all-empty' | 'begun' | 'outdated';
 
 /**
  * Creates, restores or joins a cluster with the listed members. Throws StartRefused if this member must not start.
  *
- * A member list that came from the `join` callback can go stale, and so can the peers' responses during a restore. In these cases this
- * function returns undefined, and the caller starts over.
+ * A member list that came from the `join` callback can go stale, and so can the peers' responses during a restore. In
+ * these cases this function returns undefined, and the caller starts over.
  */
 export function* startFromMemberList(
   io: ListedIo,
@@ -119,7 +120,8 @@ export function* startFromMemberList(
   }
   const query = { others, about: self.id, own: emptyPeerView(clusterId, self.id) };
   const attempt = { ...context, io, times, identity, list, self, query };
-  // A member that will refuse to bootstrap must not respond as empty first, or another member would count it towards a majority.
+  // A member that will refuse to bootstrap must not respond as empty first, or another member would count it towards a
+  // majority.
   const mayRestore = context.autoRestore !== undefined;
   if (others.length > 0 || mayRestore) yield { kind: 'before-bootstrap', isAlone: false, mayRestore };
   const outcome = yield* awaitListedMembers(attempt);
@@ -129,7 +131,8 @@ export function* startFromMemberList(
     const hasBackup = yield* context.autoRestore.hasBackup();
     if (hasBackup === undefined) return undefined;
     const restoreOutcome = hasBackup ? yield* awaitRestore(attempt) : undefined;
-    // Reuse the member list. Fetching a new one would take long, because a restored member has no leader until the others join.
+    // Reuse the member list. Fetching a new one would take long, because a restored member has no leader until the
+    // others join.
     if (restoreOutcome === 'begun') return yield* startFromMemberList(io, identity, list, context);
     if (restoreOutcome === 'outdated') return undefined;
     const restorer = { ...identity, memberId: self.id };
@@ -160,8 +163,9 @@ function awaitListedMembers(attempt: BootstrapAttempt): BootSequence<PollOutcome
 }
 
 /**
- * Returns `all-empty` only at the first member of the list, which restores. The others wait until that member is done. Unlike a bootstrap, a
- * restore needs a response from every listed member, because a silent one may have newer data than the backup.
+ * Returns `all-empty` only at the first member of the list, which restores. The others wait until that member is done.
+ * Unlike a bootstrap, a restore needs a response from every listed member, because a silent one may have newer data
+ * than the backup.
  */
 function awaitRestore(attempt: BootstrapAttempt): BootSequence<PollOutcome> {
   const { io, times, list, self, query } = attempt;
@@ -207,7 +211,8 @@ function* pollPeers<T>(
 ): BootSequence<T> {
   const startedMs = clock.nowMs();
   const isJoining = query.own.clusterId === 0;
-  // Keep each peer's latest response across polling rounds. A peer closes its port briefly while it starts, so it may miss a later round.
+  // Keep each peer's latest response across polling rounds. A peer closes its port briefly while it starts, so it may
+  // miss a later round.
   const views = new Map<number, PeerView>();
   const refusing = new Set<number>();
   let lastReason = '';
@@ -231,12 +236,13 @@ function* pollPeers<T>(
     if (isDue) remindedMs = elapsedMs;
     const hasProblems =
       problems !== '' || [...views.values()].some(({ clusterId }) => clusterId !== query.own.clusterId);
-    if (isDue || lastReason !== verdict.reason)
+    if (isDue || lastReason !== verdict.reason) {
       trace.event('waiting-for-members', {
         reason: verdict.reason,
         problems,
         ...(isDue && hasProblems && { advice: UNREACHABLE_ADVICE }),
       });
+    }
     lastReason = verdict.reason;
   }
 }

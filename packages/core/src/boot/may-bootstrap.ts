@@ -1,15 +1,17 @@
 /**
- * Decides whether a member with an empty data directory may bootstrap a cluster. Every bootstrap passes through mayBootstrap(): those of
- * the server, of `open()` and of the simulator. Two clusters can never be merged, so a member that is unsure waits [M9].
+ * Decides whether a member with an empty data directory may bootstrap a cluster. Every bootstrap passes through
+ * mayBootstrap(): those of the server, of `open()` and of the simulator. Two clusters can never be merged, so a member
+ * that is unsure waits [M9].
  *
  * Three rules hold for every plan:
  * 1. A member that has belonged to a cluster never bootstraps another.
  * 2. No member bootstraps while a member that it asks belongs to a cluster, or did so at its last response.
- * 3. No member bootstraps while a member that it asks is a candidate: one that may bootstrap alone. A candidate announces itself before
- *    it asks, so at least one of two candidates sees the other. The one with the later name withdraws, and only joins.
+ * 3. No member bootstraps while a member that it asks is a candidate: one that may bootstrap alone. A candidate
+ *    announces itself before it asks, so at least one of two candidates sees the other. The one with the later name
+ *    withdraws, and only joins.
  *
- * An empty data directory may be new or wiped, and a member that does not respond may belong to a cluster. The plans differ in how many
- * other members must be known to be empty:
+ * An empty data directory may be new or wiped, and a member that does not respond may belong to a cluster. The plans
+ * differ in how many other members must be known to be empty:
  *
  *     alone      --bootstrap             a majority, because the rest are too few to have acknowledged a write
  *     together   --bootstrap-expect 3    all bootstrap members: the members at the first three join addresses
@@ -33,8 +35,8 @@ export type ProbeResult =
   /** The member at the address has never belonged to a cluster. */
   | { readonly kind: 'empty'; readonly founder?: BootstrapPeer | undefined; readonly isCandidate?: boolean }
   /**
-   * The member belongs or belonged to a cluster, or might belong to one: it is still reading its data, or it rejects the query. A bootstrap
-   * member without a leader reports the cluster's initial members in `founders`.
+   * The member belongs or belonged to a cluster, or might belong to one: it is still reading its data, or it rejects
+   * the query. A bootstrap member without a leader reports the cluster's initial members in `founders`.
    */
   | { readonly kind: 'member'; readonly founders?: readonly BootstrapPeer[] | undefined }
   /** The address refused the connection. */
@@ -42,7 +44,10 @@ export type ProbeResult =
   /** No member responded: the address timed out or does not resolve, or a proxy has no upstream server. */
   | { readonly kind: 'silent' };
 
-/** The configured way to bootstrap, with the peers' responses. `findings` has one probe result for each join address, in order. */
+/**
+ * The configured way to bootstrap, with the peers' responses. `findings` has one probe result for each join address, in
+ * order.
+ */
 export type BootstrapPlan =
   | { readonly kind: 'join-only' }
   | { readonly kind: 'alone'; readonly findings: readonly ProbeResult[]; readonly isLastCall: boolean }
@@ -78,7 +83,10 @@ const WAITING_FOR_REFUSING =
   'a server at a listed peer address refuses queries, and may belong to a cluster: correct the certificates or the address, or stop ' +
   'that server and restart this member';
 
-/** `wasMember` is true if the data directory records an earlier membership. After `refuse` the member may still join a cluster. */
+/**
+ * `wasMember` is true if the data directory records an earlier membership. After `refuse` the member may still join a
+ * cluster.
+ */
 export function mayBootstrap(plan: BootstrapPlan, wasMember: boolean): BootstrapVerdict<BootstrapApproval> {
   if (wasMember) return { kind: 'refuse', reason: FORMER_MEMBER };
   if (plan.kind === 'join-only') return { kind: 'refuse', reason: WAITING_TO_JOIN };
@@ -118,8 +126,8 @@ function decideTogether(
   findings: readonly ProbeResult[],
 ): BootstrapVerdict<BootstrapApproval> {
   const members = findings.filter((finding) => finding.kind === 'member');
-  // A bootstrap list with this data directory's instance id proves that this member was interrupted before it wrote a log, so it has never
-  // voted.
+  // A bootstrap list with this data directory's instance id proves that this member was interrupted before it wrote a
+  // log, so it has never voted.
   const written = members.find(({ founders }) => founders?.some(({ instance }) => instance === self.instance));
   if (written?.founders !== undefined) return { kind: 'go', value: { founders: written.founders } };
   const waiting = wait(`waiting for ${size} members to bootstrap a cluster`);
@@ -135,23 +143,28 @@ function decideTogether(
   return known.length === size && known.includes(self) ? { kind: 'go', value: { founders: known } } : waiting;
 }
 
-/** Describes a duplicate instance id, name or peer address, which usually comes from settings copied between machines. */
+/**
+ * Describes a duplicate instance id, name or peer address, which usually comes from settings copied between machines.
+ */
 function findDuplicateSetting(founders: readonly BootstrapPeer[]): string | undefined {
   for (const [position, one] of founders.entries()) {
     const shares = (field: keyof BootstrapPeer): boolean =>
       founders.slice(0, position).some((other) => other[field] === one[field]);
     if (shares('instance')) return `two join addresses lead to ${one.name}: list each member once in --join`;
-    if (shares('name'))
+    if (shares('name')) {
       return `two members are named ${one.name}: give each its own --name, and an empty data directory`;
-    if (shares('peerAddress'))
+    }
+    if (shares('peerAddress')) {
       return `two members have the peer address ${one.peerAddress}: give each its machine's address in --peer-listen or --peer-advertise`;
+    }
   }
   return undefined;
 }
 
 /**
- * Merges the latest probe results into the earlier ones. A cluster member that stops responding keeps its earlier result, because its
- * cluster outlives a restart. With `isTogether`, so does a bootstrap member, which may only be busy starting.
+ * Merges the latest probe results into the earlier ones. A cluster member that stops responding keeps its earlier
+ * result, because its cluster outlives a restart. With `isTogether`, so does a bootstrap member, which may only be busy
+ * starting.
  */
 export function mergeProbeResults(
   earlier: readonly ProbeResult[],
@@ -166,8 +179,8 @@ export function mergeProbeResults(
 }
 
 /**
- * The token from which all bootstrap members derive the same ids. It contains their instance ids, so every bootstrap gives a new cluster
- * id.
+ * The token from which all bootstrap members derive the same ids. It contains their instance ids, so every bootstrap
+ * gives a new cluster id.
  */
 export function bootstrapToken(founders: readonly BootstrapPeer[]): string {
   const instances = founders.map(({ instance }) => instance).toSorted();

@@ -1,8 +1,8 @@
 /**
  * Reads a member's data directory at its start: the newest snapshot, then the log after it.
  *
- * Committed entries are final, so they are applied as the log is read, which bounds memory use. Raft is initialised with the uncommitted
- * entries, plus the most recently applied entries for followers that lag slightly.
+ * Committed entries are final, so they are applied as the log is read, which bounds memory use. Raft is initialised
+ * with the uncommitted entries, plus the most recently applied entries for followers that lag slightly.
  */
 
 import type { Disk, Platform, Tracer } from '@quorate/io';
@@ -48,8 +48,9 @@ export interface RecoveryIo {
 }
 
 /**
- * Recovers the state from the data directory, yielding so that other work can run. Throws a WalError if acknowledged data is missing.
- * `written` is the state of a snapshot that this process has just written: loading that file would need the state's memory twice.
+ * Recovers the state from the data directory, yielding so that other work can run. Throws a WalError if acknowledged
+ * data is missing. `written` is the state of a snapshot that this process has just written: loading that file would
+ * need the state's memory twice.
  */
 export function* recover(
   io: RecoveryIo,
@@ -105,7 +106,8 @@ function* loadSnapshot(
 ): Generator<void, StateMachine> {
   if (snapshot === undefined) return new StateMachine(io.platform);
   const loader = StateMachine.loader(io.platform);
-  // Preallocate for the log too, while the heap is still small. Snapshots are taken when the log reaches about the size of the state.
+  // Preallocate for the log too, while the heap is still small. Snapshots are taken when the log reaches about the size
+  // of the state.
   loader.expect(snapshot.bytes, Math.min(logBytes(io.disk), LOG_BYTES_PER_SNAPSHOT_BYTE * snapshot.bytes));
   const reader = readSnapshot(io.disk, io.platform, options, snapshot);
   for (let bytes = 0; ; ) {
@@ -122,15 +124,16 @@ function* loadSnapshot(
 }
 
 /**
- * While the log is replayed, compacted history is freed each time the store's memory has grown by this factor. The growth must also exceed
- * SWEEP_GROWTH_BYTES_MIN.
+ * While the log is replayed, compacted history is freed each time the store's memory has grown by this factor. The
+ * growth must also exceed SWEEP_GROWTH_BYTES_MIN.
  */
 const SWEEP_GROWTH = 1.25;
 const SWEEP_GROWTH_BYTES_MIN = 2 * 1024 * 1024;
 
 /**
- * Frees compacted history while the log is replayed at startup. Otherwise every key and value in the log would stay in memory, and the
- * restart could need far more memory than the running member did. (A running member frees compacted history at each tick.)
+ * Frees compacted history while the log is replayed at startup. Otherwise every key and value in the log would stay in
+ * memory, and the restart could need far more memory than the running member did. (A running member frees compacted
+ * history at each tick.)
  *
  * Each cleanup pass visits all keys, so passes run less often as the store grows.
  */

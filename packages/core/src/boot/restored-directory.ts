@@ -9,8 +9,8 @@ import type { StateMachine } from '../state/state-machine.js';
 import { type DirectoryIo, initialiseDirectory } from './bootstrap.js';
 
 /**
- * Writes a restored data directory: first the snapshot, then the log, then the identity file. The identity file comes last so that no
- * member can start from a half-written data directory.
+ * Writes a restored data directory: first the snapshot, then the log, then the identity file. The identity file comes
+ * last so that no member can start from a half-written data directory.
  */
 export class RestoredDirectory {
   readonly #io: DirectoryIo;

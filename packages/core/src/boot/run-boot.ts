@@ -17,8 +17,9 @@ export function runBoot(
 ): void {
   const next = (response?: BootStepResult): void => {
     let step = booting.next(response);
-    while (step.done !== true && (step.value.kind === 'breathe' || step.value.kind === 'before-bootstrap'))
+    while (step.done !== true && (step.value.kind === 'breathe' || step.value.kind === 'before-bootstrap')) {
       step = booting.next(undefined);
+    }
     if (step.done === true) booted(step.value);
     else carryOut(step.value as AsyncBootStep, next);
   };

@@ -1,22 +1,25 @@
 /**
- * Decides whether a member with an empty data directory may bootstrap a static cluster, or join a running cluster that has added it. The
- * decision is based on the other members' views of the cluster (peer-view.ts). A bootstrap gets here through may-bootstrap.ts.
+ * Decides whether a member with an empty data directory may bootstrap a static cluster, or join a running cluster that
+ * has added it. The decision is based on the other members' views of the cluster (peer-view.ts). A bootstrap gets here
+ * through may-bootstrap.ts.
  *
- * Bootstrapping cannot create two clusters, because all bootstrap members compute the same ids and write the same entries. The danger is a
- * lost data directory [B35]. A member could then bootstrap again under its old id, having forgotten its votes and the writes that it
- * acknowledged.
+ * Bootstrapping cannot create two clusters, because all bootstrap members compute the same ids and write the same
+ * entries. The danger is a lost data directory [B35]. A member could then bootstrap again under its old id, having
+ * forgotten its votes and the writes that it acknowledged.
  *
  * To guard against this, a member bootstraps only if all of these conditions hold:
  * 1. No responding peer belongs to another cluster.
  * 2. No responding peer reports that a member with this id was removed or has run before (`isStarted` in peer-view.ts).
- * 3. Enough members have responded: all of them during the first second, and after that a majority (counting this member).
+ * 3. Enough members have responded: all of them during the first second, and after that a majority (counting this
+ *    member).
  *
  * Waiting for a majority costs nothing, because electing a leader needs a majority anyway.
  *
- * A member that lost its data directory may still pass these checks (docs/internals/decisions/0010-static-founding.md describes the risk):
+ * A member that lost its data directory may still pass these checks (docs/internals/decisions/0010-static-founding.md
+ * describes the risk):
  * - The member stops later, when the log shows that its id belongs to another data directory.
- * - If the static member list has only one entry, the member has no peer to ask and bootstraps again. It stops when a member of the old
- *   cluster connects to it (stop-conditions.ts).
+ * - If the static member list has only one entry, the member has no peer to ask and bootstraps again. It stops when a
+ *   member of the old cluster connects to it (stop-conditions.ts).
  *
  * The bootstrap members' first entries must never change between releases [M5]. A test checks their bytes.
  */
@@ -38,8 +41,8 @@ export interface StaticBootstrapPlan {
 }
 
 /**
- * Decides whether this member may bootstrap. This normally needs a response from every member. After a timeout, the caller sets
- * `isLastCall` (last attempt), and a majority is enough.
+ * Decides whether this member may bootstrap. This normally needs a response from every member. After a timeout, the
+ * caller sets `isLastCall` (last attempt), and a majority is enough.
  */
 export function decideBootstrap(
   plan: StaticBootstrapPlan,
@@ -87,13 +90,15 @@ export function decideJoin(
   const [first] = informed;
   if (first === undefined) return { kind: 'wait', reason: 'no member of the cluster responds' };
   const other = informed.find((view) => view.clusterId !== first.clusterId);
-  if (other !== undefined)
+  if (other !== undefined) {
     return refuse(`cluster ID mismatch: ${memberIdText(first.clusterId)} and ${memberIdText(other.clusterId)}`);
+  }
   const candidates = informed.map((view) => matchMembers(plan, view));
   const found = candidates.find((candidate) => typeof candidate !== 'string');
   if (found === undefined) {
     const reason = candidates.filter((candidate) => typeof candidate === 'string').join('; ');
-    // Wait until the timeout before refusing to start, because a lagging peer may not know yet that this member was added.
+    // Wait until the timeout before refusing to start, because a lagging peer may not know yet that this member was
+    // added.
     return isLastCall ? refuse(`error validating peerURLs: ${reason}`) : { kind: 'wait', reason };
   }
   const known = refuseUsedMemberId(found.memberId, views);
@@ -123,8 +128,8 @@ function refuseUsedMemberId(
 }
 
 /**
- * Looks up this member in a peer's view of the cluster. As in etcd, the view must contain exactly the members in this member's static list.
- * If the lists differ, returns a string that describes the difference.
+ * Looks up this member in a peer's view of the cluster. As in etcd, the view must contain exactly the members in this
+ * member's static list. If the lists differ, returns a string that describes the difference.
  */
 function matchMembers(plan: JoiningPlan, view: PeerView): JoinTarget | string {
   const { clusterId, members } = view;

@@ -6,7 +6,8 @@
  *     leader         appends the result, and an alarm if need be            verdict.ts, witnesses.ts
  *     every member   keeps the result in its member list               members/check-record.ts
  *
- * A check also precedes each snapshot transfer (snapshot-gate.ts), and every hash comes with its state's origin (members/origin.ts).
+ * A check also precedes each snapshot transfer (snapshot-gate.ts), and every hash comes with its state's origin
+ * (members/origin.ts).
  *
  * A member that the result lists as differing is quarantined (quarantine.ts).
  */
@@ -26,18 +27,22 @@ import { Coordinator, type CoordinatorDependencies, isAlone } from './coordinato
 import { StateHash } from './state-hash.js';
 
 /**
- * Fraction of a member's time that hashing may use. Each slice runs in its own turn of the main loop, so requests are served in between.
+ * Fraction of a member's time that hashing may use. Each slice runs in its own turn of the main loop, so requests are
+ * served in between.
  */
 const HASHING_SHARE = 0.4;
 /**
- * Maximum milliseconds that one slice is charged against a tick's hashing budget, so that a check also finishes on a slow or busy machine.
+ * Maximum milliseconds that one slice is charged against a tick's hashing budget, so that a check also finishes on a
+ * slow or busy machine.
  */
 const SLICE_PERIOD_MS_MAX = 5;
 
 export interface ChecksDependencies extends CoordinatorDependencies {
   readonly trace: Tracer;
   read(done: ReadDone): void;
-  /** Returns the reason why the cluster's version does not allow this entry, and whether that may change in a moment. */
+  /**
+   * Returns the reason why the cluster's version does not allow this entry, and whether that may change in a moment.
+   */
   versionRefusal(data: Uint8Array): { readonly refusal: Failure | undefined; readonly awaitsClusterVersion: boolean };
 }
 
@@ -110,7 +115,10 @@ export class MemberChecks {
     return !this.hasDiverged && this.#coordinator.maySendSnapshotTo(id);
   }
 
-  /** Calls `done` with the result of a check that begins after this call. That takes as long as the slowest member hashes. */
+  /**
+   * Calls `done` with the result of a check that begins after this call. That takes as long as the slowest member
+   * hashes.
+   */
   request(done: Waiter['done']): void {
     this.#deps.read((read) => {
       const failure = failureToCatchUp(read);
@@ -174,8 +182,8 @@ export class MemberChecks {
   }
 
   /**
-   * Whether to withhold the hash. A leader of release 0.6.0 would count a state received as a snapshot as independent evidence, so such a
-   * member sends it no hash until a check has found no difference.
+   * Whether to withhold the hash. A leader of release 0.6.0 would count a state received as a snapshot as independent
+   * evidence, so such a member sends it no hash until a check has found no difference.
    */
   get #withholdsHash(): boolean {
     const { origin, directory } = this.#deps.state();
@@ -188,22 +196,25 @@ export class MemberChecks {
     const localHash = this.#hash?.index === index ? this.#localHash : undefined;
     const { hash, isRunning = false } = localHash?.hash ?? {};
     if (hash === undefined) return { kind: 'hash', index, status: isRunning ? 'hashing' : 'missed', hash: 0 };
-    // Send the origin only in the check's own term: a later leader may run release 0.6.0, which does not know the field.
+    // Send the origin only in the check's own term: a later leader may run release 0.6.0, which does not know the
+    // field.
     const origin = localHash?.term === this.#deps.raft.term ? localHash.origin : undefined;
     return { kind: 'hash', index, status: 'done', hash, ...(origin && { origin }) };
   }
 
   /**
-   * Records in the state's origin that all hashes matched, if the state in memory is the one that was hashed. A log replay must not record
-   * that, because the state on disk may differ.
+   * Records in the state's origin that all hashes matched, if the state in memory is the one that was hashed. A log
+   * replay must not record that, because the state on disk may differ.
    */
   #recordMatch({ index, hash }: StateHash): void {
     const state = this.#deps.state();
     const { check } = state.directory;
     const isEqual = check?.index === index && check.result === 'equal' && check.members[0]?.hash === hash;
-    // Record nothing if the CORRUPT alarm stayed active despite matching hashes. Otherwise the next check would clear the alarm.
-    if (isEqual && state.origin.copiedIndex < index && !state.isAlarmed)
+    // Record nothing if the CORRUPT alarm stayed active despite matching hashes. Otherwise the next check would clear
+    // the alarm.
+    if (isEqual && state.origin.copiedIndex < index && !state.isAlarmed) {
       state.origin = { ...state.origin, agreedIndex: index };
+    }
   }
 
   #send(to: MemberId, message: PeerMessage): void {

@@ -1,7 +1,8 @@
 /**
  * The leader's part of a check: it appends the check entry, collects the hashes, and appends the result.
  *
- * A round lives in the leader's memory and ends with its term. A check entry alone therefore decides nothing, however often it is replayed.
+ * A round lives in the leader's memory and ends with its term. A check entry alone therefore decides nothing, however
+ * often it is replayed.
  */
 
 import type { Clock, Platform, WallClock } from '@quorate/io';
@@ -22,7 +23,10 @@ import { type CheckContext, compareHashes } from './verdict.js';
 
 /** The member id of the alarm that a check raises. As in etcd, 0 says that the faulty member is unknown. */
 const UNKNOWN_MEMBER = 0;
-/** Maximum number of check entries for one result. A member that restarts or installs a snapshot misses an entry, but not the next. */
+/**
+ * Maximum number of check entries for one result. A member that restarts or installs a snapshot misses an entry, but
+ * not the next.
+ */
 const ATTEMPTS_MAX = 3;
 /** Election timeouts for which a round waits for a member that is not connected. */
 const DISCONNECTED_ELECTION_TIMEOUTS = 2;
@@ -64,8 +68,8 @@ export class Coordinator {
   /** True from the start of a snapshot transfer until a check begins that can verify the receiver's state. */
   #hasUnverifiedSnapshot = false;
   /**
-   * True if a divergent member awaits its repair, and some member has been disconnected or catching up since this member last began a
-   * check.
+   * True if a divergent member awaits its repair, and some member has been disconnected or catching up since this
+   * member last began a check.
    */
   #isRepairPostponed = false;
   #nowTick = 0;
@@ -89,8 +93,9 @@ export class Coordinator {
 
   requestCheck(afterIndex: number): void {
     const { raft } = this.#deps;
-    if (raft.role === 'leader')
+    if (raft.role === 'leader') {
       this.#requestedAfterIndex = Math.max(this.#requestedAfterIndex, Math.min(afterIndex, raft.lastIndex));
+    }
   }
 
   /** Call this when the check entry at `index` has been applied. */
@@ -116,8 +121,9 @@ export class Coordinator {
     if (!isLeader || this.#round?.term !== raft.term || this.#round.index <= lastIndex) this.#round = undefined;
     if (!isLeader || state.store.clusterVersion < SINCE.memberChecks) return;
     if (this.#round !== undefined) this.#continue(this.#round, state);
-    else if (!isAlone(state) && (this.#requestedAfterIndex >= Math.max(0, lastIndex) || this.#isDue(state)))
+    else if (!isAlone(state) && (this.#requestedAfterIndex >= Math.max(0, lastIndex) || this.#isDue(state))) {
       this.#begin(1);
+    }
   }
 
   #isDue({ directory, store }: StateMachine): boolean {
@@ -172,7 +178,8 @@ export class Coordinator {
       this.#requestHashes(round, awaited);
       return;
     }
-    // Wait for a pending configuration change, so that the majority is counted among the voters that will apply the result.
+    // Wait for a pending configuration change, so that the majority is counted among the voters that will apply the
+    // result.
     if (state.config.votersOutgoing.length > 0 || this.#deps.raft.core.pendingConfigIndex > state.appliedIndex) return;
     const wasMissed = members.some((id) => round.responses.get(id)?.status === 'missed');
     if (wasMissed && round.attempt < ATTEMPTS_MAX) this.#begin(round.attempt + 1);
@@ -180,8 +187,8 @@ export class Coordinator {
   }
 
   /**
-   * Whether to keep waiting for a member's hash. Hashing may take any time, but a member that is silent, because it is down or lags, times
-   * out.
+   * Whether to keep waiting for a member's hash. Hashing may take any time, but a member that is silent, because it is
+   * down or lags, times out.
    */
   #awaitsHash({ responses, beganTick }: Round, id: MemberId): boolean {
     if (this.#gate.isSkippedByCheck(id)) return false;
@@ -195,8 +202,9 @@ export class Coordinator {
   #requestHashes(round: Round, members: readonly MemberId[]): void {
     if (this.#nowTick - round.askedTick < this.#options.electionTicks) return;
     round.askedTick = this.#nowTick;
-    for (const id of members)
+    for (const id of members) {
       if (this.#isConnected(id)) this.#deps.send(id, { kind: 'hash-request', index: round.index });
+    }
   }
 
   #conclude(round: Round, revision: number, { config, directory, store }: StateMachine): void {

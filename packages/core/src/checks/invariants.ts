@@ -1,4 +1,7 @@
-/** Checks a verdict before the leader proposes it, because a wrong verdict could make a healthy member discard its state. */
+/**
+ * Checks a verdict before the leader proposes it, because a wrong verdict could make a healthy member discard its
+ * state.
+ */
 import { assert } from '@quorate/common/assert';
 import { majorityOf } from '@quorate/raft';
 import type { CheckContext, Verdict, Witness } from './verdict.js';

@@ -6,13 +6,13 @@
  *     snapshots          none begins, and those under way fail
  *     leadership         is handed over, declined, and sought only after the other voters have had time to campaign
  *
- * The member keeps voting and storing entries, because the quorum may need it. The member that the verdict names as stopped also halts, now
- * and after every start, until a repair has given it a new id.
+ * The member keeps voting and storing entries, because the quorum may need it. The member that the verdict names as
+ * stopped also halts, now and after every start, until a repair has given it a new id.
  *
- * Requests fail with `no-leader`, also reads that were already waiting. Streams end with `server stopped`, which makes etcd's clients
- * resume at another member. An embedded store refuses new watches, and its open ones go on without a gap after the repair. A client's
- * backup is refused, also halfway, except during CORRUPT. No full backup is uploaded, as at any member that the latest check calls
- * `different`.
+ * Requests fail with `no-leader`, also reads that were already waiting. Streams end with `server stopped`, which makes
+ * etcd's clients resume at another member. An embedded store refuses new watches, and its open ones go on without a gap
+ * after the repair. A client's backup is refused, also halfway, except during CORRUPT. No full backup is uploaded, as
+ * at any member that the latest check calls `different`.
  *
  * The member still campaigns, four election timeouts late, because it may have the only complete log.
  */
@@ -27,7 +27,10 @@ import type { StateMachine } from '../state/state-machine.js';
 
 /** Election timeouts for which a stopped leader tries to hand over before it halts. */
 const HAND_OVER_ELECTIONS = 2;
-/** Election timeouts by which the member delays its campaign. It cannot abstain for ever, because it may have the only complete log. */
+/**
+ * Election timeouts by which the member delays its campaign. It cannot abstain for ever, because it may have the only
+ * complete log.
+ */
 const CAMPAIGN_DELAY_ELECTIONS = 4;
 
 export interface QuarantineDependencies {
@@ -60,7 +63,10 @@ export class Quarantine {
     return this.refusal !== undefined;
   }
 
-  /** True if the state may be corrupt, even if no majority says so. Clearing the alarm by hand does not make the members' states equal. */
+  /**
+   * True if the state may be corrupt, even if no majority says so. Clearing the alarm by hand does not make the
+   * members' states equal.
+   */
   get isStateSuspect(): boolean {
     const state = this.#deps.state();
     return this.isActive || state.isAlarmed || state.directory.isContradicted(this.#options.memberId);
@@ -89,7 +95,10 @@ export class Quarantine {
     for (const listener of listeners) this.#notify(listener);
   }
 
-  /** Calls the listener once, when the quarantine begins or at once if it is on. Returns a function that removes the listener. */
+  /**
+   * Calls the listener once, when the quarantine begins or at once if it is on. Returns a function that removes the
+   * listener.
+   */
   onBegin(listener: () => void): () => void {
     if (this.isActive) listener();
     else this.#listeners.add(listener);
@@ -103,7 +112,10 @@ export class Quarantine {
     return isPassed ? undefined : this.refusal;
   }
 
-  /** Whether to ignore a leadership transfer to this quarantined member. A leader of release 0.6.0 offers the leadership to any voter. */
+  /**
+   * Whether to ignore a leadership transfer to this quarantined member. A leader of release 0.6.0 offers the leadership
+   * to any voter.
+   */
   ignores({ type }: Message): boolean {
     return this.refusal !== undefined && type === 'timeout-now';
   }

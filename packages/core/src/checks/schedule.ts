@@ -1,11 +1,14 @@
 /**
- * Decides when the leader begins a check by itself. The wall-clock time of the latest check is replicated, so neither a new leader nor a
- * restart postpones the next check.
+ * Decides when the leader begins a check by itself. The wall-clock time of the latest check is replicated, so neither a
+ * new leader nor a restart postpones the next check.
  */
 import type { CheckRecord } from '../members/check-record.js';
 
 export const CHECK_INTERVAL_MS = 3_600_000;
-/** Milliseconds for which a process runs before it begins the first check of a cluster version, so that the members can catch up. */
+/**
+ * Milliseconds for which a process runs before it begins the first check of a cluster version, so that the members can
+ * catch up.
+ */
 const SETTLE_MS = 60_000;
 /** A failed or incomplete check is repeated after this fraction of the interval, once all members are connected. */
 const RETRY_SHARE = 1 / 12;
@@ -28,10 +31,11 @@ export function isCheckDue(last: CheckRecord | undefined, situation: ScheduleInp
     last !== undefined && last.result !== 'equal' && last.members.some(({ id }) => !situation.isMember(id));
   if (wasReplaced && situation.areAllMembersReady()) return true;
   if (intervalMs === 0) return false;
-  // Check soon after an upgrade. Release 0.6.0 did not record which states are copies, so its members count as one witness until their
-  // hashes match.
-  if (last?.clusterVersion !== clusterVersion || last.witnesses === undefined)
+  // Check soon after an upgrade. Release 0.6.0 did not record which states are copies, so its members count as one
+  // witness until their hashes match.
+  if (last?.clusterVersion !== clusterVersion || last.witnesses === undefined) {
     return runningMs >= Math.min(intervalMs, SETTLE_MS);
+  }
   // A timestamp in the future, from a leader with a wrong clock, must not suspend the checks.
   const ageMs = Math.abs(dateMs - last.dateMs);
   return (

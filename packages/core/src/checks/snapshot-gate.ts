@@ -1,8 +1,9 @@
 /**
- * Delays sending a snapshot until the leader's state hash has been compared with the up-to-date members. Otherwise a corrupt leader could
- * overwrite one follower after another between two checks, and leave no intact state.
+ * Delays sending a snapshot until the leader's state hash has been compared with the up-to-date members. Otherwise a
+ * corrupt leader could overwrite one follower after another between two checks, and leave no intact state.
  *
- * The gate never blocks a quorum: it opens at once if the cluster cannot commit without the members that wait for a snapshot.
+ * The gate never blocks a quorum: it opens at once if the cluster cannot commit without the members that wait for a
+ * snapshot.
  */
 import { configMembers, type MemberId, majorityOf, type Raft } from '@quorate/raft';
 import { SINCE } from '@quorate/store/model/features';
@@ -10,13 +11,15 @@ import type { ReplicaOptions } from '../common/options.js';
 import type { Peers } from '../members/peers.js';
 import type { StateMachine } from '../state/state-machine.js';
 
-/** Election timeouts without a commit after which the other members no longer count as a majority. Their disks may hang. */
+/**
+ * Election timeouts without a commit after which the other members no longer count as a majority. Their disks may hang.
+ */
 const STALL_ELECTION_TIMEOUTS = 2;
 /** Election timeouts of silence after which a connected member no longer delays the snapshot of another. */
 const FROZEN_ELECTION_TIMEOUTS = 4;
 /**
- * Election timeouts of silence after which a member's snapshot needs a new check. With a lower value, a member on a bad link would be
- * forgotten before any hashing finishes.
+ * Election timeouts of silence after which a member's snapshot needs a new check. With a lower value, a member on a bad
+ * link would be forgotten before any hashing finishes.
  */
 const FORGET_ELECTION_TIMEOUTS = 20;
 
@@ -48,7 +51,10 @@ export class SnapshotGate {
     return this.#awaitingSnapshot.has(id);
   }
 
-  /** True if a check must not wait for the member: it has no current state to hash or is frozen, and a snapshot waits for the result. */
+  /**
+   * True if a check must not wait for the member: it has no current state to hash or is frozen, and a snapshot waits
+   * for the result.
+   */
   isSkippedByCheck(id: MemberId): boolean {
     const isFrozen = id !== this.#options.memberId && !this.#wasRecentlyHeard(id, FROZEN_ELECTION_TIMEOUTS);
     return (
@@ -69,21 +75,24 @@ export class SnapshotGate {
   tick(nowTick: number): void {
     const { raft } = this.#deps;
     this.#nowTick = nowTick;
-    if (raft.role !== 'leader' || raft.commit !== this.#commit || raft.commit === raft.lastIndex)
+    if (raft.role !== 'leader' || raft.commit !== this.#commit || raft.commit === raft.lastIndex) {
       this.#lastProgressTick = nowTick;
+    }
     this.#commit = raft.commit;
     if (this.#awaitingSnapshot.size === 0) return;
     const { progress, firstIndex } = raft.status();
     for (const id of this.#awaitingSnapshot.keys()) {
       const match = progress.find(({ member }) => member === id)?.match;
-      if (match === undefined || match + 1 >= firstIndex || !this.#wasRecentlyHeard(id, FORGET_ELECTION_TIMEOUTS))
+      if (match === undefined || match + 1 >= firstIndex || !this.#wasRecentlyHeard(id, FORGET_ELECTION_TIMEOUTS)) {
         this.#awaitingSnapshot.delete(id);
+      }
     }
   }
 
   /**
-   * Whether a check after `afterIndex` has ended without contradicting the leader's state. During a CORRUPT alarm, members that copied
-   * their state from the leader cannot confirm it, because the snapshot's receiver may hold the state that contradicted them.
+   * Whether a check after `afterIndex` has ended without contradicting the leader's state. During a CORRUPT alarm,
+   * members that copied their state from the leader cannot confirm it, because the snapshot's receiver may hold the
+   * state that contradicted them.
    */
   #hasLeaderPassedCheck(afterIndex: number): boolean {
     const { directory, isAlarmed } = this.#deps.state();

@@ -1,10 +1,12 @@
 /**
  * Hashes a member's whole replicated state at one log index, in slices.
  *
- * The hash is the CRC-32 of the store's snapshot bytes, which are canonical (packages/store/src/snapshot/snapshot.ts), continued over the
- * member list. CRC-32 detects every flipped bit, and misses one arbitrary difference in four billion.
+ * The hash is the CRC-32 of the store's snapshot bytes, which are canonical (packages/store/src/snapshot/snapshot.ts),
+ * continued over the member list. CRC-32 detects every flipped bit, and misses one arbitrary difference in four
+ * billion.
  *
- * All members of a cluster version must hash the same bytes. A release that changes them must do so only at a new cluster version.
+ * All members of a cluster version must hash the same bytes. A release that changes them must do so only at a new
+ * cluster version.
  */
 
 import type { Platform } from '@quorate/io';
@@ -23,7 +25,10 @@ export class StateHash {
   /** The result. It stays undefined if the work is aborted. */
   hash: number | undefined;
 
-  /** Freezes `state` in O(1). The store aborts the work if the frozen view holds too much memory, or if a snapshot replaces the store. */
+  /**
+   * Freezes `state` in O(1). The store aborts the work if the frozen view holds too much memory, or if a snapshot
+   * replaces the store.
+   */
   constructor(platform: Platform, state: StateMachine) {
     const view = state.store.freeze();
     this.index = state.appliedIndex;
@@ -44,7 +49,8 @@ export class StateHash {
     if (work === undefined) return;
     work.slice ??= this.#platform.allocate(sliceBytes);
     if (work.chunks.next(sliceBytes, work.slice) !== undefined) return;
-    // The stream ends with its own CRC-32, so a CRC-32 of all its bytes would be a constant. `checksum` leaves that field out.
+    // The stream ends with its own CRC-32, so a CRC-32 of all its bytes would be a constant. `checksum` leaves that
+    // field out.
     this.hash = this.#platform.crc32(this.#members, work.chunks.checksum);
     this.abort();
   }
@@ -56,8 +62,9 @@ export class StateHash {
 }
 
 /**
- * The configuration and the member list in a canonical form. MemberList.encode() would not do: the order of a record's fields depends on
- * how a member has learned them, and releases before 0.5.0 have dropped `firstVoters` from some members' snapshots.
+ * The configuration and the member list in a canonical form. MemberList.encode() would not do: the order of a record's
+ * fields depends on how a member has learned them, and releases before 0.5.0 have dropped `firstVoters` from some
+ * members' snapshots.
  */
 function membersOf({ config, directory }: StateMachine): unknown {
   const ids = configMembers(config).toSorted((a, b) => a - b);

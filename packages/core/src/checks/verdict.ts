@@ -1,4 +1,7 @@
-/** Decides what the members' hashes mean: the result, who differs, who is stopped for repair, and whether to raise the alarm. */
+/**
+ * Decides what the members' hashes mean: the result, who differs, who is stopped for repair, and whether to raise the
+ * alarm.
+ */
 import { type MemberId, majorityOf } from '@quorate/raft';
 import type { CheckedMember, CheckResult, CheckStatus } from '../members/check-record.js';
 import { countWitnesses, type StateHolder } from './witnesses.js';
@@ -25,7 +28,10 @@ export interface Verdict extends Pick<CheckStatus, 'differing' | 'members' | 're
   readonly witnesses: number;
   /** True if the hashes differ, and none has both a majority of the voters and enough independent witnesses. */
   readonly isUndecided: boolean;
-  /** True if the check clears the CORRUPT alarm: all hashes match, and not merely because a snapshot overwrote the divergent state. */
+  /**
+   * True if the check clears the CORRUPT alarm: all hashes match, and not merely because a snapshot overwrote the
+   * divergent state.
+   */
   readonly isResolved: boolean;
 }
 
@@ -38,13 +44,14 @@ export function compareHashes(witnesses: readonly Witness[], circumstances: Chec
   const count = (among: readonly Witness[], hash: number): number => among.filter((one) => one.hash === hash).length;
   const outweighs = (hash: number): boolean =>
     hashes.every((other) => other === hash || witnessCountOf(witnesses, hash) > witnessCountOf(witnesses, other));
-  // Require two matching hashes: a sole voter is a quorum by itself, but as likely to be wrong as a learner that contradicts it.
+  // Require two matching hashes: a sole voter is a quorum by itself, but as likely to be wrong as a learner that
+  // contradicts it.
   const majorityHash = hashes.find(
     (hash) => count(voters, hash) >= quorum && count(witnesses, hash) > 1 && outweighs(hash),
   );
   const isUndecided = majorityHash === undefined && new Set(hashes).size > 1;
-  // A member keeps its previous status unless a majority agrees on a hash. A member stopped for repair stays divergent, because it returns
-  // under a new id.
+  // A member keeps its previous status unless a majority agrees on a hash. A member stopped for repair stays divergent,
+  // because it returns under a new id.
   const differing = witnesses
     .filter(({ id, hash }) =>
       majorityHash === undefined || hash === undefined || id === previous?.stopped
@@ -86,8 +93,9 @@ export function compareHashes(witnesses: readonly Witness[], circumstances: Chec
 }
 
 /**
- * Counts the independent members (witnesses) that have `hash`. A state copied by snapshot counts as independent if every contradicting
- * state has matched it since the copy. A cluster that has grown from one member can thus still repair itself.
+ * Counts the independent members (witnesses) that have `hash`. A state copied by snapshot counts as independent if
+ * every contradicting state has matched it since the copy. A cluster that has grown from one member can thus still
+ * repair itself.
  */
 function witnessCountOf(witnesses: readonly Witness[], hash: number): number {
   const against = witnesses.filter((one) => one.hash !== undefined && one.hash !== hash);

@@ -1,6 +1,6 @@
 /**
- * Counts the independent states (witnesses) among members with the same hash. States copied from one source count once, because one fault
- * can corrupt them all.
+ * Counts the independent states (witnesses) among members with the same hash. States copied from one source count once,
+ * because one fault can corrupt them all.
  */
 import type { MemberId } from '@quorate/raft';
 import type { Origin } from '@quorate/transport/wire';
@@ -11,7 +11,10 @@ export interface StateHolder {
   readonly origin: Origin;
 }
 
-/** States copied by snapshot before `sinceIndex` count as independent. A state of unknown origin is a witness only if there is no other. */
+/**
+ * States copied by snapshot before `sinceIndex` count as independent. A state of unknown origin is a witness only if
+ * there is no other.
+ */
 export function countWitnesses(holders: readonly StateHolder[], sinceIndex = 0): number {
   let families: (readonly MemberId[])[] = [];
   for (const { id, origin } of holders) {

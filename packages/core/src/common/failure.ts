@@ -1,9 +1,12 @@
 /**
- * Expected errors are returned as values rather than thrown. Every request ends in a Result, and a failure says whether the request may
- * have been applied.
+ * Expected errors are returned as values rather than thrown. Every request ends in a Result, and a failure says whether
+ * the request may have been applied.
  */
 
-/** `rejected`: not applied, and may be tried again. `unknown`: may have been applied, or may yet be. `invalid`: the request itself is wrong. */
+/**
+ * `rejected`: not applied, and may be tried again. `unknown`: may have been applied, or may yet be. `invalid`: the
+ * request itself is wrong.
+ */
 export type FailureOutcome = 'rejected' | 'unknown' | 'invalid';
 
 export type FailureCode =
@@ -12,7 +15,10 @@ export type FailureCode =
   | 'not-leader'
   /** No response arrived, because the leader was lost or the request timed out. The request may have been applied. */
   | 'outcome-unknown'
-  /** The request timed out and had no effect. It was either a read, or a write or membership change that had not been proposed yet. */
+  /**
+   * The request timed out and had no effect. It was either a read, or a write or membership change that had not been
+   * proposed yet.
+   */
   | 'timeout'
   /** Too many requests are in progress: try again later. */
   | 'busy'
@@ -20,8 +26,8 @@ export type FailureCode =
   | 'stopped'
   | 'request-too-large'
   /**
-   * The write was applied, but its response cannot be delivered. The response is too large for the JavaScript heap, or too large for the
-   * leader to send to this member.
+   * The write was applied, but its response cannot be delivered. The response is too large for the JavaScript heap, or
+   * too large for the leader to send to this member.
    */
   | 'answer-too-large'
   | 'member-not-found'
@@ -41,7 +47,10 @@ export type FailureCode =
   /** The caller of a membership change lacks the role `root`. */
   | 'permission-denied'
   | 'invalid-argument'
-  /** The data directory cannot be used: it is locked, belongs to another member or cluster, is corrupt, or has an unknown format. */
+  /**
+   * The data directory cannot be used: it is locked, belongs to another member or cluster, is corrupt, or has an
+   * unknown format.
+   */
   | 'data-folder'
   /** A majority of the cluster has found that this member's state differs from theirs. */
   | 'corrupt'
@@ -72,7 +81,10 @@ export const outcomeUnknown: Failure = failure(
   'the leader was lost before it responded: the outcome is unknown',
 );
 
-/** The reason with which a member halts when a majority has another state. `detail` says how that was found, for the log. */
+/**
+ * The reason with which a member halts when a majority has another state. `detail` says how that was found, for the
+ * log.
+ */
 export function stateDiverged(detail: string): Failure {
   return failure('corrupt', 'rejected', `this member's state differs from that of the majority: ${detail}`);
 }
@@ -91,7 +103,10 @@ export function commandTooLarge(bytes: number, bytesMax: number): Failure {
   return failure('request-too-large', 'invalid', `a command has at most ${bytesMax} bytes, not ${bytes}`);
 }
 
-/** The refusal of a member that differs from the majority. Clients react to the code `no-leader` by trying another member. */
+/**
+ * The refusal of a member that differs from the majority. Clients react to the code `no-leader` by trying another
+ * member.
+ */
 export const quarantined: Failure = failure(
   'no-leader',
   'rejected',
@@ -99,14 +114,14 @@ export const quarantined: Failure = failure(
 );
 
 /**
- * The failure of a write that was accepted before this member was quarantined, and applied afterwards. Its response would come from corrupt
- * data.
+ * The failure of a write that was accepted before this member was quarantined, and applied afterwards. Its response
+ * would come from corrupt data.
  */
 export const appliedInQuarantine: Failure = { ...outcomeUnknown, message: quarantined.message };
 
 /**
- * Returns the failure of a linearizable read that was made only to catch up. A quarantined member's refusal does not count, because that
- * member catches up first.
+ * Returns the failure of a linearizable read that was made only to catch up. A quarantined member's refusal does not
+ * count, because that member catches up first.
  */
 export function failureToCatchUp(read: Result<undefined>): Failure | undefined {
   return read.ok || read === quarantined ? undefined : read;

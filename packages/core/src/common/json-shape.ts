@@ -2,7 +2,10 @@
 
 export type JsonCheck = (value: unknown) => boolean;
 
-/** A JSON schema: maps each field to a check or a nested shape. `[check]` marks an optional field. Unknown fields are allowed. */
+/**
+ * A JSON schema: maps each field to a check or a nested shape. `[check]` marks an optional field. Unknown fields are
+ * allowed.
+ */
 export type JsonShape<T> = {
   readonly [Field in keyof T]-?: JsonCheck | readonly [JsonCheck] | JsonShape<NonNullable<T[Field]>>;
 };

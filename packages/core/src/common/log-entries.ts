@@ -1,5 +1,6 @@
 /**
- * The seven kinds of normal log entry, and how to distinguish them. Raft's configuration entries have a type of their own.
+ * The seven kinds of normal log entry, and how to distinguish them. Raft's configuration entries have a type of their
+ * own.
  *
  *     kind           bytes            meaning                                               proposed in
  *     empty          none             a new leader's first entry                            packages/raft
@@ -25,14 +26,20 @@ const DATE_TAG = 0xd0;
 const CHECK_TAG = 0xd1;
 const CHECK_RESULT_TAG = 0xd2;
 const DATE_OFFSET = 2;
-/** Last byte of a check entry, which asks for each state's origin (members/origin.ts). Release 0.6.0 neither writes nor reads this byte. */
+/**
+ * Last byte of a check entry, which asks for each state's origin (members/origin.ts). Release 0.6.0 neither writes nor
+ * reads this byte.
+ */
 const WITH_ORIGINS = 1;
 const JSON_PREFIXES: Readonly<Record<'publication' | 'check-result', readonly number[]>> = {
   publication: [PUBLICATION_TAG],
   'check-result': [SINCE.memberChecks, CHECK_RESULT_TAG],
 };
 
-/** Classifies a normal entry. Bytes that match no other kind count as a command, which the store may still find malformed. */
+/**
+ * Classifies a normal entry. Bytes that match no other kind count as a command, which the store may still find
+ * malformed.
+ */
 export function entryKind(data: Uint8Array): EntryKind {
   if (data.length === 0) return 'empty';
   if (isPublication(data)) return 'publication';
@@ -50,7 +57,10 @@ export function containsCommand(data: Uint8Array): boolean {
   return entryKind(data) === 'command';
 }
 
-/** Returns the cluster version required to apply a normal entry. Address updates and a new leader's empty entry need only the initial one. */
+/**
+ * Returns the cluster version required to apply a normal entry. Address updates and a new leader's empty entry need
+ * only the initial one.
+ */
 export function requiredVersionOf(data: Uint8Array): number {
   const first = data[0] ?? INITIAL_CLUSTER_VERSION;
   return first === PUBLICATION_TAG ? INITIAL_CLUSTER_VERSION : first;

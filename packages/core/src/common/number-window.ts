@@ -1,10 +1,10 @@
 /**
- * A map for dense, increasing integer keys, such as log indexes and request ids. It is stored as a ring buffer with a slot for every number
- * from the lowest key to the highest.
+ * A map for dense, increasing integer keys, such as log indexes and request ids. It is stored as a ring buffer with a
+ * slot for every number from the lowest key to the highest.
  *
- * This class is used instead of a built-in Map, which can keep deleted values alive. V8 replaces a Map's hash table as the Map changes, and
- * each discarded table points to its replacement. One discarded table in the old generation therefore keeps all later tables and their
- * values alive until a full collection.
+ * This class is used instead of a built-in Map, which can keep deleted values alive. V8 replaces a Map's hash table as
+ * the Map changes, and each discarded table points to its replacement. One discarded table in the old generation
+ * therefore keeps all later tables and their values alive until a full collection.
  *
  * Measured with a Map at 20,000 puts/s, each young-generation collection copied about 3 MB of finished requests
  * (docs/internals/decisions/0011-garbage-collector.md).

@@ -18,8 +18,8 @@ export interface QuotaOptions {
   /** Limit of the store's memory in bytes. A negative value disables both this quota and the heap quota. */
   readonly quotaBytes: number;
   /**
-   * Ceiling in bytes for raising the quota automatically. The quota is raised if the store is already too large when this member starts or
-   * becomes the leader. Default: the quota is never raised.
+   * Ceiling in bytes for raising the quota automatically. The quota is raised if the store is already too large when
+   * this member starts or becomes the leader. Default: the quota is never raised.
    */
   readonly quotaGrownBytes?: number | undefined;
   /** Limit of the store's share of the JavaScript heap, in bytes. Default: none. */
@@ -38,20 +38,24 @@ export interface ReplicaOptions extends HistoryOptions, QuotaOptions {
   readonly name: string;
   /** host:port at which other members reach this one. */
   readonly peerAddress: string;
-  /** True if peers connect over TLS; this member then publishes an https peer URL. If undefined, the URL keeps its current scheme. */
+  /**
+   * True if peers connect over TLS; this member then publishes an https peer URL. If undefined, the URL keeps its
+   * current scheme.
+   */
   readonly isPeerSecure?: boolean | undefined;
   /** host:port of this member's HTTP interface; '' if it has none. */
   readonly clientAddress: string;
   /** URLs for clients; default: the URL of `clientAddress`. */
   readonly clientUrls?: readonly string[] | undefined;
   /**
-   * The random id of this member's data directory (its instance id). Set this option only if the member id was assigned before the first
-   * start, by a static member list or by `member add`.
+   * The random id of this member's data directory (its instance id). Set this option only if the member id was assigned
+   * before the first start, by a static member list or by `member add`.
    *
-   * Several data directories could claim such a preassigned member id. The cluster accepts only the first data directory that publishes its
-   * instance id.
+   * Several data directories could claim such a preassigned member id. The cluster accepts only the first data
+   * directory that publishes its instance id.
    *
-   * Setting this option has a second effect: the member does not replace its peer URLs in the member list with its own address.
+   * Setting this option has a second effect: the member does not replace its peer URLs in the member list with its own
+   * address.
    */
   readonly directoryOfGivenId?: string | undefined;
   /** Random id of this member's data directory. A restored member publishes it (members/directory-ids.ts). */

@@ -1,16 +1,17 @@
 /**
  * Decides when the leader compacts history, and at which revision.
  *
- * In `periodic` mode, a superseded revision stays readable for the retention period, plus at most 10%. In `revision` mode, the configured
- * number of recent revisions is kept. In both modes, revisions are kept while a watch needs them to catch up.
+ * In `periodic` mode, a superseded revision stays readable for the retention period, plus at most 10%. In `revision`
+ * mode, the configured number of recent revisions is kept. In both modes, revisions are kept while a watch needs them
+ * to catch up.
  *
- * A memory budget also limits the history in every mode, even in `off`. The history may grow to four times that budget (WATCH_BUDGET_FACTOR) to
- * keep revisions that a watch needs. Without this allowance, a burst of writes could cancel the watch of a client that pauses for a moment.
- * The allowance ends at half of the quota that live data leaves free, and when three quarters of the heap quota are in use, so that a
- * watch never stops writes.
+ * A memory budget also limits the history in every mode, even in `off`. The history may grow to four times that budget
+ * (WATCH_BUDGET_FACTOR) to keep revisions that a watch needs. Without this allowance, a burst of writes could cancel
+ * the watch of a client that pauses for a moment. The allowance ends at half of the quota that live data leaves free,
+ * and when three quarters of the heap quota are in use, so that a watch never stops writes.
  *
- * The leader finds the revision to compact at from samples. Each sample records which revision was current at a given time or history size.
- * Every member takes samples, in case it becomes the leader.
+ * The leader finds the revision to compact at from samples. Each sample records which revision was current at a given
+ * time or history size. Every member takes samples, in case it becomes the leader.
  */
 import { QUOTA_NEARLY_FULL } from '../common/limits.js';
 import type { HistoryOptions, QuotaOptions } from '../common/options.js';
@@ -61,7 +62,8 @@ export class CompactionPolicy {
   #timeSamples: TimeSample[] = [];
   #sizeSamples: SizeSample[] = [];
   /**
-   * The smallest size of the history since the memory budget last forced a compaction, in bytes. 0 while the history is within that budget.
+   * The smallest size of the history since the memory budget last forced a compaction, in bytes. 0 while the history is
+   * within that budget.
    */
   #forcedAtBytes = 0;
   /** Whether, at the last compaction, the history exceeded even the larger budget allowed for lagging watches. */
@@ -76,8 +78,8 @@ export class CompactionPolicy {
   }
 
   /**
-   * Returns how much the history can grow before `revision` may be compacted. A compaction forced by the memory budget uses samples, and
-   * may remove any revision.
+   * Returns how much the history can grow before `revision` may be compacted. A compaction forced by the memory budget
+   * uses samples, and may remove any revision.
    */
   headroomOf(view: HistoryView, revision: number): HistoryRoom {
     const { historyMode, historyRetentionRevisions, historyBytesMax } = this.#options;
@@ -88,7 +90,10 @@ export class CompactionPolicy {
     };
   }
 
-  /** Records the current revision along with the time and the history's size, if a sample is due. Every member must call this regularly. */
+  /**
+   * Records the current revision along with the time and the history's size, if a sample is due. Every member must call
+   * this regularly.
+   */
   sample(view: HistoryView, nowMs: number): void {
     const { historyMode, historyRetentionMs, historyBytesMax } = this.#options;
     const last = this.#timeSamples.at(-1);
@@ -96,8 +101,9 @@ export class CompactionPolicy {
     if (historyMode === 'periodic' && isDue && last?.revision !== view.revision) {
       this.#timeSamples.push({ atMs: nowMs, revision: view.revision });
     }
-    while (this.#timeSamples[1] !== undefined && this.#timeSamples[1].atMs <= nowMs - historyRetentionMs)
+    while (this.#timeSamples[1] !== undefined && this.#timeSamples[1].atMs <= nowMs - historyRetentionMs) {
       this.#timeSamples.shift();
+    }
     if (this.#sizeSamples.some((sample) => sample.revision <= view.compactRevision)) {
       this.#sizeSamples = this.#sizeSamples.filter((sample) => sample.revision > view.compactRevision);
     }
@@ -108,8 +114,8 @@ export class CompactionPolicy {
   }
 
   /**
-   * Returns the revision to compact at, or undefined if no compaction is due. A negative `quotaBytes` means no quota. With `isUrgent`, all
-   * history is due once the last compaction has been swept.
+   * Returns the revision to compact at, or undefined if no compaction is due. A negative `quotaBytes` means no quota.
+   * With `isUrgent`, all history is due once the last compaction has been swept.
    */
   revisionToCompact(
     view: HistoryView,
@@ -124,7 +130,8 @@ export class CompactionPolicy {
     if (target <= view.compactRevision) return undefined;
     const { revision: needed = target, pausedRevision: paused = target } = needs();
     const spared = Math.min(target, needed, forced === undefined ? target : paused);
-    // Spare an advancing watch once more even above the history's limit, because the watch may just have passed a large deletion.
+    // Spare an advancing watch once more even above the history's limit, because the watch may just have passed a large
+    // deletion.
     const maySpare = !isBeyond || (spared > view.compactRevision && !this.#wasBeyondAllowance);
     const revision = maySpare ? spared : target;
     if (revision <= view.compactRevision) return undefined;
@@ -150,19 +157,23 @@ export class CompactionPolicy {
     }
     if (historyMode === 'off') return 0;
     const revision = view.revision - historyRetentionRevisions;
-    // Wait until enough old revisions have accumulated, because each compaction visits all keys, however little it removes.
+    // Wait until enough old revisions have accumulated, because each compaction visits all keys, however little it
+    // removes.
     return revision - view.compactRevision >= Math.max(1, historyRetentionRevisions / TIME_SAMPLES) ? revision : 0;
   }
 
-  /** If the history exceeds its memory budget, returns the compaction revision that shrinks it to about half the budget. */
+  /**
+   * If the history exceeds its memory budget, returns the compaction revision that shrinks it to about half the budget.
+   */
   #revisionForBudget(view: HistoryView, isBeyondAllowance: boolean): number | undefined {
     const { historyBytesMax } = this.#options;
     if (view.historyBytes <= historyBytesMax) {
       this.#forcedAtBytes = 0;
       return undefined;
     }
-    // The history stays over its budget for a while after a compaction, because the memory is freed gradually. A second compaction during
-    // that time would remove too much. So force another one only after the history has grown again, which a full store cannot wait for.
+    // The history stays over its budget for a while after a compaction, because the memory is freed gradually. A second
+    // compaction during that time would remove too much. So force another one only after the history has grown again,
+    // which a full store cannot wait for.
     this.#forcedAtBytes = Math.min(this.#forcedAtBytes, view.historyBytes);
     const hasGrown = view.historyBytes >= this.#forcedAtBytes + historyBytesMax / SIZE_SAMPLES;
     if (!hasGrown && !(isBeyondAllowance && view.isSwept)) return undefined;

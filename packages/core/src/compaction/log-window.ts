@@ -1,6 +1,6 @@
 /**
- * Decides how much of the log stays in memory: a window of recent bytes, for followers that lag a little. The log on disk stays until
- * a snapshot replaces it.
+ * Decides how much of the log stays in memory: a window of recent bytes, for followers that lag a little. The log on
+ * disk stays until a snapshot replaces it.
  */
 import type { Entry } from '@quorate/raft';
 import type { Raft } from '@quorate/raft/internal';
@@ -8,7 +8,8 @@ import { LOG_MEMORY_BYTES, LOG_MEMORY_BYTES_MAX, LOG_MEMORY_STEP_BYTES } from '.
 
 export class LogWindow {
   /**
-   * The last log index of each full block, oldest first. A block is a run of consecutive log entries that add up to `#blockBytesMax` bytes.
+   * The last log index of each full block, oldest first. A block is a run of consecutive log entries that add up to
+   * `#blockBytesMax` bytes.
    */
   readonly #blockEndIndexes: number[] = [];
   #blockBytes = 0;
@@ -51,8 +52,8 @@ export class LogWindow {
   }
 
   /**
-   * Returns the last log index that can be dropped from memory, or 0 if none can. Lagging followers still need the entries after
-   * index `neededFrom`. Those entries are kept, up to a memory limit (LOG_MEMORY_BYTES_MAX).
+   * Returns the last log index that can be dropped from memory, or 0 if none can. Lagging followers still need the
+   * entries after index `neededFrom`. Those entries are kept, up to a memory limit (LOG_MEMORY_BYTES_MAX).
    */
   compactTo(neededFrom: number): number {
     const stepsKept = LOG_MEMORY_BYTES / LOG_MEMORY_STEP_BYTES;

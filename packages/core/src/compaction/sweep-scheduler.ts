@@ -1,12 +1,12 @@
 /**
  * Decides when a member sweeps its store (frees compacted versions), and how much memory the store's readers may hold.
  *
- * Writes raise the store's backlog of sweep work (packages/store/src/history/debt.ts), and each turn works off a slice. Each tick adds a
- * slice, so that an idle member finishes too. A store that is nearly full is swept in every turn, because its garbage counts towards the
- * quota.
+ * Writes raise the store's backlog of sweep work (packages/store/src/history/debt.ts), and each turn works off a slice.
+ * Each tick adds a slice, so that an idle member finishes too. A store that is nearly full is swept in every turn,
+ * because its garbage counts towards the quota.
  *
- * Nearly full means above three quarters of the quota. Below that, rewriting about a sixteenth of the store pays for one pass over all
- * keys.
+ * Nearly full means above three quarters of the quota. Below that, rewriting about a sixteenth of the store pays for
+ * one pass over all keys.
  */
 
 import type { Store } from '@quorate/store';
@@ -15,7 +15,10 @@ import { QUOTA_NEARLY_FULL, SWEEP_KEYS_PER_TICK } from '../common/limits.js';
 import type { QuotaOptions } from '../common/options.js';
 import type { WorkMeter } from '../state/work-meter.js';
 
-/** Maximum bytes of old versions that readers may pin beyond the quota. If the quota is smaller, its size is the maximum. */
+/**
+ * Maximum bytes of old versions that readers may pin beyond the quota. If the quota is smaller, its size is the
+ * maximum.
+ */
 const READERS_BYTES_MAX: number = 256 * 1024 * 1024;
 /** Heap that readers may hold beyond the heap quota, as a fraction of that quota. */
 const READERS_HEAP_SHARE = 0.5;
@@ -65,7 +68,10 @@ export class SweepScheduler {
     );
   }
 
-  /** Readers may hold what the quota leaves free, and an allowance beyond it. Without a quota, they may hold one copy of the store. */
+  /**
+   * Readers may hold what the quota leaves free, and an allowance beyond it. Without a quota, they may hold one copy of
+   * the store.
+   */
   readonly #readerLimits = (): ReaderLimits => {
     const { bytes, heapBytes } = this.#deps.store();
     const quotaBytes = this.#deps.quotaBytes();

@@ -1,4 +1,6 @@
-/** The result of the latest comparison of the members' states, which the member list keeps. checks/ has the protocol. */
+/**
+ * The result of the latest comparison of the members' states, which the member list keeps. checks/ has the protocol.
+ */
 import type { ConfigState, MemberId } from '@quorate/raft';
 import { hasShape, isInteger, isText, type JsonCheck, type JsonShape, parseWithShape } from '../common/json-shape.js';
 import { encodeJsonEntry, entryKind, jsonOfEntry } from '../common/log-entries.js';
@@ -30,8 +32,9 @@ export interface CheckStatus {
   readonly equalDateMs?: number | undefined;
   readonly members: readonly CheckedMember[];
   /**
-   * Number of independent witnesses for the hash that has the most. Members whose states are copies of one source, or of an unknown one,
-   * are one witness together. Absent if the leader was too old to count them, or had nobody to compare with.
+   * Number of independent witnesses for the hash that has the most. Members whose states are copies of one source, or
+   * of an unknown one, are one witness together. Absent if the leader was too old to count them, or had nobody to
+   * compare with.
    */
   readonly witnesses?: number | undefined;
   /** Ids of the present members that a majority has found to differ. These members refuse reads and writes. */
@@ -71,8 +74,8 @@ export function decodeCheckResult(data: Uint8Array): CheckRecord | undefined {
 }
 
 /**
- * Removes former members from the list of divergent members. If only divergent voters remain, as after `--force-new-cluster` on one of
- * them, their state has become the cluster's, and the list is cleared.
+ * Removes former members from the list of divergent members. If only divergent voters remain, as after
+ * `--force-new-cluster` on one of them, their state has become the cluster's, and the list is cleared.
  */
 export function restrictToConfig(
   record: CheckRecord,

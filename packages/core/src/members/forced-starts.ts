@@ -1,6 +1,6 @@
 /**
- * A cluster remembers each `--force-new-cluster`. The forced member cannot know which writes the others have committed without it, so
- * its history from the last commit until the force may not be the one that clients saw.
+ * A cluster remembers each `--force-new-cluster`. The forced member cannot know which writes the others have committed
+ * without it, so its history from the last commit until the force may not be the one that clients saw.
  */
 import { SINCE } from '@quorate/store/model/features';
 import { hasShape, isInteger, type JsonShape } from '../common/json-shape.js';
@@ -35,8 +35,8 @@ export function isForcedStart(value: unknown): boolean {
 }
 
 /**
- * Records the `--force-new-cluster` behind the removal at `index`. All removals of one forced start carry the same record, which is kept
- * once.
+ * Records the `--force-new-cluster` behind the removal at `index`. All removals of one forced start carry the same
+ * record, which is kept once.
  */
 export function withForcedStart(
   forces: readonly ForcedStartRecord[],
@@ -48,8 +48,8 @@ export function withForcedStart(
 }
 
 /**
- * Returns the records to store in a snapshot. All members must write the same bytes, so a record from an older cluster version is left out,
- * and lasts only while its log entry is replayed.
+ * Returns the records to store in a snapshot. All members must write the same bytes, so a record from an older cluster
+ * version is left out, and lasts only while its log entry is replayed.
  */
 export function storedForcedStarts(forces: readonly ForcedStartRecord[]): readonly ForcedStartRecord[] | undefined {
   const stored = forces.filter(({ clusterVersion }) => clusterVersion >= SINCE.forceRecords);

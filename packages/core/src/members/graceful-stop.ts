@@ -5,10 +5,12 @@
  *       |                                                                                            ^
  *       +---------------------------(no other voter can take over)-----------------------------------+
  *
- * A voter that stalls during the handover still forwards requests to the former leader. If that member had left, the voter could not learn
- * that they had no effect. So the former leader stays until each connected voter has shown it a later term.
+ * A voter that stalls during the handover still forwards requests to the former leader. If that member had left, the
+ * voter could not learn that they had no effect. So the former leader stays until each connected voter has shown it a
+ * later term.
  *
- * A stopping member refuses leadership. Otherwise members that stop at the same time would keep passing leadership to each other.
+ * A stopping member refuses leadership. Otherwise members that stop at the same time would keep passing leadership to
+ * each other.
  */
 import { type MemberId, type Message, NO_MEMBER, type Raft } from '@quorate/raft';
 
@@ -58,7 +60,10 @@ export class GracefulStop {
     this.tick(nowTick);
   }
 
-  /** Continues the leadership transfer of a stopping member. Call this at each tick, and whenever the member may have lost leadership. */
+  /**
+   * Continues the leadership transfer of a stopping member. Call this at each tick, and whenever the member may have
+   * lost leadership.
+   */
   tick(nowTick: number): void {
     const { raft } = this.#deps;
     if (raft.role !== 'leader') {
@@ -76,10 +81,14 @@ export class GracefulStop {
     this.#hasNoSuccessor = !this.#handOver() && !isNew;
   }
 
-  /** Call this with each message for Raft. Pre-votes and their grants are skipped, because they carry a term that has not begun. */
+  /**
+   * Call this with each message for Raft. Pre-votes and their grants are skipped, because they carry a term that has
+   * not begun.
+   */
   received(message: Message): void {
-    if (!this.#begun || message.type === 'pre-vote' || (message.type === 'pre-vote-response' && message.granted))
+    if (!this.#begun || message.type === 'pre-vote' || (message.type === 'pre-vote-response' && message.granted)) {
       return;
+    }
     this.#terms.set(message.from, Math.max(message.term, this.#terms.get(message.from) ?? 0));
   }
 
@@ -90,8 +99,8 @@ export class GracefulStop {
   }
 
   /**
-   * True if this member may stop now. A former leader waits one more heartbeat interval after all voters know of the new term, so that the
-   * last forwarded requests get a clear refusal instead of a broken connection.
+   * True if this member may stop now. A former leader waits one more heartbeat interval after all voters know of the
+   * new term, so that the last forwarded requests get a clear refusal instead of a broken connection.
    */
   mayStop(nowTick: number): boolean {
     this.tick(nowTick);
@@ -106,20 +115,22 @@ export class GracefulStop {
   }
 
   /**
-   * Polls the voters until each has seen a later term. Followers send each other nothing, so this member sends a pre-vote for its old term,
-   * which every release rejects with its current term.
+   * Polls the voters until each has seen a later term. Followers send each other nothing, so this member sends a
+   * pre-vote for its old term, which every release rejects with its current term.
    */
   #awaitVoters(nowTick: number): void {
     const [deps, term] = [this.#deps, this.#ledTerm];
-    // The wait may outlast an election timeout, and a campaign of this member would depose a successor that is still syncing its vote.
+    // The wait may outlast an election timeout, and a campaign of this member would depose a successor that is still
+    // syncing its vote.
     deps.raft.core.campaignDelayTicks = Number.POSITIVE_INFINITY;
     const unaware = this.#others().filter((id) => (this.#terms.get(id) ?? 0) <= term && !deps.isUnreachable(id));
     if (unaware.length === 0) return;
     this.#ledUntilTick = nowTick;
     if (nowTick < this.#askedTermsTick + deps.heartbeatTicks / 2) return;
     this.#askedTermsTick = nowTick;
-    for (const to of unaware)
+    for (const to of unaware) {
       deps.send({ type: 'pre-vote', from: deps.memberId, to, term, lastIndex: 0, lastTerm: 0, transfer: false });
+    }
   }
 
   /** Asks the best successor to take over leadership. Returns false if no voter is left to ask. */

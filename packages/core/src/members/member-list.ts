@@ -1,10 +1,12 @@
 /**
- * The member list: the members' names and addresses, and the ids of all removed members. It is part of the replicated state.
+ * The member list: the members' names and addresses, and the ids of all removed members. It is part of the replicated
+ * state.
  *
- * A configuration change adds a member's record, and `publish` entries update the addresses. A departing member must stay reachable during
- * joint consensus, so its record is deleted only after the joint configuration ends.
+ * A configuration change adds a member's record, and `publish` entries update the addresses. A departing member must
+ * stay reachable during joint consensus, so its record is deleted only after the joint configuration ends.
  *
- * Removed ids are kept forever, so that a removed member is refused if it restarts from its old data directory [B12] [B35].
+ * Removed ids are kept forever, so that a removed member is refused if it restarts from its old data directory [B12]
+ * [B35].
  */
 import { type ConfigChange, type ConfigState, configMembers, type MemberId } from '@quorate/raft';
 import { SINCE } from '@quorate/store/model/features';
@@ -39,11 +41,14 @@ import {
   withBackupDirectory,
 } from './timeline.js';
 
-/** Maximum length of a member name. The name must fit in a 64 KiB file as JSON, which takes up to six bytes per character. */
+/**
+ * Maximum length of a member name. The name must fit in a 64 KiB file as JSON, which takes up to six bytes per
+ * character.
+ */
 export const NAME_CHARS_MAX = 10_000;
 /**
- * Size in bytes at which the encoded member list is full: the leader then accepts no more members or peer URLs. The limit keeps the list
- * well within the 16 MiB that snapshots and membership queries allow for it.
+ * Size in bytes at which the encoded member list is full: the leader then accepts no more members or peer URLs. The
+ * limit keeps the list well within the 16 MiB that snapshots and membership queries allow for it.
  */
 export const MEMBER_LIST_FULL_BYTES: number = 1024 * 1024;
 
@@ -55,8 +60,8 @@ export interface ListedMember {
   /** host:port of the HTTP interface; '' until the member has published it. */
   readonly clientAddress: string;
   /**
-   * Random id of the member's data directory. It is initially empty for a member that was added by a static member list or by `member add`.
-   * Such a member publishes the id itself later.
+   * Random id of the member's data directory. It is initially empty for a member that was added by a static member list
+   * or by `member add`. Such a member publishes the id itself later.
    */
   readonly instance: string;
   readonly promoteWhenCaughtUp: boolean;
@@ -66,13 +71,15 @@ export interface ListedMember {
   readonly clientUrls: readonly string[];
 }
 
-/** A member as stored in the log or a snapshot. The URLs are optional, because earlier releases stored only addresses. */
+/**
+ * A member as stored in the log or a snapshot. The URLs are optional, because earlier releases stored only addresses.
+ */
 export type RecordedMember = Omit<ListedMember, 'peerUrls' | 'clientUrls'> &
   Partial<Pick<ListedMember, 'peerUrls' | 'clientUrls'>>;
 
 /**
- * A voter at the time of a log's first leader. `mark` is the short id of its data directory, and is absent if that leader had not met the
- * voter.
+ * A voter at the time of a log's first leader. `mark` is the short id of its data directory, and is absent if that
+ * leader had not met the voter.
  */
 export interface FirstVoter {
   readonly id: MemberId;
@@ -86,7 +93,10 @@ export function directoryIdOf(instance: string = ''): number | undefined {
   return instance === '' ? undefined : Number.parseInt(instance.slice(-DIRECTORY_ID_DIGITS), 16) >>> 0;
 }
 
-/** An update to a member's name and addresses, sent by that member or (for peer URLs) by an operator. Absent fields stay unchanged. */
+/**
+ * An update to a member's name and addresses, sent by that member or (for peer URLs) by an operator. Absent fields stay
+ * unchanged.
+ */
 export interface Publication {
   readonly id: MemberId;
   readonly name?: string;
@@ -96,9 +106,13 @@ export interface Publication {
   readonly clientUrls?: readonly string[];
   /** Instance id of the sender's data directory. Set only if the member id was preassigned. */
   readonly instance?: string;
-  /** Set only in a leader's first entry (directory-ids.ts). That entry has the id 0, so releases before 0.5.0 ignore it. */
+  /**
+   * Set only in a leader's first entry (directory-ids.ts). That entry has the id 0, so releases before 0.5.0 ignore it.
+   */
   readonly firstVoters?: readonly FirstVoter[];
-  /** Set only in the entry that begins a timeline (timeline.ts). That entry has the id 0, and needs cluster version 6. */
+  /**
+   * Set only in the entry that begins a timeline (timeline.ts). That entry has the id 0, and needs cluster version 6.
+   */
   readonly timeline?: Timeline;
   /** A directory that backups were uploaded to. Set only in an entry with the id 0, from cluster version 7 on. */
   readonly place?: BackupDirectory;
@@ -154,7 +168,10 @@ interface MemberListRecord {
   readonly origin?: OriginStamp | undefined;
 }
 
-/** The `context` of a configuration change made by `--force-new-cluster` (force-new-cluster.ts) at cluster versions below SINCE.barredMembers. */
+/**
+ * The `context` of a configuration change made by `--force-new-cluster` (force-new-cluster.ts) at cluster versions
+ * below SINCE.barredMembers.
+ */
 export const FORCED_REMOVAL_CONTEXT: Uint8Array = encodeMembers([]);
 
 export interface Removal {
@@ -252,7 +269,10 @@ export class MemberList {
     return this.#barred.has(id);
   }
 
-  /** True if `--force-new-cluster` has removed the other members (force-new-cluster.ts). They may still be running with the same cluster id. */
+  /**
+   * True if `--force-new-cluster` has removed the other members (force-new-cluster.ts). They may still be running with
+   * the same cluster id.
+   */
   get wasForced(): boolean {
     return this.#wasForced;
   }
@@ -277,8 +297,8 @@ export class MemberList {
   }
 
   /**
-   * Whether the latest check found no majority for this member's hash, and a different hash at a current member. Removed members do not
-   * count, because a member that was forced to continue alone is never checked again.
+   * Whether the latest check found no majority for this member's hash, and a different hash at a current member.
+   * Removed members do not count, because a member that was forced to continue alone is never checked again.
    */
   isContradicted(id: MemberId): boolean {
     const members = this.check?.members ?? [];
@@ -299,7 +319,9 @@ export class MemberList {
     return this.#timeline === undefined ? this.#branch : { id: this.#timeline.id, index };
   }
 
-  /** Applies the configuration change at `index`, which has just taken effect. `config` is the resulting configuration. */
+  /**
+   * Applies the configuration change at `index`, which has just taken effect. `config` is the resulting configuration.
+   */
   applyConfigChange(change: ConfigChange, config: ConfigState, index = 1): void {
     this.#clearCaches();
     const added = change.context.length === 0 ? undefined : decodeMembers(change.context);
@@ -308,8 +330,9 @@ export class MemberList {
       severed: isFlag,
       forcing: [isForcedStart],
     });
-    if (removal?.forcing !== undefined)
+    if (removal?.forcing !== undefined) {
       this.#forcedStarts = withForcedStart(this.#forcedStarts, removal.forcing, index);
+    }
     if (added?.length === 0 || removal?.severed === true) {
       this.#wasForced = true;
       this.#branch = this.branchAt(index - 1);
@@ -337,10 +360,11 @@ export class MemberList {
   }
 
   /**
-   * Updates a member's name and addresses, unless the member has been removed. Ignores peer URLs that another member now uses.
+   * Updates a member's name and addresses, unless the member has been removed. Ignores peer URLs that another member
+   * now uses.
    *
-   * An update may carry the id of the member's data directory (`instance`). The first such update binds the member id to that data
-   * directory.
+   * An update may carry the id of the member's data directory (`instance`). The first such update binds the member id
+   * to that data directory.
    */
   applyPublication(publication: Publication): void {
     if (publication.timeline !== undefined) {
@@ -360,8 +384,9 @@ export class MemberList {
     const member = this.#members.get(publication.id);
     if (member === undefined) return;
     // Ignore the update if this member id is already bound to a different data directory.
-    if (publication.instance !== undefined && member.instance !== '' && publication.instance !== member.instance)
+    if (publication.instance !== undefined && member.instance !== '' && publication.instance !== member.instance) {
       return;
+    }
     const { peerAddress, clientAddress, ...rest } = publication;
     const peerUrls = rest.peerUrls ?? (peerAddress === undefined ? member.peerUrls : urlsOf(peerAddress));
     const clientUrls = rest.clientUrls ?? (clientAddress === undefined ? member.clientUrls : urlsOf(clientAddress));
@@ -422,7 +447,10 @@ export class MemberList {
     return MemberList.of(members, this.branchAt(index), this.#backupDirectories);
   }
 
-  /** The member list of a new cluster. A restored cluster inherits its branch point and its backup directories from the backup. */
+  /**
+   * The member list of a new cluster. A restored cluster inherits its branch point and its backup directories from the
+   * backup.
+   */
   static of(members: readonly RecordedMember[], branch?: Branch, places?: readonly BackupDirectory[]): MemberList {
     return MemberList.#of({ members, removed: [], branch, places });
   }

@@ -1,9 +1,9 @@
 /**
  * Validates membership requests on the leader, and turns them into configuration changes.
  *
- * The operator chooses a member's name, and the cluster assigns its id once. An instance id identifies a data directory, so a known name
- * with a new instance id is a member that lost its data. That member must not vote as if it still had its log [B35] [B66], so one
- * configuration change removes its old id and adds a new one.
+ * The operator chooses a member's name, and the cluster assigns its id once. An instance id identifies a data
+ * directory, so a known name with a new instance id is a member that lost its data. That member must not vote as if it
+ * still had its log [B35] [B66], so one configuration change removes its old id and adds a new one.
  */
 
 import { type ConfigChange, type ConfigState, isLearner, isVoter, type MemberId, majorityOf } from '@quorate/raft';
@@ -47,13 +47,17 @@ export interface ClusterView {
   isActive(id: MemberId): boolean;
   /** True if the connection to the member broke, and the member has acknowledged nothing since. */
   isUnreachable(id: MemberId): boolean;
-  /** True for the leader itself, and for a still connected member that has acknowledged it since the request arrived. */
+  /**
+   * True for the leader itself, and for a still connected member that has acknowledged it since the request arrived.
+   */
   isUp(id: MemberId): boolean;
   /** True for the leader itself, and for an active member that has been connected for STABLE_MS. */
   isStable(id: MemberId): boolean;
 }
 
-/** With `isStrict`, a change of voters requires that a quorum has been connected for this many milliseconds, as in etcd. */
+/**
+ * With `isStrict`, a change of voters requires that a quorum has been connected for this many milliseconds, as in etcd.
+ */
 export const STABLE_MS = 5_000;
 
 export type AddPlan =
@@ -67,8 +71,8 @@ export type AddPlan =
   | RefusedPlan;
 
 /**
- * A refused request. `transient` is set if members may yet respond: `new-leader` if a new leader has not heard from them, and `silence` if
- * they have acknowledged nothing since the request arrived.
+ * A refused request. `transient` is set if members may yet respond: `new-leader` if a new leader has not heard from
+ * them, and `silence` if they have acknowledged nothing since the request arrived.
  */
 interface RefusedPlan {
   readonly kind: 'refused';
@@ -123,9 +127,9 @@ function rejoinRefusal(name: string): Failure {
 }
 
 /**
- * Plans adding a member by its peer URLs, under etcd's rules. In etcd a voter counts towards the quorum as soon as it is added, so the
- * running voters must form the new quorum without it. The exception is the second member of a cluster. Here the member joins as a learner
- * and is promoted when it has caught up, so writes never wait for its first start.
+ * Plans adding a member by its peer URLs, under etcd's rules. In etcd a voter counts towards the quorum as soon as it
+ * is added, so the running voters must form the new quorum without it. The exception is the second member of a cluster.
+ * Here the member joins as a learner and is promoted when it has caught up, so writes never wait for its first start.
  */
 export function planAddByUrls(
   view: ClusterView,
@@ -140,8 +144,9 @@ export function planAddByUrls(
   // Report an unhealthy cluster before a duplicate URL, as etcd does.
   if (unsafe !== undefined && request.isStrict === true) return unsafe;
   const conflicting = view.directory.byPeerUrls(peerUrls);
-  if (conflicting !== undefined)
+  if (conflicting !== undefined) {
     return refused('member-exists', `${peerUrls.join(',')}: member ${memberIdText(conflicting.id)} is there`);
+  }
   if (unsafe !== undefined) return unsafe;
   const learners = view.config.learners.filter((id) => view.directory.get(id)?.promoteWhenCaughtUp !== true).length;
   if (request.isLearner && learners >= learnersMax) {
@@ -201,8 +206,9 @@ export function planUpdate(view: ClusterView, id: MemberId, urls: readonly strin
   if (member === undefined) return refused('member-not-found', `no member has the id ${memberIdText(id)}`);
   if (JSON.stringify(peerUrls).length > JSON.stringify(member.peerUrls).length && isFull(view)) return MEMBER_LIST_FULL;
   const conflicting = view.directory.byPeerUrls(peerUrls, id);
-  if (conflicting !== undefined)
+  if (conflicting !== undefined) {
     return refused('member-exists', `${peerUrls.join(',')}: member ${memberIdText(conflicting.id)} is there`);
+  }
   return { kind: 'update', publication: { id, peerAddress, peerUrls } };
 }
 
@@ -236,12 +242,14 @@ export function planPromote(
   /** If true, promoting a voter is an error instead of a no-op. */
   learnerOnly = false,
 ): ChangePlan {
-  if (view.directory.get(id) === undefined)
+  if (view.directory.get(id) === undefined) {
     return refused('member-not-found', `no member has the id ${memberIdText(id)}`);
+  }
   if (isVoter(view.config, id) && !learnerOnly) return { kind: 'done' };
   const isToVote = learnerOnly && currentAndFutureVoters(view).includes(id);
-  if (isToVote || !isLearner(view.config, id))
+  if (isToVote || !isLearner(view.config, id)) {
     return refused('not-a-learner', `member ${memberIdText(id)} is not a learner`);
+  }
   if (progress === undefined || !view.isActive(id) || view.isUnreachable(id) || !isCaughtUp(progress)) {
     return {
       ...refused('member-not-caught-up', `member ${memberIdText(id)} has not caught up with the leader's log`),
@@ -256,10 +264,13 @@ function isCaughtUp(progress: { readonly match: number; readonly lastIndex: numb
   return progress.match >= progress.lastIndex * 0.9;
 }
 
-/** Plans a member's removal. `isStrict` selects etcd's checks and errors. `context` is the result of removalContext(). */
+/**
+ * Plans a member's removal. `isStrict` selects etcd's checks and errors. `context` is the result of removalContext().
+ */
 export function planRemove(view: ClusterView, id: MemberId, isStrict = false, context?: Uint8Array): ChangePlan {
-  if (view.directory.get(id) === undefined)
+  if (view.directory.get(id) === undefined) {
     return refused('member-not-found', `no member has the id ${memberIdText(id)}`);
+  }
   if (isVoter(view.config, id)) {
     const unsafe = isStrict ? checkRemoval(view, id) : checkQuorum(view, id);
     if (unsafe !== undefined) return unsafe;
@@ -268,7 +279,10 @@ export function planRemove(view: ClusterView, id: MemberId, isStrict = false, co
   return { kind: 'change', change: singleChange('remove', id, context), event: 'member-removed' };
 }
 
-/** Refuses to remove a voter unless a majority of the remaining voters is up, because the cluster could then commit nothing [M3]. */
+/**
+ * Refuses to remove a voter unless a majority of the remaining voters is up, because the cluster could then commit
+ * nothing [M3].
+ */
 function checkQuorum(view: ClusterView, removed: MemberId): RefusedPlan | undefined {
   const voters = view.config.voters.filter((id) => id !== removed);
   if (voters.length === 0) return refused('configuration-refused', 'the last voter cannot be removed');

@@ -1,9 +1,10 @@
 /**
- * The origin of a member's state: the members whose memory the state has passed through. A copy repeats its source's damage, so a check
- * must not count the two as separate witnesses (checks/witnesses.ts).
+ * The origin of a member's state: the members whose memory the state has passed through. A copy repeats its source's
+ * damage, so a check must not count the two as separate witnesses (checks/witnesses.ts).
  *
- * The origin is not replicated. A member stamps its origin and its id on every snapshot that it takes or sends, and a member that loads
- * another member's stamp knows that it holds a copy. A received file is stored as it is, so no crash can separate a state from its origin.
+ * The origin is not replicated. A member stamps its origin and its id on every snapshot that it takes or sends, and a
+ * member that loads another member's stamp knows that it holds a copy. A received file is stored as it is, so no crash
+ * can separate a state from its origin.
  */
 import type { MemberId } from '@quorate/raft';
 import type { Origin } from '@quorate/transport/wire';
@@ -35,8 +36,8 @@ export function unknownOrigin(copiedIndex: number): Origin {
 }
 
 /**
- * Returns the origin of a snapshot at `index` that `self` loads, from its own disk or from `sender`. A restored snapshot has no stamp, and
- * neither has one of release 0.6.0.
+ * Returns the origin of a snapshot at `index` that `self` loads, from its own disk or from `sender`. A restored
+ * snapshot has no stamp, and neither has one of release 0.6.0.
  */
 export function originOfLoaded(stamp: unknown, index: number, self: MemberId, sender: MemberId): Origin {
   const { holder, sources, copiedIndex, agreedIndex } = hasShape(stamp, STAMP)
@@ -48,8 +49,8 @@ export function originOfLoaded(stamp: unknown, index: number, self: MemberId, se
 }
 
 /**
- * Returns the origin after a check. A copied state counts as independent once a later check finds all hashes equal, with two independent
- * witnesses. Equality among the copies of one source proves nothing.
+ * Returns the origin after a check. A copied state counts as independent once a later check finds all hashes equal,
+ * with two independent witnesses. Equality among the copies of one source proves nothing.
  */
 export function originAfter(origin: Origin, { result, index, witnesses = 0 }: CheckRecord): Origin {
   const isConfirmed = result === 'equal' && witnesses > 1 && index > origin.copiedIndex;

@@ -1,6 +1,6 @@
 /**
- * The response to a membership query (transport/src/tcp/query.ts), sent by a running or bootstrapping member. Encoded as JSON so that later releases can
- * add fields.
+ * The response to a membership query (transport/src/tcp/query.ts), sent by a running or bootstrapping member. Encoded
+ * as JSON so that later releases can add fields.
  *
  * Release 0.2.0 reads a view of at most 64 KiB.
  */
@@ -13,18 +13,21 @@ export interface KnownMember {
   readonly name: string;
   readonly peerUrls: readonly string[];
   /**
-   * True if the listed member is known to have run at least once. Any of these counts as proof: the member published its addresses, made a
-   * connection, or received a vote from the responding member.
+   * True if the listed member is known to have run at least once. Any of these counts as proof: the member published
+   * its addresses, made a connection, or received a vote from the responding member.
    */
   readonly isStarted: boolean;
-  /** The listed member's current host:port. Absent if the responding member has no contact with it, or runs an earlier release. */
+  /**
+   * The listed member's current host:port. Absent if the responding member has no contact with it, or runs an earlier
+   * release.
+   */
   readonly address?: string | undefined;
 }
 
 export interface PeerView {
   /**
-   * False while the responding member is still bootstrapping; `clusterId` and `memberId` are then provisional. A member that is joining an
-   * existing cluster reports cluster id 0.
+   * False while the responding member is still bootstrapping; `clusterId` and `memberId` are then provisional. A member
+   * that is joining an existing cluster reports cluster id 0.
    */
   readonly isMember: boolean;
   readonly clusterId: number;
@@ -36,8 +39,8 @@ export interface PeerView {
 }
 
 /**
- * Builds the response to a membership query. `heardOf` lists members that are known to have started, even if the member list does not show
- * that yet. `reachedAt` holds the members' current addresses.
+ * Builds the response to a membership query. `heardOf` lists members that are known to have started, even if the member
+ * list does not show that yet. `reachedAt` holds the members' current addresses.
  */
 export function peerViewOf(
   ids: { readonly clusterId: number; readonly memberId: MemberId },
@@ -92,8 +95,8 @@ export function unappliedPublications({ core: { log } }: RaftLogView): Publicati
 }
 
 /**
- * An instance id or client URLs prove that a member has started, because only the member itself publishes them. Peer URLs are no proof,
- * because an operator can set them.
+ * An instance id or client URLs prove that a member has started, because only the member itself publishes them. Peer
+ * URLs are no proof, because an operator can set them.
  */
 export function provesStart({ instance = '', clientUrls = [] }: Pick<Publication, 'instance' | 'clientUrls'>): boolean {
   return instance !== '' || clientUrls.length > 0;
@@ -104,8 +107,8 @@ export function encodePeerView(view: PeerView): Uint8Array {
 }
 
 /**
- * Decodes a peer's view of the cluster. Throws a SyntaxError for invalid JSON, and a RangeError if a field is missing or has the wrong
- * type.
+ * Decodes a peer's view of the cluster. Throws a SyntaxError for invalid JSON, and a RangeError if a field is missing
+ * or has the wrong type.
  */
 export function decodePeerView(json: Uint8Array): PeerView {
   const view = JSON.parse(new TextDecoder().decode(json)) as Partial<PeerView>;

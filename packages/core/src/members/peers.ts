@@ -1,8 +1,8 @@
 /**
  * Tracks this member's peers, their addresses and their reachability.
  *
- * Addresses come from the replicated member list, but a newer address from a peer's handshake takes precedence. While the log is empty, the
- * addresses in the join response are used.
+ * Addresses come from the replicated member list, but a newer address from a peer's handshake takes precedence. While
+ * the log is empty, the addresses in the join response are used.
  */
 
 import type { Clock, Network, PeerAddress, PeerHandshake } from '@quorate/io';
@@ -14,7 +14,9 @@ class PeerState {
   listedAddress: string | undefined;
   /** The address from the peer's handshake, or from another member. */
   reportedAddress: string | undefined;
-  /** Addresses that the member list has replaced. A handshake cannot set them until the peer has announced the new one. */
+  /**
+   * Addresses that the member list has replaced. A handshake cannot set them until the peer has announced the new one.
+   */
   readonly formerAddresses = new Set<string>();
   /** The highest protocol version that the peer supports, from its latest handshake. */
   version: number | undefined;
@@ -45,7 +47,10 @@ export class Peers {
   #nowTick = 0;
   #connected: readonly PeerAddress[] = [];
 
-  /** `graceTicks` is how long a removed member stays connected, so that it can learn of its removal and receive outstanding replies. */
+  /**
+   * `graceTicks` is how long a removed member stays connected, so that it can learn of its removal and receive
+   * outstanding replies.
+   */
   constructor(
     self: MemberId,
     io: { network: Network; clock: Clock },
@@ -72,8 +77,8 @@ export class Peers {
     this.#recordContact(state);
     if (peer.address === '') return false;
     if (peer.address === state.listedAddress) state.formerAddresses.clear();
-    // Ignore an address that the member list has since replaced. A peer whose address was changed keeps reporting the old, unreachable
-    // address until the peer applies that change.
+    // Ignore an address that the member list has since replaced. A peer whose address was changed keeps reporting the
+    // old, unreachable address until the peer applies that change.
     if (state.formerAddresses.has(peer.address)) return false;
     if (state.reportedAddress === peer.address) return false;
     this.#setReportedAddress(peer.id, peer.address);
@@ -94,8 +99,8 @@ export class Peers {
   }
 
   /**
-   * True if this member has not heard from a leader for `ticks` ticks. One possible cause is that the peers' addresses have changed. Always
-   * false in a single-member cluster.
+   * True if this member has not heard from a leader for `ticks` ticks. One possible cause is that the peers' addresses
+   * have changed. Always false in a single-member cluster.
    */
   hasLostLeader(leader: MemberId, ticks: number): boolean {
     if (leader === this.#self || this.isHeardAfter(leader, this.#nowTick - ticks)) return false;
@@ -128,8 +133,8 @@ export class Peers {
   }
 
   /**
-   * Records a response to this leader's heartbeat or append. Only such a response shows that a member is up: one that the leader cannot
-   * reach still dials in, and asks for votes.
+   * Records a response to this leader's heartbeat or append. Only such a response shows that a member is up: one that
+   * the leader cannot reach still dials in, and asks for votes.
    */
   acknowledgedBy(id: MemberId): void {
     const state = this.#stateOf(id);
@@ -143,7 +148,10 @@ export class Peers {
     return !this.isCutOff(id) && (this.#peers.get(id)?.lastAckTick ?? 0) > tick;
   }
 
-  /** The leader's form of isUnreachable(): the connection to the member broke, and the member has acknowledged nothing since. */
+  /**
+   * The leader's form of isUnreachable(): the connection to the member broke, and the member has acknowledged nothing
+   * since.
+   */
   isCutOff(id: MemberId): boolean {
     return this.#peers.get(id)?.isCutOff === true;
   }
@@ -173,7 +181,8 @@ export class Peers {
 
   #setReportedAddress(id: MemberId, address: string): void {
     const state = this.#stateOf(id);
-    // The network gets unlisted peers in the order in which their addresses became known, so a first address moves the peer to the end.
+    // The network gets unlisted peers in the order in which their addresses became known, so a first address moves the
+    // peer to the end.
     if (state.reportedAddress === undefined) this.#peers.delete(id);
     this.#peers.set(id, state);
     state.reportedAddress = address;
@@ -217,15 +226,19 @@ export class Peers {
     return this.#peers.get(id)?.isUnreachable === true;
   }
 
-  /** Peers that have completed a handshake since this member started. A handshake proves that the peer has run and has created its log. */
+  /**
+   * Peers that have completed a handshake since this member started. A handshake proves that the peer has run and has
+   * created its log.
+   */
   get handshaken(): ReadonlySet<MemberId> {
     return this.#handshaken;
   }
 
   /** True if it is time to disconnect a removed member. The caller must then call update(). */
   isUpdateDue(nowTick: number): boolean {
-    for (const { disconnectTick } of this.#peers.values())
+    for (const { disconnectTick } of this.#peers.values()) {
       if (disconnectTick !== undefined && disconnectTick <= nowTick) return true;
+    }
     return false;
   }
 
@@ -244,8 +257,8 @@ export class Peers {
   }
 
   #onAddressChanged(state: PeerState, from: string, to: string): void {
-    // The member list has a new address for the peer. Forget the address from the peer's handshake if it is the old address, because it
-    // would override the list. Keep any other handshake address: it may be newer than the list's.
+    // The member list has a new address for the peer. Forget the address from the peer's handshake if it is the old
+    // address, because it would override the list. Keep any other handshake address: it may be newer than the list's.
     if (state.reportedAddress === from) state.reportedAddress = undefined;
     if (state.reportedAddress !== to) state.formerAddresses.add(from);
     state.formerAddresses.delete(to);
@@ -263,16 +276,18 @@ export class Peers {
       state.listedAddress = peerAddress;
       this.#hasSeenMemberList = true;
     }
-    for (const [id, { reportedAddress }] of this.#peers)
+    for (const [id, { reportedAddress }] of this.#peers) {
       if (reportedAddress !== undefined) addresses.set(id, reportedAddress);
+    }
     const known = new Set(configMembers(config));
     const peers: PeerAddress[] = [];
     for (const [id, address] of addresses) {
       if (id === this.#self || directory.isRemoved(id)) continue;
-      // Also include peers known only from a handshake. Such a peer may have been added by a log entry that this member has not received
-      // yet.
-      if (known.has(id) || this.#peers.get(id)?.reportedAddress !== undefined || members.length === 0)
+      // Also include peers known only from a handshake. Such a peer may have been added by a log entry that this member
+      // has not received yet.
+      if (known.has(id) || this.#peers.get(id)?.reportedAddress !== undefined || members.length === 0) {
         peers.push({ id, address });
+      }
     }
     return peers;
   }

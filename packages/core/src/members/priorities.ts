@@ -4,14 +4,16 @@
  *     leader --priority-request, each round--> voters with a higher priority
  *     leader <--priority, applied index------- those voters, and now and then each voter whose priority is not the default
  *
- * A cluster in which all members have the default priority thus sends no messages. Priorities are not in the log, because a restart may
- * change them, and only the leader needs them.
+ * A cluster in which all members have the default priority thus sends no messages. Priorities are not in the log,
+ * because a restart may change them, and only the leader needs them.
  *
- * A voter is steady if it has responded in each of the last rounds, was willing to lead, and lagged by less than a round. The leader hands
- * over at the next such response. The required number of rounds doubles each time that the voter loses the leadership or fails to take it,
- * so a voter that crashes again and again gets the leadership ever more rarely.
+ * A voter is steady if it has responded in each of the last rounds, was willing to lead, and lagged by less than a
+ * round. The leader hands over at the next such response. The required number of rounds doubles each time that the
+ * voter loses the leadership or fails to take it, so a voter that crashes again and again gets the leadership ever more
+ * rarely.
  *
- * Priorities never affect a vote. The election of a member with a low priority is only delayed (timing/election-delay.ts).
+ * Priorities never affect a vote. The election of a member with a low priority is only delayed
+ * (timing/election-delay.ts).
  */
 
 import type { Tracer } from '@quorate/io';
@@ -24,8 +26,8 @@ import { CAUGHT_UP_ENTRIES, PRIORITY_DEFAULT } from '../common/limits.js';
 import type { ReplicaOptions } from '../common/options.js';
 
 /**
- * Election timeouts for which a voter must be responsive and caught up before it is given the leadership. Repeated failures double this
- * time.
+ * Election timeouts for which a voter must be responsive and caught up before it is given the leadership. Repeated
+ * failures double this time.
  */
 const STEADY_ELECTIONS = 20;
 const DOUBLINGS_MAX = 6;
@@ -35,7 +37,10 @@ const FORGET_MS = 3_600_000;
 const DECLINE_LEADERSHIP_MS = 600_000;
 /** Polling rounds between two announcements of a follower's priority. */
 const ANNOUNCE_ROUNDS = 4;
-/** Rounds after which a silent voter has the default priority again. It may have restarted with the default, and then announces nothing. */
+/**
+ * Rounds after which a silent voter has the default priority again. It may have restarted with the default, and then
+ * announces nothing.
+ */
 const EXPIRY_ROUNDS = 4 * ANNOUNCE_ROUNDS;
 
 export type PriorityOptions = Pick<
@@ -70,7 +75,10 @@ export class Priorities {
   readonly #voterStatuses = new Map<MemberId, VoterStatus>();
   /** The commit index at the start of the previous round, and of this one. */
   #commits: readonly [number, number] = [0, 0];
-  /** How often each member has lost the leadership or failed to take it. Followers count too, because any of them may lead next. */
+  /**
+   * How often each member has lost the leadership or failed to take it. Followers count too, because any of them may
+   * lead next.
+   */
   readonly #lostLeaderships = new Map<MemberId, { readonly count: number; readonly tick: number }>();
   /** The latest leader, or the voter that this member is handing over to. */
   #expectedLeader: MemberId = NO_MEMBER;
@@ -80,10 +88,11 @@ export class Priorities {
   constructor(options: PriorityOptions, deps: PrioritiesDependencies) {
     this.#options = options;
     this.#deps = deps;
-    // A transfer must end within an election timeout, so the target may lag by only half of that. A follower can take a heartbeat interval
-    // to learn of a commit.
+    // A transfer must end within an election timeout, so the target may lag by only half of that. A follower can take a
+    // heartbeat interval to learn of a commit.
     this.#roundTicks = Math.max(Math.ceil(options.electionTicks / 2), 2 * options.heartbeatTicks);
-    // Decline the leadership for the first rounds, so that the leader notices even a restart that fits between two rounds.
+    // Decline the leadership for the first rounds, so that the leader notices even a restart that fits between two
+    // rounds.
     this.#declineUntilTick = 2 * this.#roundTicks;
   }
 
@@ -123,7 +132,8 @@ export class Priorities {
     const isGood = isWilling && index >= this.#commits[0];
     const earlier = before !== undefined && before.round >= round - 1 ? before.sinceRound : round;
     this.#voterStatuses.set(from, { priority, round, sinceRound: isGood ? Math.min(earlier, round) : Infinity });
-    // Writes wait during a transfer. So it begins only just after the target has said that it is running and not about to stop.
+    // Writes wait during a transfer. So it begins only just after the target has said that it is running and not about
+    // to stop.
     if (priority > this.#options.priority && from === this.#preferredLeader()) this.#handOver(from);
   }
 
@@ -133,8 +143,8 @@ export class Priorities {
   }
 
   /**
-   * The other active voters whose state has not diverged, best first: those that have caught up, then by priority, then by the length of
-   * the log.
+   * The other active voters whose state has not diverged, best first: those that have caught up, then by priority, then
+   * by the length of the log.
    */
   successors(): readonly MemberId[] {
     const { progress, commit, config } = this.#deps.raft.status();

@@ -1,6 +1,7 @@
 /**
- * Decides, at the leader, whether a member that cannot trust its data gets a new identity. The member has lost its votes and its log, so
- * one configuration change removes its id and adds a learner with its name and addresses [B35] [B66].
+ * Decides, at the leader, whether a member that cannot trust its data gets a new identity. The member has lost its
+ * votes and its log, so one configuration change removes its id and adds a learner with its name and addresses [B35]
+ * [B66].
  *
  * The other members must commit that change by themselves, which proves that they are a healthy majority.
  */
@@ -31,8 +32,8 @@ export function planReplace(
   const present = directory.get(id);
   if (present === undefined) {
     const granted = directory.list().find((member) => member.instance === instance);
-    // A repeated request gets the same new id, unless that id is already a voter. The request then comes from an older copy of the data
-    // directory, which lacks that voter's votes and log.
+    // A repeated request gets the same new id, unless that id is already a voter. The request then comes from an older
+    // copy of the data directory, which lacks that voter's votes and log.
     if (granted !== undefined && !isVoter(config, granted.id)) return { kind: 'exists', member: granted };
     if (directory.isRemoved(id)) return refused('removed', 'this member was removed from the cluster');
     return refused('member-not-found', `no member has the id ${memberIdText(id)}`);
@@ -50,8 +51,8 @@ export function planReplace(
   if (returning !== undefined) {
     return refused('busy', `members are repaired one at a time, and ${returning.name} has not caught up yet`);
   }
-  // With two voters the change could not commit. It would stay in the leader's log, and remove the member if it ever returned with its old
-  // files.
+  // With two voters the change could not commit. It would stay in the leader's log, and remove the member if it ever
+  // returned with its old files.
   if (isVoter(config, id) && config.voters.length === 2) {
     return refused('configuration-refused', 'a cluster of two voters has no majority without this member');
   }

@@ -1,7 +1,7 @@
 /**
- * Detects a split brain: decides whether a member has met a second cluster where it expects its own, and whether the member must then
- * report that it is not ready [M9]. Two clusters come from a wiped member that bootstraps again, from a backup restored on several
- * machines, or from `--force-new-cluster` beside members that still run.
+ * Detects a split brain: decides whether a member has met a second cluster where it expects its own, and whether the
+ * member must then report that it is not ready [M9]. Two clusters come from a wiped member that bootstraps again, from
+ * a backup restored on several machines, or from `--force-new-cluster` beside members that still run.
  *
  *     the second cluster                                this member
  *     has this cluster's id and an unknown leader       not ready: this side has forced the others out
@@ -9,9 +9,10 @@
  *     has another id and a leader                       not ready unless its own cluster has more voters
  *     has made this member yield                        not ready while any of its members responds or dials
  *
- * A cluster of several members does not yield (stop serving) to a smaller one or to one without a leader. One stray process could otherwise
- * take a working cluster out of service. But once a member has yielded, leaders and sizes no longer matter: the other cluster may regain
- * its leader, and the writes that this member acknowledged in between would be discarded with its data.
+ * A cluster of several members does not yield (stop serving) to a smaller one or to one without a leader. One stray
+ * process could otherwise take a working cluster out of service. But once a member has yielded, leaders and sizes no
+ * longer matter: the other cluster may regain its leader, and the writes that this member acknowledged in between would
+ * be discarded with its data.
  */
 import type { MemberId } from '@quorate/raft';
 import { memberIdText } from '../common/member-id.js';
@@ -38,12 +39,15 @@ export interface SecondCluster {
   readonly mustYield: boolean;
 }
 
-/** Wildcard for the cluster that this member has stopped serving for, if the member has lost that cluster's id. No cluster has the id 0. */
+/**
+ * Wildcard for the cluster that this member has stopped serving for, if the member has lost that cluster's id. No
+ * cluster has the id 0.
+ */
 export const ANY_CLUSTER = 0;
 
 /**
- * `others` are the reports from the join addresses. `diallingId` is the id of another cluster that dials this member, and `yieldedId` that
- * of the cluster because of which this member has already stopped serving.
+ * `others` are the reports from the join addresses. `diallingId` is the id of another cluster that dials this member,
+ * and `yieldedId` that of the cluster because of which this member has already stopped serving.
  */
 export function secondCluster(
   own: ClusterReport,
@@ -68,7 +72,10 @@ export function secondCluster(
   return met.find((one) => one?.mustYield === true) ?? met.find((one) => one !== undefined);
 }
 
-/** Only a voter's report proves that a leader exists. A learner starts no election, so it names its last leader for as long as it is cut off. */
+/**
+ * Only a voter's report proves that a leader exists. A learner starts no election, so it names its last leader for as
+ * long as it is cut off.
+ */
 function hasLeader({ id, leaderId, members }: ClusterReport): boolean {
   return leaderId !== 0 && members.some((member) => member.id === id && member.voter);
 }
@@ -83,8 +90,8 @@ function detectFork(own: ClusterReport, other: ClusterReport): SecondCluster | u
 }
 
 /**
- * Reports that the cluster to which this member has yielded still runs. `other` has that cluster's id. After a forced start, this member's
- * own cluster has that id too.
+ * Reports that the cluster to which this member has yielded still runs. `other` has that cluster's id. After a forced
+ * start, this member's own cluster has that id too.
  */
 function detectStillRunning(own: ClusterReport, { clusterId, id, name }: ClusterReport): SecondCluster | undefined {
   if (clusterId === own.clusterId && own.members.some((member) => member.id === id)) return undefined;

@@ -1,8 +1,9 @@
 /**
  * A timeline names one history of the log, so that a backup never mixes two of them. It is part of the member list.
  *
- * A restore and a forced new cluster begin another history. Neither can generate a random id, because members restore by themselves and
- * must end up with equal states. They only record the branch, and the next leader that has backup settings generates the id:
+ * A restore and a forced new cluster begin another history. Neither can generate a random id, because members restore
+ * by themselves and must end up with equal states. They only record the branch, and the next leader that has backup
+ * settings generates the id:
  *
  *     timeline A --restore or force--> no timeline, branch (A, index) --a leader's entry--> timeline B with parent (A, index)
  *
@@ -25,8 +26,8 @@ export interface Timeline {
 }
 
 /**
- * A directory that the cluster has uploaded backups to. The record keeps a new member from mistaking an empty mount point for a new backup
- * location.
+ * A directory that the cluster has uploaded backups to. The record keeps a new member from mistaking an empty mount
+ * point for a new backup location.
  */
 export interface BackupDirectory {
   readonly url: string;

@@ -29,8 +29,8 @@ export class AddressPublisher {
   }
 
   /**
-   * Publishes this member's name and addresses if its record in the member list is out of date. Call this at each tick while a leader is
-   * known.
+   * Publishes this member's name and addresses if its record in the member list is out of date. Call this at each tick
+   * while a leader is known.
    */
   tick(directory: MemberList): void {
     if (this.#isInFlight) return;
@@ -65,8 +65,8 @@ export function publicationOf(publisher: PublisherOptions, directory: MemberList
 /**
  * Returns an update that corrects the scheme (http or https) of this member's peer URL.
  *
- * The correction is published on its own, after the member's other fields. If another member already has the corrected URL, the member list
- * ignores the whole update, and any other fields in it would be lost too.
+ * The correction is published on its own, after the member's other fields. If another member already has the corrected
+ * URL, the member list ignores the whole update, and any other fields in it would be lost too.
  */
 function schemePublication(
   { memberId: id, peerAddress, isPeerSecure }: PublisherOptions,

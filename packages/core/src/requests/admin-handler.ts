@@ -1,4 +1,7 @@
-/** Handles membership requests on the leader, and promotes learners that have caught up. Store maintenance is in store-tasks.ts. */
+/**
+ * Handles membership requests on the leader, and promotes learners that have caught up. Store maintenance is in
+ * store-tasks.ts.
+ */
 
 import type { RandomStream, Tracer } from '@quorate/io';
 import { type ConfigChange, isLearner, isVoter, type MemberId, NO_MEMBER, type Raft } from '@quorate/raft';
@@ -53,7 +56,10 @@ const timedOut: Failure = failure('timeout', 'rejected', 'the request could not 
 export class AdminHandler {
   readonly #options: AdminHandlerOptions;
   readonly #deps: AdminHandlerDependencies;
-  /** Requests that are blocked by another configuration change or by unresponsive members. They are retried at each tick. */
+  /**
+   * Requests that are blocked by another configuration change or by unresponsive members. They are retried at each
+   * tick.
+   */
   #retries: AdminRequest[] = [];
   /** When each request arrived. */
   readonly #arrivalTicks = new WeakMap<AdminRequest, number>();
@@ -112,14 +118,18 @@ export class AdminHandler {
         this.#succeed(request, operation.member);
         break;
       case 'places':
-        // A `places` request asks for the log indexes of the commands that the requester has forwarded. Only the leader's own request gets
-        // here, because the router handles those of other members. A leader forwards no commands, so the response is empty.
+        // A `places` request asks for the log indexes of the commands that the requester has forwarded. Only the
+        // leader's own request gets here, because the router handles those of other members. A leader forwards no
+        // commands, so the response is empty.
         this.#succeed(request, this.#options.memberId);
         break;
     }
   }
 
-  /** Authorizes the request's caller, at every attempt. If the result is false, the request has been refused or queued for a retry. */
+  /**
+   * Authorizes the request's caller, at every attempt. If the result is false, the request has been refused or queued
+   * for a retry.
+   */
   #authorize(request: AdminRequest): boolean {
     const { caller } = request.operation;
     if (caller === undefined) return true;
@@ -137,8 +147,8 @@ export class AdminHandler {
   }
 
   /**
-   * Times out or retries the queued admin requests. Call this even on a follower, because a request to transfer leadership stays pending
-   * after the leader steps down.
+   * Times out or retries the queued admin requests. Call this even on a follower, because a request to transfer
+   * leadership stays pending after the leader steps down.
    */
   tick(nowTick: number): void {
     this.#nowTick = nowTick;
@@ -153,13 +163,14 @@ export class AdminHandler {
   }
 
   /**
-   * Fails the leadership transfers that Raft has abandoned, and whose target has not campaigned since. A frozen target may yet do so, so
-   * the outcome is unknown.
+   * Fails the leadership transfers that Raft has abandoned, and whose target has not campaigned since. A frozen target
+   * may yet do so, so the outcome is unknown.
    */
   #endFailedTransfers(): void {
     if (this.pending === 0) return;
-    for (const request of this.#transfers.splice(0))
+    for (const request of this.#transfers.splice(0)) {
       this.#deps.requests.end(request, { ...timedOut, outcome: 'unknown' });
+    }
     this.#retries.push(...this.#handOvers.splice(0));
   }
 
@@ -216,8 +227,8 @@ export class AdminHandler {
   }
 
   /**
-   * Fails a request or schedules a retry. If the cause is temporary, such as a member that has not responded yet, the request is retried
-   * for up to an election timeout before it fails.
+   * Fails a request or schedules a retry. If the cause is temporary, such as a member that has not responded yet, the
+   * request is retried for up to an election timeout before it fails.
    */
   #refuse(request: AdminRequest, plan: { readonly failure: Failure; readonly transient: TransientCause }): void {
     const { transient, failure: reason } = plan;
@@ -278,8 +289,8 @@ export class AdminHandler {
   }
 
   /**
-   * Handles a request to remove the leader itself. This member first transfers leadership, and then resubmits the request to the new
-   * leader.
+   * Handles a request to remove the leader itself. This member first transfers leadership, and then resubmits the
+   * request to the new leader.
    */
   #handOver(request: AdminRequest): void {
     if (this.#beginTransfer(NO_MEMBER)) {
@@ -318,7 +329,10 @@ export class AdminHandler {
     }
   }
 
-  /** Starts a leadership transfer. A target of NO_MEMBER selects the best successor. Returns false if the transfer cannot begin. */
+  /**
+   * Starts a leadership transfer. A target of NO_MEMBER selects the best successor. Returns false if the transfer
+   * cannot begin.
+   */
   #beginTransfer(target: MemberId): boolean {
     const { raft, priorities, peers } = this.#deps;
     // Writes wait during a transfer, so none begins to a voter that does not acknowledge this leader.
@@ -340,7 +354,8 @@ export class AdminHandler {
     }
     const applied = (): void => {
       const urls = this.#deps.state().directory.get(publication.id)?.peerUrls.join(',');
-      // Check that the update took effect. The member list ignores the update if another member has taken one of the URLs in the meantime.
+      // Check that the update took effect. The member list ignores the update if another member has taken one of the
+      // URLs in the meantime.
       const isTaken = publication.peerUrls !== undefined && publication.peerUrls.join(',') !== urls;
       if (isTaken) request.done(failure('member-exists', 'rejected', 'another member has one of the URLs'));
       else this.#succeed(request, publication.id);
@@ -355,8 +370,9 @@ export class AdminHandler {
     for (const member of state().directory.list()) {
       if (!member.promoteWhenCaughtUp || !isLearner(config, member.id)) continue;
       const progress = this.#progress(member.id);
-      if (progress === undefined || !progress.active || progress.match + CAUGHT_UP_ENTRIES < progress.lastIndex)
+      if (progress === undefined || !progress.active || progress.match + CAUGHT_UP_ENTRIES < progress.lastIndex) {
         continue;
+      }
       if (progress.match === 0) continue;
       const change: ConfigChange = {
         changes: [{ type: 'add-voter', member: member.id }],
@@ -370,7 +386,10 @@ export class AdminHandler {
     }
   }
 
-  /** Fails the matching requests. Leadership transfers fail as "outcome unknown", because they have begun and may still succeed. */
+  /**
+   * Fails the matching requests. Leadership transfers fail as "outcome unknown", because they have begun and may still
+   * succeed.
+   */
   #failMatching(isOver: (request: AdminRequest) => boolean, reason: Failure): void {
     const isLeft = (request: AdminRequest): boolean => !isOver(request);
     const untried = [...this.#retries, ...this.#handOvers].filter(isOver);

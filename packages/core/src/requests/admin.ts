@@ -17,21 +17,24 @@ import { areMembers, type ListedMember, PUBLICATION, type Publication } from '..
 import type { AddByUrlsRequest, AddRequest } from '../members/membership.js';
 import { NEVER } from './received-requests.js';
 
-/** The lowest revisions that a member's watches still need. A field is undefined if no watch of that kind needs a revision. */
+/**
+ * The lowest revisions that a member's watches still need. A field is undefined if no watch of that kind needs a
+ * revision.
+ */
 export interface NeededRevisions {
   /** The lowest revision that any watch needs in order to catch up. */
   readonly revision?: number | undefined;
   /**
-   * The lowest revision that any paused watch needs. A watch paused by backpressure may never resume, so only limited history is kept for
-   * it.
+   * The lowest revision that any paused watch needs. A watch paused by backpressure may never resume, so only limited
+   * history is kept for it.
    */
   readonly pausedRevision?: number | undefined;
 }
 
 export type AdminOperation = AdminTask & {
   /**
-   * The client on whose behalf a member asks, with the auth revision at which that member authorized the client. An anonymous client has an
-   * empty name. Absent if the member asks for itself or for the program that embeds it.
+   * The client on whose behalf a member asks, with the auth revision at which that member authorized the client. An
+   * anonymous client has an empty name. Absent if the member asks for itself or for the program that embeds it.
    */
   readonly caller?: NamedAuthor | undefined;
 };
@@ -49,7 +52,9 @@ type AdminTask =
   | { readonly kind: 'publish'; readonly publication: Publication }
   /** Asks the leader to keep the revisions that the given member's watches still need. */
   | ({ readonly kind: 'hold'; readonly member: MemberId } & NeededRevisions)
-  /** Asks the leader for the log positions of commands forwarded in `term`. The commands are identified by request id. */
+  /**
+   * Asks the leader for the log positions of commands forwarded in `term`. The commands are identified by request id.
+   */
   | { readonly kind: 'places'; readonly term: number; readonly requestIds: readonly number[] };
 
 export const permissionDenied: Failure = failure('permission-denied', 'rejected', 'permission denied');
@@ -66,11 +71,13 @@ export interface AdminResponse {
   readonly clusterId: number;
   readonly memberId: MemberId;
   readonly members: readonly ListedMember[];
-  /** Log index that the forwarding member must apply before it replies to its client. Earlier releases omit this field. */
+  /**
+   * Log index that the forwarding member must apply before it replies to its client. Earlier releases omit this field.
+   */
   readonly index?: number;
   /**
-   * The log index of each forwarded command that a `places` request asked about (see ReceivedRequests.find()). Absent if the leader cannot
-   * tell.
+   * The log index of each forwarded command that a `places` request asked about (see ReceivedRequests.find()). Absent
+   * if the leader cannot tell.
    */
   readonly places?: readonly (number | null)[];
 }

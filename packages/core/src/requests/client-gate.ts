@@ -1,12 +1,13 @@
 /**
  * Decides whether a member may serve clients yet.
  *
- * A member that has just started may lack any change to users and roles, even the one that enabled authentication. So the gate stays closed
- * until the member has caught up once, and a call that arrives earlier waits for that.
+ * A member that has just started may lack any change to users and roles, even the one that enabled authentication. So
+ * the gate stays closed until the member has caught up once, and a call that arrives earlier waits for that.
  *
- * Without a majority, a member can never catch up. The operator then needs its status and a backup, which the member grants on the
- * permissions that it knows. A member that has yielded to a second cluster grants no more than that, because its data is about to be
- * discarded. Probes, metrics and calls with a member's credentials do not pass this gate.
+ * Without a majority, a member can never catch up. The operator then needs its status and a backup, which the member
+ * grants on the permissions that it knows. A member that has yielded to a second cluster grants no more than that,
+ * because its data is about to be discarded. Probes, metrics and calls with a member's credentials do not pass this
+ * gate.
  */
 import type { MemberId } from '@quorate/raft';
 import type { Store } from '@quorate/store';
@@ -14,7 +15,10 @@ import { failure, type Result, success } from '../common/failure.js';
 import type { StateMachine } from '../state/state-machine.js';
 import type { ReadDone, Reads } from './reads.js';
 
-/** Describes a member that has not caught up since its start. The state of a `joining` member is older than its own membership. */
+/**
+ * Describes a member that has not caught up since its start. The state of a `joining` member is older than its own
+ * membership.
+ */
 export type Behind = 'joining' | 'restarted';
 
 /** Returns undefined once the member has caught up. */
@@ -35,8 +39,8 @@ export interface GatedDoor {
 }
 
 /**
- * A call's purpose decides whether the call passes a closed gate: every purpose but `data` helps to recover from a lost majority. A login
- * counts as `backup`. A `local-backup` is a backup for a caller on the member's own machine.
+ * A call's purpose decides whether the call passes a closed gate: every purpose but `data` helps to recover from a lost
+ * majority. A login counts as `backup`. A `local-backup` is a backup for a caller on the member's own machine.
  */
 export type CallPurpose = 'data' | 'status' | 'backup' | 'local-backup';
 
@@ -90,15 +94,19 @@ export class ClientGate {
     return this.#isAuthRequired && this.#door.rights().auth.tokenKey.length === 0;
   }
 
-  /** Calls `done` once the member may serve the call, or with the reason why it may not. The caller must still be authorized afterwards. */
+  /**
+   * Calls `done` once the member may serve the call, or with the reason why it may not. The caller must still be
+   * authorized afterwards.
+   */
   pass(purpose: CallPurpose, done: (result: Result<undefined>) => void): void {
     const door = this.#door;
     if (purpose === 'data' && this.#isYielding()) {
       done(SPLIT_BRAIN);
       return;
     }
-    // A backup contains all secrets, so even an open gate first catches up, in case the caller's user was deleted. An authenticated status
-    // call does not wait for a leader, because an operator asks several members with a short timeout.
+    // A backup contains all secrets, so even an open gate first catches up, in case the caller's user was deleted. An
+    // authenticated status call does not wait for a leader, because an operator asks several members with a short
+    // timeout.
     const isImmediate = this.#canAuthorize
       ? purpose === 'data' || purpose === 'status'
       : purpose === 'status' && door.rights().auth.isEnabled && this.#helpsRecovery(purpose);
@@ -118,8 +126,8 @@ export class ClientGate {
     const door = this.#door;
     if (purpose === 'data' || door.behind !== 'restarted' || door.hasLeader() || this.awaitsAuth) return false;
     const { isEnabled, users } = door.rights().auth;
-    // The member cannot tell whether it missed `auth enable`. Users suggest that it did, and a backup would contain their password hashes.
-    // Without users, access to the member's machine is the only credential that it can ask for.
+    // The member cannot tell whether it missed `auth enable`. Users suggest that it did, and a backup would contain
+    // their password hashes. Without users, access to the member's machine is the only credential that it can ask for.
     return isEnabled || purpose === 'status' || (purpose === 'local-backup' && users.size === 0);
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Encodes the bodies of the `forward` and `forward-reply` messages (docs/internals/wire-format.md). A member uses these messages to forward
- * requests to the leader:
+ * Encodes the bodies of the `forward` and `forward-reply` messages (docs/internals/wire-format.md). A member uses these
+ * messages to forward requests to the leader:
  *
  *     follower                              leader
  *     'command' + bytes             ->      proposes it
@@ -8,10 +8,11 @@
  *                                   <-      the entry, its commit
  *     applies it, responds to its client
  *
- * The follower thus responds to its client from its own state, and learns the outcome from the log even if the leader fails.
+ * The follower thus responds to its client from its own state, and learns the outcome from the log even if the leader
+ * fails.
  *
- * The body of a `forward` is one byte for the kind (FORWARD_KINDS), followed by the request. The leader replies to each request once and
- * ignores duplicates. A reply with the status `ok` has this form:
+ * The body of a `forward` is one byte for the kind (FORWARD_KINDS), followed by the request. The leader replies to each
+ * request once and ignores duplicates. A reply with the status `ok` has this form:
  *
  *     kind         reason      body
  *     0 answered   empty       the store's response
@@ -19,12 +20,12 @@
  *     2 followed   `placed`    index and term of the entry, both varint
  *                  `applied`   index as a varint, then the store's response; a body too large for one frame is preceded by `part` replies
  *
- * For kind 2, the leader normally replies `placed`, on the channel `append`. It replies `applied` instead if the follower might never
- * receive the entry: the follower is being sent a snapshot, or the configuration is about to change. A leader that runs an earlier release
- * treats kind 2 as kind 0.
+ * For kind 2, the leader normally replies `placed`, on the channel `append`. It replies `applied` instead if the
+ * follower might never receive the entry: the follower is being sent a snapshot, or the configuration is about to
+ * change. A leader that runs an earlier release treats kind 2 as kind 0.
  *
- * After a lost connection, the follower asks for the status of its commands, with the JSON `{kind: "places", term, requestIds}`. The
- * `places` array in the response has one value per command:
+ * After a lost connection, the follower asks for the status of its commands, with the JSON
+ * `{kind: "places", term, requestIds}`. The `places` array in the response has one value per command:
  * - a positive number: the index of the command's entry
  * - 0: not proposed yet
  * - -1: never arrived, and refused from now on
@@ -37,21 +38,27 @@ import { type Forward, type ForwardReply, frameReader, WireWriter } from '@quora
 import { FORWARD_PART_BYTES_MAX } from '../common/limits.js';
 
 /**
- * The kind of a forwarded request, stored in the request's first byte. A leader that runs an earlier release treats every kind except
- * `admin` as `answered`.
+ * The kind of a forwarded request, stored in the request's first byte. A leader that runs an earlier release treats
+ * every kind except `admin` as `answered`.
  */
 export const FORWARD_KINDS = {
   /** A store command whose result the leader sends back. */
   answered: 0,
   /** A request about the membership, as JSON. */
   admin: 1,
-  /** A store command that the leader only puts into the log. The forwarding member gets the result by applying the entry itself. */
+  /**
+   * A store command that the leader only puts into the log. The forwarding member gets the result by applying the entry
+   * itself.
+   */
   followed: 2,
 } as const;
 
 export type ForwardKind = keyof typeof FORWARD_KINDS;
 
-/** Values of a reply's `reason` field. If the field is empty, the body holds either the response or a JSON-encoded failure. */
+/**
+ * Values of a reply's `reason` field. If the field is empty, the body holds either the response or a JSON-encoded
+ * failure.
+ */
 export const REPLY_REASONS = {
   /** The member is no longer the leader: the request had no effect. */
   notLeader: 'not-leader',
@@ -103,8 +110,8 @@ export function readPosition({ body }: ForwardReply): LogPosition {
 }
 
 /**
- * Splits a large reply into parts of equal size, so that all parts use the same network channel and arrive in order. The channel depends on
- * a message's size, so a small last part could overtake the earlier parts.
+ * Splits a large reply into parts of equal size, so that all parts use the same network channel and arrive in order.
+ * The channel depends on a message's size, so a small last part could overtake the earlier parts.
  */
 export function partsOf(body: Uint8Array): readonly Uint8Array[] {
   const count = Math.max(1, Math.ceil(body.length / FORWARD_PART_BYTES_MAX));

@@ -1,13 +1,14 @@
 /**
  * Linearizable reads (Raft thesis 6.4, ReadIndex).
  *
- * All reads that arrive in one turn share one request for a read index, named by a context. The leader responds with its commit index once
- * a quorum has confirmed that it still leads; a read of that batch may be served as soon as the state machine has applied that index.
+ * All reads that arrive in one turn share one request for a read index, named by a context. The leader responds with
+ * its commit index once a quorum has confirmed that it still leads; a read of that batch may be served as soon as the
+ * state machine has applied that index.
  *
- * Safety. The context of a batch is issued after all its reads arrived, so the confirmation is later than the beginning of each of them:
- * every write acknowledged before is at or below the index. A batch that got no response is issued again under a NEW context, because
- * confirmations of the old one that are still under way would be older than reads that joined meanwhile [B7]. A read never joins a batch
- * that has been issued.
+ * Safety. The context of a batch is issued after all its reads arrived, so the confirmation is later than the beginning
+ * of each of them: every write acknowledged before is at or below the index. A batch that got no response is issued
+ * again under a NEW context, because confirmations of the old one that are still under way would be older than reads
+ * that joined meanwhile [B7]. A read never joins a batch that has been issued.
  */
 import type { ReadState } from '@quorate/raft';
 import { type Failure, failure, noLeader, type Result, success } from '../common/failure.js';
@@ -62,8 +63,8 @@ export class Reads {
   serializableTotal = 0;
 
   /**
-   * `firstContext` is the first id for read index requests. It is random at each start, so that a response from before a restart confirms
-   * nothing.
+   * `firstContext` is the first id for read index requests. It is random at each start, so that a response from before
+   * a restart confirms nothing.
    */
   constructor(firstContext: number, deps: ReadsDependencies) {
     this.#context = firstContext;
@@ -128,8 +129,8 @@ export class Reads {
   }
 
   /**
-   * Fails the timed-out reads in every stage: with an unresponsive leader, reads are in `#waiting` only from reissue() to the next issue().
-   * An emptied batch is removed by its response, or by reissue().
+   * Fails the timed-out reads in every stage: with an unresponsive leader, reads are in `#waiting` only from reissue()
+   * to the next issue(). An emptied batch is removed by its response, or by reissue().
    */
   expire(nowTick: number): void {
     if (this.#count === 0) return;

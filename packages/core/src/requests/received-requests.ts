@@ -1,10 +1,12 @@
 /**
- * Remembers which requests the leader has recently received from other members, and their log positions. This record has two uses:
+ * Remembers which requests the leader has recently received from other members, and their log positions. This record
+ * has two uses:
  * - The leader recognises a duplicated frame, and does not execute the write twice.
  * - A member that missed the leader's reply can ask for the request's log position instead of resending the request.
  *
- * Each time a member starts, it picks a random first request id and counts up from there (see Requests). Ids from different runs of the
- * member's process are unrelated, so the leader keeps a separate ring buffer of recent requests for each run.
+ * Each time a member starts, it picks a random first request id and counts up from there (see Requests). Ids from
+ * different runs of the member's process are unrelated, so the leader keeps a separate ring buffer of recent requests
+ * for each run.
  */
 
 import { assert } from '@quorate/common/assert';
@@ -16,8 +18,8 @@ const SLOTS = 32_768;
 /** Request ids at least this far apart are assumed to come from different runs of the sender's process. */
 const IDS_PER_RUN: number = 2 ** 32;
 /**
- * Number of ring buffers per sender: one for each of the most recent runs of the sender's process. Older runs need no buffer, because their
- * frames should no longer be in flight.
+ * Number of ring buffers per sender: one for each of the most recent runs of the sender's process. Older runs need no
+ * buffer, because their frames should no longer be in flight.
  */
 const RUNS_TRACKED = 3;
 

@@ -1,10 +1,12 @@
 /**
- * Decides where a request goes: into this member's log, to the leader, or into a queue until there is a leader or free space in the quota.
+ * Decides where a request goes: into this member's log, to the leader, or into a queue until there is a leader or free
+ * space in the quota.
  *
  * A request is forwarded once, over the connection to the leader. The leader's reply depends on the kind of request:
- * - For a store command, the reply is the command's log position. The forwarding member applies that entry, then responds to its client
- *   (forwards.ts).
- * - For any other request, the reply is the result. The forwarding member applies the request's entry, then passes the result on.
+ * - For a store command, the reply is the command's log position. The forwarding member applies that entry, then
+ *   responds to its client (forwards.ts).
+ * - For any other request, the reply is the result. The forwarding member applies the request's entry, then passes the
+ *   result on.
  *
  * A request is retried only if it certainly had no effect. There are three such cases:
  * - The request was refused before being proposed.
@@ -65,16 +67,16 @@ const notLeader: Failure = failure(REPLY_REASONS.notLeader, 'rejected', 'this me
 const tooMuchPending: Failure = failure('busy', 'rejected', 'too many writes are waiting to be committed');
 const NO_BYTES = new Uint8Array(0);
 /**
- * Election timeouts to wait for the reply to a forwarded request. After this time, the member asks the leader for the request's status,
- * even if the connection is healthy.
+ * Election timeouts to wait for the reply to a forwarded request. After this time, the member asks the leader for the
+ * request's status, even if the connection is healthy.
  */
 const REPLY_ELECTION_TIMEOUTS = 4;
 /** Bytes that even a slow link carries in one election timeout. */
 const SLOW_LINK_BYTES: number = 64 * 1024;
 /**
- * Maximum number of entries by which a log index from the leader may be ahead of this member's applied index. A larger gap is invalid,
- * because no in-memory log is that long. Accepting such an index would waste memory: the table of pending proposals (a NumberWindow) needs
- * a slot for every index in the gap.
+ * Maximum number of entries by which a log index from the leader may be ahead of this member's applied index. A larger
+ * gap is invalid, because no in-memory log is that long. Accepting such an index would waste memory: the table of
+ * pending proposals (a NumberWindow) needs a slot for every index in the gap.
  */
 const ENTRIES_AHEAD_MAX: number = 2 ** 25;
 
@@ -94,25 +96,27 @@ export interface RequestRouterDependencies {
   deadlineTick(): number;
   send(to: MemberId, message: PeerMessage): void;
   /**
-   * Sends the commit index to a follower immediately. A client of that follower is waiting for the entry that the leader has just applied.
+   * Sends the commit index to a follower immediately. A client of that follower is waiting for the entry that the
+   * leader has just applied.
    */
   sendCommitNotice(to: MemberId): void;
   /** Leader only. Executes a membership request. */
   perform(request: AdminRequest): void;
   /**
-   * Returns the timestamp for a new command. Called only on the leader. Returns undefined until the leader has applied an entry of its own
-   * term (see cluster-time.ts).
+   * Returns the timestamp for a new command. Called only on the leader. Returns undefined until the leader has applied
+   * an entry of its own term (see cluster-time.ts).
    */
   stampMs(data: Uint8Array): number | undefined;
   /**
-   * Leader only. Proposes the wall-clock time of the next write if the log lacks it, and returns Raft's refusal, if any (date-entries.ts).
+   * Leader only. Proposes the wall-clock time of the next write if the log lacks it, and returns Raft's refusal, if any
+   * (date-entries.ts).
    */
   proposeDate(): ProposeResult | undefined;
   /** Leader only. True while overdue keys are being deleted (overdue-keys.ts). */
   isBlockingRequests(): boolean;
   /**
-   * Leader only. Returns the refusal if a quota or a rate limit forbids the command, or `wait` if pending writes decide that. Returns the
-   * bytes to propose instead if the check of a rate limit needs other keys.
+   * Leader only. Returns the refusal if a quota or a rate limit forbids the command, or `wait` if pending writes decide
+   * that. Returns the bytes to propose instead if the check of a rate limit needs other keys.
    */
   checkQuota(data: Uint8Array): Result<Response> | Uint8Array | 'wait' | undefined;
   /** Calls `done` once a read of the local state would be linearizable. */
@@ -125,12 +129,18 @@ export class RequestRouter {
   readonly #deps: RequestRouterDependencies;
   readonly #received = new ReceivedRequests();
   readonly #bodies: ReplyBodies;
-  /** Listeners that the leader notifies when it applies a forwarded command. All commands from one follower share one listener. */
+  /**
+   * Listeners that the leader notifies when it applies a forwarded command. All commands from one follower share one
+   * listener.
+   */
   readonly #followers = new Map<MemberId, ProposalListener>();
   #isQueryingStatus = false;
   /** Tick by which even a slow link will have delivered the large commands in flight. */
   #bulkSentTick = 0;
-  /** Bytes of the commands that wait for pending writes. While there are any, later commands wait too, so that they keep their order. */
+  /**
+   * Bytes of the commands that wait for pending writes. While there are any, later commands wait too, so that they keep
+   * their order.
+   */
   #heldBytes = 0;
   #isReleaseDue = false;
 
@@ -177,8 +187,8 @@ export class RequestRouter {
   /** Handles a forwarded request by proposing or refusing it. A request is never forwarded a second time. */
   receive(from: MemberId, forward: Forward): void {
     const { requestId } = forward;
-    // Drop duplicate requests. Also drop all requests from removed members: their request ids are no longer tracked, so duplicates could
-    // not be detected.
+    // Drop duplicate requests. Also drop all requests from removed members: their request ids are no longer tracked, so
+    // duplicates could not be detected.
     if (this.#deps.isRemoved(from) || !this.#received.register(from, requestId)) return;
     if (this.#deps.raft.role !== 'leader') {
       this.#received.record(from, requestId, NEVER);
@@ -192,7 +202,8 @@ export class RequestRouter {
   }
 
   #receiveCommand(from: MemberId, requestId: number, kind: ForwardKind, payload: Uint8Array): void {
-    // Validate before proposing: the sender may run another release, and an invalid entry would stay in the log permanently.
+    // Validate before proposing: the sender may run another release, and an invalid entry would stay in the log
+    // permanently.
     if (!this.#isCommand(payload)) {
       this.#refuse(from, requestId, failure('invalid-argument', 'invalid', 'this is not a command'));
       return;
@@ -232,15 +243,18 @@ export class RequestRouter {
   }
 
   /**
-   * True if the follower can be expected to receive the next log entry. A follower might miss the entry if the follower needs a snapshot or
-   * is being removed.
+   * True if the follower can be expected to receive the next log entry. A follower might miss the entry if the follower
+   * needs a snapshot or is being removed.
    */
   #keepsUp(member: MemberId): boolean {
     const { core } = this.#deps.raft;
     return core.progress.get(member)?.state === 'replicate' && core.pendingConfigIndex <= core.log.applied;
   }
 
-  /** Returns one listener for all the commands that a member forwards in this term, to avoid allocating a listener per command. */
+  /**
+   * Returns one listener for all the commands that a member forwards in this term, to avoid allocating a listener per
+   * command.
+   */
   #followerListener(member: MemberId, term: number): ProposalListener {
     const known = this.#followers.get(member);
     if (known?.term === term) return known;
@@ -266,7 +280,8 @@ export class RequestRouter {
       return;
     }
     const done = (result: Result<AdminResponse>): void => {
-      // If this reply is lost, the sender asks for the request's status. A recorded index, whichever it is, says that the request has ended.
+      // If this reply is lost, the sender asks for the request's status. A recorded index, whichever it is, says that
+      // the request has ended.
       this.#received.record(from, requestId, this.#deps.appliedIndex());
       if (result.ok) this.#reply(from, requestId, 'ok', '', encodeJson(result.value));
       else this.#refuse(from, requestId, result);
@@ -351,7 +366,10 @@ export class RequestRouter {
     return response !== undefined;
   }
 
-  /** Delays the response until this member has applied the entry at `index`. Otherwise the client's next read could return older state. */
+  /**
+   * Delays the response until this member has applied the entry at `index`. Otherwise the client's next read could
+   * return older state.
+   */
   #respondAfterApply(index: number, { deadlineTick }: Request, response: () => void): void {
     if (index <= this.#deps.appliedIndex()) response();
     else this.#deps.requests.delay(index, deadlineTick, response);
@@ -371,7 +389,10 @@ export class RequestRouter {
     else if (!requests.settleFromCache(index, proposed)) requests.end(request, outcomeUnknown);
   }
 
-  /** Asks the leader about forwarded requests whose replies may have been lost, for example when a connection broke. Runs at each tick. */
+  /**
+   * Asks the leader about forwarded requests whose replies may have been lost, for example when a connection broke.
+   * Runs at each tick.
+   */
   queryLostReplies(): void {
     const { raft, requests, peers, electionTicks } = this.#deps;
     const { leader, term } = raft;
@@ -436,7 +457,8 @@ export class RequestRouter {
         requests.wait(request);
         return;
       }
-      // Write the leader's timestamp directly into the command. No copy is needed, because the log takes ownership of these bytes.
+      // Write the leader's timestamp directly into the command. No copy is needed, because the log takes ownership of
+      // these bytes.
       stampTime(data, timeMs);
     }
     const result = dateRefusal ?? raft.propose(data);
@@ -450,7 +472,10 @@ export class RequestRouter {
     }
   }
 
-  /** A response without a log entry is a read of the store, so it needs the same proof that no later leader has changed the store. */
+  /**
+   * A response without a log entry is a read of the store, so it needs the same proof that no later leader has changed
+   * the store.
+   */
   #respondIfLeading(request: CommandRequest, response: Result<Response>): void {
     const { raft, requests } = this.#deps;
     const { term } = raft;
@@ -479,11 +504,11 @@ export class RequestRouter {
   }
 
   readonly #commandDeps: CommandDependencies = {
-    // A retry uses a copy of the command, because each proposal writes a new timestamp into the command's bytes. The original bytes must
-    // not change: the log or a network frame may still refer to them.
+    // A retry uses a copy of the command, because each proposal writes a new timestamp into the command's bytes. The
+    // original bytes must not change: the log or a network frame may still refer to them.
     resubmit: (request) => {
-      // Do not retry a request that was forwarded here. The forwarding member may retry it too, and the request would then be applied
-      // twice.
+      // Do not retry a request that was forwarded here. The forwarding member may retry it too, and the request would
+      // then be applied twice.
       if (request.isForwarded) {
         this.#deps.requests.end(request, notLeader);
         return;
@@ -512,8 +537,9 @@ export class RequestRouter {
   }
 
   /**
-   * Returns the tick at which to ask the leader about a request that is sent now. Large commands travel on a different connection than the
-   * query, and one that the query overtakes must be sent again. So they first get time to cross a slow link.
+   * Returns the tick at which to ask the leader about a request that is sent now. Large commands travel on a different
+   * connection than the query, and one that the query overtakes must be sent again. So they first get time to cross a
+   * slow link.
    */
   #replyDeadlineTick(bytes: number): number {
     const { requests, electionTicks } = this.#deps;

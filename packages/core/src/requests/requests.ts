@@ -6,12 +6,13 @@
  *   proposed    in the log at an index and a term; the outcome depends on which entry is applied at that index
  *   delayed     has a response, but this member has not yet applied the entry that the response depends on
  *
- * If the entry applied at a proposal's index has a different term, the proposal was overwritten. Raft's log matching property guarantees
- * that it can never commit, so the request had no effect and returns to `waiting`. The same holds once an entry of a later term is applied
- * before the proposal's index, because terms never decrease along a log. A quiet cluster might never fill that index.
+ * If the entry applied at a proposal's index has a different term, the proposal was overwritten. Raft's log matching
+ * property guarantees that it can never commit, so the request had no effect and returns to `waiting`. The same holds
+ * once an entry of a later term is applied before the proposal's index, because terms never decrease along a log. A
+ * quiet cluster might never fill that index.
  *
- * Sometimes this member cannot know the outcome: a snapshot skipped the index, there was no leader for too long, or the request timed out.
- * The member then reports "outcome unknown" and never proposes the request again.
+ * Sometimes this member cannot know the outcome: a snapshot skipped the index, there was no leader for too long, or the
+ * request timed out. The member then reports "outcome unknown" and never proposes the request again.
  */
 
 import { assertionFailed } from '@quorate/common/assert';
@@ -25,11 +26,16 @@ import type { AdminOperation, AdminResponse } from './admin.js';
 
 interface RequestBase {
   readonly deadlineTick: number;
-  /** True if another member forwarded this request. A non-leader refuses such a request instead of forwarding it again. */
+  /**
+   * True if another member forwarded this request. A non-leader refuses such a request instead of forwarding it again.
+   */
   readonly isForwarded?: boolean;
 }
 
-/** Receives a response whose large reads are postponed. `resultsMax` is the number of key-values that the heap can hold as objects. */
+/**
+ * Receives a response whose large reads are postponed. `resultsMax` is the number of key-values that the heap can hold
+ * as objects.
+ */
 export type LongListener = (response: LongResponse, resultsMax: number) => void;
 
 export interface CommandWaiter {
@@ -37,8 +43,8 @@ export interface CommandWaiter {
   /** If this listener is given, a large response may go to the listener instead of to done(). */
   readonly long?: LongListener | undefined;
   /**
-   * Called once the command is in the log. If this method returns a listener, the log entry's outcome goes to that listener instead of to
-   * done().
+   * Called once the command is in the log. If this method returns a listener, the log entry's outcome goes to that
+   * listener instead of to done().
    */
   logged?(position: LogPosition): ProposalListener | undefined;
 }
@@ -53,11 +59,16 @@ export type Request =
 
 export type AdminRequest = Extract<Request, { kind: 'admin' }>;
 
-/** Listens for a proposal's outcome. The proposal is either applied, or overwritten by another entry at the same log index. */
+/**
+ * Listens for a proposal's outcome. The proposal is either applied, or overwritten by another entry at the same log
+ * index.
+ */
 export interface ProposalListener {
   readonly term: number;
   readonly deadlineTick: number;
-  /** True if this listener ignores the command's response. The store can then skip collecting the response's key-values. */
+  /**
+   * True if this listener ignores the command's response. The store can then skip collecting the response's key-values.
+   */
   readonly ignoresResponse?: boolean;
   applied(response: Response | undefined): void;
   overwritten(): void;
@@ -176,7 +187,10 @@ interface DelayedResponse {
 
 /** Maximum number of request ids in one query about lost replies. */
 const STATUS_QUERY_IDS_MAX = 1_000;
-/** Maximum number of times to ask the leader about a lost reply. A leader that never responds probably lacks this feature. */
+/**
+ * Maximum number of times to ask the leader about a lost reply. A leader that never responds probably lacks this
+ * feature.
+ */
 const STATUS_QUERIES_MAX = 4;
 /** Maximum number of entry outcomes cached while recovering from lost replies. */
 const OUTCOMES_MAX = 10_000;
@@ -191,10 +205,11 @@ export class Requests {
   readonly #forwarded = new NumberWindow<ForwardedRequest>();
   #delayed: DelayedResponse[] = [];
   /**
-   * Cache of the outcomes of applied entries, by log index. It exists only while this member recovers from lost replies.
+   * Cache of the outcomes of applied entries, by log index. It exists only while this member recovers from lost
+   * replies.
    *
-   * If the leader's reply is lost, this member may apply a forwarded command before learning the command's log index. Once the index is
-   * known, the outcome is looked up here.
+   * If the leader's reply is lost, this member may apply a forwarded command before learning the command's log index.
+   * Once the index is known, the outcome is looked up here.
    */
   #outcomes: Map<number, Outcome> | undefined;
   #nextForwardId: number;
@@ -239,8 +254,9 @@ export class Requests {
       return;
     }
     const former = this.#proposed.get(index);
-    // If an earlier proposal used this index, keep it pending too. Its entry may still commit, because a member that has the entry may
-    // become leader. The entry that is finally applied at this index decides the outcome of both proposals.
+    // If an earlier proposal used this index, keep it pending too. Its entry may still commit, because a member that
+    // has the entry may become leader. The entry that is finally applied at this index decides the outcome of both
+    // proposals.
     if (former !== undefined) this.#displaced.push({ index, proposed: former });
     this.#proposed.set(index, proposed);
   }
@@ -254,14 +270,17 @@ export class Requests {
   }
 
   /**
-   * This is a separate method for speed. If its closure were inside applied(), V8 would allocate the captured variables for every log
-   * entry.
+   * This is a separate method for speed. If its closure were inside applied(), V8 would allocate the captured variables
+   * for every log entry.
    */
   #takeDisplacedAt(index: number): readonly ProposalListener[] {
     return this.#takeDisplaced((at) => at === index);
   }
 
-  /** Which response to an entry the pending requests may need: none, the whole one, or one whose large reads may be postponed. */
+  /**
+   * Which response to an entry the pending requests may need: none, the whole one, or one whose large reads may be
+   * postponed.
+   */
   neededResponseOf(index: number, term: number): 'nothing' | 'whole' | 'long' {
     if (this.#displaced.length > 0) return 'whole';
     const proposed = this.#proposed.get(index);
@@ -285,7 +304,8 @@ export class Requests {
   }
 
   /**
-   * Completes a proposal whose entry at `index` has already been applied, using the entry's cached outcome. Returns false on a cache miss.
+   * Completes a proposal whose entry at `index` has already been applied, using the entry's cached outcome. Returns
+   * false on a cache miss.
    */
   settleFromCache(index: number, proposed: ProposalListener): boolean {
     const outcome = this.#outcomes?.get(index);
@@ -307,8 +327,8 @@ export class Requests {
   }
 
   /**
-   * Treats pending proposals of earlier terms as overwritten. Call this after applying entries or a snapshot, with the term of the last
-   * entry.
+   * Treats pending proposals of earlier terms as overwritten. Call this after applying entries or a snapshot, with the
+   * term of the last entry.
    */
   reachedTerm(term: number): void {
     if (term === this.#appliedTerm) return;
@@ -335,8 +355,8 @@ export class Requests {
   }
 
   /**
-   * Registers a request that is being forwarded to the leader of `term`, and returns the id that the reply will carry. The reply is
-   * presumed lost if it has not arrived by `lostTick`.
+   * Registers a request that is being forwarded to the leader of `term`, and returns the id that the reply will carry.
+   * The reply is presumed lost if it has not arrived by `lostTick`.
    *
    * If too many requests are in progress, fails the request as `busy` and returns undefined.
    */
@@ -359,7 +379,10 @@ export class Requests {
     return id;
   }
 
-  /** Removes and returns the request that member `from` has replied to. Returns undefined if the request is no longer pending. */
+  /**
+   * Removes and returns the request that member `from` has replied to. Returns undefined if the request is no longer
+   * pending.
+   */
   takeForwarded(id: number, from: MemberId): Request | undefined {
     const forwarded = this.#forwarded.get(id);
     if (forwarded === undefined || forwarded.to !== from) return undefined;
@@ -383,8 +406,8 @@ export class Requests {
   }
 
   /**
-   * Handles a broken connection to `to`. Forwarded commands stay pending, because this member can ask for their status later. Other
-   * forwarded requests fail with "outcome unknown".
+   * Handles a broken connection to `to`. Forwarded commands stay pending, because this member can ask for their status
+   * later. Other forwarded requests fail with "outcome unknown".
    */
   disconnected(to: MemberId): void {
     this.reconnected(to);
@@ -399,14 +422,16 @@ export class Requests {
   }
 
   /**
-   * Returns the ids of forwarded requests whose replies are presumed lost. A reply is presumed lost if it is overdue or the connection
-   * broke. The caller asks the leader about these requests, so each id is returned at most once per `queryTicks` ticks.
+   * Returns the ids of forwarded requests whose replies are presumed lost. A reply is presumed lost if it is overdue or
+   * the connection broke. The caller asks the leader about these requests, so each id is returned at most once per
+   * `queryTicks` ticks.
    */
   takeLost(leader: MemberId, term: number, nowTick: number, queryTicks: number): readonly number[] {
     if (this.#forwarded.size === 0 || (this.#outcomes?.size ?? 0) > OUTCOMES_MAX) this.#outcomes = undefined;
     if (this.#forwarded.size === 0) return NONE;
     const isLost = ({ to, lostTick }: ForwardedRequest): boolean => to === leader && lostTick <= nowTick;
-    // Give up on requests forwarded in an earlier term. The leader may have restarted since then and forgotten those requests.
+    // Give up on requests forwarded in an earlier term. The leader may have restarted since then and forgotten those
+    // requests.
     const isMoot = (one: ForwardedRequest): boolean => one.term !== term || one.giveUpTick <= nowTick;
     for (const { request } of this.#forwarded.takeIf((one) => isLost(one) && isMoot(one))) {
       this.end(request, outcomeUnknown);
@@ -428,8 +453,8 @@ export class Requests {
   }
 
   /**
-   * Shortens the deadlines of requests that were sent to a former leader, because that member may be down or partitioned. A write with a
-   * request id gets the shortest deadline, because its caller can safely retry it.
+   * Shortens the deadlines of requests that were sent to a former leader, because that member may be down or
+   * partitioned. A write with a request id gets the shortest deadline, because its caller can safely retry it.
    */
   leaderChanged(
     leader: MemberId,
@@ -465,7 +490,10 @@ export class Requests {
     for (const request of this.takeWaiting()) this.end(request, reason);
   }
 
-  /** Fails all proposed and forwarded requests with "outcome unknown". Call when there may be no leader to complete them. */
+  /**
+   * Fails all proposed and forwarded requests with "outcome unknown". Call when there may be no leader to complete
+   * them.
+   */
   failUndecided(): void {
     this.#sendDelayed(() => true);
     for (const proposed of this.#proposed.takeIf(() => true)) this.#failProposed(proposed, outcomeUnknown);

@@ -1,6 +1,6 @@
 /**
- * Compares a member's state with a later state of the same log, whose hashes are not comparable because their indexes differ. Data that no
- * entry in between has changed must be the same in both.
+ * Compares a member's state with a later state of the same log, whose hashes are not comparable because their indexes
+ * differ. Data that no entry in between has changed must be the same in both.
  */
 
 import type { Platform } from '@quorate/io';
@@ -15,7 +15,10 @@ interface State {
   readonly appliedIndex: number;
 }
 
-/** Yields after each slice, and returns a description of the first difference, if any. `own` may apply entries between slices. */
+/**
+ * Yields after each slice, and returns a description of the first difference, if any. `own` may apply entries between
+ * slices.
+ */
 export function* findContradiction(
   own: State,
   offered: State,
@@ -37,8 +40,8 @@ export function* findContradiction(
 }
 
 /**
- * Compares the keys of both stores. If its history is compacted, `later` cannot tell a deleted key from a lost one, and has no old value of
- * a key that was written since.
+ * Compares the keys of both stores. If its history is compacted, `later` cannot tell a deleted key from a lost one, and
+ * has no old value of a key that was written since.
  */
 function* keyContradiction(earlier: Store, later: Store, platform: Platform): Generator<void, string | undefined> {
   const { revision, keyCount } = earlier;
@@ -52,8 +55,9 @@ function* keyContradiction(earlier: Store, later: Store, platform: Platform): Ge
     if (walk.step()) {
       const theirs = walk.keyValue();
       // The log must not show a key's name or value.
-      if (!isSame(earlier.get(theirs.key), theirs, platform))
+      if (!isSame(earlier.get(theirs.key), theirs, platform)) {
         return `the write of revision ${theirs.modRevision} differs`;
+      }
       valueWork += theirs.value.length / VALUE_BYTES_PER_WORK;
     }
     if (walk.work + valueWork < sliceEnd) continue;

@@ -1,7 +1,7 @@
 /**
- * Saves a member's state before a snapshot that contradicts it replaces it [V7]. Nothing says which of the two is right, and the member may
- * hold the last intact state. The file has the format of a snapshot. Earlier files are kept, because they may hold correct values that the
- * member has since lost.
+ * Saves a member's state before a snapshot that contradicts it replaces it [V7]. Nothing says which of the two is
+ * right, and the member may hold the last intact state. The file has the format of a snapshot. Earlier files are kept,
+ * because they may hold correct values that the member has since lost.
  */
 import type { Disk, DiskDone, Platform } from '@quorate/io';
 import { type ClusterAndMemberIds, type DiskStep, inOrder, SYNC_BYTES, TEMPORARY_SUFFIX } from '@quorate/wal';
@@ -10,7 +10,10 @@ import type { FrozenState } from '../state/state-machine.js';
 
 const TEMPORARY = `former-state.db${TEMPORARY_SUFFIX}`;
 
-/** Whether a file name is that of a saved state. These files are not in `former-data`, because a repair deletes that directory. */
+/**
+ * Whether a file name is that of a saved state. These files are not in `former-data`, because a repair deletes that
+ * directory.
+ */
 export function isFormerState(name: string): boolean {
   return /^former-state(?:-\d+)?\.db$/.test(name);
 }
@@ -22,7 +25,10 @@ export function unusedFormerStateName(disk: Disk): string {
   return name;
 }
 
-/** Returns whether a saved state exists, and removes a partial file left by a crash. If the removal fails, the next start tries again. */
+/**
+ * Returns whether a saved state exists, and removes a partial file left by a crash. If the removal fails, the next
+ * start tries again.
+ */
 export function recoverFormerStates(disk: Disk): boolean {
   const names = disk.list('');
   if (names.includes(TEMPORARY)) disk.remove(TEMPORARY, () => {});
@@ -36,7 +42,10 @@ export interface FormerStateOptions {
   readonly name: string;
 }
 
-/** Releases `state` at the end. Once `isWanted` returns false, no further disk operation begins, and `done` is not called. */
+/**
+ * Releases `state` at the end. Once `isWanted` returns false, no further disk operation begins, and `done` is not
+ * called.
+ */
 export function saveFormerState(
   { disk, platform, ids, name }: FormerStateOptions,
   state: FrozenState,

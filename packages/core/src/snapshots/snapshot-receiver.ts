@@ -1,8 +1,9 @@
 /**
- * Receives a snapshot from the leader. The data is written to a file and loaded into a new state machine at the same time.
+ * Receives a snapshot from the leader. The data is written to a file and loaded into a new state machine at the same
+ * time.
  *
- * The snapshot is valid only when all data has arrived, the checksums match, and the file is durable under its final name. If Raft then
- * accepts the snapshot, the new state replaces the old one [B36] [B53] [B66].
+ * The snapshot is valid only when all data has arrived, the checksums match, and the file is durable under its final
+ * name. If Raft then accepts the snapshot, the new state replaces the old one [B36] [B53] [B66].
  *
  * A start would load the file under its final name, so the member compares the new state with its own first [V7].
  *
@@ -18,11 +19,11 @@ import { StateMachine, type StateMachineLoader } from '../state/state-machine.js
 import type { WorkListener } from '../state/work-meter.js';
 
 /**
- * Bytes of memory that the snapshot loader may preallocate per byte received. The total is capped at the sender's estimate of the
- * snapshot's size.
+ * Bytes of memory that the snapshot loader may preallocate per byte received. The total is capped at the sender's
+ * estimate of the snapshot's size.
  *
- * Preallocating saves garbage collections (Slabs.expect()). It is done gradually, because allocating everything at once would stall the
- * member.
+ * Preallocating saves garbage collections (Slabs.expect()). It is done gradually, because allocating everything at once
+ * would stall the member.
  */
 const PREALLOCATION_FACTOR = 64;
 
@@ -37,8 +38,8 @@ export interface SnapshotReceiverOptions {
   readonly took: WorkListener['took'];
   send(to: MemberId, message: PeerMessage): void;
   /**
-   * Prepares for replacing the member's state with `state`. Each step runs in one turn of the main loop; a step that waits requests the
-   * next turn itself.
+   * Prepares for replacing the member's state with `state`. Each step runs in one turn of the main loop; a step that
+   * waits requests the next turn itself.
    */
   prepareToReplaceState(state: StateMachine, from: MemberId): Iterator<void, void>;
   /** Called with a complete, durable snapshot. The callee reports the outcome to the sender through `snapshot.done`. */
@@ -87,7 +88,10 @@ export class SnapshotReceiver {
   readonly #options: SnapshotReceiverOptions;
   #transfer: Transfer | undefined;
   #finishing: FinishingTransfer | undefined;
-  /** The latest transfer that has arrived in full. Its status is `receiving` until the snapshot is durably installed, or rejected. */
+  /**
+   * The latest transfer that has arrived in full. Its status is `receiving` until the snapshot is durably installed, or
+   * rejected.
+   */
   #lastCompleteTransfer: { readonly transferId: number; status: SnapshotAck['status'] } | undefined;
 
   constructor(options: SnapshotReceiverOptions) {
@@ -104,18 +108,19 @@ export class SnapshotReceiver {
   }
 
   /**
-   * Drops an incomplete transfer that can no longer succeed, for example because the sender died. While a transfer is open, this member
-   * cannot take snapshots of its own.
+   * Drops an incomplete transfer that can no longer succeed, for example because the sender died. While a transfer is
+   * open, this member cannot take snapshots of its own.
    */
   tick({ term, commit, leader }: Pick<Raft, 'term' | 'commit' | 'leader'>): void {
     const transfer = this.#transfer;
     if (transfer === undefined || transfer.isComplete) return;
     const { from, begin } = transfer;
     transfer.leaderlessTicks = leader === from ? 0 : transfer.leaderlessTicks + 1;
-    // Raft would reject the snapshot if this member has already committed the snapshot's index, or if the sender's term is stale.
+    // Raft would reject the snapshot if this member has already committed the snapshot's index, or if the sender's term
+    // is stale.
     const isRefused = commit >= begin.metadata.index || term > begin.term;
-    // Keep a transfer that Raft could still accept, unless its sender has not been the leader for `giveUpTicks`. Do not time out on gaps
-    // between chunks: the sender is rate-limited, so long gaps are normal.
+    // Keep a transfer that Raft could still accept, unless its sender has not been the leader for `giveUpTicks`. Do not
+    // time out on gaps between chunks: the sender is rate-limited, so long gaps are normal.
     if (!isRefused && transfer.leaderlessTicks < this.#options.giveUpTicks) return;
     this.#options.trace.event('snapshot-dropped', { from, index: begin.metadata.index, term: begin.term });
     // Any further chunks of the aborted transfer will be rejected.
@@ -123,7 +128,8 @@ export class SnapshotReceiver {
   }
 
   begin(from: MemberId, begin: SnapshotBegin): void {
-    // Ignore a new transfer while the previous snapshot is still loading. The sender is rejected afterwards, and starts again.
+    // Ignore a new transfer while the previous snapshot is still loading. The sender is rejected afterwards, and starts
+    // again.
     if (this.#finishing !== undefined) return;
     const present = this.#transfer;
     if (present !== undefined) {
@@ -175,8 +181,8 @@ export class SnapshotReceiver {
       transfer.loader.expect(expectedBytes - transfer.expectedBytes);
       transfer.expectedBytes = expectedBytes;
       transfer.loader.push(bytes);
-      // Check that the snapshot is complete before finalising its file. The next start would load a finalised file even if it were
-      // truncated.
+      // Check that the snapshot is complete before finalising its file. The next start would load a finalised file even
+      // if it were truncated.
       if (chunk.last) transfer.loader.checkComplete();
     } catch (error) {
       // Halt on an unsupported snapshot format. Retrying cannot help until this member is upgraded.
@@ -200,19 +206,24 @@ export class SnapshotReceiver {
     });
   }
 
-  /** Responds to a loss probe (snapshot-sender.ts), or to a chunk of a transfer that is complete, dropped, or from before a restart. */
+  /**
+   * Responds to a loss probe (snapshot-sender.ts), or to a chunk of a transfer that is complete, dropped, or from
+   * before a restart.
+   */
   #replyToInactiveTransfer(from: MemberId, transferId: number): void {
     const [transfer, whole] = [this.#transfer, this.#lastCompleteTransfer];
     const isWriting = transfer !== undefined && transfer.writtenBytes < transfer.receivedBytes;
     if (whole?.transferId === transferId) this.#reply(from, transferId, whole.status, 0);
-    // Stay silent while an acknowledgement is pending: a rejection would make the sender repeat chunks that have arrived.
+    // Stay silent while an acknowledgement is pending: a rejection would make the sender repeat chunks that have
+    // arrived.
     else if (!isWriting && whole?.status !== 'receiving') this.#reply(from, transferId, 'rejected', 0);
   }
 
   abort(): void {
     this.#transfer?.writer.abort();
     this.#transfer = undefined;
-    // Leave a completed snapshot file on disk. The next start loads it, as it would after a crash (docs/internals/disk-format.md, case 14).
+    // Leave a completed snapshot file on disk. The next start loads it, as it would after a crash
+    // (docs/internals/disk-format.md, case 14).
     this.#finishing?.transfer.writer.abort();
     this.#finishing = undefined;
   }

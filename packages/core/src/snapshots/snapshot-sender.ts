@@ -1,14 +1,14 @@
 /**
  * Sends snapshots to followers that need entries which this member no longer has.
  *
- * A transfer streams a frozen state in chunks over the snapshot channel. A window of unacknowledged chunks and a limit on bytes per second
- * keep the transfer from delaying heartbeats and appends. The follower acknowledges what its disk has confirmed. Unacknowledged chunks are
- * kept, so that a transfer continues after a lost connection. A follower that restarts loses the chunks received so far and rejects the
- * transfer, and Raft then starts a new transfer.
+ * A transfer streams a frozen state in chunks over the snapshot channel. A window of unacknowledged chunks and a limit
+ * on bytes per second keep the transfer from delaying heartbeats and appends. The follower acknowledges what its disk
+ * has confirmed. Unacknowledged chunks are kept, so that a transfer continues after a lost connection. A follower that
+ * restarts loses the chunks received so far and rejects the transfer, and Raft then starts a new transfer.
  *
- * A timeout cannot distinguish a lost chunk from one on a slow link. So a transfer that waits sends a probe: an empty chunk with an unused
- * transfer id, which the follower rejects by that id. The channel keeps its order, so a chunk is lost if a later probe has come back and
- * the chunk is still not acknowledged. Only then is it sent again [N6].
+ * A timeout cannot distinguish a lost chunk from one on a slow link. So a transfer that waits sends a probe: an empty
+ * chunk with an unused transfer id, which the follower rejects by that id. The channel keeps its order, so a chunk is
+ * lost if a later probe has come back and the chunk is still not acknowledged. Only then is it sent again [N6].
  *
  * A receiver of release 0.9.0 or earlier rejects probes while it writes, so on a slow disk it gets chunks twice.
  */
@@ -25,9 +25,14 @@ export interface SnapshotSenderOptions {
   /** Bandwidth limit shared by all transfers. */
   readonly bytesPerTickMax: number;
   readonly chunkBytes: number;
-  /** The first transfer id. Randomised at startup, so that receivers cannot confuse new transfers with those from before a restart. */
+  /**
+   * The first transfer id. Randomised at startup, so that receivers cannot confuse new transfers with those from before
+   * a restart.
+   */
   readonly firstTransferId: number;
-  /** A transfer that has sent nothing for this many ticks repeats its lost chunks, or sends a probe to detect losses. */
+  /**
+   * A transfer that has sent nothing for this many ticks repeats its lost chunks, or sends a probe to detect losses.
+   */
   readonly resendTicks: number;
   /** If no acknowledgement arrives for this many ticks, the transfer fails unless the follower is active. */
   readonly giveUpTicks: number;
@@ -63,7 +68,10 @@ interface Transfer {
   producedBytes: number;
   /** Chunks that were sent and not acknowledged, in order. */
   unacknowledged: Chunk[];
-  /** Position in `unacknowledged` of the next chunk to send. Resetting the position to 0 resends all unacknowledged chunks. */
+  /**
+   * Position in `unacknowledged` of the next chunk to send. Resetting the position to 0 resends all unacknowledged
+   * chunks.
+   */
   sent: number;
   /** Id of the latest loss probe that the follower has responded to; 0 if none. */
   returnedProbeId: number;
@@ -87,7 +95,8 @@ export class SnapshotSender {
   }
 
   /**
-   * The lowest log index among the snapshots being sent. Entries after this index must be kept, because the receiver will need them next.
+   * The lowest log index among the snapshots being sent. Entries after this index must be kept, because the receiver
+   * will need them next.
    */
   get floorIndex(): number {
     let floor = Number.POSITIVE_INFINITY;
@@ -105,11 +114,14 @@ export class SnapshotSender {
     return [...this.#transfers.values()].some(hasChunk);
   }
 
-  /** Starts a transfer, cancelling any earlier transfer to the same member. The frozen `state` is released when the new transfer ends. */
+  /**
+   * Starts a transfer, cancelling any earlier transfer to the same member. The frozen `state` is released when the new
+   * transfer ends.
+   */
   start(to: MemberId, term: number, state: FrozenState): void {
     this.#drop(to);
-    // The writes that aborted a transfer would abort every later one too, and the follower would never catch up. Sparing one transfer at a
-    // time costs at most one copy of the store.
+    // The writes that aborted a transfer would abort every later one too, and the follower would never catch up.
+    // Sparing one transfer at a time costs at most one copy of the store.
     const isSpared = this.#aborted.has(to) && ![...this.#transfers.values()].some((other) => other.isAbortExempt);
     if (!isSpared) state.allowAbort(() => this.#abort(to));
     const source = state.chunks();
@@ -120,8 +132,8 @@ export class SnapshotSender {
       term,
       isAbortExempt: isSpared,
       state,
-      // Limit the log's growth. The log after the snapshot stays in memory, and a follower whose disk crawls or hangs still responds. Once
-      // that log is larger than the state, a new snapshot is also cheaper.
+      // Limit the log's growth. The log after the snapshot stays in memory, and a follower whose disk crawls or hangs
+      // still responds. Once that log is larger than the state, a new snapshot is also cheaper.
       logBytesMax: window.appendedBytes + Math.max(window.bytesMax, state.bytesEstimate),
       source,
       nextChunk: source.next(this.#options.chunkBytes),
@@ -187,8 +199,8 @@ export class SnapshotSender {
   }
 
   /**
-   * Sends the next few chunks, round-robin across transfers, as far as their send windows and the rate limit allow. Returns the number of
-   * bytes sent.
+   * Sends the next few chunks, round-robin across transfers, as far as their send windows and the rate limit allow.
+   * Returns the number of bytes sent.
    */
   pump(): number {
     let bytes = 0;
@@ -215,7 +227,8 @@ export class SnapshotSender {
 
   #sendProbe(to: MemberId, transfer: Transfer): void {
     transfer.lastSentTick = this.#nowTick;
-    // The follower may have restarted, or its acknowledgement may be lost. A chunk at an offset that cannot fit makes it report its state.
+    // The follower may have restarted, or its acknowledgement may be lost. A chunk at an offset that cannot fit makes
+    // it report its state.
     const empty = { kind: 'snapshot-chunk', offset: transfer.producedBytes + 1, bytes: NO_BYTES, last: false } as const;
     this.#options.send(to, { ...empty, transferId: transfer.id });
     this.#options.send(to, { ...empty, transferId: this.#nextId++ });

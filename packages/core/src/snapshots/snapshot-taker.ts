@@ -1,16 +1,18 @@
 /**
  * Takes snapshots of this member's own state, for its own restart.
  *
- * A snapshot is due when the log written since the last snapshot is larger than that snapshot, or larger than the current state. The work
- * of its entries (packages/store/src/write/cost.ts) counts as log. This rule bounds two costs:
+ * A snapshot is due when the log written since the last snapshot is larger than that snapshot, or larger than the
+ * current state. The work of its entries (packages/store/src/write/cost.ts) counts as log. This rule bounds two costs:
  * - A restart replays at most about one snapshot's worth of log.
  * - Snapshots write no more bytes to disk than that log has, or up to twice as many while the state is growing.
  *
- * An early snapshot does not wait for the log's minimum size. It must halve the bytes that a restart reads (snapshots.ts).
+ * An early snapshot does not wait for the log's minimum size. It must halve the bytes that a restart reads
+ * (snapshots.ts).
  *
- * The state is frozen in O(1) and written in slices, with a byte limit per tick, while the member keeps serving writes. The file is
- * finalised only when the local log is durable up to the snapshot's index. Otherwise a crash could leave a snapshot ahead of its log. The
- * entries that the snapshot covers are deleted only after the file is durable [B36] [B41] [B65].
+ * The state is frozen in O(1) and written in slices, with a byte limit per tick, while the member keeps serving writes.
+ * The file is finalised only when the local log is durable up to the snapshot's index. Otherwise a crash could leave a
+ * snapshot ahead of its log. The entries that the snapshot covers are deleted only after the file is durable [B36]
+ * [B41] [B65].
  */
 import type { Clock, Disk, DiskError, Platform, Tracer } from '@quorate/io';
 import { type ClusterAndMemberIds, type SnapshotFile, SnapshotWriter } from '@quorate/wal';
@@ -81,7 +83,10 @@ export class SnapshotTaker {
     };
   }
 
-  /** Resets the per-tick byte budget. A snapshot that holds too much memory loses its rate limit, because it must not be aborted. */
+  /**
+   * Resets the per-tick byte budget. A snapshot that holds too much memory loses its rate limit, because it must not be
+   * aborted.
+   */
   tick(): void {
     const isUnlimited = this.#running !== undefined && (this.#running.isUrgent || this.#running.state.isOverLimit);
     this.#budgetBytes = isUnlimited ? Number.POSITIVE_INFINITY : SNAPSHOT_BYTES_PER_TICK_MAX;
@@ -93,7 +98,8 @@ export class SnapshotTaker {
   }
 
   /**
-   * Writes the next slice of the snapshot, if the disk is ready and this tick's byte budget allows. Returns the number of bytes written.
+   * Writes the next slice of the snapshot, if the disk is ready and this tick's byte budget allows. Returns the number
+   * of bytes written.
    */
   step(persistedIndex: number): number {
     const running = this.#running;
@@ -158,7 +164,10 @@ export class SnapshotTaker {
     this.#options.failed(error);
   }
 
-  /** Cleans up after a finished or aborted snapshot. If a write is still in flight, its buffer is dropped rather than reused. */
+  /**
+   * Cleans up after a finished or aborted snapshot. If a write is still in flight, its buffer is dropped rather than
+   * reused.
+   */
   #cleanUp(): void {
     if (this.#running?.writing === true) this.#slice = undefined;
     this.#running?.state.release();

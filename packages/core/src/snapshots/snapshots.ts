@@ -1,6 +1,6 @@
 /**
- * Manages a member's snapshots: takes local ones, sends them to lagging followers, and receives them from the leader. Only the newest
- * snapshot file is kept.
+ * Manages a member's snapshots: takes local ones, sends them to lagging followers, and receives them from the leader.
+ * Only the newest snapshot file is kept.
  */
 
 import { assert } from '@quorate/common/assert';
@@ -24,14 +24,20 @@ const GIVE_UP_ELECTIONS = 20;
 /** Upper bound of the random initial transfer id. Leaves room to count upwards without reaching 2^53. */
 const TRANSFER_ID_BOUND = 2 ** 52;
 /**
- * Staggers the voters' snapshot thresholds, so that they do not take snapshots at the same time. Example: if this constant is 8, the first
- * voter uses 8/8 of the base threshold, the second 9/8, and the third 10/8.
+ * Staggers the voters' snapshot thresholds, so that they do not take snapshots at the same time. Example: if this
+ * constant is 8, the first voter uses 8/8 of the base threshold, the second 9/8, and the third 10/8.
  */
 const SNAPSHOT_STAGGER = 8;
-/** Pause before an early snapshot, for each MiB of the state. The pause keeps early snapshots at a few percent of the CPU time. */
+/**
+ * Pause before an early snapshot, for each MiB of the state. The pause keeps early snapshots at a few percent of the
+ * CPU time.
+ */
 const EARLY_PAUSE_MS_PER_MIB = 1_000;
 const EARLY_PAUSE_MS_MIN = 2_000;
-/** Bytes that an early snapshot must spare a restart, as a share of the regular threshold: 4 MiB, or more if that was raised. */
+/**
+ * Bytes that an early snapshot must spare a restart, as a share of the regular threshold: 4 MiB, or more if that was
+ * raised.
+ */
 const EARLY_SAVED_SHARE = 1 / 8;
 
 export interface SnapshotsDependencies {
@@ -79,13 +85,19 @@ export class Snapshots {
   #aborted = false;
   /** True if the next tick starts a snapshot, however short the log is. */
   #isRequested = false;
-  /** True if the snapshot that is being taken is an early one or was requested by takeSoon(). Its failure does not halt the member. */
+  /**
+   * True if the snapshot that is being taken is an early one or was requested by takeSoon(). Its failure does not halt
+   * the member.
+   */
   #isOnDemand = false;
   /** Ticks since the member started, or began its last snapshot. */
   #ticksSinceBegun = 0;
   /** Keyspace.likelyStreamBytes when the last snapshot began. */
   #estimatedBytes = 0;
-  /** Bytes by which the last snapshot exceeded that estimate, which omits users and sessions. Undefined if that snapshot has not succeeded. */
+  /**
+   * Bytes by which the last snapshot exceeded that estimate, which omits users and sessions. Undefined if that snapshot
+   * has not succeeded.
+   */
   #uncountedBytes: number | undefined = 0;
   takenTotal = 0;
   /** Whether the data directory holds a state that was saved because a received snapshot contradicted it. */
@@ -141,8 +153,8 @@ export class Snapshots {
       this.#uncountedBytes = Math.max(0, snapshot.bytes - this.#estimatedBytes);
       this.#supersede(snapshot);
     };
-    // Only log these two failures. A requested snapshot replaces a damaged file, and `not-found` means that another program removes files.
-    // A member that halted for either failure could lose the only intact copy, in its memory.
+    // Only log these two failures. A requested snapshot replaces a damaged file, and `not-found` means that another
+    // program removes files. A member that halted for either failure could lose the only intact copy, in its memory.
     const notTaken = (error: DiskError): void =>
       this.#isOnDemand || error.code === 'not-found'
         ? trace.event('file-check-failed', { reason: error.message })
@@ -166,7 +178,10 @@ export class Snapshots {
     return this.#newest;
   }
 
-  /** Asks for a snapshot, or hurries the one under way. It may have the index of the newest one, and then replaces that file. */
+  /**
+   * Asks for a snapshot, or hurries the one under way. It may have the index of the newest one, and then replaces that
+   * file.
+   */
   takeSoon(): void {
     this.#taker.liftRateLimit();
     this.#isRequested = !this.#taker.active && !this.#receiver.active && this.#deps.state().appliedIndex > 0;
@@ -205,8 +220,8 @@ export class Snapshots {
   }
 
   /**
-   * Sends the current state to a follower as a snapshot. The state must still be at the index in the message, so call this before
-   * applying any more entries.
+   * Sends the current state to a follower as a snapshot. The state must still be at the index in the message, so call
+   * this before applying any more entries.
    */
   send(message: InstallSnapshotMessage): void {
     if (!this.#deps.maySendSnapshotTo(message.to)) {
@@ -246,8 +261,8 @@ export class Snapshots {
   }
 
   /**
-   * Advances the snapshot work and returns the number of bytes serialised. Call this once per iteration of the main loop, after handling
-   * Raft's output (a Ready). A received snapshot that Raft has not accepted by then is discarded.
+   * Advances the snapshot work and returns the number of bytes serialised. Call this once per iteration of the main
+   * loop, after handling Raft's output (a Ready). A received snapshot that Raft has not accepted by then is discarded.
    */
   turn(): number {
     const arrived = this.#arrived;
@@ -263,7 +278,10 @@ export class Snapshots {
     return sentBytes + this.#taker.step(this.#deps.raft.persistedIndex);
   }
 
-  /** Returns the received snapshot that Raft has accepted. The caller must replace the member's state with it, then call installed(). */
+  /**
+   * Returns the received snapshot that Raft has accepted. The caller must replace the member's state with it, then call
+   * installed().
+   */
   takeArrived(index: number): ArrivedSnapshot {
     const arrived = this.#arrived;
     assert(arrived?.metadata.index === index, () => `no snapshot of index ${index} has arrived`);
@@ -277,8 +295,8 @@ export class Snapshots {
   }
 
   /**
-   * True if the message has entries that must be dropped, because another leader's snapshot is about to be installed. Until then, nothing
-   * has compared the two leaders' histories.
+   * True if the message has entries that must be dropped, because another leader's snapshot is about to be installed.
+   * Until then, nothing has compared the two leaders' histories.
    */
   mustDrop({ type, from }: Message): boolean {
     return this.#arrived !== undefined && type === 'append' && this.#arrived.from !== from;
@@ -315,8 +333,8 @@ export class Snapshots {
       this.#receiver.begin(from, begin);
       return;
     }
-    // Skip the transfer, because this member already has the entries that the snapshot covers. Raft's response tells the leader how far
-    // this member's log reaches.
+    // Skip the transfer, because this member already has the entries that the snapshot covers. Raft's response tells
+    // the leader how far this member's log reaches.
     this.#stepInstall(from, begin);
     this.#deps.sendPeer(from, { kind: 'snapshot-ack', transferId: begin.transferId, offset: 0, status: 'installed' });
   }
@@ -375,7 +393,10 @@ export class Snapshots {
     return this.#deps.wal.bytesAfter(this.index) + this.#deps.state().workBytes - this.#coveredWorkBytes;
   }
 
-  /** Whether an early snapshot pays: a restart would read twice the state's size, as after a queue's jobs are done or compacted. */
+  /**
+   * Whether an early snapshot pays: a restart would read twice the state's size, as after a queue's jobs are done or
+   * compacted.
+   */
   #wouldHalveRestart(): boolean {
     const { store, appliedIndex } = this.#deps.state();
     if (appliedIndex <= this.index || this.#uncountedBytes === undefined) return false;
@@ -393,36 +414,41 @@ export class Snapshots {
     if (this.#deps.isStateSuspect()) return false;
     const { directory, appliedIndex } = this.#deps.state();
     if (directory.timeline === undefined) return true;
-    // After a restart, the backup can upload only the entries that follow the snapshot. A member that runs without its backup settings for
-    // a while, as in a maintenance script, has uploaded nothing.
+    // After a restart, the backup can upload only the entries that follow the snapshot. A member that runs without its
+    // backup settings for a while, as in a maintenance script, has uploaded nothing.
     const { neededFrom, recordedUploadIndex } = this.#deps.window;
     if (!Number.isFinite(neededFrom) || neededFrom < appliedIndex) return false;
-    // A member that restarts with neither the entries nor a record of their upload cannot tell its files from a clone's.
+    // A member that restarts with neither the entries nor a record of their upload cannot tell its files from a
+    // clone's.
     return recordedUploadIndex >= appliedIndex;
   }
 
   #isDue(): boolean {
     const { store, appliedIndex } = this.#deps.state();
     if (appliedIndex <= this.index) return false;
-    // Take a snapshot when the log outgrows the serialised state or the last snapshot, whichever is smaller. Without the second limit, a
-    // growing state could postpone snapshots forever.
+    // Take a snapshot when the log outgrows the serialised state or the last snapshot, whichever is smaller. Without
+    // the second limit, a growing state could postpone snapshots forever.
     //
-    // The state's size in memory would be a poor threshold: it can be three times the serialised size, so restarts would replay more log.
+    // The state's size in memory would be a poor threshold: it can be three times the serialised size, so restarts
+    // would replay more log.
     const bytes = Math.min(store.streamBytes, this.#newest?.bytes ?? 0);
     const dueBytes = Math.max(this.#options.snapshotLogBytesMin, bytes) * this.#staggerFactor();
     return this.#replayBytes >= dueBytes;
   }
 
   /**
-   * Returns the factor by which this voter raises its snapshot threshold. Each voter gets a different factor, so that the voters do not all
-   * take snapshots at the same time.
+   * Returns the factor by which this voter raises its snapshot threshold. Each voter gets a different factor, so that
+   * the voters do not all take snapshots at the same time.
    */
   #staggerFactor(): number {
     const { voters } = this.#deps.state().config;
     return 1 + Math.max(0, voters.indexOf(this.#options.memberId)) / SNAPSHOT_STAGGER;
   }
 
-  /** Makes `snapshot` the newest one, then deletes the previous snapshot and the obsolete log entries. `snapshot` must be durable. */
+  /**
+   * Makes `snapshot` the newest one, then deletes the previous snapshot and the obsolete log entries. `snapshot` must
+   * be durable.
+   */
   #supersede(snapshot: SnapshotFile): void {
     const former = this.#newest;
     this.#newest = snapshot;
@@ -430,7 +456,10 @@ export class Snapshots {
     this.#deps.wal.release(snapshot.index, this.#logRemoveFailure);
   }
 
-  /** Deletes a snapshot's file, unless the newest snapshot uses the same file. That happens if they have the same index and term. */
+  /**
+   * Deletes a snapshot's file, unless the newest snapshot uses the same file. That happens if they have the same index
+   * and term.
+   */
   #remove(snapshot: SnapshotFile): void {
     if (snapshot.file !== this.#newest?.file) this.#deps.disk.remove(snapshot.file, this.#logRemoveFailure);
   }

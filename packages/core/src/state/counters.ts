@@ -2,8 +2,8 @@
 import type { AppliedCommand } from './state-machine.js';
 
 /**
- * Number of buckets for lease TTLs. As in etcd's metric, their bounds double from 1 s to 2^23 s (97 days). Longer leases go into an extra
- * bucket.
+ * Number of buckets for lease TTLs. As in etcd's metric, their bounds double from 1 s to 2^23 s (97 days). Longer
+ * leases go into an extra bucket.
  */
 export const LEASE_TTL_BUCKETS = 24;
 

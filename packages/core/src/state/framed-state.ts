@@ -6,7 +6,10 @@ import { type ClusterAndMemberIds, SnapshotFramer } from '@quorate/wal';
 import { SNAPSHOT_SLICE_BYTES } from '../common/limits.js';
 import type { FrozenState, StateChunks } from './state-machine.js';
 
-/** Serialises a state in a backup format. Each step must do a bounded amount of work, and leave earlier pieces unchanged. */
+/**
+ * Serialises a state in a backup format. Each step must do a bounded amount of work, and leave earlier pieces
+ * unchanged.
+ */
 export type StateEncoder = (ids: ClusterAndMemberIds, state: FrozenState) => Iterator<Uint8Array, void>;
 
 /** Each step does a bounded amount of work, so a piece may be empty. */

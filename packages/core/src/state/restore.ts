@@ -1,9 +1,9 @@
 /**
  * Turns a backup into the initial state of a new cluster.
  *
- * Keys, history, leases and cluster time are preserved. The member list is replaced, and the revision may be bumped. The new log
- * begins after a snapshot at RESTORED_INDEX and RESTORED_TERM. Each new member restores the same backup into its own data directory, so all
- * members start with identical committed state and no votes in later terms.
+ * Keys, history, leases and cluster time are preserved. The member list is replaced, and the revision may be bumped.
+ * The new log begins after a snapshot at RESTORED_INDEX and RESTORED_TERM. Each new member restores the same backup
+ * into its own data directory, so all members start with identical committed state and no votes in later terms.
  *
  * The cluster and its members get new ids, so that no member of the former cluster is mistaken for a new one.
  */
@@ -18,8 +18,8 @@ const RESTORED_INDEX = 1;
 const RESTORED_TERM = 1;
 
 /**
- * Builds the restored state, with all `members` as voters. `raiseRevisionBy` is passed to Store.raiseRevision(); if it is 0, revisions and
- * history stay unchanged.
+ * Builds the restored state, with all `members` as voters. `raiseRevisionBy` is passed to Store.raiseRevision(); if it
+ * is 0, revisions and history stay unchanged.
  */
 export function restoredState(
   platform: Platform,

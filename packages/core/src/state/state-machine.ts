@@ -1,8 +1,8 @@
 /**
  * The replicated state machine of a member: the key-value store and the member list, changed by log entries.
  *
- * It is deterministic: members that have applied the same entries have the same state. It tracks the last applied entry, and refuses to
- * apply an entry twice or to skip one [B19] [B41] [B58].
+ * It is deterministic: members that have applied the same entries have the same state. It tracks the last applied
+ * entry, and refuses to apply an entry twice or to skip one [B19] [B41] [B58].
  */
 
 import { assertionFailed } from '@quorate/common/assert';
@@ -56,7 +56,10 @@ export class StateMachine {
   #index: number;
   #term: number;
   #config: ConfigState;
-  /** Bytes of work that the applied entries have done beyond their own length (packages/store/src/write/cost.ts). The count starts at 0 in a loaded state. */
+  /**
+   * Bytes of work that the applied entries have done beyond their own length (packages/store/src/write/cost.ts). The
+   * count starts at 0 in a loaded state.
+   */
   workBytes = 0;
   /** The members that this state was copied from (members/origin.ts). This field is not replicated. */
   origin: Origin = OWN_ORIGIN;
@@ -191,7 +194,8 @@ export class StateMachine {
   /**
    * Replays entries at startup, before the Raft instance exists. Plain puts are decoded in place.
    *
-   * Begins at position `from` of the run and stops after `workBytesMax` of work. Returns the position of the next entry.
+   * Begins at position `from` of the run and stops after `workBytesMax` of work. Returns the position of the next
+   * entry.
    */
   replay(run: EntryRun, from: number, workBytesMax: number): number {
     const endBytes = this.workBytes + workBytesMax;
@@ -215,7 +219,10 @@ export class StateMachine {
     this.origin = originOfLoaded(this.directory.originStamp, this.#index, self, sender);
   }
 
-  /** Returns a point-in-time view of the state in O(1). With the id of the state's `holder`, the view includes the origin. */
+  /**
+   * Returns a point-in-time view of the state in O(1). With the id of the state's `holder`, the view includes the
+   * origin.
+   */
   freeze(holder?: MemberId): FrozenState {
     const stamp = holder === undefined ? undefined : { ...this.origin, holder };
     return new FrozenState(this.position, this.directory.encode(stamp), this.store.freeze());
@@ -226,8 +233,8 @@ export class StateMachine {
   }
 
   #advance(index: number, term: number, config: ConfigState): void {
-    // The two conditions share one error message, for speed. With two messages that both contain `index`, V8 would convert `index` to a
-    // string on every call, even if no check fails.
+    // The two conditions share one error message, for speed. With two messages that both contain `index`, V8 would
+    // convert `index` to a string on every call, even if no check fails.
     if (index !== this.#index + 1 || !(term >= this.#term)) {
       assertionFailed(`applying entry ${index} of term ${term} after entry ${this.#index} of term ${this.#term}`);
     }
@@ -292,7 +299,9 @@ export class FrozenState {
   }
 }
 
-/** Builds a state machine from the bytes of FrozenState.chunks(), in pieces of any size. Throws if they are malformed. */
+/**
+ * Builds a state machine from the bytes of FrozenState.chunks(), in pieces of any size. Throws if they are malformed.
+ */
 export class StateMachineLoader {
   readonly #platform: Platform;
   readonly #store: StoreLoader<Store>;

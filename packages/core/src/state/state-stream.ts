@@ -5,10 +5,14 @@ import { MemberList } from '../members/member-list.js';
 /** Size of the little-endian length field that precedes the member list. */
 const MEMBER_LIST_LENGTH_BYTES = 4;
 
-/** Encodes the header that precedes the serialised store. Throws a RangeError for a member list that StateStream would refuse. */
+/**
+ * Encodes the header that precedes the serialised store. Throws a RangeError for a member list that StateStream would
+ * refuse.
+ */
 export function encodeHead(directory: Uint8Array): Uint8Array {
-  if (directory.length > MEMBER_LIST_BYTES_MAX)
+  if (directory.length > MEMBER_LIST_BYTES_MAX) {
     throw new RangeError(`a directory of ${directory.length} bytes is too long`);
+  }
   const head = new Uint8Array(MEMBER_LIST_LENGTH_BYTES + directory.length);
   new DataView(head.buffer).setUint32(0, directory.length, true);
   head.set(directory, MEMBER_LIST_LENGTH_BYTES);
@@ -21,7 +25,10 @@ export class StateStream {
   #head = new Uint8Array(0);
   #memberList: MemberList | undefined;
 
-  /** `store` receives the serialised store: the rest of the stream after the member list (the members' names and addresses). */
+  /**
+   * `store` receives the serialised store: the rest of the stream after the member list (the members' names and
+   * addresses).
+   */
   constructor(store: { push(chunk: Uint8Array, checksum?: number): void }) {
     this.#store = store;
   }
@@ -37,8 +44,9 @@ export class StateStream {
     this.#head = head;
     if (head.length < MEMBER_LIST_LENGTH_BYTES) return;
     const length = new DataView(head.buffer).getUint32(0, true);
-    if (length > MEMBER_LIST_BYTES_MAX)
+    if (length > MEMBER_LIST_BYTES_MAX) {
       throw new RangeError(`snapshot: a directory of ${length} bytes is not credible`);
+    }
     const end = MEMBER_LIST_LENGTH_BYTES + length;
     if (head.length < end) return;
     this.#memberList = MemberList.decode(head.subarray(MEMBER_LIST_LENGTH_BYTES, end));

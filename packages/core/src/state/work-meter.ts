@@ -1,8 +1,8 @@
 /**
  * Measures the parts of a replica's work, for metrics.
  *
- * Most commands are plain put requests, which take 1 to 2 µs each. Consecutive put requests are measured together, because reading the
- * clock for each one would add about 10% overhead.
+ * Most commands are plain put requests, which take 1 to 2 µs each. Consecutive put requests are measured together,
+ * because reading the clock for each one would add about 10% overhead.
  */
 
 import type { Clock } from '@quorate/io';
@@ -13,7 +13,10 @@ export type CommandKind = Command['operation']['kind'] | 'no-command';
 export type Work =
   /** Time spent applying entries in one iteration of the main loop. */
   | 'batch-applied'
-  /** Time spent delivering events to watchers in one iteration of the main loop. Reported as a total and as an average per event. */
+  /**
+   * Time spent delivering events to watchers in one iteration of the main loop. Reported as a total and as an average
+   * per event.
+   */
   | 'events-published'
   | 'event-published'
   /** Time spent freeing compacted versions: per slice, and for the whole sweep. */
@@ -84,7 +87,10 @@ export class WorkMeter {
     return this.#sweptSinceMs !== undefined;
   }
 
-  /** Runs and times one step of the sweep that frees compacted versions. The `sweep` callback returns true if work remains. */
+  /**
+   * Runs and times one step of the sweep that frees compacted versions. The `sweep` callback returns true if work
+   * remains.
+   */
   sweep(sweep: () => boolean): void {
     const startedMs = this.#clock.nowMs();
     const hasMore = sweep();

@@ -1,9 +1,9 @@
 /**
- * Records the wall-clock time of revisions (RevisionDates in the store): the leader puts a date entry into the log before the first write
- * of each second.
+ * Records the wall-clock time of revisions (RevisionDates in the store): the leader puts a date entry into the log
+ * before the first write of each second.
  *
- * The entry travels in the same batch as the write, so it adds no sync and no message. It comes before the write, so that no write is
- * committed without its time, even if the leader crashes. An idle cluster writes none.
+ * The entry travels in the same batch as the write, so it adds no sync and no message. It comes before the write, so
+ * that no write is committed without its time, even if the leader crashes. An idle cluster writes none.
  */
 
 import type { WallClock } from '@quorate/io';
@@ -23,7 +23,10 @@ export interface DateEntriesDependencies {
 
 export class DateEntries {
   readonly #deps: DateEntriesDependencies;
-  /** The term in which this member last proposed a write, and the wall-clock time that it has proposed in that term, in seconds. */
+  /**
+   * The term in which this member last proposed a write, and the wall-clock time that it has proposed in that term, in
+   * seconds.
+   */
   #term = 0;
   #second: number | undefined;
   #isAllowed = false;
@@ -33,8 +36,8 @@ export class DateEntries {
   }
 
   /**
-   * Proposes a date entry for the current second, unless the log has it. Returns Raft's refusal, if any: the write must then not be
-   * proposed. Leader only.
+   * Proposes a date entry for the current second, unless the log has it. Returns Raft's refusal, if any: the write must
+   * then not be proposed. Leader only.
    */
   propose(): ProposeResult | undefined {
     const { raft, wallClock } = this.#deps;
@@ -49,8 +52,8 @@ export class DateEntries {
   }
 
   /**
-   * Compares the recorded times with this member's wall clock, because an idle cluster writes no entry that would reveal a corrected clock.
-   * Call it at each tick.
+   * Compares the recorded times with this member's wall clock, because an idle cluster writes no entry that would
+   * reveal a corrected clock. Call it at each tick.
    */
   checkClock(): void {
     const { raft, wallClock } = this.#deps;
@@ -59,7 +62,8 @@ export class DateEntries {
   }
 
   /**
-   * Call this after proposing a cluster version. The first date entry follows at once, so that the time before the first write is known.
+   * Call this after proposing a cluster version. The first date entry follows at once, so that the time before the
+   * first write is known.
    */
   versionProposed(): void {
     this.#refresh();
@@ -67,8 +71,8 @@ export class DateEntries {
   }
 
   /**
-   * Checks whether the cluster version allows date entries. An unapplied version entry counts too, because an earlier leader may already
-   * have written date entries after it, and they must continue.
+   * Checks whether the cluster version allows date entries. An unapplied version entry counts too, because an earlier
+   * leader may already have written date entries after it, and they must continue.
    */
   #refresh(): void {
     const { raft } = this.#deps;

@@ -1,28 +1,30 @@
 /**
- * Expires leases. The leader proposes the expiry, and the state machine compares the lease's deadline with the proposal's timestamp. A
- * lease therefore survives if its renewal is applied first.
+ * Expires leases. The leader proposes the expiry, and the state machine compares the lease's deadline with the
+ * proposal's timestamp. A lease therefore survives if its renewal is applied first.
  *
- * The leader expires no granted leases during a grace period of one election timeout. The grace period starts in two cases:
+ * The leader expires no granted leases during a grace period of one election timeout. The grace period starts in two
+ * cases:
  * - The leader was paused, as a long gap between ticks shows. Unread renewals may be waiting in its sockets [B71].
  * - The leader is new. Clients need time to find it.
  *
- * A member without peers gives no further grace to a lease that was overdue by an election timeout before its start. In a store that is
- * only ever opened for a moment, no lease would otherwise end.
+ * A member without peers gives no further grace to a lease that was overdue by an election timeout before its start. In
+ * a store that is only ever opened for a moment, no lease would otherwise end.
  *
- * The lease of a key with a TTL has no grace period, because no client renews it. That lease is abandoned when a range deletion removes the
- * key. The leader expires abandoned leases together with those that are due. The deletion itself thus need not visit each key.
+ * The lease of a key with a TTL has no grace period, because no client renews it. That lease is abandoned when a range
+ * deletion removes the key. The leader expires abandoned leases together with those that are due. The deletion itself
+ * thus need not visit each key.
  *
  * A leader that was deposed during a pause does no harm, because its proposals cannot commit.
  *
- * Only one batch is in flight at a time, because two would list the same leases. Each batch is proposed as soon as the previous batch is
- * applied. A mass expiry thus finishes quickly, in small entries that do not block other requests.
+ * Only one batch is in flight at a time, because two would list the same leases. Each batch is proposed as soon as the
+ * previous batch is applied. A mass expiry thus finishes quickly, in small entries that do not block other requests.
  *
- * Writers can create thousands of leases in the time of one batch. The next batch is larger by their number, so that overdue leases become
- * fewer at any rate of writes.
+ * Writers can create thousands of leases in the time of one batch. The next batch is larger by their number, so that
+ * overdue leases become fewer at any rate of writes.
  *
- * Cluster time stops while all members are down, and resumes from the last timestamp in the log. Leases gain the time that has passed since
- * that timestamp. To keep the timestamp recent, the leader makes an empty proposal once the timestamp is TIME_CHECKPOINT_MS old, provided that
- * leases exist.
+ * Cluster time stops while all members are down, and resumes from the last timestamp in the log. Leases gain the time
+ * that has passed since that timestamp. To keep the timestamp recent, the leader makes an empty proposal once the
+ * timestamp is TIME_CHECKPOINT_MS old, provided that leases exist.
  */
 
 import type { Clock } from '@quorate/io';
@@ -52,7 +54,8 @@ export interface LessorDependencies {
   isBlockingRequests(): boolean;
   hasPeers(): boolean;
   /**
-   * Submits a proposal to expire these leases. Returns false if it is not accepted. Calls `over()` when the proposal succeeds or fails.
+   * Submits a proposal to expire these leases. Returns false if it is not accepted. Calls `over()` when the proposal
+   * succeeds or fails.
    */
   propose(leases: readonly LeaseId[], over: () => void): boolean;
 }
@@ -76,7 +79,10 @@ export class Lessor {
     this.#lastTickMs = deps.clock.nowMs();
   }
 
-  /** Expires the leases that are due, if this member is the leader. Every member must call this at each tick, and may call it in between. */
+  /**
+   * Expires the leases that are due, if this member is the leader. Every member must call this at each tick, and may
+   * call it in between.
+   */
   tick(): void {
     const { tickMs, electionTicks } = this.#options;
     const nowMs = this.#deps.clock.nowMs();
@@ -91,7 +97,10 @@ export class Lessor {
     this.#expireDueLeases(nowMs, 0);
   }
 
-  /** Records the time at a stop. If every run ended before its first checkpoint, leases such as those of `once` would last for years. */
+  /**
+   * Records the time at a stop. If every run ended before its first checkpoint, leases such as those of `once` would
+   * last for years.
+   */
   recordStop(): void {
     const store = this.#deps.store();
     const isStale = this.#deps.time.nowMs - store.timeMs >= STOP_CHECKPOINT_MS;
@@ -130,11 +139,12 @@ export class Lessor {
   #onProposalSettled(first: LeaseId | undefined, grantsBefore: number): void {
     if (--this.#entriesInFlight > 0) return;
     const store = this.#deps.store();
-    // Check that the first lease of the batch is really gone. The store expires no leases while a corruption alarm is active.
+    // Check that the first lease of the batch is really gone. The store expires no leases while a corruption alarm is
+    // active.
     const hasEnded = first !== undefined && store.lease(first) === undefined;
     const nowMs = this.#deps.clock.nowMs();
-    // If this member is still the leader of the same term and was not paused, expire the next batch of leases at once. Otherwise leave the
-    // batch to the next tick, which starts a grace period.
+    // If this member is still the leader of the same term and was not paused, expire the next batch of leases at once.
+    // Otherwise leave the batch to the next tick, which starts a grace period.
     if (!hasEnded || this.#deps.leaderTerm() !== this.#term || this.#wasPaused(nowMs)) return;
     this.#expireDueLeases(nowMs, store.keyspace.leases.grants - grantsBefore);
   }

@@ -2,21 +2,23 @@
  * Measures outages by the wall clock, so that the TTLs of keys keep running while cluster time is stopped
  * (docs/internals/decisions/0009-cluster-time.md).
  *
- * The epoch is the wall-clock time minus the cluster time. It stays constant while a leader runs, and grows by the length of each outage. A
- * leader records its epoch in a DateMark before it stamps anything that concerns a key with a TTL. Its first sync also reports how
- * much the epoch has grown since the previous leader's sync, and the store subtracts that time from every key's TTL.
+ * The epoch is the wall-clock time minus the cluster time. It stays constant while a leader runs, and grows by the
+ * length of each outage. A leader records its epoch in a DateMark before it stamps anything that concerns a key with a
+ * TTL. Its first sync also reports how much the epoch has grown since the previous leader's sync, and the store
+ * subtracts that time from every key's TTL.
  *
- * No single clock is trusted. The leader asks the voters for their wall-clock times, and takes two epochs from the responses:
+ * No single clock is trusted. The leader asks the voters for their wall-clock times, and takes two epochs from the
+ * responses:
  *
  *     recorded   no clock of some majority is ahead of it
  *     compared   every clock of some majority has reached it
  *
- * Two majorities share a member, so an outage is never reported as longer than that member's own clock has measured it. Constant errors
- * therefore end no key early, and neither does a jump in a minority of the clocks. A leader without a majority of responses reports no
- * outage.
+ * Two majorities share a member, so an outage is never reported as longer than that member's own clock has measured it.
+ * Constant errors therefore end no key early, and neither does a jump in a minority of the clocks. A leader without a
+ * majority of responses reports no outage.
  *
- * A wall clock that jumps during a term only changes the recorded epoch. The exception is a machine that was suspended, as its uptime
- * proves.
+ * A wall clock that jumps during a term only changes the recorded epoch. The exception is a machine that was suspended,
+ * as its uptime proves.
  */
 
 import type { Clock, WallClock } from '@quorate/io';
@@ -27,7 +29,9 @@ import type { DateMessage } from '@quorate/transport/wire';
 import { TIME_CHECKPOINT_MS } from '../common/limits.js';
 import type { ClusterTime } from './cluster-time.js';
 
-/** Milliseconds by which the epoch (wall-clock time minus cluster time) must change before the leader records it again. */
+/**
+ * Milliseconds by which the epoch (wall-clock time minus cluster time) must change before the leader records it again.
+ */
 const JUMP_MS = 100;
 /** Margin for wall-clock times and timestamps, which are rounded to milliseconds. */
 const ROUNDING_MS = 2;
@@ -52,7 +56,9 @@ interface ClockOffset {
   readonly mostMs: number;
 }
 
-/** This leader's latest DateMark, with the offsets of its wall clock and uptime from its monotonic clock at that moment. */
+/**
+ * This leader's latest DateMark, with the offsets of its wall clock and uptime from its monotonic clock at that moment.
+ */
 interface LastSync {
   readonly term: number;
   readonly epochMs: number;
@@ -63,7 +69,10 @@ interface LastSync {
 export class OutageTracker {
   readonly #deps: OutageTrackerDependencies;
   readonly #offsets = new Map<MemberId, ClockOffset>();
-  /** Monotonic time of the latest request for the voters' wall-clock times, which also identifies the responses to that request. */
+  /**
+   * Monotonic time of the latest request for the voters' wall-clock times, which also identifies the responses to that
+   * request.
+   */
   #queriedMs: number | undefined;
   /** The configuration at the time of that request. */
   #queriedConfig: ConfigState | undefined;
@@ -81,8 +90,8 @@ export class OutageTracker {
   }
 
   /**
-   * Asks the other voters for their wall-clock times, unless these voters were asked recently. A candidate asks first, so that the
-   * responses arrive before the votes.
+   * Asks the other voters for their wall-clock times, unless these voters were asked recently. A candidate asks first,
+   * so that the responses arrive before the votes.
    */
   queryClocks(): void {
     const deps = this.#deps;
@@ -112,8 +121,8 @@ export class OutageTracker {
   }
 
   /**
-   * Proposes a DateMark if this term has none, or if the epoch has changed. Returns false if one is due but was not accepted. Only a
-   * leader that has applied an entry of its own `term` may call this.
+   * Proposes a DateMark if this term has none, or if the epoch has changed. Returns false if one is due but was not
+   * accepted. Only a leader that has applied an entry of its own `term` may call this.
    */
   syncIfDue(term: number): boolean {
     const { clock, wallClock, time } = this.#deps;
@@ -149,7 +158,10 @@ export class OutageTracker {
     return true;
   }
 
-  /** Returns two clock offsets: a majority of the voters is at or above `leastMs`, and a majority is at or below `mostMs`. */
+  /**
+   * Returns two clock offsets: a majority of the voters is at or above `leastMs`, and a majority is at or below
+   * `mostMs`.
+   */
   #majorityOffset(own: ClockOffset): ClockOffset | undefined {
     const { self } = this.#deps;
     const { voters, votersOutgoing } = this.#deps.config();

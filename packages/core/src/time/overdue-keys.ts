@@ -1,6 +1,6 @@
 /**
- * Blocks a new leader's reads and writes until it has deleted the keys whose TTL ended while there was no leader. Otherwise, a program that
- * opens a store for a moment would see such keys.
+ * Blocks a new leader's reads and writes until it has deleted the keys whose TTL ended while there was no leader.
+ * Otherwise, a program that opens a store for a moment would see such keys.
  *
  * A leader blocks nothing unless its store or its log has a key with a TTL.
  */
@@ -25,7 +25,8 @@ export class OverdueKeys {
   /** Index of the entry that reports the outage, or a later one. Undefined until that entry is proposed. */
   #syncIndex: number | undefined;
   /**
-   * Keys that expired by this cluster time are overdue. It is fixed once, so that keys which expire later cannot block requests for longer.
+   * Keys that expired by this cluster time are overdue. It is fixed once, so that keys which expire later cannot block
+   * requests for longer.
    */
   #overdueMs: number | undefined;
   #heldReads: Message[] = [];

@@ -1,23 +1,25 @@
 /**
  * Commit notices: appends without entries, which carry only a newer commit index to a follower.
  *
- * The leader delays a notice briefly, because its next append would carry the commit index anyway. Under load, a follower then handles one
- * message per replication round instead of two (docs/internals/decisions/0012-commit-notices.md). The delay only affects watchers and
- * serializable reads at the follower. Before the leader responds to a follower's read index request or forwarded request, it sends that
+ * The leader delays a notice briefly, because its next append would carry the commit index anyway. Under load, a
+ * follower then handles one message per replication round instead of two
+ * (docs/internals/decisions/0012-commit-notices.md). The delay only affects watchers and serializable reads at the
+ * follower. Before the leader responds to a follower's read index request or forwarded request, it sends that
  * follower's pending notice.
  *
  *     waiting --(next append or snapshot to that member)--> dropped
  *     waiting --(a response to that member)--> sent
  *     waiting --(two calls of sendOld())--> sent
  *
- * Delaying or dropping a notice is safe, because Raft tolerates late and lost messages. A notice is harmless even if the term has changed
- * by the time it is sent. The entries that it reports as committed stay committed, and a follower in the newer term rejects the message.
+ * Delaying or dropping a notice is safe, because Raft tolerates late and lost messages. A notice is harmless even if
+ * the term has changed by the time it is sent. The entries that it reports as committed stay committed, and a follower
+ * in the newer term rejects the message.
  */
 import type { AppendMessage, MemberId } from '@quorate/raft';
 
 /**
- * The pending message that tells one follower the new commit index. The object is reused, because updating a Map on every write would
- * create garbage (see NumberWindow).
+ * The pending message that tells one follower the new commit index. The object is reused, because updating a Map on
+ * every write would create garbage (see NumberWindow).
  */
 interface Notice {
   message: AppendMessage | undefined;
@@ -37,7 +39,10 @@ export class CommitNotices {
     return false;
   }
 
-  /** Queues a commit notice (an append that carries only the commit index). It replaces any older notice for the same follower. */
+  /**
+   * Queues a commit notice (an append that carries only the commit index). It replaces any older notice for the same
+   * follower.
+   */
   postpone(message: AppendMessage): void {
     const notice = this.#notices.get(message.to);
     if (notice === undefined) {
@@ -49,8 +54,8 @@ export class CommitNotices {
   }
 
   /**
-   * Drops the delayed message that would tell this follower the new commit index. Call this when another message to the follower carries
-   * that index.
+   * Drops the delayed message that would tell this follower the new commit index. Call this when another message to the
+   * follower carries that index.
    */
   supersede(to: MemberId): void {
     const notice = this.#notices.get(to);
@@ -67,7 +72,8 @@ export class CommitNotices {
   }
 
   /**
-   * Sends the delayed commit index updates that were already waiting at the previous call. Returns true if newer updates are still waiting.
+   * Sends the delayed commit index updates that were already waiting at the previous call. Returns true if newer
+   * updates are still waiting.
    */
   sendOld(): boolean {
     for (const [to, notice] of this.#notices) {
@@ -78,8 +84,8 @@ export class CommitNotices {
   }
 
   /**
-   * Sends all delayed commit index updates to the followers when leadership ends. Also clears the per-member state, because the membership
-   * may change.
+   * Sends all delayed commit index updates to the followers when leadership ends. Also clears the per-member state,
+   * because the membership may change.
    */
   sendAll(): void {
     for (const to of this.#notices.keys()) this.sendTo(to);

@@ -1,18 +1,21 @@
 /**
- * Speeds up the first election after startup. A new or fully restarted cluster has no leader to wait for, so the election begins as
- * soon as a quorum has connected.
+ * Speeds up the first election after startup. A new or fully restarted cluster has no leader to wait for, so the
+ * election begins as soon as a quorum has connected.
  *
- * It is an ordinary election with a pre-vote, so its timing cannot affect safety: if a leader exists, its followers reject the pre-vote.
- * Members become candidates one after the other, so that votes are not split. If one cannot win because its log is too short, the next one
- * tries. After a restart, the last leader goes first: it has the longest log, and need not wait for another leader's heartbeat.
- * Members whose priority is below the default go last.
+ * It is an ordinary election with a pre-vote, so its timing cannot affect safety: if a leader exists, its followers
+ * reject the pre-vote. Members become candidates one after the other, so that votes are not split. If one cannot win
+ * because its log is too short, the next one tries. After a restart, the last leader goes first: it has the longest
+ * log, and need not wait for another leader's heartbeat. Members whose priority is below the default go last.
  */
 import { type ConfigState, type InitialState, type MemberId, majorityOf, NO_MEMBER } from '@quorate/raft';
 import { PRIORITY_DEFAULT } from '../common/limits.js';
 
 /** Term of the bootstrap entries. This term never has a leader. */
 const BOOTSTRAP_TERM = 1;
-/** Number of heartbeat intervals that a member waits for an existing leader before it campaigns. A new cluster skips this wait. */
+/**
+ * Number of heartbeat intervals that a member waits for an existing leader before it campaigns. A new cluster skips
+ * this wait.
+ */
 const HEARTBEATS_AWAITED = 2;
 
 /** The Raft fields needed to schedule the first election. */
@@ -42,8 +45,8 @@ export class FirstElection {
   readonly #hasLowPriority: boolean;
   readonly #hasMet: (id: MemberId) => boolean;
   /**
-   * The term at startup if this member seems to have led in that term: it voted for itself, and has an entry of the term. A candidate that
-   * lost and then followed the winner looks the same, which at worst costs a split vote.
+   * The term at startup if this member seems to have led in that term: it voted for itself, and has an entry of the
+   * term. A candidate that lost and then followed the winner looks the same, which at worst costs a split vote.
    */
   readonly #ownTerm: number | undefined;
   /** Tick at which to campaign; undefined until a quorum has connected. */
@@ -52,7 +55,10 @@ export class FirstElection {
   #term = 0;
   #isOver = false;
 
-  /** `hasMet` returns whether a peer has completed a handshake with this member. `stored` is the state found on the disk. */
+  /**
+   * `hasMet` returns whether a peer has completed a handshake with this member. `stored` is the state found on the
+   * disk.
+   */
   constructor(options: ElectionOptions, hasMet: (id: MemberId) => boolean, stored: StoredRaftState) {
     const { memberId: self, heartbeatTicks, priority = PRIORITY_DEFAULT } = options;
     this.#hasLowPriority = priority < PRIORITY_DEFAULT;

@@ -1,4 +1,7 @@
-/** Starts an election before the timeout if the peer whose process seems gone is the leader (docs/internals/decisions/0039-election-at-once.md). */
+/**
+ * Starts an election before the timeout if the peer whose process seems gone is the leader
+ * (docs/internals/decisions/0039-election-at-once.md).
+ */
 
 import type { Tracer } from '@quorate/io';
 import type { MemberId } from '@quorate/raft';

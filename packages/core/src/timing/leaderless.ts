@@ -1,8 +1,8 @@
 /**
  * Measures how long this member has had no leader, and decides how long requests wait for one.
  *
- * After one election timeout without a leader, requests that have not been proposed yet fail. After a second election timeout, requests
- * that were already proposed fail too.
+ * After one election timeout without a leader, requests that have not been proposed yet fail. After a second election
+ * timeout, requests that were already proposed fail too.
  *
  * As in etcd, requests wait longer for the first leader after startup, because the other members may still be starting.
  */
@@ -12,7 +12,10 @@ import type { Reads } from '../requests/reads.js';
 import type { Requests } from '../requests/requests.js';
 import { UnreachableLeaderDetector } from './unreachable-leader.js';
 
-/** After startup, requests wait for a leader for two election timeouts plus this many milliseconds. etcd uses the same value. */
+/**
+ * After startup, requests wait for a leader for two election timeouts plus this many milliseconds. etcd uses the same
+ * value.
+ */
 const STARTUP_WAIT_MS = 5_000;
 
 export class LeaderlessTimer {
@@ -43,8 +46,8 @@ export class LeaderlessTimer {
   }
 
   /**
-   * Starts counting only after the `ticks` that are left of the election timeout. Otherwise requests would fail just before the election
-   * that follows a failed early one.
+   * Starts counting only after the `ticks` that are left of the election timeout. Otherwise requests would fail just
+   * before the election that follows a failed early one.
    */
   postpone(ticks: number): void {
     this.#postponedTicks = ticks;
@@ -57,8 +60,8 @@ export class LeaderlessTimer {
   }
 
   /**
-   * Ends the startup period, in which requests wait longer for a leader. Also called when the member shuts down, so that waiting requests
-   * do not delay the shutdown.
+   * Ends the startup period, in which requests wait longer for a leader. Also called when the member shuts down, so
+   * that waiting requests do not delay the shutdown.
    */
   endStartup(): void {
     this.#timeoutTicks = this.#electionTicks;
@@ -70,8 +73,8 @@ export class LeaderlessTimer {
   }
 
   /**
-   * True if the member has had no leader for so long that even proposed requests should time out. Another member may still commit those
-   * requests.
+   * True if the member has had no leader for so long that even proposed requests should time out. Another member may
+   * still commit those requests.
    */
   get haveProposalsTimedOut(): boolean {
     return this.#ticks >= this.#timeoutTicks + this.#electionTicks;

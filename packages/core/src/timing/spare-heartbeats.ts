@@ -1,16 +1,17 @@
 /**
- * Reduces the number of messages for linearizable reads: the leader confirms a read with only the fastest members that form a quorum.
+ * Reduces the number of messages for linearizable reads: the leader confirms a read with only the fastest members that
+ * form a quorum.
  *
- * Raft sends each round of heartbeats to all members, but needs responses only from a quorum. A heartbeat is called a spare if the previous
- * round reached its quorum without the recipient's response. The leader delays a spare briefly, and drops it if the other members confirm
- * the round in the meantime. In a cluster of three, this halves the number of messages per read. The cost: when a follower stalls, one
- * round of reads is delayed by 1 to 2 ms.
+ * Raft sends each round of heartbeats to all members, but needs responses only from a quorum. A heartbeat is called a
+ * spare if the previous round reached its quorum without the recipient's response. The leader delays a spare briefly,
+ * and drops it if the other members confirm the round in the meantime. In a cluster of three, this halves the number of
+ * messages per read. The cost: when a follower stalls, one round of reads is delayed by 1 to 2 ms.
  *
  *     waiting --(two calls of sendOld(), round confirmed)--> dropped
  *     waiting --(two calls of sendOld(), round still open)--> sent
  *
- * Under light load, a leader without TLS delays no heartbeats: there is enough CPU time, and asking every follower gets the earliest
- * response. With TLS, the leader delays spares even then, because each message costs much more.
+ * Under light load, a leader without TLS delays no heartbeats: there is enough CPU time, and asking every follower gets
+ * the earliest response. With TLS, the leader delays spares even then, because each message costs much more.
  *
  * Delaying is safe, because Raft tolerates late and lost messages. Two kinds of heartbeat are never delayed:
  * - the first heartbeat after a tick, which keeps followers from starting elections;
@@ -27,8 +28,8 @@ export interface HeartbeatRounds {
 
 interface Follower {
   /**
-   * `tick` is the tick at which a heartbeat for a read was last issued to this follower. `commit` is the commit index in the follower's
-   * last heartbeat of any kind.
+   * `tick` is the tick at which a heartbeat for a read was last issued to this follower. `commit` is the commit index
+   * in the follower's last heartbeat of any kind.
    */
   tick: number;
   commit: number;
@@ -50,7 +51,10 @@ export class SpareHeartbeats {
     this.#send = send;
   }
 
-  /** Records which members confirmed the latest heartbeat round. Call this after Raft has processed a heartbeat response. */
+  /**
+   * Records which members confirmed the latest heartbeat round. Call this after Raft has processed a heartbeat
+   * response.
+   */
   onResponse(): void {
     const { confirmedRound: confirmed, acknowledged } = this.#rounds;
     if (confirmed === this.#confirmed) return;
@@ -62,8 +66,8 @@ export class SpareHeartbeats {
   }
 
   /**
-   * Tries to postpone a heartbeat. Returns false if the caller must send the heartbeat now. Set `asksAll` to have every follower's
-   * heartbeat sent without delay.
+   * Tries to postpone a heartbeat. Returns false if the caller must send the heartbeat now. Set `asksAll` to have every
+   * follower's heartbeat sent without delay.
    */
   postpone(message: HeartbeatMessage, tick: number, asksAll: boolean): boolean {
     const { to, commit, readContext } = message;
@@ -83,8 +87,8 @@ export class SpareHeartbeats {
   }
 
   /**
-   * Sends the heartbeats that have been postponed since before the previous call. A heartbeat is dropped instead if its round has been
-   * confirmed in the meantime. Returns true if any heartbeat is still postponed.
+   * Sends the heartbeats that have been postponed since before the previous call. A heartbeat is dropped instead if its
+   * round has been confirmed in the meantime. Returns true if any heartbeat is still postponed.
    */
   sendOld(): boolean {
     const { confirmedRound: confirmed } = this.#rounds;
@@ -101,7 +105,10 @@ export class SpareHeartbeats {
     return isWaiting;
   }
 
-  /** Sends all postponed heartbeats and resets the per-member state. Call this when leadership or the cluster configuration changes. */
+  /**
+   * Sends all postponed heartbeats and resets the per-member state. Call this when leadership or the cluster
+   * configuration changes.
+   */
   reset(): void {
     for (const { spare } of this.#followers.values()) if (spare !== undefined) this.#send(spare);
     this.#followers.clear();

@@ -1,6 +1,7 @@
 /**
- * Notices a leader that this member hears but cannot reach, as behind a firewall that blocks one direction. The leader's heartbeats prevent
- * an election, so requests would wait until their deadline, although their callers could be served at another member.
+ * Notices a leader that this member hears but cannot reach, as behind a firewall that blocks one direction. The
+ * leader's heartbeats prevent an election, so requests would wait until their deadline, although their callers could be
+ * served at another member.
  */
 import type { MemberId } from '@quorate/raft';
 import { noLeader } from '../common/failure.js';
@@ -12,7 +13,10 @@ const WAIT_ELECTION_TIMEOUTS = 4;
 
 export class UnreachableLeaderDetector {
   readonly #timeoutTicks: number;
-  /** The leader, if the connection to it has broken since its last response. A leader that is merely slow fails no request. */
+  /**
+   * The leader, if the connection to it has broken since its last response. A leader that is merely slow fails no
+   * request.
+   */
   #suspect: MemberId | undefined;
   #waitedTicks = 0;
 

@@ -1,15 +1,18 @@
 /**
- * Manages the cluster version, which determines the commands that may enter the log while members run different releases.
+ * Manages the cluster version, which determines the commands that may enter the log while members run different
+ * releases.
  *
- * Each command begins with the version that it requires. The replicated state records a version that all members support, and refusalOf()
- * rejects newer commands. The leader raises the cluster version once all members, including learners, support the next version:
+ * Each command begins with the version that it requires. The replicated state records a version that all members
+ * support, and refusalOf() rejects newer commands. The leader raises the cluster version once all members, including
+ * learners, support the next version:
  *
  *     last old member upgraded -> its handshake reports the version -> the leader proposes it -> applied: newer commands are allowed
  *
  * A new cluster does not wait for a member that has never started, because that member has no data to downgrade.
  *
- * Members report their versions in the handshake rather than in the log, because a member may be downgraded. The entry that raises the
- * version is a single byte: the new version. An older release can read the log up to that entry, and stops there [M8].
+ * Members report their versions in the handshake rather than in the log, because a member may be downgraded. The entry
+ * that raises the version is a single byte: the new version. An older release can read the log up to that entry, and
+ * stops there [M8].
  */
 
 import type { Tracer } from '@quorate/io';
@@ -22,8 +25,8 @@ import { encodeVersionEntry, requiredVersionOf, unsupportedVersionFailure } from
 import type { ReplicaOptions } from '../common/options.js';
 
 /**
- * Cluster versions whose commands are refused at once instead of held, because clients have a fallback for them. A member that restarts
- * during an upgrade must not delay these commands.
+ * Cluster versions whose commands are refused at once instead of held, because clients have a fallback for them. A
+ * member that restarts during an upgrade must not delay these commands.
  */
 const VERSIONS_WITH_FALLBACK: readonly number[] = [SINCE.slidingWindows, SINCE.sessions, SINCE.boundedIncrements];
 
@@ -98,7 +101,10 @@ export class ClusterVersion {
     return unsupportedVersionFailure(this.#deps.store().clusterVersion, this.#versions);
   }
 
-  /** Proposes the next version if all members support it. Only the leader may call this, after it has applied an entry of its own term. */
+  /**
+   * Proposes the next version if all members support it. Only the leader may call this, after it has applied an entry
+   * of its own term.
+   */
   raise(term: number): boolean {
     const { raft, trace } = this.#deps;
     const from = this.#deps.store().clusterVersion;

@@ -1,11 +1,12 @@
 /**
  * Holds commands that arrive just before the cluster reaches the version that they need.
  *
- * Every cluster begins at version 1, and its first leader raises the version a moment after the members report ready. A member that is
- * catching up also learns the version late. A refusal in that moment would fail every script that adds users to a new cluster.
+ * Every cluster begins at version 1, and its first leader raises the version a moment after the members report ready. A
+ * member that is catching up also learns the version late. A refusal in that moment would fail every script that adds
+ * users to a new cluster.
  *
- * Later commands wait behind a held one, so that they keep their order. They overtake it only while a member does not respond, because the
- * version may then never come.
+ * Later commands wait behind a held one, so that they keep their order. They overtake it only while a member does not
+ * respond, because the version may then never come.
  */
 import type { Failure } from '../common/failure.js';
 import type { CommandWaiter } from '../requests/requests.js';
@@ -30,7 +31,10 @@ export class EarlyCommands {
   readonly #deps: EarlyCommandsDependencies;
   #held: HeldCommand[] = [];
 
-  /** A command waits for half of the request timeout, so that its caller gets the reason of a refusal instead of a timeout. */
+  /**
+   * A command waits for half of the request timeout, so that its caller gets the reason of a refusal instead of a
+   * timeout.
+   */
   constructor(requestTimeoutTicks: number, deps: EarlyCommandsDependencies) {
     this.#waitTicks = Math.floor(requestTimeoutTicks / 2);
     this.#deps = deps;

@@ -113,7 +113,9 @@ function guarded(options: { readonly quotaBytes?: number } = {}): VirtualCluster
   return cluster;
 }
 
-/** Submits all operations at once through a follower. Returns the kind of each response, or the message of its failure. */
+/**
+ * Submits all operations at once through a follower. Returns the kind of each response, or the message of its failure.
+ */
 function as(cluster: VirtualCluster, user: string, operations: readonly Command['operation'][]): string[] {
   const { replica, store } = cluster.followers.find((member) => member.replica) as VirtualMember;
   const author = { user, revision: store.auth.revision };
@@ -179,7 +181,8 @@ describe('the leases of a user', () => {
 
   it('are checked only as far as the verdict needs, and once for a whole transaction', () => {
     const puts = timed(1_000).map(({ key }) => leased(key));
-    // The first permission covers the lease's span, so its first key decides. With the second, the keys of one block need a check.
+    // The first permission covers the lease's span, so its first key decides. With the second, the keys of one block
+    // need a check.
     for (const [key, visits] of [
       ['k', 1],
       ['x', 1 + 90],

@@ -1,6 +1,6 @@
 /**
- * Tests how the store's quota depends on the available memory, and how the quota grows if the store already exceeds it. Also checks that
- * the alarm is raised before the first write is refused.
+ * Tests how the store's quota depends on the available memory, and how the quota grows if the store already exceeds it.
+ * Also checks that the alarm is raised before the first write is refused.
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';

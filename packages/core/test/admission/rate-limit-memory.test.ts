@@ -18,8 +18,9 @@ function fill(store: Store, name: string, kind: 'slots' | 'tokens', author: Auth
   for (let count = 0; ; count++) {
     const key = `quorate/limits/${name}/${++lease}/${kind === 'tokens' ? 'bucket' : ''}`;
     const operation = put(key, '', { lease, update: { computation: undefined, ttlMs: 1_000, [kind]: 5 } });
-    if (!hasSpaceForRateLimits(store, [operation], { bytes: 1e9, heapBytes: 100_000 - store.heapBytes }, author))
+    if (!hasSpaceForRateLimits(store, [operation], { bytes: 1e9, heapBytes: 100_000 - store.heapBytes }, author)) {
       return count;
+    }
     assert.equal(store.apply({ operation, limits: undefined, timeMs: 0, author }).response.kind, 'put');
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Tests whether a member with an empty data directory may create or join a cluster (decideBootstrap, decideJoin). Also tests the log
- * entries that bootstrap a cluster.
+ * Tests whether a member with an empty data directory may create or join a cluster (decideBootstrap, decideJoin). Also
+ * tests the log entries that bootstrap a cluster.
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
@@ -119,7 +119,10 @@ describe('a list of bootstrap members', () => {
   const members = [1, 2, 3].map((id) => ({ id, name: `node${id}`, peerUrls: [`http://host${id}:1`] }));
   const identity = { clusterId: 0, memberId: 0, name: 'node1', instance: 'x' };
 
-  /** Simulates a member that gets no responses from its peers. Returns how many seconds the member waits before it gives up. */
+  /**
+   * Simulates a member that gets no responses from its peers. Returns how many seconds the member waits before it gives
+   * up.
+   */
   function waitAlone(isFromJoin: boolean): number | undefined {
     let seconds = 0;
     const seams = { clock: { nowMs: () => seconds * 1000 }, trace: noTrace };

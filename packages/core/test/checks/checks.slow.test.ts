@@ -20,8 +20,9 @@ test('a check that a follower asks for finds all equal, and leaves no view behin
   assert.equal(new Set(status.members.map(({ hash }) => hash)).size, 1);
   assert.ok(check(cluster).index > status.index);
   cluster.catchUp();
-  for (const { replica, store } of cluster.members)
+  for (const { replica, store } of cluster.members) {
     assert.deepEqual([replica?.checks.totals.equal, store.viewCount], [2, 0]);
+  }
 });
 
 test('a member hashes one slice in a turn, of the state at the entry, while writes go on', () => {
@@ -189,7 +190,8 @@ test('two members that differ in two ways raise the alarm, nobody halts, and an 
   assert.deepEqual([result, differing, stopped], ['different', [], undefined]);
   assert.deepEqual(cluster.theLeader.store.alarms(), [{ member: 0, alarm: 'corrupt' }]);
   assert.deepEqual(cluster.theLeader.put('key', 'more'), { kind: 'error', code: 'corrupt' });
-  // A restart reads the undamaged files. The majority that this gives names the other member, but stops nobody during the alarm.
+  // A restart reads the undamaged files. The majority that this gives names the other member, but stops nobody during
+  // the alarm.
   restart(cluster, [one]);
   const second = check(cluster);
   assert.deepEqual([second.differing, second.stopped], [[other.id], undefined]);

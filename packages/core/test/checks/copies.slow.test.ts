@@ -1,4 +1,6 @@
-/** A state that came in a snapshot is no witness for its source, and a leader is compared before it sends one [V5] [V6]. */
+/**
+ * A state that came in a snapshot is no witness for its source, and a leader is compared before it sends one [V5] [V6].
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { DiskError } from '@quorate/io';
@@ -167,8 +169,9 @@ test('a check follows the transfer, and makes the confirmed copy a witness again
 test('equal checks among the copies of one source prove nothing: the source is not repaired when a restart heals it', () => {
   const cluster = allCopied();
   const source = cluster.theLeader;
-  for (const { result, witnesses } of [check(cluster), check(cluster)])
+  for (const { result, witnesses } of [check(cluster), check(cluster)]) {
     assert.deepEqual([result, witnesses], ['equal', 1]);
+  }
   restart(cluster, [source]);
   cluster.catchUp();
   assertUndecided(cluster);
@@ -291,7 +294,10 @@ function formerState({ disk }: VirtualMember): StateMachine | undefined {
   return loader.finish(unframer.finish().metadata);
 }
 
-/** Returns a cluster in which `last` is down and needs a snapshot, and the other two have the state that `damage` has left. */
+/**
+ * Returns a cluster in which `last` is down and needs a snapshot, and the other two have the state that `damage` has
+ * left.
+ */
 function lastWitness(damage: (leader: VirtualMember) => void): { cluster: Cluster; last: VirtualMember } {
   const cluster = shortLogged(3);
   const [copy, last] = pair(cluster);

@@ -9,7 +9,10 @@ import { check, clusterOf, flip, lead, outrun, pair, restart, shortLogged } from
 
 const ALARM = { kind: 'alarm', alarm: 'corrupt', member: 7 } as const;
 
-/** Gets a verdict against `member`, which keeps running: a check stops nobody during the alarm, and the alarm ends afterwards. */
+/**
+ * Gets a verdict against `member`, which keeps running: a check stops nobody during the alarm, and the alarm ends
+ * afterwards.
+ */
 function convict(cluster: VirtualCluster, member: VirtualMember): void {
   cluster.theLeader.ask({ ...ALARM, action: 'activate' });
   flip(member);

@@ -4,9 +4,10 @@ import { test } from 'node:test';
 import { type CheckContext, compareHashes } from '../../src/checks/verdict.js';
 
 /**
- * One word for each member, with ids from 1: its hash as a letter, or `-` for none. `l` after it marks a learner, and `!` a member that has
- * gone down since. `<1` marks a copy of member 1, `<0` an unknown origin, and `=` a state that has been in an equal check after all copies.
- * Returns the result, the differing members, the stopped one, and whether the alarm is due.
+ * One word for each member, with ids from 1: its hash as a letter, or `-` for none. `l` after it marks a learner, and
+ * `!` a member that has gone down since. `<1` marks a copy of member 1, `<0` an unknown origin, and `=` a state that
+ * has been in an equal check after all copies. Returns the result, the differing members, the stopped one, and whether
+ * the alarm is due.
  */
 function verdictOf(words: string, circumstances: Partial<CheckContext> = {}): string {
   const witnesses = words.split(' ').map((word, at) => ({

@@ -7,8 +7,8 @@ import { LogWindow } from '../../src/compaction/log-window.js';
 const NOBODY = Number.POSITIVE_INFINITY;
 
 /**
- * Returns a LogWindow that has recorded `bytes` bytes of log entries. The entries are numbered from 1, and each has LOG_MEMORY_STEP_BYTES
- * bytes.
+ * Returns a LogWindow that has recorded `bytes` bytes of log entries. The entries are numbered from 1, and each has
+ * LOG_MEMORY_STEP_BYTES bytes.
  */
 function filled(bytes: number): LogWindow {
   const window = new LogWindow();

@@ -1,4 +1,7 @@
-/** Tests that neither readers nor the sweep fill a member's quota, and that the member aborts readers that hold too much. */
+/**
+ * Tests that neither readers nor the sweep fill a member's quota, and that the member aborts readers that hold too
+ * much.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { QuorateError } from '@quorate/replica';

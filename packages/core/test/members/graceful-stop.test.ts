@@ -94,7 +94,8 @@ describe('a departure', () => {
     const cluster = new VirtualCluster(3);
     const [leaving, staying] = cluster.followers as [VirtualMember, VirtualMember];
     const leader = cluster.theLeader;
-    // Give the departing follower a longer log than the other follower, so that it is the leader's first choice of successor.
+    // Give the departing follower a longer log than the other follower, so that it is the leader's first choice of
+    // successor.
     cluster.network.cut(leader.id, staying.id);
     leader.put('a', 'b');
     cluster.network.heal();

@@ -75,13 +75,19 @@ function admit(view: ClusterView, peerUrls: string[], isLearner = false, isStric
   return plan.member.promoteWhenCaughtUp ? 'to vote' : 'to learn';
 }
 
-/** Calls planRemove() for member `id`. Returns the result's `kind`, such as 'change', or the error code if the removal is refused. */
+/**
+ * Calls planRemove() for member `id`. Returns the result's `kind`, such as 'change', or the error code if the removal
+ * is refused.
+ */
 function remove(view: ClusterView, id: number, isStrict = false): string {
   const plan = planRemove(view, id, isStrict);
   return plan.kind === 'refused' ? plan.failure.code : plan.kind;
 }
 
-/** Plans an update of a member's peer URLs. Returns the member's new data as JSON, or the error code if the update is refused. */
+/**
+ * Plans an update of a member's peer URLs. Returns the member's new data as JSON, or the error code if the update is
+ * refused.
+ */
 function update(id: number, peerUrls: string[]): string {
   const plan = planUpdate(cluster(), id, peerUrls);
   return plan.kind === 'refused' ? plan.failure.code : JSON.stringify(plan.publication);

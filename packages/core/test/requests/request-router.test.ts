@@ -51,8 +51,8 @@ function leader(propose: () => number): RequestRouterDependencies['raft'] {
 }
 
 /**
- * Forwards a request to the leader, and returns the leader's replies. The replies contain the full response, because the forwarding member
- * in this test gets no log entries from which to compute the response itself.
+ * Forwards a request to the leader, and returns the leader's replies. The replies contain the full response, because
+ * the forwarding member in this test gets no log entries from which to compute the response itself.
  */
 function answerOf(valueCount: number, kind: keyof typeof FORWARD_KINDS): readonly ForwardReply[] {
   const sent: PeerMessage[] = [];

@@ -61,7 +61,8 @@ describe('ReceivedRequests', () => {
     for (const first of lives) {
       for (let id = first; id < first + 2 * WAITING_REQUESTS_MAX; id++) assert.equal(taken.register(2, id), true);
     }
-    // The sender's old connection may still deliver requests sent before its restart. The receiver must refuse those requests.
+    // The sender's old connection may still deliver requests sent before its restart. The receiver must refuse those
+    // requests.
     assert.equal(taken.register(2, 1 + WAITING_REQUESTS_MAX), false);
     assert.equal(taken.register(2, 2 ** 49 + WAITING_REQUESTS_MAX), false);
   });

@@ -1,4 +1,7 @@
-/** Tests when a member takes a snapshot. Snapshots must be frequent enough to keep restarts fast, but must not overload the disk. */
+/**
+ * Tests when a member takes a snapshot. Snapshots must be frequent enough to keep restarts fast, but must not overload
+ * the disk.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { putOf } from '@quorate/store';
@@ -17,7 +20,8 @@ describe('a snapshot is due', () => {
     assert.ok(laggard && other);
     cluster.network.partition([[laggard.id], [sender.id, other.id]]);
     for (let i = 0; i < 200; i += 1) sender.ask(putOf(`key${i}`, VALUE));
-    // Restart the sender, so that it holds only the entries after its snapshot. It must then send the lagging follower a snapshot.
+    // Restart the sender, so that it holds only the entries after its snapshot. It must then send the lagging follower
+    // a snapshot.
     sender.kill();
     sender.start();
     cluster.until(() => sender.replica !== undefined && cluster.leader !== undefined);
@@ -87,8 +91,9 @@ it('[B36] an own snapshot that ends after a newer one was installed does not tak
   replica.snapshots.takeSoon();
   cluster.until(() => resume !== undefined);
   cluster.network.partition([[laggard.id], [leader.id, other.id]]);
-  while ((leader.replica?.raft.status().firstIndex ?? 0) <= replica.raft.lastIndex + 1)
+  while ((leader.replica?.raft.status().firstIndex ?? 0) <= replica.raft.lastIndex + 1) {
     leader.put('filler', 'x'.repeat(100));
+  }
   cluster.network.heal();
   const before = replica.snapshots.index;
   cluster.until(() => replica.snapshots.index > before);

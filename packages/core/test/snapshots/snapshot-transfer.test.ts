@@ -38,7 +38,9 @@ function chunksOf(state: StateMachine): number {
   return chunks;
 }
 
-/** A snapshot sender and a receiver. Their messages pass through two arrays, one per direction, which a test can modify. */
+/**
+ * A snapshot sender and a receiver. Their messages pass through two arrays, one per direction, which a test can modify.
+ */
 class Pair {
   readonly state = machine();
   readonly toReceiver: PeerMessage[] = [];
@@ -95,7 +97,10 @@ class Pair {
     });
   }
 
-  /** Delivers messages in both directions until none is left. A message is dropped if the `deliver` callback returns false. */
+  /**
+   * Delivers messages in both directions until none is left. A message is dropped if the `deliver` callback returns
+   * false.
+   */
   run(deliver: (message: PeerMessage) => boolean = () => true): void {
     for (;;) {
       this.scheduler.drain();
@@ -421,8 +426,8 @@ describe('a snapshot that is being sent', () => {
     const outcomes: string[] = [];
     const sent: [number, PeerMessage][] = [];
     const sender = new SnapshotSender({
-      // Set the rate so low that sending one chunk takes longer than the resend interval (RESEND_TICKS). At this rate, one unresponsive
-      // member could make a naive sender spend all its bandwidth on resends.
+      // Set the rate so low that sending one chunk takes longer than the resend interval (RESEND_TICKS). At this rate,
+      // one unresponsive member could make a naive sender spend all its bandwidth on resends.
       bytesPerTickMax: CHUNK_BYTES / 40,
       chunkBytes: CHUNK_BYTES,
       firstTransferId: 7,

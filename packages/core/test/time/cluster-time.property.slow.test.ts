@@ -33,7 +33,10 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 
 type Answer = ReturnType<VirtualMember['execute']>;
 
-/** Tracks one lease at a time. Records when the lease was last granted or renewed, to check that it does not expire early. */
+/**
+ * Tracks one lease at a time. Records when the lease was last granted or renewed, to check that it does not expire
+ * early.
+ */
 class Follower {
   readonly #cluster: VirtualCluster;
   #lease = 1n;
@@ -85,8 +88,9 @@ class Follower {
         this.#ask(about);
         break;
       case 'kill':
-        if (about.replica !== undefined && members.filter(({ replica }) => replica !== undefined).length > 2)
+        if (about.replica !== undefined && members.filter(({ replica }) => replica !== undefined).length > 2) {
           about.kill();
+        }
         break;
       case 'revive':
         if (about.replica === undefined) about.start();

@@ -1,4 +1,7 @@
-/** [L1] Checks the proof in cluster-time.ts against a model. The model changes leaders at random, and delays steps by whole seconds. */
+/**
+ * [L1] Checks the proof in cluster-time.ts against a model. The model changes leaders at random, and delays steps by
+ * whole seconds.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import * as fc from 'fast-check';
@@ -6,7 +9,10 @@ import { ClusterTime } from '../../src/time/cluster-time.js';
 
 const MEMBERS = 3;
 
-/** An event in the model: time passes, the leader timestamps a command, or a member applies a command, restarts or becomes leader. */
+/**
+ * An event in the model: time passes, the leader timestamps a command, or a member applies a command, restarts or
+ * becomes leader.
+ */
 type Event =
   | { readonly kind: 'pass'; readonly ms: number }
   | { readonly kind: 'apply' | 'lead' | 'restart'; readonly member: number }
@@ -74,7 +80,9 @@ class Model {
     this.#times[by]?.syncTo(stamp.stateMs, by === this.#leader && stamp.term === this.#term);
   }
 
-  /** Appends a timestamped command to the model's log. Before that, the leader applies all entries from earlier terms. */
+  /**
+   * Appends a timestamped command to the model's log. Before that, the leader applies all entries from earlier terms.
+   */
   #stamp(): void {
     const earlier = this.#log.findLastIndex(({ term }) => term < this.#term) + 1;
     while ((this.#applied[this.#leader] ?? 0) < earlier) this.#apply(this.#leader);
@@ -118,8 +126,8 @@ describe('ClusterTime', () => {
     time.syncTo(1_000, false);
     clock.now += 5_000;
     assert.equal(time.nowMs, 6_000);
-    // A new leader repeats the timestamp 1,000. This can happen if it timestamps a command within a millisecond of applying the previous
-    // one.
+    // A new leader repeats the timestamp 1,000. This can happen if it timestamps a command within a millisecond of
+    // applying the previous one.
     time.syncTo(1_000, false);
     assert.equal(time.nowMs, 1_000);
   });

@@ -1,4 +1,7 @@
-/** Tests when the leader revokes expired leases. It must not do so right after its election, or right after it resumes from a pause. */
+/**
+ * Tests when the leader revokes expired leases. It must not do so right after its election, or right after it resumes
+ * from a pause.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { LeaseId, Store } from '@quorate/store';

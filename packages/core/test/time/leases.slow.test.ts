@@ -8,8 +8,8 @@ import { ELECTION_MS, VirtualCluster, type VirtualMember } from '../virtual-clus
 
 const LEASE: LeaseId = 77n;
 /**
- * PROMPT_MS is how long a lease may outlive its deadline: one tick plus one round trip. After a leader change, leases get an extra grace
- * period, and the limit is LATE_MS instead.
+ * PROMPT_MS is how long a lease may outlive its deadline: one tick plus one round trip. After a leader change, leases
+ * get an extra grace period, and the limit is LATE_MS instead.
  */
 const PROMPT_MS = 100;
 const LATE_MS = 2 * ELECTION_MS + PROMPT_MS;
@@ -152,8 +152,9 @@ describe('a lease', () => {
       leader.kill();
       cluster.until(() => cluster.leader !== undefined && !isThere(cluster.leader));
       const isRenewed = answer.result?.ok === true && answer.result.value.kind === 'lease';
-      if (isRenewed)
+      if (isRenewed) {
         assert.ok(cluster.nowMs - renewedMs >= 3_000, `lasted ${cluster.nowMs - renewedMs} ms, seed ${seed}`);
+      }
     }
   });
 
@@ -240,7 +241,8 @@ describe('leases that expire together', () => {
       assert.equal(leader.put('other', 'x').kind, 'put');
       slowestMs = Math.max(slowestMs, cluster.nowMs - askedMs);
     }
-    // The leader expires leases in batches. It can meet this time limit only if it does not wait for a tick between batches.
+    // The leader expires leases in batches. It can meet this time limit only if it does not wait for a tick between
+    // batches.
     assert.ok(cluster.nowMs - beganMs < 500, `${cluster.nowMs - beganMs} ms`);
     assert.ok(slowestMs < 50, `a put took ${slowestMs} ms`);
     assert.equal(leader.store.keyCount, 1);

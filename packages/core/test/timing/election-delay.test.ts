@@ -9,8 +9,8 @@ const config = { voters: [1, 2, 3], votersOutgoing: [], learners: [], learnersNe
 /**
  * Returns 50 pairs of election delays for two voters that campaign in the same time slot.
  *
- * A voter's slot depends on its position in the voter list and on the term of its last applied entry. Slots normally differ, but the terms
- * here are chosen to make them collide.
+ * A voter's slot depends on its position in the voter list and on the term of its last applied entry. Slots normally
+ * differ, but the terms here are chosen to make them collide.
  */
 function draws(electionTicks: number, hasLeader: boolean): readonly (readonly [one: number, other: number])[] {
   const random = randomOf(1);

@@ -24,7 +24,8 @@ function electionOf(
 }
 
 /**
- * Returns the first tick, from `nowTick` on, at which the election is due. Returns undefined if no election is due within a hundred ticks.
+ * Returns the first tick, from `nowTick` on, at which the election is due. Returns undefined if no election is due
+ * within a hundred ticks.
  */
 function dueTick(
   election: FirstElection,
@@ -32,8 +33,9 @@ function dueTick(
   voters: readonly number[],
   nowTick = 1,
 ): number | undefined {
-  for (let tick = nowTick; tick < nowTick + 100; tick += 1)
+  for (let tick = nowTick; tick < nowTick + 100; tick += 1) {
     if (election.isDue(view, applied(voters), tick)) return tick;
+  }
   return undefined;
 }
 

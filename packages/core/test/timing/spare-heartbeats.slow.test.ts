@@ -1,6 +1,6 @@
 /**
- * Under load, the leader confirms reads by sending heartbeats only to the fastest followers, just enough for a quorum. If their responses
- * are late, it sends heartbeats to the other followers too.
+ * Under load, the leader confirms reads by sending heartbeats only to the fastest followers, just enough for a quorum.
+ * If their responses are late, it sends heartbeats to the other followers too.
  */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';

@@ -1,6 +1,6 @@
 /**
- * Tests that the cluster version rises only when all members support the next version. Until then, no command that needs the next version
- * may enter the log.
+ * Tests that the cluster version rises only when all members support the next version. Until then, no command that
+ * needs the next version may enter the log.
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
