@@ -1,7 +1,7 @@
 /**
- * The appendix of a snapshot that Quorate writes for etcd. It holds what etcd's buckets cannot, so that Quorate restores the file without
- * loss. It comes after the last page, where etcd does not look. etcd's own snapshots end with that page, so an appendix never describes
- * data that etcd has changed since.
+ * The appendix of a snapshot that Quorate writes for etcd. It holds what etcd's buckets cannot, so that Quorate
+ * restores the file without loss. It comes after the last page, where etcd does not look. etcd's own snapshots end with
+ * that page, so an appendix never describes data that etcd has changed since.
  *
  *     "QUORAPP1" | for each row of the bucket `key`: the version's order, varint
  *                | a backup of the state without its keys, in pieces of: length u32 | bytes. The length 0 ends it.

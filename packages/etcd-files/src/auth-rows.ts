@@ -21,14 +21,17 @@ import { encodeFields, ProtobufFieldReader } from './fields.js';
 
 const TYPES: readonly PermissionType[] = ['read', 'write', 'readwrite'];
 
-/** etcd's files have no token signing key. A user with an empty password gets `lockedHash`, which matches no password. */
+/**
+ * etcd's files have no token signing key. A user with an empty password gets `lockedHash`, which matches no password.
+ */
 export function readAuth(bolt: BoltReader, lockedHash: string): Omit<AuthState, 'tokenKey'> {
   let [isEnabled, revision] = [false, FIRST_AUTH_REVISION];
   for (const row of bolt.rows('auth')) {
     const value = bolt.valueOf(row);
     if (row.key === 'authEnabled') {
-      if (value.length !== 1 || (value[0] as number) > 1)
+      if (value.length !== 1 || (value[0] as number) > 1) {
         throw corruptionError(row.position, 'authEnabled is not 0 or 1');
+      }
       isEnabled = value[0] === 1;
     } else if (row.key === 'authRevision') {
       revision = value.length === 8 ? Math.max(FIRST_AUTH_REVISION, Number(value.readBigUInt64BE())) : Number.NaN;
@@ -88,9 +91,9 @@ function decodePermission(message: Buffer, position: number): Permission {
 }
 
 /**
- * Whether the permission's range is non-empty. An empty range allows nothing in etcd, but may encode a cluster permission in Quorate, so it
- * is neither imported nor exported. A range from the empty key, which etcd 3.4 stores, is empty too, because etcd sorts that key above all
- * others.
+ * Whether the permission's range is non-empty. An empty range allows nothing in etcd, but may encode a cluster
+ * permission in Quorate, so it is neither imported nor exported. A range from the empty key, which etcd 3.4 stores, is
+ * empty too, because etcd sorts that key above all others.
  */
 export function coversKeys({ key, rangeEnd }: Permission): boolean {
   return key !== '' && (rangeEnd === undefined || rangeEnd === EVERY_KEY_FROM || key < rangeEnd);

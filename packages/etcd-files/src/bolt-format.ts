@@ -11,7 +11,9 @@
 export const NODE_HEADER_BYTES = 16;
 export const ELEMENT_BYTES = 16;
 export const KIND = { branch: 1, leaf: 2, meta: 4 } as const;
-/** Flag of a leaf's element whose value is a bucket: root page u64 | sequence u64 | a whole leaf, if the root page is 0. */
+/**
+ * Flag of a leaf's element whose value is a bucket: root page u64 | sequence u64 | a whole leaf, if the root page is 0.
+ */
 export const BUCKET_FLAG = 1;
 export const BUCKET_HEADER_BYTES = 16;
 export const KEY_BYTES_MAX = 32_768;

@@ -1,6 +1,7 @@
 /**
- * Reads the buckets of a bbolt file that may be damaged. Every page is visited once at most, and the parts of a node must not overlap, so
- * the work is bounded by the file's size. Freed pages keep old data, so the reader walks the trees and never scans.
+ * Reads the buckets of a bbolt file that may be damaged. Every page is visited once at most, and the parts of a node
+ * must not overlap, so the work is bounded by the file's size. Freed pages keep old data, so the reader walks the trees
+ * and never scans.
  */
 import {
   BUCKET_FLAG,
@@ -87,8 +88,9 @@ export class BoltReader {
       if (done === true) {
         path.pop();
       } else if (typeof item === 'number') {
-        if (path.push(this.#items(this.#node(item))) > DEPTH_MAX)
+        if (path.push(this.#items(this.#node(item))) > DEPTH_MAX) {
           throw corruptionError(root.start, 'its tree is too deep');
+        }
       } else {
         if (item.key <= last) throw corruptionError(item.position, 'its keys are out of order');
         last = item.key;
@@ -103,11 +105,13 @@ export class BoltReader {
     const start = page * pageBytes;
     const header = this.#file.read(start, NODE_HEADER_BYTES, pageBytes);
     const after = page + 1 + header.readUInt32LE(12);
-    if (header.readBigUInt64LE(0) !== BigInt(page))
+    if (header.readBigUInt64LE(0) !== BigInt(page)) {
       throw corruptionError(start, `page ${page} has another page's number`);
+    }
     if (after > pages) throw corruptionError(start, `page ${page} reaches beyond the last page`);
-    if (this.#visited.subarray(page, after).includes(1))
+    if (this.#visited.subarray(page, after).includes(1)) {
       throw corruptionError(start, `its pages form a cycle or overlap at page ${page}`);
+    }
     this.#visited.fill(1, page, after);
     return { start, end: after * pageBytes };
   }
@@ -117,8 +121,9 @@ export class BoltReader {
     if (start + NODE_HEADER_BYTES > end) throw corruptionError(start, 'a node has no header');
     const header = this.#file.read(start, NODE_HEADER_BYTES);
     const [kind, count] = [header.readUInt16LE(8), header.readUInt16LE(10)];
-    if (kind !== KIND.leaf && kind !== KIND.branch)
+    if (kind !== KIND.leaf && kind !== KIND.branch) {
       throw corruptionError(start, `a node is of the unknown kind ${kind}`);
+    }
     const first = start + NODE_HEADER_BYTES;
     let free = first + count * ELEMENT_BYTES;
     if (free > end) throw corruptionError(start, `a node is too short for its ${count} elements`);
@@ -146,14 +151,15 @@ export function corruptionError(position: number, what: string): EtcdFileError {
 }
 
 /**
- * Returns the newer of the two meta pages. bbolt falls back to the other one if a checksum is wrong, and etcd then replays its log. This
- * reader cannot, so it would lose the last writes silently.
+ * Returns the newer of the two meta pages. bbolt falls back to the other one if a checksum is wrong, and etcd then
+ * replays its log. This reader cannot, so it would lose the last writes silently.
  */
 function readMeta(file: FileWindow): BoltMeta {
   const first = metaAt(file, 0);
   const second = metaAt(file, first.pageBytes);
-  if (second.pageBytes !== first.pageBytes)
+  if (second.pageBytes !== first.pageBytes) {
     throw corruptionError(first.pageBytes, 'its meta pages have different sizes');
+  }
   return second.transaction > first.transaction ? second : first;
 }
 
@@ -163,8 +169,9 @@ function metaAt(file: FileWindow, position: number): BoltMeta {
     throw corruptionError(position, 'the checksum of a meta page is wrong');
   }
   const [version, pageBytes] = [page.readUInt32LE(META.version), page.readUInt32LE(META.pageBytes)];
-  if (version !== FORMAT_VERSION)
+  if (version !== FORMAT_VERSION) {
     throw new EtcdFileError(`it has bbolt's format ${version}; allowed is ${FORMAT_VERSION}`);
+  }
   if (!PAGE_SIZES.includes(pageBytes)) throw corruptionError(position, `its pages have ${pageBytes} bytes`);
   const [pages, root] = [Number(page.readBigUInt64LE(META.pages)), Number(page.readBigUInt64LE(META.root))];
   return { pageBytes, pages, root, transaction: page.readBigUInt64LE(META.transaction) };

@@ -1,6 +1,7 @@
 /**
- * Writes a bbolt file as a stream, from the leaves up. The meta pages come first and name the number of pages, so the writer reads all rows
- * twice: once for their sizes, and once for their bytes. The file has no list of free pages, like etcd's own.
+ * Writes a bbolt file as a stream, from the leaves up. The meta pages come first and name the number of pages, so the
+ * writer reads all rows twice: once for their sizes, and once for their bytes. The file has no list of free pages, like
+ * etcd's own.
  */
 import { writeU64 } from '@quorate/common/integers';
 import {
@@ -16,7 +17,10 @@ import {
 } from './bolt-format.js';
 
 const PAGE_BYTES = 4096;
-/** A leaf ends before it exceeds this size, unless it has only one row. Leaves of a single page would be half empty with rows of 2 kB. */
+/**
+ * A leaf ends before it exceeds this size, unless it has only one row. Leaves of a single page would be half empty with
+ * rows of 2 kB.
+ */
 const LEAF_BYTES = 8 * PAGE_BYTES;
 const BRANCH_CHILDREN = 100;
 /** Number of rows to measure before yielding PAUSE. */
@@ -52,7 +56,10 @@ export function rowOf(key: Uint8Array, value: Uint8Array): OutputRow {
   return { key, valueBytes: value.length, writeValue: (into, offset) => into.set(value, offset) };
 }
 
-/** Yields the file in chunks, and PAUSE (an empty chunk) after each batch of work without output. `buckets` must be sorted by name. */
+/**
+ * Yields the file in chunks, and PAUSE (an empty chunk) after each batch of work without output. `buckets` must be
+ * sorted by name.
+ */
 export function* writeBolt(buckets: readonly OutputBucket[]): Generator<Uint8Array, void> {
   const layout = new PageAllocator();
   const trees: (readonly AllocatedNode[])[] = [];
@@ -76,7 +83,9 @@ export function* writeBolt(buckets: readonly OutputBucket[]): Generator<Uint8Arr
 class PageAllocator {
   pages = 2;
 
-  /** Allocates pages for the nodes of a tree, and returns them in the order of their pages. The last one is the root. */
+  /**
+   * Allocates pages for the nodes of a tree, and returns them in the order of their pages. The last one is the root.
+   */
   *tree(rows: Iterator<OutputRow, void>): Generator<Uint8Array, readonly AllocatedNode[]> {
     const nodes: AllocatedNode[] = [];
     let [count, bytes, firstKey] = [0, NODE_HEADER_BYTES, PAUSE];

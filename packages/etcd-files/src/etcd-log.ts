@@ -1,7 +1,7 @@
 /**
- * Checks that the database in etcd's data directory has every change of its write-ahead log. etcd syncs the log before it acknowledges a
- * write, and the database a little later. The log holds requests and not their results, so only etcd can replay it. Its commit index does
- * not help, because etcd may acknowledge a write before it records that index.
+ * Checks that the database in etcd's data directory has every change of its write-ahead log. etcd syncs the log before
+ * it acknowledges a write, and the database a little later. The log holds requests and not their results, so only etcd
+ * can replay it. Its commit index does not help, because etcd may acknowledge a write before it records that index.
  *
  *     frame    length u56 | padding u8 | record | padding to 8 bytes. Zeros end a file.
  *     record   1 type | 2 CRC-32C, which runs on over the data of all records | 3 data
@@ -15,7 +15,10 @@ import { FileWindow } from './file-window.js';
 
 const RECORD = { entry: 2, checksum: 4, snapshot: 5 } as const;
 const REQUEST = { compaction: 7, grant: 8, revoke: 9, enable: 1000, disable: 1011 } as const;
-/** Field numbers of the requests that do not affect restored data: id, v2, range, alarm, checkpoint, header, reads of users, versions. */
+/**
+ * Field numbers of the requests that do not affect restored data: id, v2, range, alarm, checkpoint, header, reads of
+ * users, versions.
+ */
 const IGNORED_REQUEST_FIELDS: ReadonlySet<number> = new Set([
   1, 2, 3, 10, 11, 100, 1012, 1013, 1102, 1106, 1107, 1202, 1300, 1301, 1302,
 ]);
@@ -33,7 +36,10 @@ export interface AppliedState {
   readonly isAuthEnabled: boolean;
 }
 
-/** The effect of a log entry after the database's applied index. etcd 3.4 does not raise that index for requests that change no key. */
+/**
+ * The effect of a log entry after the database's applied index. etcd 3.4 does not raise that index for requests that
+ * change no key.
+ */
 type EntryEffect =
   | { readonly kind: 'none' | 'unknown' }
   | { readonly kind: 'compaction'; readonly revision: number }
@@ -48,14 +54,16 @@ export function requireApplied(folder: string, applied: AppliedState): void {
   const first = names.findLastIndex(
     (name) => Number.parseInt(FILE_NAME.exec(name)?.[1] ?? '', 16) <= applied.index + 1,
   );
-  if (first === -1)
+  if (first === -1) {
     throw new EtcdFileError(`${folder} lacks the log from index ${applied.index + 1} on: ${LOG_ADVICE}`);
+  }
   const effects: EntryEffect[] = [];
   for (const name of names.slice(first)) {
     for (const { type, data } of recordsOf(path.join(folder, name))) {
       if (type === RECORD.entry) recordEffect(effects, data, applied.index);
-      else if (type === RECORD.snapshot && readIntegerField(data, 1) > applied.index)
+      else if (type === RECORD.snapshot && readIntegerField(data, 1) > applied.index) {
         throw logAheadError(applied, readIntegerField(data, 1));
+      }
     }
   }
   if (!areEffectsApplied(applied, effects)) throw logAheadError(applied, applied.index + effects.length);
@@ -65,11 +73,13 @@ function areEffectsApplied(applied: AppliedState, effects: readonly EntryEffect[
   const leases = new Map<bigint, boolean>();
   let { isAuthEnabled } = applied;
   for (const effect of effects) {
-    if (effect.kind === 'unknown' || (effect.kind === 'compaction' && effect.revision > applied.compactRevision))
+    if (effect.kind === 'unknown' || (effect.kind === 'compaction' && effect.revision > applied.compactRevision)) {
       return false;
+    }
     if (effect.kind === 'auth') isAuthEnabled = effect.isEnabled;
     if (effect.kind !== 'lease') continue;
-    // The lease was revoked and granted again with the same id. The database does not show which of the two leases it holds.
+    // The lease was revoked and granted again with the same id. The database does not show which of the two leases it
+    // holds.
     if (effect.exists && leases.get(effect.lease) === false) return false;
     leases.set(effect.lease, effect.exists);
   }
@@ -101,23 +111,27 @@ function recordEffect(effects: EntryEffect[], entry: Buffer, appliedIndex: numbe
 function effectOf(request: Buffer): EntryEffect {
   for (const fields = new ProtobufFieldReader(request); fields.next(); ) {
     const { field } = fields;
-    // Field 2 is a request of the v2 API, or the method of one that is not wrapped. Members publish their addresses with v2 requests.
+    // Field 2 is a request of the v2 API, or the method of one that is not wrapped. Members publish their addresses
+    // with v2 requests.
     if (field === 2) break;
     if (IGNORED_REQUEST_FIELDS.has(field)) continue;
-    if (field === REQUEST.compaction)
+    if (field === REQUEST.compaction) {
       return { kind: 'compaction', revision: Number(readIntegerField(fields.bytes, 1)) };
+    }
     if (field === REQUEST.grant) return { kind: 'lease', lease: readIntegerField(fields.bytes, 2), exists: true };
     if (field === REQUEST.revoke) return { kind: 'lease', lease: readIntegerField(fields.bytes, 1), exists: false };
-    if (field === REQUEST.enable || field === REQUEST.disable)
+    if (field === REQUEST.enable || field === REQUEST.disable) {
       return { kind: 'auth', isEnabled: field === REQUEST.enable };
+    }
     return { kind: 'unknown' };
   }
   return { kind: 'none' };
 }
 
 function readIntegerField(message: Buffer, field: number): bigint {
-  for (const fields = new ProtobufFieldReader(message); fields.next(); )
+  for (const fields = new ProtobufFieldReader(message); fields.next(); ) {
     if (fields.field === field) return fields.int64;
+  }
   return 0n;
 }
 
@@ -137,8 +151,9 @@ function* recordsOf(name: string): Generator<{ readonly type: number; readonly d
         else if (fields.field === 3) data = fields.bytes;
       }
       checksum = type === RECORD.checksum ? Math.max(0, expected) : crc32c(data, checksum);
-      if (checksum !== Math.max(0, expected) || type === 0)
+      if (checksum !== Math.max(0, expected) || type === 0) {
         throw new EtcdFileError('the checksum of a record is wrong');
+      }
       yield { type, data };
       position += 8 + length + (last >= 0x80 ? last & 7 : 0);
     }

@@ -1,4 +1,7 @@
-/** Reads and writes the protobuf messages in etcd's files by field number. They are not part of etcd's API, so `proto` lacks them. */
+/**
+ * Reads and writes the protobuf messages in etcd's files by field number. They are not part of etcd's API, so `proto`
+ * lacks them.
+ */
 import { EtcdFileError } from './bolt-format.js';
 
 const [VARINT, FIXED_64, BYTES, FIXED_32] = [0, 1, 2, 5];

@@ -1,6 +1,6 @@
 /**
- * Regroups etcd's changes, which are in the order of their revisions, by key. Memory holds the keys and 40 bytes for each change. The
- * values stay in the file, and are read again when their key is written out.
+ * Regroups etcd's changes, which are in the order of their revisions, by key. Memory holds the keys and 40 bytes for
+ * each change. The values stay in the file, and are read again when their key is written out.
  */
 import { NO_LEASE, type StateWriter } from '@quorate/store';
 import { type BoltRow, corruptionError } from './bolt-reader.js';
@@ -64,8 +64,8 @@ export class KeyHistory {
   }
 
   /**
-   * Writes the versions that survive a compaction at `compactRevision`, and yields whenever the writer has output. The file may hold older
-   * versions too, because etcd compacts in the background.
+   * Writes the versions that survive a compaction at `compactRevision`, and yields whenever the writer has output. The
+   * file may hold older versions too, because etcd compacts in the background.
    */
   *write(writer: StateWriter, compactRevision: number, leases: ReadonlySet<bigint>): Generator<void, void> {
     const isVisible = (change: number): boolean =>

@@ -23,8 +23,9 @@ export function decodeRevision(text: string, position: number): number {
   const isWellFormed = text[8] === '_' && text.length === REVISION_BYTES + (isDeletion(text) ? 1 : 0);
   let revision = 0;
   for (let at = 0; at < 8; at++) revision = 256 * revision + text.charCodeAt(at);
-  if (!isWellFormed || revision > REVISION_MAX)
+  if (!isWellFormed || revision > REVISION_MAX) {
     throw corruptionError(position, `a revision is malformed or above ${REVISION_MAX}`);
+  }
   return revision;
 }
 
