@@ -1,8 +1,8 @@
 /**
  * A server's connections and their shared state: methods, limits, deadlines, buffers and counters.
  *
- * One event-loop iteration may produce output for many connections. Each connection buffers its output until microtasks run, then flushes
- * it to the socket in one write.
+ * One event-loop iteration may produce output for many connections. Each connection buffers its output until microtasks
+ * run, then flushes it to the socket in one write.
  */
 import type { Socket } from 'node:net';
 import { type GrpcServerOptions, resolveLimits, type ServerLimits } from './common/options.js';

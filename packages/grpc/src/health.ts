@@ -1,6 +1,6 @@
 /**
- * The service `grpc.health.v1.Health` (grpc/doc/health-checking.md): reports whether the server, or one of its services, accepts calls.
- * Its messages are so small that this file encodes and decodes them itself.
+ * The service `grpc.health.v1.Health` (grpc/doc/health-checking.md): reports whether the server, or one of its
+ * services, accepts calls. Its messages are so small that this file encodes and decodes them itself.
  */
 
 import { GrpcStatus } from './common/status.js';
@@ -33,8 +33,8 @@ export class HealthService {
   readonly #watchers = new Set<HealthWatcher>();
 
   /**
-   * Registers the health service on `server`. The status of the whole server is kept under the empty service name, and starts as
-   * NOT_SERVING.
+   * Registers the health service on `server`. The status of the whole server is kept under the empty service name, and
+   * starts as NOT_SERVING.
    */
   constructor(server: GrpcServer, observe: HealthObserver = ignoreCalls) {
     this.#statuses.set('', ServingStatus.notServing);
@@ -100,8 +100,8 @@ function response(status: ServingStatus): Uint8Array {
 }
 
 /**
- * Encodes `HealthListResponse { map<string, HealthCheckResponse> statuses = 1; }`. Protobuf encodes each map entry as a message with a key
- * and a value.
+ * Encodes `HealthListResponse { map<string, HealthCheckResponse> statuses = 1; }`. Protobuf encodes each map entry as a
+ * message with a key and a value.
  */
 function listResponse(statuses: ReadonlyMap<string, ServingStatus>): Uint8Array {
   const entries = Array.from(statuses, ([service, status]) =>
@@ -118,7 +118,10 @@ function field(number: number, content: Uint8Array): Uint8Array {
   return Buffer.concat([Buffer.of((number << 3) | 2, ...length, rest), content]);
 }
 
-/** Parses `HealthCheckRequest { string service = 1; }`. Returns undefined if the message is malformed or has an unknown field. */
+/**
+ * Parses `HealthCheckRequest { string service = 1; }`. Returns undefined if the message is malformed or has an unknown
+ * field.
+ */
 function parseService(request: Uint8Array): string | undefined {
   if (request.length === 0) return '';
   let length = 0;

@@ -19,7 +19,10 @@ export class GrpcServer {
     this.#connections.methods.add(path, { kind: 'unary', handler });
   }
 
-  /** Registers a method's handler for calls of another `grpc-encoding`. That handler gets the message as it was sent. @internal */
+  /**
+   * Registers a method's handler for calls of another `grpc-encoding`. That handler gets the message as it was
+   * sent. @internal
+   */
   unaryEncoded(path: string, encoding: string, handler: UnaryHandler): void {
     this.#connections.methods.addEncoded(path, encoding, { kind: 'unary', handler });
   }
@@ -28,7 +31,9 @@ export class GrpcServer {
     this.#connections.methods.add(path, { kind: 'serverStream', handler });
   }
 
-  /** Registers a client-streaming method. The handler must send its single response with send(), and then call end(). */
+  /**
+   * Registers a client-streaming method. The handler must send its single response with send(), and then call end().
+   */
   clientStream(path: string, handler: StreamHandler): void {
     this.#connections.methods.add(path, { kind: 'stream', handler });
   }
@@ -38,8 +43,9 @@ export class GrpcServer {
   }
 
   /**
-   * Serves gRPC on a `net.Socket`, or on a `tls.TLSSocket` that has negotiated `h2`. The socket must have no `data` listener. `head` holds
-   * any bytes already read from the socket. `certificateName` is the common name in the client's verified certificate.
+   * Serves gRPC on a `net.Socket`, or on a `tls.TLSSocket` that has negotiated `h2`. The socket must have no `data`
+   * listener. `head` holds any bytes already read from the socket. `certificateName` is the common name in the client's
+   * verified certificate.
    *
    * `onHttp` serves the connection's requests that are not gRPC. Without it, they are refused as grpc-go refuses them.
    */
@@ -48,8 +54,8 @@ export class GrpcServer {
   }
 
   /**
-   * Shuts down gracefully: asks clients to start no new calls, and fails calls still open after `graceMs` with UNAVAILABLE. Resolves when
-   * every connection is closed.
+   * Shuts down gracefully: asks clients to start no new calls, and fails calls still open after `graceMs` with
+   * UNAVAILABLE. Resolves when every connection is closed.
    */
   close(graceMs: number): Promise<void> {
     return this.#connections.close(graceMs);

@@ -1,4 +1,7 @@
-/** The parts of HTTP/2 that the client shares with the server: frames, HPACK and output buffers. This module loads no server code. */
+/**
+ * The parts of HTTP/2 that the client shares with the server: frames, HPACK and output buffers. This module loads no
+ * server code.
+ */
 
 export * from './common/protocol.js';
 export { Inbox } from './grpc/inbox.js';

@@ -52,7 +52,8 @@ describe('abuse', () => {
   let clock: TestClock;
   const clients: RawClient[] = [];
 
-  // The server's rate limits refill over time. Freeze the clock, so that the results do not depend on the machine's speed.
+  // The server's rate limits refill over time. Freeze the clock, so that the results do not depend on the machine's
+  // speed.
   beforeEach(() => {
     clock = new TestClock({ mock });
   });

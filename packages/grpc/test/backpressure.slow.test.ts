@@ -49,7 +49,8 @@ describe('backpressure on responses', () => {
     const ids = Array.from({ length: 100 }, (_, index) => 2 * index + 1);
     client.send(...ids.map((id) => large(id, 60_000)));
     await until(() => server.grpc.stats().callsStarted === 100 && made() === 3);
-    // The server has built only three responses. The first fits in the flow-control window, and the other two fill the send queue.
+    // The server has built only three responses. The first fits in the flow-control window, and the other two fill the
+    // send queue.
     client.send(unaryCall(1001, 'small'));
     await until(() => server.grpc.stats().callsStarted === 101);
     assert.equal(made(), 3);
@@ -137,8 +138,8 @@ describe('backpressure on responses', () => {
     for (const call of server.open) call.send(shared);
     const { bytesWaiting } = server.grpc.stats();
     assert.ok(bytesWaiting >= 1_400_000 && bytesWaiting < 2_000_000, `${bytesWaiting}`);
-    // Let time pass by making 20 calls from another client. If the server were going to drop the clients that do not read, it would do so
-    // meanwhile.
+    // Let time pass by making 20 calls from another client. If the server were going to drop the clients that do not
+    // read, it would do so meanwhile.
     const reader = await connect([4, WIDE]);
     reader.send(windowUpdate(0, WIDE));
     for (let id = 1; id < 40; id += 2) {

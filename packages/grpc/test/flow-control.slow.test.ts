@@ -127,7 +127,8 @@ describe('flow control', () => {
     await until(() => server.open.length === 2);
     const head = Buffer.alloc(4);
     const rests = [Buffer.alloc(0), Buffer.from('rest'), Buffer.alloc(3000, 'r')];
-    // Send each message on two streams. Stream 1 has no flow-control window and must queue it, while stream 3 can send it at once.
+    // Send each message on two streams. Stream 1 has no flow-control window and must queue it, while stream 3 can send
+    // it at once.
     for (const rest of rests) {
       for (const call of server.open) {
         head.write('head');

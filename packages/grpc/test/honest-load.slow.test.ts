@@ -47,8 +47,8 @@ describe('honest load', () => {
     const client = await start({ cancelBurst: 100, cancelsPerSecond: 1 });
     client.send(...ids(CALLS).map((id) => Buffer.concat([headers(id, requestFields('Hold')), data(id, message(''))])));
     await until(() => server.held.length === CALLS);
-    // Wait before cancelling, so that the cancellations are exempt from the rate limit. The limit applies only to calls that have just
-    // begun.
+    // Wait before cancelling, so that the cancellations are exempt from the rate limit. The limit applies only to calls
+    // that have just begun.
     await delay(20);
     client.send(...ids(CALLS).map((id) => resetStream(id, 8)));
     client.send(unaryCall(2 * CALLS + 1));

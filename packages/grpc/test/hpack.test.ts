@@ -135,9 +135,9 @@ describe('HPACK', () => {
         for (const one of steps) {
           if (one === 'head') check(encoder.head(), head);
           else if (one === 'ok') check(encoder.okTrailers(), ['grpc-status', '0']);
-          else if (one === 'both')
+          else if (one === 'both') {
             check(Buffer.concat([encoder.head(), encoder.okTrailers()]), [...head, 'grpc-status', '0']);
-          else if (one === 'fields') check(encoder.fields([['a', 'b']]), ['a', 'b']);
+          } else if (one === 'fields') check(encoder.fields([['a', 'b']]), ['a', 'b']);
           else encoder.setTableBytesMax(0);
         }
       }),

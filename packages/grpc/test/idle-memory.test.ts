@@ -7,7 +7,10 @@ import { FrameReader } from '../src/http2/frame-reader.js';
 import { PartialHeaderBlock } from '../src/http2/partial-header-block.js';
 import { frame } from './support/raw-client.js';
 
-/** True if `work` takes memory from the pool. Two pooled buffers are neighbours unless something was allocated between them. */
+/**
+ * True if `work` takes memory from the pool. Two pooled buffers are neighbours unless something was allocated between
+ * them.
+ */
 function usesPool(work: () => void): boolean {
   let before = Buffer.allocUnsafe(8);
   while (before.byteOffset > 64) before = Buffer.allocUnsafe(8);

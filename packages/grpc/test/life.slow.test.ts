@@ -1,4 +1,7 @@
-/** Tests the connection lifecycle: keep-alive, graceful and forced shutdown, TLS, bytes read before the handover, and write coalescing. */
+/**
+ * Tests the connection lifecycle: keep-alive, graceful and forced shutdown, TLS, bytes read before the handover, and
+ * write coalescing.
+ */
 import assert from 'node:assert/strict';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { afterEach, describe, it } from 'node:test';

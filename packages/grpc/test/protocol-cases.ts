@@ -1,7 +1,7 @@
 /**
- * Test cases in the style of h2spec. Each describes invalid or unusual client behaviour and the server's expected reaction. A case is
- * labelled with its section of RFC 9113 (prefix P) or RFC 7541 (prefix H). Each case starts after the client has sent the connection
- * preface and an empty SETTINGS frame.
+ * Test cases in the style of h2spec. Each describes invalid or unusual client behaviour and the server's expected
+ * reaction. A case is labelled with its section of RFC 9113 (prefix P) or RFC 7541 (prefix H). Each case starts after
+ * the client has sent the connection preface and an empty SETTINGS frame.
  */
 
 import { Flag, FrameType } from '../src/common/protocol.js';

@@ -23,8 +23,9 @@ describe('grpc-timeout', () => {
   it('has a number of at most eight digits and a unit', () => {
     const values = ['1H', '2M', '3S', '4m', '5000u', '6000000n', '99999999m', '0S'];
     assert.deepEqual(values.map(parseTimeoutMs), [3_600_000, 120_000, 3000, 4, 5, 6, 99_999_999, 0]);
-    for (const bad of ['', 'S', '1', '-1S', '1.5S', '123456789S', '1s', ' 1S'])
+    for (const bad of ['', 'S', '1', '-1S', '1.5S', '123456789S', '1s', ' 1S']) {
       assert.equal(parseTimeoutMs(bad), undefined, bad);
+    }
   });
 });
 
@@ -124,7 +125,8 @@ describe('deadlines', () => {
     wheel.remove(removed);
     wheel.remove(removed);
     assert.equal(wheel.size, 5);
-    // The deadline timer does not keep the process alive. Run an interval, so that the process does not exit during the wait.
+    // The deadline timer does not keep the process alive. Run an interval, so that the process does not exit during the
+    // wait.
     const alive = setInterval(() => undefined, 1000);
     await until(() => expired.length === 5);
     clearInterval(alive);

@@ -1,6 +1,6 @@
 /**
- * Spreads CPU-heavy requests over event-loop iterations. A few kilobytes can take milliseconds to inflate and decode, so a burst in one
- * iteration would delay timers and other sockets, and make a leader miss its heartbeats.
+ * Spreads CPU-heavy requests over event-loop iterations. A few kilobytes can take milliseconds to inflate and decode,
+ * so a burst in one iteration would delay timers and other sockets, and make a leader miss its heartbeats.
  */
 
 /** Size from which a request counts as CPU-heavy. A compressed request always does. */
@@ -26,9 +26,9 @@ export class Turns {
   }
 
   /**
-   * Returns whether a connection may parse its input now. The caller must pass every read's duration to spend(), because tiny pieces make
-   * any input costly. After the budget is spent, each connection may still parse a few bytes, so that probes and single requests overtake a
-   * flood.
+   * Returns whether a connection may parse its input now. The caller must pass every read's duration to spend(),
+   * because tiny pieces make any input costly. After the budget is spent, each connection may still parse a few bytes,
+   * so that probes and single requests overtake a flood.
    */
   admits(connection: object, bytes: number): boolean {
     if (!this.isSpent) return true;

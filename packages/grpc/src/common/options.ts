@@ -4,15 +4,15 @@ import type { Accountant } from './reservations.js';
 
 export interface GrpcServerOptions {
   /**
-   * Maximum size of a request message, checked both before and after decompression. Default 2 MiB: etcd's request limit of 1.5 MiB plus 512
-   * KiB of overhead.
+   * Maximum size of a request message, checked both before and after decompression. Default 2 MiB: etcd's request limit
+   * of 1.5 MiB plus 512 KiB of overhead.
    */
   readonly messageBytesMax?: number;
   /** Maximum open connections. Additional connections are closed immediately. Default 10,000. */
   readonly connectionsMax?: number;
   /**
-   * Maximum open calls per connection (SETTINGS_MAX_CONCURRENT_STREAMS). Default 65,536, because a gateway may open one call for each of
-   * its many watches.
+   * Maximum open calls per connection (SETTINGS_MAX_CONCURRENT_STREAMS). Default 65,536, because a gateway may open one
+   * call for each of its many watches.
    */
   readonly callsPerConnectionMax?: number;
   /** Maximum decoded size of a request's headers, counting 32 extra bytes per field (RFC 9113 6.5.2). Default 1 MiB. */
@@ -21,23 +21,27 @@ export interface GrpcServerOptions {
   readonly headerBlockBytesMax?: number;
   /** Flow-control window of each call, in bytes (SETTINGS_INITIAL_WINDOW_SIZE). Default 256 KiB. */
   readonly callWindowBytes?: number;
-  /** Flow-control window of each connection: the bytes that a client may send before it must wait for a WINDOW_UPDATE. Default 1 MiB. */
+  /**
+   * Flow-control window of each connection: the bytes that a client may send before it must wait for a WINDOW_UPDATE.
+   * Default 1 MiB.
+   */
   readonly connectionWindowBytes?: number;
   /**
-   * Maximum bytes buffered per connection for incomplete messages, paused calls and large metadata. A call that exceeds the limit fails.
-   * Default 32 MiB.
+   * Maximum bytes buffered per connection for incomplete messages, paused calls and large metadata. A call that exceeds
+   * the limit fails. Default 32 MiB.
    */
   readonly heldBytesMax?: number;
   /**
-   * High-water mark of a call's send queue. Default 64 KiB. send() returns false while the queue is above the mark. onDrain fires when the
-   * queue has shrunk to half the mark.
+   * High-water mark of a call's send queue. Default 64 KiB. send() returns false while the queue is above the mark.
+   * onDrain fires when the queue has shrunk to half the mark.
    */
   readonly callQueueBytesHigh?: number;
   /**
-   * Limit on the response bytes that a connection has queued for its client. Default 4 MiB. Above the limit, the server defers large
-   * responses.
+   * Limit on the response bytes that a connection has queued for its client. Default 4 MiB. Above the limit, the server
+   * defers large responses.
    *
-   * Streaming calls may queue eight times as much, but only while all connections together use at most half of `serverQueueBytesMax`.
+   * Streaming calls may queue eight times as much, but only while all connections together use at most half of
+   * `serverQueueBytesMax`.
    */
   readonly queueBytesMax?: number;
   /**
@@ -60,19 +64,28 @@ export interface GrpcServerOptions {
   /** How long to wait for a reply to a keep-alive ping before closing the connection. Default 20 s, as in etcd. */
   readonly keepAliveTimeoutMs?: number;
   /**
-   * Minimum interval between client pings. Default 5 s, as in etcd. The server disconnects a client after three pings that arrive too
-   * soon. Sending response data to the client resets the count.
+   * Minimum interval between client pings. Default 5 s, as in etcd. The server disconnects a client after three pings
+   * that arrive too soon. Sending response data to the client resets the count.
    */
   readonly pingIntervalMsMin?: number;
-  /** Rate limit for calls that a client cancels right after starting them. Default: a burst of 10,000, then 2,000 per second. */
+  /**
+   * Rate limit for calls that a client cancels right after starting them. Default: a burst of 10,000, then 2,000 per
+   * second.
+   */
   readonly cancelBurst?: number;
   readonly cancelsPerSecond?: number;
-  /** Rate limit for frames that carry no request or data, such as settings and pings. Default: a burst of 100,000, then 20,000/s. */
+  /**
+   * Rate limit for frames that carry no request or data, such as settings and pings. Default: a burst of 100,000, then
+   * 20,000/s.
+   */
   readonly idleFrameBurst?: number;
   readonly idleFramesPerSecond?: number;
   /** How long to keep the socket open after a connection error, so that the client can read the reason. Default 1 s. */
   readonly lingerMs?: number;
-  /** Called when a handler throws, after the call has failed with INTERNAL. By default, the error is rethrown as an uncaught exception. */
+  /**
+   * Called when a handler throws, after the call has failed with INTERNAL. By default, the error is rethrown as an
+   * uncaught exception.
+   */
   readonly onHandlerError?: (error: unknown) => void;
   /** Returns the object that reserves memory for a new connection's calls and buffers. @internal */
   readonly accountantOf?: ((socket: Socket) => Accountant) | undefined;

@@ -5,7 +5,9 @@ export const WINDOW_BYTES_MAX = 0x7fffffff;
 export const STREAM_ID_MAX = 0x7fffffff;
 /** Initial size of the stream and connection flow-control windows (RFC 9113 6.9.2). */
 export const INITIAL_WINDOW_BYTES = 65_535;
-/** Default maximum frame size, which every HTTP/2 peer must accept (RFC 9113 4.2). This server rejects larger frames. */
+/**
+ * Default maximum frame size, which every HTTP/2 peer must accept (RFC 9113 4.2). This server rejects larger frames.
+ */
 export const FRAME_BYTES_DEFAULT = 16_384;
 export const FRAME_BYTES_LARGEST = 16_777_215;
 /** A client's first bytes (RFC 9113 3.4). */

@@ -1,4 +1,7 @@
-/** Interfaces through which the application reserves memory for calls in its own budget, in addition to the per-connection limits. */
+/**
+ * Interfaces through which the application reserves memory for calls in its own budget, in addition to the
+ * per-connection limits.
+ */
 
 export interface Evictable {
   /** Ends the call or connection. Its memory reservation is already released. */
@@ -6,11 +9,13 @@ export interface Evictable {
 }
 
 export interface CallReservation {
-  /** Sets the number of buffered input bytes. Returns false if they do not fit, after evicting the call or connection. */
+  /**
+   * Sets the number of buffered input bytes. Returns false if they do not fit, after evicting the call or connection.
+   */
   keep(bytes: number): boolean;
   /**
-   * Sets the call's state. `waiting`: a message is incomplete. `standing`: open for as long as the client likes. `working`: the server is
-   * processing it.
+   * Sets the call's state. `waiting`: a message is incomplete. `standing`: open for as long as the client likes.
+   * `working`: the server is processing it.
    */
   enter(state: 'waiting' | 'standing' | 'working'): void;
   /** Reports received bytes of an incomplete message, which extend the time allowed for receiving it. */
@@ -32,7 +37,10 @@ export interface ClaimedHead {
 
 /** Reserves memory for the calls and buffers of one connection. */
 export interface Accountant {
-  /** Returns the trailers of a call that ends for lack of memory. `isUnread` says that no handler has seen a request of that call. */
+  /**
+   * Returns the trailers of a call that ends for lack of memory. `isUnread` says that no handler has seen a request of
+   * that call.
+   */
   trailersOf?(isUnread: boolean): readonly (readonly [name: string, value: string])[];
   /** Reserves memory for a new call. If the budget is exhausted, returns the reason as a string. */
   claimCall(head: ClaimedHead, headBytes: number, nowMs: number, claimant: Evictable): CallReservation | string;

@@ -1,8 +1,10 @@
 /**
- * One gRPC call. A single object holds the HTTP/2 stream's state and provides the handler's API, which saves an allocation per request.
+ * One gRPC call. A single object holds the HTTP/2 stream's state and provides the handler's API, which saves an
+ * allocation per request.
  *
- * This file implements receiving. A message within one DATA frame is normally delivered as a view of that frame. Other messages are
- * reassembled in an Inbox. The Sender class implements sending, and manages the fields in the "Sending" section below.
+ * This file implements receiving. A message within one DATA frame is normally delivered as a view of that frame. Other
+ * messages are reassembled in an Inbox. The Sender class implements sending, and manages the fields in the "Sending"
+ * section below.
  */
 import { gunzipSync } from 'node:zlib';
 import { COSTLY_BYTES, turns } from '../common/event-loop-budget.js';
@@ -48,8 +50,8 @@ export interface CallDependencies {
   readonly sender: CallSender;
   readonly accountant: Accountant | undefined;
   /**
-   * Adds `bytes` to the connection's count of buffered bytes; a negative value releases bytes. Returns false and adds nothing if the count
-   * would exceed `heldBytesMax`.
+   * Adds `bytes` to the connection's count of buffered bytes; a negative value releases bytes. Returns false and adds
+   * nothing if the count would exceed `heldBytesMax`.
    */
   reserve(bytes: number): boolean;
   /** Returns flow-control credit to the client for the bytes that the call's handler has consumed. */
@@ -66,8 +68,8 @@ export interface Trailers {
 }
 
 /**
- * This class uses TypeScript's `private` instead of `#` fields. With `#` fields, gRPC calls are about 10% slower in Node.js 20, and a
- * handler cannot wrap its call in a Proxy.
+ * This class uses TypeScript's `private` instead of `#` fields. With `#` fields, gRPC calls are about 10% slower in
+ * Node.js 20, and a handler cannot wrap its call in a Proxy.
  */
 export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   readonly id: number;
@@ -78,8 +80,8 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
 
   // Sending.
   /**
-   * The stream's send window, relative to the client's initial window size. The value starts at 0, grows with each WINDOW_UPDATE, and
-   * shrinks with each byte sent.
+   * The stream's send window, relative to the client's initial window size. The value starts at 0, grows with each
+   * WINDOW_UPDATE, and shrinks with each byte sent.
    */
   sendCredit = 0;
   hasSentHead = false;
@@ -93,7 +95,10 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   /** Bytes of `queue[queueAt]` already sent. */
   queueOffset = 0;
   bytesQueued = 0;
-  /** Set when the send queue exceeds `callQueueBytesHigh`. Incoming messages are then paused until the queue drains to half that limit. */
+  /**
+   * Set when the send queue exceeds `callQueueBytesHigh`. Incoming messages are then paused until the queue drains to
+   * half that limit.
+   */
   isQueueLong = false;
   /** True while the handler is waiting for backpressure to ease. */
   isBlocked = false;
@@ -242,7 +247,8 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
 
   onCancel(fn: (reason: CancelReason) => void): void {
     this.cancelHandler = fn;
-    // Treat the call as long-lived: a unary handler listens for cancellation only if it may wait indefinitely, as for a lock.
+    // Treat the call as long-lived: a unary handler listens for cancellation only if it may wait indefinitely, as for a
+    // lock.
     if (this.head.method?.kind === 'unary') this.reservation?.enter('standing');
     if (this.cancelReason !== undefined) this.run(fn, this.cancelReason);
   }
@@ -279,7 +285,10 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
 
   // Methods called by the connection.
 
-  /** Whether incoming messages can be delivered: a handler is set, the call is not paused, and the send queue is not backed up. */
+  /**
+   * Whether incoming messages can be delivered: a handler is set, the call is not paused, and the send queue is not
+   * backed up.
+   */
   get isReceiving(): boolean {
     return (
       !this.isPaused &&
@@ -289,20 +298,26 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     );
   }
 
-  /** Whether even a short DATA frame can complete a message that is expensive to decode: a compressed or a partly buffered one. */
+  /**
+   * Whether even a short DATA frame can complete a message that is expensive to decode: a compressed or a partly
+   * buffered one.
+   */
   get mayBeCostly(): boolean {
     return this.head.isGzip || this.inbox !== undefined;
   }
 
   /**
-   * True if the `unreadMs` timeout applies to this call. That timeout aborts a call whose client reads nothing. Client-streaming and
-   * bidirectional calls are exempt until their final status is known.
+   * True if the `unreadMs` timeout applies to this call. That timeout aborts a call whose client reads nothing.
+   * Client-streaming and bidirectional calls are exempt until their final status is known.
    */
   get hasUnreadTimeout(): boolean {
     return this.isEnding || this.head.method?.kind !== 'stream';
   }
 
-  /** Starts the handler now if the call is client-streaming or bidirectional. Other handlers start when their request message arrives. */
+  /**
+   * Starts the handler now if the call is client-streaming or bidirectional. Other handlers start when their request
+   * message arrives.
+   */
   begin(): void {
     if (this.head.method?.kind === 'stream') this.run(this.head.method.handler, this);
   }
@@ -319,8 +334,8 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   }
 
   /**
-   * Handles the client's half-close, which ends the request stream. Fails the call if a request message is missing or incomplete. Otherwise
-   * a streaming handler is notified.
+   * Handles the client's half-close, which ends the request stream. Fails the call if a request message is missing or
+   * incomplete. Otherwise a streaming handler is notified.
    */
   receiveEnd(): void {
     if (!this.isRemoteClosed || this.hasSeenEnd || this.isEnding) return;
@@ -341,8 +356,8 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   }
 
   /**
-   * Ends the call with the given status, even if the handler has already set one. Drops queued messages so that the status goes out at
-   * once.
+   * Ends the call with the given status, even if the handler has already set one. Drops queued messages so that the
+   * status goes out at once.
    */
   abort(code: GrpcStatus, message: string, reason: CancelReason, metadata?: MetadataFields): void {
     if (this.isLocalClosed || this.isRemoved) return;
@@ -354,7 +369,8 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
 
   /** Ends the call for lack of memory, and frees its stream at once. */
   evict(reason: string): void {
-    // RESOURCE_EXHAUSTED tells a client that its request had no effect. UNAVAILABLE makes etcd's clients open a stream again.
+    // RESOURCE_EXHAUSTED tells a client that its request had no effect. UNAVAILABLE makes etcd's clients open a stream
+    // again.
     const isUnserved = this.messageCount === 0 && this.head.method?.kind === 'unary';
     this.abort(
       isUnserved ? GrpcStatus.resourceExhausted : GrpcStatus.unavailable,
@@ -381,7 +397,10 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     if (!wasEnding) this.notifyCancelled(reason);
   }
 
-  /** Frees the call's buffered input. Those bytes and the call's metadata then stop counting towards the connection's `heldBytesMax`. */
+  /**
+   * Frees the call's buffered input. Those bytes and the call's metadata then stop counting towards the connection's
+   * `heldBytesMax`.
+   */
   release(): void {
     this.inbox = undefined;
     this.unreserve(this.reservedBytes);
@@ -460,7 +479,8 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
 
   /** Delivers all complete messages in the inbox. */
   private drainInbox(): void {
-    // Return if a handler has re-entered this method from within parse(). The running parse() will deliver the next message.
+    // Return if a handler has re-entered this method from within parse(). The running parse() will deliver the next
+    // message.
     if (this.isParsing) return;
     const inbox = this.inbox;
     if (inbox !== undefined && this.isReceiving) {
@@ -502,7 +522,8 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
       // `new Uint8Array` is faster than a Buffer's subarray(), which runs one more constructor.
       const message = new Uint8Array(bytes.buffer, bytes.byteOffset + from + PREFIX_BYTES, length);
       const isSmall = (flag === 0 || this.head.isOwnEncoding) && length < COSTLY_BYTES;
-      // A stream's small messages count as CPU-heavy too: one frame holds thousands, and each may make the handler visit all its watches.
+      // A stream's small messages count as CPU-heavy too: one frame holds thousands, and each may make the handler
+      // visit all its watches.
       if (isSmall && !this.isDuplex) this.deliver(message);
       else if (!this.deliverCostly(message, !isSmall && flag === 1, isSmall)) break;
       from = next;
@@ -512,8 +533,8 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   }
 
   /**
-   * Delivers a message within the event loop's time budget, or returns false if it must wait. The connection throttles only whole frames,
-   * and one frame or the inbox may hold many messages.
+   * Delivers a message within the event loop's time budget, or returns false if it must wait. The connection throttles
+   * only whole frames, and one frame or the inbox may hold many messages.
    */
   private deliverCostly(message: Uint8Array, isCompressed: boolean, isSmall: boolean): boolean {
     if (turns.isSpent && this.isDuplex && !(isSmall && turns.admits(this, message.length))) {

@@ -1,7 +1,7 @@
 /**
- * Tracks call deadlines in a hashed timing wheel (Varghese and Lauck, "Hashed and hierarchical timing wheels", scheme 6). Adding or
- * removing a deadline takes constant time. A single timer fires when the next non-empty slot is due. A slot may also hold entries that
- * are due in a later rotation of the wheel, and those stay in the slot.
+ * Tracks call deadlines in a hashed timing wheel (Varghese and Lauck, "Hashed and hierarchical timing wheels", scheme
+ * 6). Adding or removing a deadline takes constant time. A single timer fires when the next non-empty slot is due. A
+ * slot may also hold entries that are due in a later rotation of the wheel, and those stay in the slot.
  */
 
 const SLOT_MS = 8;

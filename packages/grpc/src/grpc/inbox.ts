@@ -1,6 +1,6 @@
 /**
- * Buffers received bytes that cannot be delivered yet, because the message is incomplete or the call is paused. The buffer grows only as
- * bytes arrive, so a client cannot force a large allocation by announcing a large message.
+ * Buffers received bytes that cannot be delivered yet, because the message is incomplete or the call is paused. The
+ * buffer grows only as bytes arrive, so a client cannot force a large allocation by announcing a large message.
  */
 
 const CAPACITY_BYTES_MIN = 512;

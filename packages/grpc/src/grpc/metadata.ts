@@ -1,6 +1,8 @@
 /** Reads request metadata and encodes response metadata. */
 
-/** Metadata to send. Names are lower case. Values are bytes if the name ends in `-bin`, and printable ASCII otherwise. */
+/**
+ * Metadata to send. Names are lower case. Values are bytes if the name ends in `-bin`, and printable ASCII otherwise.
+ */
 export type MetadataFields = Iterable<readonly [name: string, value: string | Uint8Array]>;
 
 const NAME = /^[0-9a-z_.-]+$/;
@@ -33,7 +35,10 @@ export class Metadata {
     return [...this.entries()].filter(([key]) => key === name).map(([, value]) => value);
   }
 
-  /** Returns the decoded values of a binary (`-bin`) header. Values may be comma-separated (gRPC over HTTP/2, "Binary-Header"). */
+  /**
+   * Returns the decoded values of a binary (`-bin`) header. Values may be comma-separated (gRPC over HTTP/2,
+   * "Binary-Header").
+   */
   getBinary(name: string): Uint8Array[] {
     return this.getAll(name).flatMap((value) => value.split(',').map((part) => Buffer.from(part, 'base64')));
   }
@@ -54,8 +59,9 @@ export function toHeaderFields(metadata: MetadataFields): [name: string, value: 
       if (typeof value === 'string') throw new TypeError(`metadata "${name}" takes bytes`);
       return [name, Buffer.from(value).toString('base64').replace(/=+$/, '')];
     }
-    if (typeof value !== 'string' || !ASCII_VALUE.test(value))
+    if (typeof value !== 'string' || !ASCII_VALUE.test(value)) {
       throw new TypeError(`metadata "${name}" takes printable ASCII`);
+    }
     return [name, value.trim()];
   });
 }

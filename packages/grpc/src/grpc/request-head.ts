@@ -1,5 +1,6 @@
 /**
- * Parses a request's headers into a RequestHead: the method, timeout and encoding, or else the reason to refuse the request.
+ * Parses a request's headers into a RequestHead: the method, timeout and encoding, or else the reason to refuse the
+ * request.
  *
  * Calls with identical header blocks share one RequestHead, so a RequestHead must hold no per-call state.
  */
@@ -24,7 +25,9 @@ interface RequestHeadInit {
   readonly isGzip: boolean;
   /** True if the method's handler decodes the call's encoding itself. */
   readonly isOwnEncoding: boolean;
-  /** True if the content type is not gRPC's. `refusal` then applies only on a connection that serves nothing but gRPC. */
+  /**
+   * True if the content type is not gRPC's. `refusal` then applies only on a connection that serves nothing but gRPC.
+   */
   readonly isHttp: boolean;
   /** Value of `content-length`, or -1 if the header is absent. */
   readonly contentLength: number;
@@ -118,7 +121,10 @@ interface RequestFields {
   contentLength: number;
 }
 
-/** Parses a request's header fields. Returns undefined if the request is malformed; the stream must then be reset (RFC 9113 8.1.1). */
+/**
+ * Parses a request's header fields. Returns undefined if the request is malformed; the stream must then be reset (RFC
+ * 9113 8.1.1).
+ */
 export function parseRequestHead(fields: readonly string[], methods: MethodTable): RequestHead | undefined {
   const request: RequestFields = {
     method: undefined,
@@ -150,7 +156,10 @@ export function parseRequestHead(fields: readonly string[], methods: MethodTable
   return requestHead(fields, request, methods);
 }
 
-/** Checks that a request's trailers are well formed and have no pseudo-header fields (RFC 9113 8.1). gRPC ignores their content. */
+/**
+ * Checks that a request's trailers are well formed and have no pseudo-header fields (RFC 9113 8.1). gRPC ignores their
+ * content.
+ */
 export function areTrailersValid(fields: readonly string[]): boolean {
   const texts = new HeaderValidator(fields);
   for (let at = 0; at < fields.length; at += 2) {
@@ -178,7 +187,10 @@ function recordPseudoHeader(request: RequestFields, name: string, value: string)
   }
 }
 
-/** Records a header field. Returns false if its value is invalid or it is a connection-specific field (forbidden by RFC 9113 8.2.2). */
+/**
+ * Records a header field. Returns false if its value is invalid or it is a connection-specific field (forbidden by RFC
+ * 9113 8.2.2).
+ */
 function recordHeader(request: RequestFields, name: string, value: string): boolean {
   switch (name) {
     case 'content-type':
@@ -206,12 +218,15 @@ function recordHeader(request: RequestFields, name: string, value: string): bool
   }
 }
 
-/** Header lists with at most this many strings are checked without HeaderValidator's cache. Each header has two strings: a name and a value. */
+/**
+ * Header lists with at most this many strings are checked without HeaderValidator's cache. Each header has two strings:
+ * a name and a value.
+ */
 const UNCACHED_STRINGS_MAX = 64;
 
 /**
- * Validates header names and values. HPACK lets a client repeat a 4 KiB string with a single byte, so checking every copy could cost a lot
- * of CPU time. In a long header list, this class therefore checks each distinct string only once.
+ * Validates header names and values. HPACK lets a client repeat a 4 KiB string with a single byte, so checking every
+ * copy could cost a lot of CPU time. In a long header list, this class therefore checks each distinct string only once.
  */
 class HeaderValidator {
   readonly #names: Set<string> | undefined;
@@ -246,7 +261,9 @@ function isName(name: string): boolean {
   return true;
 }
 
-/** Rejects NUL, CR and LF (RFC 9113 8.2.1). White space at the ends is accepted, as in grpc-go, because clients send it. */
+/**
+ * Rejects NUL, CR and LF (RFC 9113 8.2.1). White space at the ends is accepted, as in grpc-go, because clients send it.
+ */
 function isValue(value: string): boolean {
   for (let at = 0; at < value.length; at++) {
     const code = value.charCodeAt(at);
@@ -283,8 +300,9 @@ function refuseMethod(path: string, methods: MethodTable): EarlyRefusal {
 
 function refuseEncoding(request: RequestFields, encoded: MethodEntry | undefined): EarlyRefusal | undefined {
   if (encoded !== undefined) return undefined;
-  if (request.encoding === undefined || request.encoding === 'identity' || request.encoding === 'gzip')
+  if (request.encoding === undefined || request.encoding === 'identity' || request.encoding === 'gzip') {
     return undefined;
+  }
   return {
     httpStatus: 200,
     code: GrpcStatus.unimplemented,

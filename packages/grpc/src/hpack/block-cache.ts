@@ -1,6 +1,6 @@
 /**
- * Caches decoded header blocks, keyed by their encoded bytes, because clients send the same few blocks repeatedly. An entry is valid only
- * until the HPACK dynamic table changes.
+ * Caches decoded header blocks, keyed by their encoded bytes, because clients send the same few blocks repeatedly. An
+ * entry is valid only until the HPACK dynamic table changes.
  */
 
 const ENTRIES_MAX = 8;
@@ -22,8 +22,8 @@ export class BlockCache<T> {
   #generation = 0;
 
   /**
-   * Returns the cached value for this header block. Returns undefined if there is none, or if the HPACK dynamic table has changed since the
-   * value was cached.
+   * Returns the cached value for this header block. Returns undefined if there is none, or if the HPACK dynamic table
+   * has changed since the value was cached.
    */
   find(block: Uint8Array, start: number, end: number, generation: number): T | undefined {
     if (generation !== this.#generation) return undefined;
@@ -34,15 +34,19 @@ export class BlockCache<T> {
     return undefined;
   }
 
-  /** Caches a block, whose value takes `valueBytes` of memory. Call this only if decoding the block left the dynamic table unchanged. */
+  /**
+   * Caches a block, whose value takes `valueBytes` of memory. Call this only if decoding the block left the dynamic
+   * table unchanged.
+   */
   add(block: Uint8Array, start: number, end: number, generation: number, value: T, valueBytes = 0): void {
     const bytes = ENTRY_BYTES + end - start + valueBytes;
     if (end - start > BLOCK_BYTES_MAX || bytes > BYTES_MAX) return;
     this.expire(generation);
     const entries = this.#entries;
     this.#bytes += bytes;
-    while (entries.length === ENTRIES_MAX || this.#bytes > BYTES_MAX)
+    while (entries.length === ENTRIES_MAX || this.#bytes > BYTES_MAX) {
       this.#bytes -= (entries.shift() as DecodedBlock<T>).bytes;
+    }
     entries.push({ block: Uint8Array.prototype.slice.call(block, start, end), value, bytes });
   }
 

@@ -1,8 +1,8 @@
 /**
  * Decodes header blocks (RFC 7541).
  *
- * If a block exceeds `listBytesMax`, the remaining fields are dropped. They are still decoded, so that the dynamic table stays in sync
- * with the client's table.
+ * If a block exceeds `listBytesMax`, the remaining fields are dropped. They are still decoded, so that the dynamic
+ * table stays in sync with the client's table.
  */
 import { ConnectionError, ErrorCode } from '../common/protocol.js';
 import { decodedBytesMax, decodeHuffman } from './huffman.js';
@@ -22,7 +22,10 @@ export const STRING_BYTES = 24;
 /** Limit on decoded integers. It is larger than any valid length, index or size. */
 const INTEGER_MAX = 0xfffffff;
 
-/** HPACK's dynamic table, stored as a ring buffer. `#added` counts all insertions, so the newest entry is number `#added - 1`. */
+/**
+ * HPACK's dynamic table, stored as a ring buffer. `#added` counts all insertions, so the newest entry is number
+ * `#added - 1`.
+ */
 class DynamicTable {
   count = 0;
   bytes = 0;
@@ -80,7 +83,10 @@ class DynamicTable {
 }
 
 export class HpackDecoder {
-  /** Counts changes to the dynamic table. As long as this number stays the same, identical header blocks decode to identical fields. */
+  /**
+   * Counts changes to the dynamic table. As long as this number stays the same, identical header blocks decode to
+   * identical fields.
+   */
   generation = 0;
   /** Decoded size of the last header block in bytes, counted as in RFC 9113 6.5.2. */
   listBytes = 0;
@@ -103,7 +109,10 @@ export class HpackDecoder {
     return this.listBytes > this.#listBytesMax;
   }
 
-  /** Returns a flat list of alternating names and values, as latin1 strings. Throws a ConnectionError for a malformed block. */
+  /**
+   * Returns a flat list of alternating names and values, as latin1 strings. Throws a ConnectionError for a malformed
+   * block.
+   */
   decode(block: Buffer, start: number, end: number): string[] {
     this.#block = block;
     this.#position = start;
@@ -115,7 +124,8 @@ export class HpackDecoder {
       while (this.#position < end) this.#decodeField(block[this.#position] as number);
       return this.#fields;
     } finally {
-      // Drop the references: the decoder lives as long as its connection, whose memory reservation does not cover a header block.
+      // Drop the references: the decoder lives as long as its connection, whose memory reservation does not cover a
+      // header block.
       this.#block = NO_BYTES;
       this.#fields = [];
     }
@@ -144,7 +154,10 @@ export class HpackDecoder {
     if (this.listBytes <= this.#listBytesMax) this.#fields.push(name, value);
   }
 
-  /** Applies a dynamic table size update. Throws if the update comes after a header field or the size is too large (RFC 7541 4.2, 6.3). */
+  /**
+   * Applies a dynamic table size update. Throws if the update comes after a header field or the size is too large (RFC
+   * 7541 4.2, 6.3).
+   */
   #resize(bytes: number): void {
     if (this.#hasField) throw malformed('table size update after a field');
     if (bytes > TABLE_BYTES_DEFAULT) throw malformed(`table size ${bytes} above ${TABLE_BYTES_DEFAULT}`);

@@ -1,10 +1,11 @@
 /**
  * Encodes response header blocks.
  *
- * The encoder adds only two fields to the client's dynamic table: `content-type: application/grpc` and `grpc-status: 0`. Once they are in
- * the table, the response headers take two bytes and the trailers of a successful call take one byte. All other fields are sent as
- * literals without indexing or Huffman coding, so they leave the table unchanged. Because a block can refer to table entries that an
- * earlier block added, blocks must reach the client in the order in which they were encoded.
+ * The encoder adds only two fields to the client's dynamic table: `content-type: application/grpc` and
+ * `grpc-status: 0`. Once they are in the table, the response headers take two bytes and the trailers of a successful
+ * call take one byte. All other fields are sent as literals without indexing or Huffman coding, so they leave the table
+ * unchanged. Because a block can refer to table entries that an earlier block added, blocks must reach the client in
+ * the order in which they were encoded.
  */
 import { TABLE_BYTES_DEFAULT } from './decoder.js';
 import { CONTENT_TYPE_INDEX, STATIC_ENTRIES } from './static-table.js';
@@ -14,7 +15,10 @@ const CONTENT_TYPE = 'application/grpc';
 const GRPC_STATUS = 'grpc-status';
 const SIZE_UPDATE_ZERO = Uint8Array.of(0x20);
 
-/** One-byte HPACK references to the newest and the second-newest entry of the dynamic table. This encoder adds only two entries. */
+/**
+ * One-byte HPACK references to the newest and the second-newest entry of the dynamic table. This encoder adds only two
+ * entries.
+ */
 const NEWEST = 0x80 | (STATIC_ENTRIES + 1);
 const SECOND = 0x80 | (STATIC_ENTRIES + 2);
 
@@ -78,8 +82,8 @@ export class ResponseEncoder {
   #mustUpdateSize = false;
 
   /**
-   * Applies the client's SETTINGS_HEADER_TABLE_SIZE. If the size is below the default, the encoder stops using the dynamic table and
-   * announces size 0 at the start of the next header block (RFC 7541 4.2).
+   * Applies the client's SETTINGS_HEADER_TABLE_SIZE. If the size is below the default, the encoder stops using the
+   * dynamic table and announces size 0 at the start of the next header block (RFC 7541 4.2).
    */
   setTableBytesMax(bytes: number): void {
     if (bytes >= TABLE_BYTES_DEFAULT) return;

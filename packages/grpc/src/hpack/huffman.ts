@@ -1,11 +1,11 @@
 /**
  * Decodes the Huffman code of HPACK (RFC 7541 Appendix B).
  *
- * HPACK uses a canonical Huffman code, so this file needs only the length of each symbol's codeword. Shorter codewords come first, and
- * codewords of equal length are consecutive numbers in symbol order.
+ * HPACK uses a canonical Huffman code, so this file needs only the length of each symbol's codeword. Shorter codewords
+ * come first, and codewords of equal length are consecutive numbers in symbol order.
  *
- * The decoder is a table-driven state machine that reads four bits per step. Its states are the inner nodes of the Huffman tree. Each
- * step outputs at most one symbol, because every codeword has at least five bits.
+ * The decoder is a table-driven state machine that reads four bits per step. Its states are the inner nodes of the
+ * Huffman tree. Each step outputs at most one symbol, because every codeword has at least five bits.
  */
 import { ConnectionError, ErrorCode } from '../common/protocol.js';
 
@@ -25,7 +25,10 @@ const CODE_BITS: readonly number[] = [
 const END_OF_STRING = 256;
 const CODE_BITS_MAX = 30;
 
-/** Bit fields of a table entry, lowest first: the next state, a "symbol complete" flag, an "invalid input" flag, and the symbol. */
+/**
+ * Bit fields of a table entry, lowest first: the next state, a "symbol complete" flag, an "invalid input" flag, and the
+ * symbol.
+ */
 const STATE_MASK = 0xffff;
 const HAS_SYMBOL = 0x10000;
 const IS_FAILURE = 0x20000;
@@ -34,8 +37,8 @@ const SYMBOL_SHIFT = 18;
 interface Node {
   readonly children: [Node | number | undefined, Node | number | undefined];
   /**
-   * True if a Huffman-coded string may end at this node. The bits on the path to the node must then be valid padding: at most seven bits,
-   * all 1 (RFC 7541 5.2).
+   * True if a Huffman-coded string may end at this node. The bits on the path to the node must then be valid padding:
+   * at most seven bits, all 1 (RFC 7541 5.2).
    */
   readonly mayEnd: boolean;
 }
@@ -104,12 +107,18 @@ function step(root: Node, from: Node, nibble: number, numbers: ReadonlyMap<Node,
 
 const { steps: STEPS, mayEnd: MAY_END } = buildTable();
 
-/** Returns an upper bound on the decoded length. The shortest Huffman code has five bits, so five bits decode to at most one byte. */
+/**
+ * Returns an upper bound on the decoded length. The shortest Huffman code has five bits, so five bits decode to at most
+ * one byte.
+ */
 export function decodedBytesMax(encodedBytes: number): number {
   return Math.ceil((encodedBytes * 8) / 5);
 }
 
-/** Decodes `source` from `start` to `end` into `target`, which needs decodedBytesMax() bytes. Returns the decoded length. */
+/**
+ * Decodes `source` from `start` to `end` into `target`, which needs decodedBytesMax() bytes. Returns the decoded
+ * length.
+ */
 export function decodeHuffman(source: Uint8Array, start: number, end: number, target: Uint8Array): number {
   let state = 0;
   let length = 0;

@@ -63,7 +63,9 @@ via
 www-authenticate`.split('\n');
 
 export const STATIC_ENTRIES = 61;
-/** Index of `content-type` in the static table. The encoder sends this index instead of spelling out the header name. */
+/**
+ * Index of `content-type` in the static table. The encoder sends this index instead of spelling out the header name.
+ */
 export const CONTENT_TYPE_INDEX = 31;
 
 if (ENTRIES.length !== STATIC_ENTRIES + 1) throw new Error('the static table has 61 entries');

@@ -1,16 +1,18 @@
 /**
  * Backpressure: decides when handlers may produce more responses on a connection.
  *
- * Before it sends a lot of data, a handler asks whether the send queues have free space. If they do not, the handler is called back once
- * they do. This keeps a client's queued responses near `queueBytesMax`, however much the client has requested.
+ * Before it sends a lot of data, a handler asks whether the send queues have free space. If they do not, the handler is
+ * called back once they do. This keeps a client's queued responses near `queueBytesMax`, however much the client has
+ * requested.
  *
- * - A streaming call waits while its own queue is too long. Before a large message, it also waits while the connection has a backlog.
- *   The backlog leaves out streams that are blocked by their own flow-control window, so one unread stream does not delay the others.
- * - A unary call waits before building a large response if the connection has a backlog. For unary calls, the backlog includes all
- *   queued responses except those that the client has stopped reading.
+ * - A streaming call waits while its own queue is too long. Before a large message, it also waits while the connection
+ *   has a backlog. The backlog leaves out streams that are blocked by their own flow-control window, so one unread
+ *   stream does not delay the others.
+ * - A unary call waits before building a large response if the connection has a backlog. For unary calls, the backlog
+ *   includes all queued responses except those that the client has stopped reading.
  *
- * While the server has memory to spare, streaming calls get a higher limit than unary calls. Making a watch wait is expensive: it must
- * later catch up from the store's history, which costs more than queueing its messages.
+ * While the server has memory to spare, streaming calls get a higher limit than unary calls. Making a watch wait is
+ * expensive: it must later catch up from the store's history, which costs more than queueing its messages.
  *
  * Handlers are called at the end of an event-loop iteration, never from within another call's send().
  */
@@ -20,13 +22,16 @@ import type { QueuedMemory } from './queued-memory.js';
 
 /** A call counts as stalled when it has sent none of its queued data for this many timer ticks. */
 const STALLED_TICKS = 2;
-/** Limits on the work done in one serve() call. Without them, handlers that keep refilling the queues could starve other connections. */
+/**
+ * Limits on the work done in one serve() call. Without them, handlers that keep refilling the queues could starve other
+ * connections.
+ */
 const SERVED_CALLS_MAX = 64;
 const SERVED_BYTES_MAX = 1024 * 1024;
 
 /**
- * Multiplier for the queue limit of streaming calls: they may queue STREAMS_FACTOR * `queueBytesMax` bytes. The limit drops to
- * `queueBytesMax` when the server has used more than half of `serverQueueBytesMax`.
+ * Multiplier for the queue limit of streaming calls: they may queue STREAMS_FACTOR * `queueBytesMax` bytes. The limit
+ * drops to `queueBytesMax` when the server has used more than half of `serverQueueBytesMax`.
  */
 const STREAMS_FACTOR = 8;
 
@@ -60,8 +65,8 @@ export class Backpressure {
   }
 
   /**
-   * Returns true if the call's send queue exceeds the high-water mark, or the client's share of the memory budget. The call then receives
-   * no requests, and its handler is called back when the queue drains.
+   * Returns true if the call's send queue exceeds the high-water mark, or the client's share of the memory budget. The
+   * call then receives no requests, and its handler is called back when the queue drains.
    */
   checkQueueLong(call: ServerCall): boolean {
     if (call.bytesQueued <= this.#limits.callQueueBytesHigh && !isOverMemoryShare(call)) return false;
@@ -70,8 +75,8 @@ export class Backpressure {
   }
 
   /**
-   * Returns true if a streaming call must wait before sending a large message, because too much data is queued on the call or its
-   * connection.
+   * Returns true if a streaming call must wait before sending a large message, because too much data is queued on the
+   * call or its connection.
    *
    * If the result is true, the call is also registered as waiting: its onDrain callback runs once there is free space.
    */
@@ -85,8 +90,8 @@ export class Backpressure {
   }
 
   /**
-   * Whether the call's client has too many unread responses at this server. If so, the call joins `waitQueue` once the client is within its
-   * share again.
+   * Whether the call's client has too many unread responses at this server. If so, the call joins `waitQueue` once the
+   * client is within its share again.
    */
   #waitIfOverShare(call: ServerCall, waitQueue: Set<ServerCall>): boolean {
     if (call.reservation === undefined || call.reservation.hasRoom) return false;
@@ -104,7 +109,10 @@ export class Backpressure {
     return this.#memory.bytes * 2 > serverQueueBytesMax ? queueBytesMax : STREAMS_FACTOR * queueBytesMax;
   }
 
-  /** Whether a unary call may build its response now. If not, the call's handler is resumed when the send queues have free space. */
+  /**
+   * Whether a unary call may build its response now. If not, the call's handler is resumed when the send queues have
+   * free space.
+   */
   mayRespond(call: ServerCall): boolean {
     if (this.#waitIfOverShare(call, this.#waitingUnary)) return false;
     if (this.#waitingUnary.size === 0 && this.#hasCapacityForResponses) return true;
@@ -114,7 +122,8 @@ export class Backpressure {
   }
 
   get #hasCapacityForResponses(): boolean {
-    // No response may be built while the server is over its memory limit. Meanwhile, connections.ts frees memory by aborting stalled calls.
+    // No response may be built while the server is over its memory limit. Meanwhile, connections.ts frees memory by
+    // aborting stalled calls.
     if (this.#memory.bytes > this.#limits.serverQueueBytesMax) return false;
     return this.#bytesQueued - this.#bytesStalled <= this.#limits.queueBytesMax;
   }
@@ -156,7 +165,10 @@ export class Backpressure {
     return this.#waitingUnary.size + this.#waitingStreams.size + this.#drainedStreams.size > 0;
   }
 
-  /** Resumes a batch of handlers blocked by backpressure. Returns true if serve() should run again in a later event-loop iteration. */
+  /**
+   * Resumes a batch of handlers blocked by backpressure. Returns true if serve() should run again in a later event-loop
+   * iteration.
+   */
   serve(): boolean {
     const bytesEnd = this.#bytesAdded + SERVED_BYTES_MAX;
     for (let served = 0; served < SERVED_CALLS_MAX && this.#bytesAdded < bytesEnd; served++) {
@@ -189,10 +201,11 @@ export class Backpressure {
   }
 
   /**
-   * Increments `stalledTicks` of every call that has queued data; sending data resets that counter. Run this method every `tickMs`.
+   * Increments `stalledTicks` of every call that has queued data; sending data resets that counter. Run this method
+   * every `tickMs`.
    *
-   * Returns the calls to abort because their client has read nothing for `unreadMs`. A call with a request stream, such as a watch, is
-   * returned only once the call is ending, that is, once its final gRPC status is known.
+   * Returns the calls to abort because their client has read nothing for `unreadMs`. A call with a request stream, such
+   * as a watch, is returned only once the call is ending, that is, once its final gRPC status is known.
    */
   tick(tickMs: number): readonly ServerCall[] {
     const unread: ServerCall[] = [];

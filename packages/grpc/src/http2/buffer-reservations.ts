@@ -1,4 +1,6 @@
-/** Reserves memory for the buffers that belong to a connection itself: an incomplete header block, and unwritten output. */
+/**
+ * Reserves memory for the buffers that belong to a connection itself: an incomplete header block, and unwritten output.
+ */
 import type { Accountant, CallReservation, Evictable } from '../common/reservations.js';
 
 export class BufferReservations {

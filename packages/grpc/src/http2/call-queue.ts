@@ -1,9 +1,9 @@
 /**
- * A queue of calls, implemented as a linked list. The links are stored in the calls themselves, so a call can be in only one queue at a
- * time.
+ * A queue of calls, implemented as a linked list. The links are stored in the calls themselves, so a call can be in
+ * only one queue at a time.
  *
- * Removing a call clears its links, so that it cannot keep other calls from being garbage collected. A Set is not used because it would
- * delay the collection of removed calls; call-table.ts explains why.
+ * Removing a call clears its links, so that it cannot keep other calls from being garbage collected. A Set is not used
+ * because it would delay the collection of removed calls; call-table.ts explains why.
  */
 
 export interface Queueable<Call> {

@@ -1,10 +1,11 @@
 /**
- * A hash table from HTTP/2 stream ids to calls. It uses linear probing, and a deletion shifts later entries back to close the gap (Knuth,
- * TAOCP 3, 6.4, algorithm R).
+ * A hash table from HTTP/2 stream ids to calls. It uses linear probing, and a deletion shifts later entries back to
+ * close the gap (Knuth, TAOCP 3, 6.4, algorithm R).
  *
- * A built-in Map would cause more garbage collection (GC) work. When entries come and go quickly, V8 keeps replacing the Map's internal
- * table, and each discarded table points to its successor. Minor GCs treat the old generation as alive, so one discarded table there keeps
- * all later tables and their calls alive. Until the next full GC, minor GCs must copy those finished calls instead of freeing them.
+ * A built-in Map would cause more garbage collection (GC) work. When entries come and go quickly, V8 keeps replacing
+ * the Map's internal table, and each discarded table points to its successor. Minor GCs treat the old generation as
+ * alive, so one discarded table there keeps all later tables and their calls alive. Until the next full GC, minor GCs
+ * must copy those finished calls instead of freeing them.
  */
 
 /** A call of the server or of the client. */
@@ -18,8 +19,8 @@ export interface StreamState {
 const SLOTS_MIN = 8;
 
 /**
- * The multiplier for multiply-shift hashing (Dietzfelbinger et al., 1997). It must be odd. It is random, so that clients cannot choose
- * stream ids that collide.
+ * The multiplier for multiply-shift hashing (Dietzfelbinger et al., 1997). It must be odd. It is random, so that
+ * clients cannot choose stream ids that collide.
  *
  * Stream ids are hashed because ascending ids would otherwise fill one long run of slots, which slows down lookups.
  */
@@ -54,8 +55,8 @@ export class CallTable<Call extends StreamState> {
     if (slots[gap] === undefined) return;
     this.#count -= 1;
     for (let slot = (gap + 1) & mask; slots[slot] !== undefined; slot = (slot + 1) & mask) {
-      // Move this call back into the freed slot (`gap`), unless its hash points to a slot after the gap. A lookup for such a call would
-      // start after the gap and miss it.
+      // Move this call back into the freed slot (`gap`), unless its hash points to a slot after the gap. A lookup for
+      // such a call would start after the gap and miss it.
       const distance = (slot - this.#hashSlot((slots[slot] as Call).id)) & mask;
       if (distance < ((slot - gap) & mask)) continue;
       slots[gap] = slots[slot];
@@ -89,8 +90,9 @@ export class CallTable<Call extends StreamState> {
     const slots = this.#slots;
     const mask = slots.length - 1;
     let slot = this.#hashSlot(streamId);
-    for (let call = slots[slot]; call !== undefined && call.id !== streamId; call = slots[slot])
+    for (let call = slots[slot]; call !== undefined && call.id !== streamId; call = slots[slot]) {
       slot = (slot + 1) & mask;
+    }
     return slot;
   }
 

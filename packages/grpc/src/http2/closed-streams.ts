@@ -1,4 +1,7 @@
-/** Remembers how each recently closed stream ended. This determines which frames may still arrive on it (RFC 9113 5.1, "closed"). */
+/**
+ * Remembers how each recently closed stream ended. This determines which frames may still arrive on it (RFC 9113 5.1,
+ * "closed").
+ */
 
 const HISTORY_SIZE = 128;
 

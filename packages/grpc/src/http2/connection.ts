@@ -1,8 +1,9 @@
 /**
- * The server side of one HTTP/2 connection (RFC 9113). Manages the socket, the calls and the rate limits, from preface to close.
+ * The server side of one HTTP/2 connection (RFC 9113). Manages the socket, the calls and the rate limits, from preface
+ * to close.
  *
- * Connection-level errors are thrown as ConnectionError. #read() catches the error, sends GOAWAY, stops reading, and gives the client
- * `lingerMs` to read the reason.
+ * Connection-level errors are thrown as ConnectionError. #read() catches the error, sends GOAWAY, stops reading, and
+ * gives the client `lingerMs` to read the reason.
  */
 import type { Socket } from 'node:net';
 import { turns } from '../common/event-loop-budget.js';
@@ -67,7 +68,8 @@ export interface ConnectionDependencies {
 }
 
 /**
- * States of a connection. `draining`: a graceful shutdown is in progress. `closing`: all input is ignored. `gone`: the socket is closed.
+ * States of a connection. `draining`: a graceful shutdown is in progress. `closing`: all input is ignored. `gone`: the
+ * socket is closed.
  */
 type State = 'open' | 'draining' | 'closing' | 'gone';
 
@@ -75,27 +77,33 @@ type State = 'open' | 'draining' | 'closing' | 'gone';
 const PING_ALIVE = Buffer.from('quorate?');
 const PING_DRAIN = Buffer.from('goodbye?');
 
-/** Number of timer ticks to wait for the client's half-close after the response is complete. The server then resets the stream. */
+/**
+ * Number of timer ticks to wait for the client's half-close after the response is complete. The server then resets the
+ * stream.
+ */
 const LINGER_TICKS = 2;
 
 /** Metadata up to this size does not count towards `heldBytesMax`, because every call needs a little metadata. */
 const FREE_HEAD_BYTES = 1024;
 
 /**
- * Number of control frames that the client may send for each DATA frame that it receives. The client needs one WINDOW_UPDATE for the
- * stream and one for the connection.
+ * Number of control frames that the client may send for each DATA frame that it receives. The client needs one
+ * WINDOW_UPDATE for the stream and one for the connection.
  */
 const FRAMES_PER_DATA = 2;
 
-/** Age after which a call can be cancelled without counting against the rate limit. Cancelling a slow call is normal client behaviour. */
+/**
+ * Age after which a call can be cancelled without counting against the rate limit. Cancelling a slow call is normal
+ * client behaviour.
+ */
 const CANCEL_FREE_MS = 10;
 
 /** A client cancellation within this many milliseconds of the deadline is treated as a timeout. */
 const DEADLINE_SLACK_MS = 20;
 
 /**
- * When a client changes its initial window size, the server must update open calls. For the rate limit, every CALLS_PER_IDLE_FRAME updated
- * calls count as one control frame.
+ * When a client changes its initial window size, the server must update open calls. For the rate limit, every
+ * CALLS_PER_IDLE_FRAME updated calls count as one control frame.
  */
 const CALLS_PER_IDLE_FRAME = 8;
 
@@ -141,8 +149,8 @@ export class Connection implements CallDependencies, SenderDependencies, Receive
   #blockedSinceMs = 0;
   #closingSinceMs = 0;
   /**
-   * True during a graceful close. The client then gets `keepAliveTimeoutMs` to read the remaining output, instead of the shorter
-   * `lingerMs`.
+   * True during a graceful close. The client then gets `keepAliveTimeoutMs` to read the remaining output, instead of
+   * the shorter `lingerMs`.
    */
   #isGraceful = false;
   #drainingSinceMs = 0;
@@ -153,8 +161,8 @@ export class Connection implements CallDependencies, SenderDependencies, Receive
   /** Calls whose response is complete but whose client has not half-closed yet. */
   readonly #lingering = new CallQueue<ServerCall>();
   /**
-   * Number of late RST_STREAM frames that are exempt from the rate limit. A client may reset a call just as the server ends it, so each
-   * call that ends without a client reset adds one to this number.
+   * Number of late RST_STREAM frames that are exempt from the rate limit. A client may reset a call just as the server
+   * ends it, so each call that ends without a client reset adds one to this number.
    */
   #lateResetsAllowed = 0;
   #isChangingWindows = false;
@@ -239,7 +247,10 @@ export class Connection implements CallDependencies, SenderDependencies, Receive
     }
   }
 
-  /** Postpones parsing `rest` to a later event-loop iteration. Copies it, because the next socket read overwrites the buffer. */
+  /**
+   * Postpones parsing `rest` to a later event-loop iteration. Copies it, because the next socket read overwrites the
+   * buffer.
+   */
   #defer(rest: Buffer): void {
     this.#deferredInput = Buffer.from(rest);
     this.#socket.pause();
@@ -252,7 +263,9 @@ export class Connection implements CallDependencies, SenderDependencies, Receive
     });
   }
 
-  /** Checks the client's connection preface (RFC 9113 3.4). Returns the offset in the chunk at which the preface ends. */
+  /**
+   * Checks the client's connection preface (RFC 9113 3.4). Returns the offset in the chunk at which the preface ends.
+   */
   #preface(chunk: Buffer): number {
     const taken = Math.min(CLIENT_PREFACE.length - this.#prefaceBytes, chunk.length);
     const expected = CLIENT_PREFACE.subarray(this.#prefaceBytes, this.#prefaceBytes + taken);
@@ -318,8 +331,8 @@ export class Connection implements CallDependencies, SenderDependencies, Receive
 
   applySettings(settings: PeerSettings): void {
     if (settings.headerTableBytes !== undefined) this.#encoder.setTableBytesMax(settings.headerTableBytes);
-    // Acknowledge the SETTINGS frame before applying the new window size. A larger window may let queued DATA frames go out, and frames
-    // that rely on the new settings must follow the acknowledgement (RFC 9113 6.5.3).
+    // Acknowledge the SETTINGS frame before applying the new window size. A larger window may let queued DATA frames go
+    // out, and frames that rely on the new settings must follow the acknowledgement (RFC 9113 6.5.3).
     this.control.settingsAck();
     if (settings.initialWindowBytes === undefined) return;
     this.#isChangingWindows = true;
@@ -340,8 +353,8 @@ export class Connection implements CallDependencies, SenderDependencies, Receive
   }
 
   resetByClient(call: ServerCall): void {
-    // A cancellation counts against the rate limit only if the call has just begun and is still unanswered. Such cancellations waste the
-    // server's work.
+    // A cancellation counts against the rate limit only if the call has just begun and is still unanswered. Such
+    // cancellations waste the server's work.
     if (!call.isLocalClosed && this.#nowMs - call.startedMs < CANCEL_FREE_MS) this.#chargeCancellation();
     this.#remove(call, StreamEnding.resetByPeer);
     this.#deps.counters.callsCancelled += 1;
@@ -389,11 +402,12 @@ export class Connection implements CallDependencies, SenderDependencies, Receive
   }
 
   dataSent(): void {
-    // Clients respond to DATA frames with control frames, so each DATA frame sent adds to the client's budget for control frames. Data that
-    // a SETTINGS frame has unblocked adds nothing, or else a flood of SETTINGS frames could refill its own budget.
+    // Clients respond to DATA frames with control frames, so each DATA frame sent adds to the client's budget for
+    // control frames. Data that a SETTINGS frame has unblocked adds nothing, or else a flood of SETTINGS frames could
+    // refill its own budget.
     if (!this.#isChangingWindows) this.#controlFrameLimiter.give(FRAMES_PER_DATA);
-    // Exempt the client's next ping from the ping rate limit. While receiving a long response, grpc-go sends one ping per round trip to
-    // estimate the bandwidth.
+    // Exempt the client's next ping from the ping rate limit. While receiving a long response, grpc-go sends one ping
+    // per round trip to estimate the bandwidth.
     this.#pingPolicy.allowNextPing();
   }
 
@@ -415,15 +429,17 @@ export class Connection implements CallDependencies, SenderDependencies, Receive
     this.abandon(call, ErrorCode.noError);
   }
 
-  /** Resets a stream on the server's initiative. This does not count towards the client's rate limit for cancellations. */
+  /**
+   * Resets a stream on the server's initiative. This does not count towards the client's rate limit for cancellations.
+   */
   abandon(call: ServerCall, code: number): void {
     this.control.resetStream(call.id, code);
     this.#remove(call, StreamEnding.resetByUs);
   }
 
   /**
-   * Resets a stream after a protocol error by the client. The reset counts against the rate limit for cancellations. Otherwise a client
-   * could bypass that limit by provoking resets (CVE-2025-8671).
+   * Resets a stream after a protocol error by the client. The reset counts against the rate limit for cancellations.
+   * Otherwise a client could bypass that limit by provoking resets (CVE-2025-8671).
    */
   resetStream(call: ServerCall, code: number): void {
     this.control.resetStream(call.id, code);
@@ -448,8 +464,9 @@ export class Connection implements CallDependencies, SenderDependencies, Receive
     call.isRemoved = true;
     this.calls.delete(call.id);
     this.closed.add(call.id, ending);
-    if (ending !== StreamEnding.resetByPeer && this.#lateResetsAllowed < this.limits.callsPerConnectionMax)
+    if (ending !== StreamEnding.resetByPeer && this.#lateResetsAllowed < this.limits.callsPerConnectionMax) {
       this.#lateResetsAllowed += 1;
+    }
     if (call.isLocalClosed) this.#lingering.delete(call);
     if (call.deadlineSlot >= 0) this.#deps.deadlines.remove(call);
     if (call.bytesQueued > 0 || call.isBlocked) this.sender.drop(call);
@@ -470,8 +487,8 @@ export class Connection implements CallDependencies, SenderDependencies, Receive
     this.resumeBlocked();
     this.#deps.counters.bytesWritten += this.#output.bytesWritten - this.#countedBytes;
     this.#countedBytes = this.#output.bytesWritten;
-    // Pause reading only if `writableNeedDrain` is set. Without that flag, Node.js would not emit the `drain` event, and reading would
-    // never resume.
+    // Pause reading only if `writableNeedDrain` is set. Without that flag, Node.js would not emit the `drain` event,
+    // and reading would never resume.
     const { writableLength, writableNeedDrain } = this.#socket;
     if (this.#state === 'open') this.#bufferReservations?.setOutput(writableNeedDrain ? writableLength : 0);
     const isBehind = writableNeedDrain && writableLength > this.limits.socketQueueBytesMax;
@@ -548,8 +565,8 @@ export class Connection implements CallDependencies, SenderDependencies, Receive
   }
 
   /**
-   * Shuts down gracefully (RFC 9113 6.8) by sending GOAWAY and then a ping. Calls that arrive before the ping's ACK are still served, and
-   * the connection closes when the last call ends.
+   * Shuts down gracefully (RFC 9113 6.8) by sending GOAWAY and then a ping. Calls that arrive before the ping's ACK are
+   * still served, and the connection closes when the last call ends.
    */
   drain(): void {
     if (this.#state !== 'open') return;
@@ -585,8 +602,8 @@ export class Connection implements CallDependencies, SenderDependencies, Receive
   }
 
   /**
-   * Flushes the output and half-closes the socket. Further input is discarded until the client closes too, or until a timeout (normally
-   * `lingerMs`).
+   * Flushes the output and half-closes the socket. Further input is discarded until the client closes too, or until a
+   * timeout (normally `lingerMs`).
    */
   #finish(): void {
     if (this.#state === 'closing' || this.#state === 'gone') return;

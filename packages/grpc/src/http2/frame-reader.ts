@@ -1,13 +1,16 @@
 /**
- * Splits incoming chunks into HTTP/2 frames. A frame that fits in one chunk is delivered without copying. A frame that spans chunks is
- * reassembled in a buffer, and only one such buffer exists at a time.
+ * Splits incoming chunks into HTTP/2 frames. A frame that fits in one chunk is delivered without copying. A frame that
+ * spans chunks is reassembled in a buffer, and only one such buffer exists at a time.
  */
 import { ConnectionError, ErrorCode, FRAME_HEADER_BYTES, FrameType, readU24, readU31 } from '../common/protocol.js';
 
 export interface FrameSink {
   /** Whether the next frame must wait for a later iteration of the event loop. */
   mustWait?(type: number, streamId: number, length: number): boolean;
-  /** Receives one frame. Its payload lies in `bytes` between `start` and `end`, and is valid only until this method returns. */
+  /**
+   * Receives one frame. Its payload lies in `bytes` between `start` and `end`, and is valid only until this method
+   * returns.
+   */
   frame(type: number, flags: number, streamId: number, bytes: Buffer, start: number, end: number): void;
 }
 
@@ -33,8 +36,8 @@ export class FrameReader {
   }
 
   /**
-   * Parses `chunk` and delivers each frame that is now complete. Throws a ConnectionError if a frame is too long. If a frame must wait,
-   * returns the rest of the chunk, which the caller must push again.
+   * Parses `chunk` and delivers each frame that is now complete. Throws a ConnectionError if a frame is too long. If a
+   * frame must wait, returns the rest of the chunk, which the caller must push again.
    */
   push(chunk: Buffer): Buffer | undefined {
     if (this.#headerBytes > 0 && this.#mustResumeLater()) return chunk;
@@ -53,7 +56,10 @@ export class FrameReader {
     return undefined;
   }
 
-  /** Returns whether the partly received frame must wait. If its header is incomplete, assumes a DATA frame of maximum size. */
+  /**
+   * Returns whether the partly received frame must wait. If its header is incomplete, assumes a DATA frame of maximum
+   * size.
+   */
   #mustResumeLater(): boolean {
     const header = this.#header;
     if (this.#payload === undefined) return this.#sink.mustWait?.(FrameType.data, 0, this.#payloadBytesMax) === true;

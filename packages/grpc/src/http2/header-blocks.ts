@@ -19,11 +19,14 @@ interface CachedHead {
 export type HeadSize = Readonly<Pick<HeaderBlocks, 'freshBytes' | 'heapBytes'>>;
 
 export class HeaderBlocks {
-  /** Bytes of memory newly used for the last request's decoded headers. The value is 0 if the headers came from the cache. */
+  /**
+   * Bytes of memory newly used for the last request's decoded headers. The value is 0 if the headers came from the
+   * cache.
+   */
   freshBytes = 0;
   /**
-   * Upper bound on the heap bytes that the last request's headers keep alive. Cached headers count too, because a call can outlast the
-   * cache.
+   * Upper bound on the heap bytes that the last request's headers keep alive. Cached headers count too, because a call
+   * can outlast the cache.
    */
   heapBytes = 0;
   readonly #decoder: HpackDecoder;

@@ -1,4 +1,7 @@
-/** A request that is not gRPC. It shares a call's flow control and limits, but its bodies are plain bytes and it ends without trailers. */
+/**
+ * A request that is not gRPC. It shares a call's flow control and limits, but its bodies are plain bytes and it ends
+ * without trailers.
+ */
 import { ErrorCode } from '../common/protocol.js';
 import type { ServerCall } from '../grpc/call.js';
 import type { Sender } from './sender.js';
@@ -51,7 +54,9 @@ export class HttpStream {
     this.#call.onDrain(listener);
   }
 
-  /** Sends response headers, whose names must be in lower case. Responses with a 1xx status may precede the final one. */
+  /**
+   * Sends response headers, whose names must be in lower case. Responses with a 1xx status may precede the final one.
+   */
   respond(status: number, fields: readonly (readonly [name: string, value: string])[] = []): void {
     if (!this.isOver) this.#sender.sendHttpHead(this.#call, [[':status', `${status}`], ...fields]);
   }
@@ -72,7 +77,10 @@ export class HttpStream {
     if (!this.isOver) this.#sender.resetHttp(this.#call, ErrorCode.internalError);
   }
 
-  /** Ends the request for lack of memory. If the handler has not begun to read it, the request has had no effect and gets status 503. */
+  /**
+   * Ends the request for lack of memory. If the handler has not begun to read it, the request has had no effect and
+   * gets status 503.
+   */
   evict(reason: string): void {
     const call = this.#call;
     if (!this.#isRead && !this.isOver) {

@@ -1,11 +1,11 @@
 /**
  * Output buffering for one connection.
  *
- * Frames are copied into blocks from a pool shared by all connections. At the end of the event-loop iteration, flush() writes the blocks to
- * the socket together.
+ * Frames are copied into blocks from a pool shared by all connections. At the end of the event-loop iteration, flush()
+ * writes the blocks to the socket together.
  *
- * Blocks go back to the pool once the socket has written them. An unencrypted socket usually writes synchronously, so its blocks can be
- * returned right after write(), without a write callback. Avoiding callbacks has two benefits:
+ * Blocks go back to the pool once the socket has written them. An unencrypted socket usually writes synchronously, so
+ * its blocks can be returned right after write(), without a write callback. Avoiding callbacks has two benefits:
  * - Each callback would cost a process.nextTick().
  * - The first callback would make V8 discard its optimized code for all socket writes.
  */
@@ -17,8 +17,8 @@ const BLOCKS_POOLED_MAX = 64;
 const NO_BYTES = Buffer.alloc(0);
 
 /**
- * Output is flushed before the end of the event-loop iteration once this many bytes are buffered. `isBlocked` sees only flushed bytes, so
- * it would otherwise report backpressure too late.
+ * Output is flushed before the end of the event-loop iteration once this many bytes are buffered. `isBlocked` sees only
+ * flushed bytes, so it would otherwise report backpressure too late.
  */
 const BUFFERED_BYTES_MAX = 262_144;
 
@@ -63,8 +63,8 @@ export class Output {
   #filledBytes = 0;
 
   /**
-   * `socket` must be a real TCP, Unix or TLS socket, because this class reuses a buffer as soon as its write completes. Other kinds of
-   * stream may keep using a buffer after that.
+   * `socket` must be a real TCP, Unix or TLS socket, because this class reuses a buffer as soon as its write completes.
+   * Other kinds of stream may keep using a buffer after that.
    */
   constructor(socket: Socket, deps: OutputDependencies, highWaterBytes: number) {
     this.#socket = socket;
@@ -79,8 +79,8 @@ export class Output {
   }
 
   /**
-   * Returns a block that has enough free space, starting at `this.offset`. The caller writes its data there and then advances
-   * `this.offset`.
+   * Returns a block that has enough free space, starting at `this.offset`. The caller writes its data there and then
+   * advances `this.offset`.
    */
   reserve(bytes: number): Buffer {
     if (!this.isScheduled) this.schedule();
@@ -131,12 +131,12 @@ export class Output {
       socket.write(filled.block.subarray(0, filled.bytes), written);
     }
     if (isCorked) socket.uncork();
-    // If a write failed, the socket is no longer writable. Leave the blocks to the garbage collector then, instead of returning them to the
-    // pool.
+    // If a write failed, the socket is no longer writable. Leave the blocks to the garbage collector then, instead of
+    // returning them to the pool.
     if (this.#usesCallbacks || !socket.writable) return;
     if (socket.writableLength === 0) this.#recycle(blocks);
-    // The socket is still writing these blocks. Queue an empty write behind them, whose callback returns them to the pool. A single block
-    // is not worth the extra write, and is left to the garbage collector.
+    // The socket is still writing these blocks. Queue an empty write behind them, whose callback returns them to the
+    // pool. A single block is not worth the extra write, and is left to the garbage collector.
     else if (isCorked) socket.write(NO_BYTES, this.#recycleLater(blocks));
   }
 

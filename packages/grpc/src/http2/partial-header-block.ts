@@ -1,7 +1,10 @@
 /** Assembles a header block from HEADERS and CONTINUATION frames, within a size limit. */
 import { ConnectionError, ErrorCode } from '../common/protocol.js';
 
-/** A header block is treated as an attack if it has more than PIECES_MAX fragments and their average size is below PIECE_BYTES_MIN. */
+/**
+ * A header block is treated as an attack if it has more than PIECES_MAX fragments and their average size is below
+ * PIECE_BYTES_MIN.
+ */
 const PIECES_MAX = 17;
 const PIECE_BYTES_MIN = 1024;
 

@@ -1,4 +1,7 @@
-/** Tracks the memory held by queued messages across all connections. A buffer counts only once, however many streams have queued it. */
+/**
+ * Tracks the memory held by queued messages across all connections. A buffer counts only once, however many streams
+ * have queued it.
+ */
 export class QueuedMemory {
   bytes = 0;
   readonly #refCounts = new Map<ArrayBufferLike, number>();

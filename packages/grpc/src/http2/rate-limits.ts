@@ -1,9 +1,9 @@
 /**
  * Flood protection: token buckets and the ping policy.
  *
- * An HTTP/2 client can make the server work at almost no cost to itself. It can start requests and cancel them immediately
- * (CVE-2023-44487), send settings and pings that must be acknowledged, or send frames that do nothing. The server charges each of these to
- * a budget that a well-behaved client never exhausts.
+ * An HTTP/2 client can make the server work at almost no cost to itself. It can start requests and cancel them
+ * immediately (CVE-2023-44487), send settings and pings that must be acknowledged, or send frames that do nothing. The
+ * server charges each of these to a budget that a well-behaved client never exhausts.
  */
 
 export class TokenBucket {
@@ -48,8 +48,8 @@ export class PingPolicy {
   #lastMs = -Infinity;
   #strikes = 0;
   /**
-   * True if the server has sent data since the last ping. The next ping is then always allowed, because clients that are receiving data
-   * use pings to estimate the bandwidth.
+   * True if the server has sent data since the last ping. The next ping is then always allowed, because clients that
+   * are receiving data use pings to estimate the bandwidth.
    */
   #isNextPingAllowed = false;
 
@@ -61,7 +61,10 @@ export class PingPolicy {
     this.#isNextPingAllowed = true;
   }
 
-  /** Records a ping from the client. Returns false if the client has pinged too often, in which case the connection must be closed. */
+  /**
+   * Records a ping from the client. Returns false if the client has pinged too often, in which case the connection must
+   * be closed.
+   */
   ping(nowMs: number, hasCalls: boolean): boolean {
     const interval = hasCalls ? this.#intervalMs : IDLE_PING_INTERVAL_MS;
     if (this.#isNextPingAllowed) this.#strikes = 0;

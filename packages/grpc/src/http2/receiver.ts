@@ -1,7 +1,8 @@
 /**
  * Handles each frame from the client (RFC 9113 6), and controls the flow of incoming data.
  *
- * A connection-level error is thrown as a ConnectionError, and the connection sends GOAWAY. A stream-level error resets only that stream.
+ * A connection-level error is thrown as a ConnectionError, and the connection sends GOAWAY. A stream-level error resets
+ * only that stream.
  */
 
 import { COSTLY_BYTES, turns } from '../common/event-loop-budget.js';
@@ -106,8 +107,9 @@ export class Receiver implements FrameSink {
     if (streamId === 0) throw protocolError('DATA on stream 0');
     const frameBytes = end - start;
     this.#windowBytes -= frameBytes;
-    if (this.#windowBytes < 0)
+    if (this.#windowBytes < 0) {
       throw new ConnectionError(ErrorCode.flowControlError, 'DATA beyond the connection window');
+    }
     this.#creditConnection(frameBytes);
     const from = start + ((flags & Flag.padded) !== 0 ? 1 : 0);
     const to = end - paddingBytes(flags, bytes, start, end);
@@ -156,8 +158,9 @@ export class Receiver implements FrameSink {
     const priorityBytes = (flags & Flag.priority) !== 0 ? PRIORITY_BYTES : 0;
     const from = start + ((flags & Flag.padded) !== 0 ? 1 : 0) + priorityBytes;
     const to = end - paddingBytes(flags, bytes, start, end);
-    if (from > to)
+    if (from > to) {
       throw (flags & Flag.padded) !== 0 ? protocolError('more padding than frame') : frameSizeError('HEADERS');
+    }
     if ((flags & Flag.endHeaders) !== 0) return this.#headerBlock(flags, streamId, bytes, from, to);
     this.#partialBlock = new PartialHeaderBlock(streamId, flags, this.#deps.limits.headerBlockBytesMax);
     this.#partialBlock.append(bytes, from, to);
@@ -181,7 +184,9 @@ export class Receiver implements FrameSink {
     this.#headerBlock(open.flags, streamId, block, 0, block.length);
   }
 
-  /** Handles a complete header block. Decodes it even if its stream is closed, to keep the HPACK dynamic table in sync. */
+  /**
+   * Handles a complete header block. Decodes it even if its stream is closed, to keep the HPACK dynamic table in sync.
+   */
   #headerBlock(flags: number, streamId: number, bytes: Buffer, start: number, end: number): void {
     const isLast = (flags & Flag.endStream) !== 0;
     if (streamId > this.lastStreamId) {
@@ -196,7 +201,8 @@ export class Receiver implements FrameSink {
     const ending = this.#deps.closed.ending(streamId);
     if (ending === StreamEnding.resetByUs) return;
     if (ending === StreamEnding.resetByPeer) return this.#deps.resetClosedStream(streamId, ErrorCode.streamClosed);
-    // Stream ids must increase (RFC 9113 5.1.1), so a client may not go back and open a stream with an id that it skipped.
+    // Stream ids must increase (RFC 9113 5.1.1), so a client may not go back and open a stream with an id that it
+    // skipped.
     throw ending === StreamEnding.complete
       ? streamClosed()
       : protocolError(`HEADERS on stream ${streamId}, which is past`);
@@ -273,8 +279,8 @@ export class Receiver implements FrameSink {
   }
 
   /**
-   * Replenishes the connection's flow-control window as bytes arrive. If the window were replenished only once a handler had consumed the
-   * bytes, one paused call could block all others.
+   * Replenishes the connection's flow-control window as bytes arrive. If the window were replenished only once a
+   * handler had consumed the bytes, one paused call could block all others.
    *
    * Paused calls still cannot buffer without limit: their stream windows and `heldBytesMax` apply.
    */

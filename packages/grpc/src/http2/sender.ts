@@ -1,12 +1,12 @@
 /**
  * Sends response headers, DATA and trailers on a connection's streams, subject to flow control.
  *
- * A typical response fits the flow-control windows and is written immediately as three frames. Other messages are queued per call. `ready`
- * lists the calls that have queued data and an open stream window. pump() serves them round-robin, one frame at a time, until the
- * connection window is exhausted or the socket is full.
+ * A typical response fits the flow-control windows and is written immediately as three frames. Other messages are
+ * queued per call. `ready` lists the calls that have queued data and an open stream window. pump() serves them
+ * round-robin, one frame at a time, until the connection window is exhausted or the socket is full.
  *
- * A full queue never rejects a message. Instead, handlers with a lot to send wait for space before producing their next message
- * (backpressure.ts).
+ * A full queue never rejects a message. Instead, handlers with a lot to send wait for space before producing their next
+ * message (backpressure.ts).
  */
 
 import type { ServerLimits } from '../common/options.js';
@@ -37,7 +37,9 @@ const PREFIX_BYTES = 5;
 const NO_BYTES = new Uint8Array(0);
 /** Messages of at least this size are queued by reference instead of being copied. */
 const COPY_BYTES_MAX = 1024;
-/** Maximum DATA payload. Every client accepts this size. Larger frames would be no faster and would delay other streams. */
+/**
+ * Maximum DATA payload. Every client accepts this size. Larger frames would be no faster and would delay other streams.
+ */
 const DATA_BYTES_MAX = FRAME_BYTES_DEFAULT;
 
 export interface SenderDependencies {
@@ -45,8 +47,8 @@ export interface SenderDependencies {
   /** Called after END_STREAM has been written. */
   localClosed(call: ServerCall): void;
   /**
-   * Called after a DATA frame has been written. The connection then allows the client extra window updates and pings, which are a normal
-   * response to data.
+   * Called after a DATA frame has been written. The connection then allows the client extra window updates and pings,
+   * which are a normal response to data.
    */
   dataSent(): void;
   readonly memory: QueuedMemory;
@@ -64,8 +66,8 @@ export class Sender implements CallSender {
   #windowBytes = INITIAL_WINDOW_BYTES;
   #peerInitialWindowBytes = INITIAL_WINDOW_BYTES;
   /**
-   * Upper bound on the `sendCredit` of all calls. When the client raises its initial window size, this bound allows a check for window
-   * overflow without visiting every call.
+   * Upper bound on the `sendCredit` of all calls. When the client raises its initial window size, this bound allows a
+   * check for window overflow without visiting every call.
    */
   #creditHighest = 0;
   #isPumping = false;
@@ -81,8 +83,9 @@ export class Sender implements CallSender {
   reply(call: ServerCall, message: Uint8Array, trailers: MetadataFields | undefined): void {
     const bytes = PREFIX_BYTES + message.length;
     const fits = bytes <= DATA_BYTES_MAX && bytes <= this.#windowOf(call);
-    if (fits && call.bytesQueued === 0 && !call.hasSentHead && trailers === undefined)
+    if (fits && call.bytesQueued === 0 && !call.hasSentHead && trailers === undefined) {
       return this.#replyAtOnce(call, message);
+    }
     this.send(call, message);
     this.#keepCopy(call, message);
     this.end(call, { code: GrpcStatus.ok, message: '', metadata: trailers });
@@ -126,7 +129,9 @@ export class Sender implements CallSender {
     this.#closeLocal(call);
   }
 
-  /** Sends or queues `head` and `message` as one message. `head` is copied; a large `message` is queued by reference. */
+  /**
+   * Sends or queues `head` and `message` as one message. `head` is copied; a large `message` is queued by reference.
+   */
   send(call: ServerCall, message: Uint8Array, head: Uint8Array = NO_BYTES): void {
     if (!call.hasSentHead) this.sendHead(call, undefined);
     const messageBytes = head.length + message.length;
@@ -172,9 +177,11 @@ export class Sender implements CallSender {
 
   /** Sends the final status after all queued messages. */
   end(call: ServerCall, trailers: Trailers): void {
-    // A plain HTTP request gets here only when aborted. Reset its stream, because its client would not understand a gRPC status.
+    // A plain HTTP request gets here only when aborted. Reset its stream, because its client would not understand a
+    // gRPC status.
     if (call.head.isHttp) return this.resetHttp(call, ErrorCode.internalError);
-    // Encode the trailers before changing any state. If the handler's metadata is invalid, encoding throws and the call stays open.
+    // Encode the trailers before changing any state. If the handler's metadata is invalid, encoding throws and the call
+    // stays open.
     call.trailers = trailerFields(trailers);
     call.isEnding = true;
     if (call.bytesQueued === 0) this.#writeTrailers(call);
@@ -226,7 +233,10 @@ export class Sender implements CallSender {
     this.#output.schedule();
   }
 
-  /** Adds `bytes` to the connection's send window. Throws a ConnectionError if the window then exceeds 2^31-1 (RFC 9113 6.9.1). */
+  /**
+   * Adds `bytes` to the connection's send window. Throws a ConnectionError if the window then exceeds 2^31-1 (RFC 9113
+   * 6.9.1).
+   */
   addConnectionWindow(bytes: number): void {
     this.#windowBytes += bytes;
     if (this.#windowBytes > WINDOW_BYTES_MAX) throw windowOverflow();
@@ -246,18 +256,19 @@ export class Sender implements CallSender {
   }
 
   /**
-   * Applies the client's new initial window size to all streams. A stream's window may become negative (RFC 9113 6.9.2).
+   * Applies the client's new initial window size to all streams. A stream's window may become negative (RFC 9113
+   * 6.9.2).
    *
-   * Returns the number of streams that had to be examined, so that the connection can rate-limit this work. Usually these are only the
-   * streams with queued messages.
+   * Returns the number of streams that had to be examined, so that the connection can rate-limit this work. Usually
+   * these are only the streams with queued messages.
    */
   setPeerInitialWindow(bytes: number, calls: CallTable<ServerCall>): number {
     const isLarger = bytes > this.#peerInitialWindowBytes;
     this.#peerInitialWindowBytes = bytes;
     let callsVisited = 0;
     if (bytes + this.#creditHighest > WINDOW_BYTES_MAX) {
-      // `#creditHighest` may be too high, because the call that had this much credit may have ended. Recompute the value before reporting a
-      // window overflow.
+      // `#creditHighest` may be too high, because the call that had this much credit may have ended. Recompute the
+      // value before reporting a window overflow.
       this.#creditHighest = calls.highestCredit();
       callsVisited += calls.size;
       if (bytes + this.#creditHighest > WINDOW_BYTES_MAX) throw windowOverflow();
@@ -270,11 +281,15 @@ export class Sender implements CallSender {
     return callsVisited;
   }
 
-  /** Sends frames from the ready calls in round-robin order, until flow control or socket backpressure blocks further sending. */
+  /**
+   * Sends frames from the ready calls in round-robin order, until flow control or socket backpressure blocks further
+   * sending.
+   */
   pump(): void {
     if (this.#isPumping) return;
     this.#isPumping = true;
-    // Each pass takes the first call off the ready queue. #sendQueued() puts the call back at the end if the call has more data to send.
+    // Each pass takes the first call off the ready queue. #sendQueued() puts the call back at the end if the call has
+    // more data to send.
     for (let call = this.#ready.first; call !== undefined; call = this.#ready.first) {
       if (this.#windowBytes <= 0 || this.#output.isBlocked) break;
       this.#removeFromReady(call);

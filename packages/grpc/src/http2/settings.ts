@@ -42,8 +42,10 @@ export function settingsPayload(entries: readonly (readonly [id: number, value: 
 /**
  * Parses a SETTINGS payload.
  * - If a setting repeats, the last value wins.
- * - The header table size is an exception: the smallest value wins, because even a brief reduction evicts table entries.
- * - MAX_FRAME_SIZE is validated and then ignored, because neither our server nor our client exceeds the default frame size.
+ * - The header table size is an exception: the smallest value wins, because even a brief reduction evicts table
+ *   entries.
+ * - MAX_FRAME_SIZE is validated and then ignored, because neither our server nor our client exceeds the default frame
+ *   size.
  */
 export function parsePeerSettings(bytes: Uint8Array, start: number, end: number): PeerSettings {
   if ((end - start) % ENTRY_BYTES !== 0) throw new ConnectionError(ErrorCode.frameSizeError, 'SETTINGS are cut off');
@@ -60,8 +62,9 @@ export function parsePeerSettings(bytes: Uint8Array, start: number, end: number)
     } else if (id === Setting.maxConcurrentStreams) {
       streamsMax = value;
     } else if (id === Setting.initialWindowSize) {
-      if (value > WINDOW_BYTES_MAX)
+      if (value > WINDOW_BYTES_MAX) {
         throw new ConnectionError(ErrorCode.flowControlError, 'INITIAL_WINDOW_SIZE above 2^31-1');
+      }
       initialWindowBytes = value;
     } else if (id === Setting.maxFrameSize) {
       const isAllowed = value >= FRAME_BYTES_DEFAULT && value <= FRAME_BYTES_LARGEST;

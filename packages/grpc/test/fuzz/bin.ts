@@ -3,8 +3,8 @@
  *
  * On a failure, the fuzzer prints the seed of the failing input. `--one SEED` reruns only that input.
  *
- * The inputs are mutations of recorded traffic. The recordings contain timings and differ between runs, so the fuzzer saves them on a
- * failure. To reproduce the failure, also pass `--recordings FILE`.
+ * The inputs are mutations of recorded traffic. The recordings contain timings and differ between runs, so the fuzzer
+ * saves them on a failure. To reproduce the failure, also pass `--recordings FILE`.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import os from 'node:os';

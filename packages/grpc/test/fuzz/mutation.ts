@@ -78,8 +78,9 @@ function mistake(frames: Buffer[], other: readonly Buffer[], dice: Dice): void {
       resize(frames, at, dice);
       break;
     default:
-      if (frame.length >= FRAME_HEADER_BYTES + 4)
+      if (frame.length >= FRAME_HEADER_BYTES + 4) {
         writeU32(frame, FRAME_HEADER_BYTES + dice.roll(frame.length - 12), dice.pick(INTERESTING));
+      }
   }
 }
 

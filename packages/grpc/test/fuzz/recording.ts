@@ -1,4 +1,7 @@
-/** Real traffic: the bytes that `@grpc/grpc-js` and Node's http2 client send when they call every method of the echo server. */
+/**
+ * Real traffic: the bytes that `@grpc/grpc-js` and Node's http2 client send when they call every method of the echo
+ * server.
+ */
 import { once } from 'node:events';
 import { connect as connectHttp2 } from 'node:http2';
 import { type AddressInfo, createServer, type Socket } from 'node:net';

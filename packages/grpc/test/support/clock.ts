@@ -1,4 +1,7 @@
-/** A fake clock that advances only when a test says so. It controls `performance.now()` and every later setInterval() timer. */
+/**
+ * A fake clock that advances only when a test says so. It controls `performance.now()` and every later setInterval()
+ * timer.
+ */
 import type { MockTracker } from 'node:test';
 
 const STEP_MS = 10;
