@@ -1,8 +1,9 @@
 /**
  * The entry point `quorate/express-rate-limit`.
  *
- * A client's window begins with its first request. That request writes two keys, which expire with the window: `hits/<client>` counts the
- * requests, and `ends/<client>` holds the time for the `RateLimit` and `Retry-After` headers. Only those headers depend on a process's clock.
+ * A client's window begins with its first request. That request writes two keys, which expire with the window:
+ * `hits/<client>` counts the requests, and `ends/<client>` holds the time for the `RateLimit` and `Retry-After`
+ * headers. Only those headers depend on a process's clock.
  */
 import { type Operation, type OperationResult, op, type Store, when } from '@quorate/api';
 import { checks } from '@quorate/api/arguments';
@@ -21,7 +22,9 @@ export interface ClientHits {
 
 const checkWindowMs = checks.ttlMs(1);
 
-/** Counts the requests of express-rate-limit across processes: `rateLimit({ store: new RateLimitStore(store), ... })`. */
+/**
+ * Counts the requests of express-rate-limit across processes: `rateLimit({ store: new RateLimitStore(store), ... })`.
+ */
 export class RateLimitStore {
   readonly prefix: string;
   readonly #keys: PrefixedStore;

@@ -11,7 +11,8 @@ const Base: typeof session.Store = session.Store;
 export class SessionStore extends Base {
   readonly #sessions: WebSessions<SessionData>;
   /**
-   * The id under which each session object was loaded or saved. Saving it again must not recreate a session that a logout has destroyed.
+   * The id under which each session object was loaded or saved. Saving it again must not recreate a session that a
+   * logout has destroyed.
    */
   readonly #storedIds = new WeakMap<object, string>();
 

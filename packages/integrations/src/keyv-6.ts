@@ -1,8 +1,9 @@
 /**
  * The entries of one namespace under Keyv 6.
  *
- * Entries have the keys that Keyv 5 gives them, `NAMESPACE/NAMESPACE:KEY`, so both versions share their data. Release 0.8.0 stored those of
- * Keyv 6 at a *legacy* key, `/NAMESPACE::KEY` or `/KEY`. Such an entry is still read until it is written again.
+ * Entries have the keys that Keyv 5 gives them, `NAMESPACE/NAMESPACE:KEY`, so both versions share their data. Release
+ * 0.8.0 stored those of Keyv 6 at a *legacy* key, `/NAMESPACE::KEY` or `/KEY`. Such an entry is still read until it is
+ * written again.
  */
 import { type Operation, op } from '@quorate/api';
 import { type PrefixedStore, ttlOptions } from './prefixed-store.js';
@@ -50,8 +51,9 @@ export class Namespace {
 
   async clear(): Promise<void> {
     await this.#keys.clear(this.#namespacePrefix);
-    for await (const [key] of this.#scanPrefix(this.#legacyPrefix))
+    for await (const [key] of this.#scanPrefix(this.#legacyPrefix)) {
       if (this.#ownsLegacyKey(key)) await this.delete(key);
+    }
   }
 
   async *entries(): AsyncGenerator<[string, string], void> {
@@ -60,8 +62,8 @@ export class Namespace {
   }
 
   /**
-   * Returns whether the legacy key belongs to this namespace. Without a namespace, the legacy prefix `/` also matches others'
-   * `/NAMESPACE::KEY`.
+   * Returns whether the legacy key belongs to this namespace. Without a namespace, the legacy prefix `/` also matches
+   * others' `/NAMESPACE::KEY`.
    */
   #ownsLegacyKey(key: string): boolean {
     return this.#legacyPrefix !== '/' || !key.includes('::');

@@ -98,15 +98,16 @@ export class KeyvStore {
       const folder = this.#namespacePrefixOf(`${namespace}:`);
       for await (const [key, value] of this.#keys.scan(folder)) yield [key.slice(folder.length), value.toString()];
     } else if (namespace && namespace !== this.namespace) {
-      for await (const [key, value] of new Namespace(this.#keys, namespace).entries())
+      for await (const [key, value] of new Namespace(this.#keys, namespace).entries()) {
         yield [`${namespace}::${key}`, value];
+      }
     } else yield* this.#firstNamespace().entries();
   }
 
   /**
-   * Keyv 6 sets `namespace` and sends bare keys if a store has all the methods below, and otherwise sends `NAMESPACE::KEY`. Bare keys can
-   * belong to one Keyv only, so hasMany() is hidden from every later Keyv. Keyv 5 must not see these methods, or it would skip its hooks
-   * and error handling.
+   * Keyv 6 sets `namespace` and sends bare keys if a store has all the methods below, and otherwise sends
+   * `NAMESPACE::KEY`. Bare keys can belong to one Keyv only, so hasMany() is hidden from every later Keyv. Keyv 5 must
+   * not see these methods, or it would skip its hooks and error handling.
    */
   #prepareForKeyv6(): undefined {
     if (this.#afterInspection !== undefined) return;
@@ -141,16 +142,20 @@ export class KeyvStore {
   }
 
   /**
-   * Returns the first Keyv 6's namespace. Throws if the caller is ambiguous: the first Keyv's clear() looks like that of a later Keyv
-   * without a namespace, and its iterator() like that of a later Keyv with the same namespace.
+   * Returns the first Keyv 6's namespace. Throws if the caller is ambiguous: the first Keyv's clear() looks like that
+   * of a later Keyv without a namespace, and its iterator() like that of a later Keyv with the same namespace.
    */
   #firstNamespace(): Namespace {
-    if (this.#keyv6Count > 1 && this.namespace)
+    if (this.#keyv6Count > 1 && this.namespace) {
       throw invalid(`this KeyvStore cannot tell which Keyv wants to clear or list ${this.namespace}; ${ADVICE}`);
+    }
     return new Namespace(this.#keys, this.namespace);
   }
 
-  /** Returns the key prefix of the key's namespace. The name is escaped, so that no namespace's prefix contains another's. */
+  /**
+   * Returns the key prefix of the key's namespace. The name is escaped, so that no namespace's prefix contains
+   * another's.
+   */
   #namespacePrefixOf(key: string): string {
     const name = this.#namespaceOf(key) ?? '';
     if (name !== this.#latest.name) this.#latest = { name, prefix: `${encodeURIComponent(name)}/` };
@@ -158,8 +163,8 @@ export class KeyvStore {
   }
 
   /**
-   * Returns a key's namespace. If namespaces share the store, as in Keyv 5's own tests, the key's prefix decides. clear() has no key, and
-   * then throws.
+   * Returns a key's namespace. If namespaces share the store, as in Keyv 5's own tests, the key's prefix decides.
+   * clear() has no key, and then throws.
    */
   #namespaceOf(key: string): string | undefined {
     if (this.#namespaces.length <= 1) return this.namespace;

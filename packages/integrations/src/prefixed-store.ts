@@ -50,7 +50,8 @@ export class PrefixedStore {
   }
 
   /**
-   * Runs a write. The adapted libraries do not retry, so after a lost response this retries once if the store does not deduplicate writes.
+   * Runs a write. The adapted libraries do not retry, so after a lost response this retries once if the store does not
+   * deduplicate writes.
    */
   async write<Result>(send: WriteAttempt<Result>): Promise<Result> {
     return (await sendTo(await this.store, send)).result;
@@ -71,7 +72,10 @@ export class PrefixedStore {
     return (await (await this.store).kv.get(this.prefix + key))?.value;
   }
 
-  /** Writes a value, or deletes the key if `ttlMs` is not positive. After a lost response, `repeat` runs instead of a second put. */
+  /**
+   * Writes a value, or deletes the key if `ttlMs` is not positive. After a lost response, `repeat` runs instead of a
+   * second put.
+   */
   set(key: string, given: Bytes, ttlMs: number = Infinity, repeat?: WriteAttempt<Created>): Promise<unknown> {
     if (ttlMs <= 0) return this.delete(key);
     // The caller may reuse its bytes while the write waits.
@@ -115,7 +119,9 @@ function warnOfRejection(prefix: string, error: unknown): void {
   );
 }
 
-/** Returns the options of a put whose key lives for `ttlMs`. A time beyond the longest lease, 285 years, means for ever. */
+/**
+ * Returns the options of a put whose key lives for `ttlMs`. A time beyond the longest lease, 285 years, means for ever.
+ */
 export function ttlOptions(ttlMs: number): { readonly ttlMs?: number } {
   return ttlMs > TTL_MS_MAX ? {} : { ttlMs: Math.ceil(ttlMs) };
 }

@@ -53,7 +53,8 @@ export class WebSessions<Session extends StoredSession> {
   }
 
   /**
-   * Like set(), but does not recreate a destroyed or expired session. The write then counts as having happened before the session ended.
+   * Like set(), but does not recreate a destroyed or expired session. The write then counts as having happened before
+   * the session ended.
    */
   async replace(id: string, session: Session): Promise<void> {
     const key = this.keys.prefix + id;
@@ -66,8 +67,8 @@ export class WebSessions<Session extends StoredSession> {
   }
 
   /**
-   * Replaces a session with the result of `change`, unless that is undefined, and resolves with whether it did. A session that another
-   * request has destroyed meanwhile stays destroyed.
+   * Replaces a session with the result of `change`, unless that is undefined, and resolves with whether it did. A
+   * session that another request has destroyed meanwhile stays destroyed.
    */
   async update(id: string, change: Change<Session>): Promise<boolean> {
     const send = async (): Promise<boolean> => {
@@ -80,8 +81,8 @@ export class WebSessions<Session extends StoredSession> {
   }
 
   /**
-   * Extends a session by replacing its cookie. One attempt is enough: a request that has written the session meanwhile has also prolonged
-   * it, and a browser's parallel requests would otherwise retry against each other.
+   * Extends a session by replacing its cookie. One attempt is enough: a request that has written the session meanwhile
+   * has also prolonged it, and a browser's parallel requests would otherwise retry against each other.
    */
   async touch(id: string, cookie: Session['cookie']): Promise<void> {
     const send = async (): Promise<boolean> =>
@@ -127,9 +128,9 @@ export class WebSessions<Session extends StoredSession> {
 }
 
 /**
- * Reports the end of `work` to a callback in the style of Node.js. The callback runs outside the promise, so that what it throws is an
- * uncaught exception, as with any other session store. Without a callback, a failure is a process warning: applications often call
- * `request.session.destroy()` that way, and an outage must not end their process.
+ * Reports the end of `work` to a callback in the style of Node.js. The callback runs outside the promise, so that what
+ * it throws is an uncaught exception, as with any other session store. Without a callback, a failure is a process
+ * warning: applications often call `request.session.destroy()` that way, and an outage must not end their process.
  */
 export function toCallback<Result>(
   work: Promise<Result>,

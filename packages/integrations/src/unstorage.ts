@@ -90,7 +90,10 @@ export function storageDriver(
 
 type Batches = AsyncIterable<WatchBatch>;
 
-/** Reports changes until the watch ends. After a compaction or a restore it opens a new watch, because unstorage has no event for a gap. */
+/**
+ * Reports changes until the watch ends. After a compaction or a restore it opens a new watch, because unstorage has no
+ * event for a gap.
+ */
 async function forward(first: Batches, reopen: () => Batches, prefix: string, onChange: OnChange): Promise<void> {
   for (let batches = first; ; batches = reopen()) {
     try {
@@ -105,8 +108,9 @@ async function forward(first: Batches, reopen: () => Batches, prefix: string, on
     } catch (error) {
       const { code, kind, message, etcdName } = error as StoreError & { readonly etcdName?: string };
       if (code === 'compacted' || etcdName === 'ClusterIdMismatch') continue;
-      if (kind !== 'cancelled' && code !== 'stopped')
+      if (kind !== 'cancelled' && code !== 'stopped') {
         process.emitWarning(`the watch of ${prefix} has ended: ${message}`);
+      }
       return;
     }
   }

@@ -1,4 +1,6 @@
-/** Tests the adapters of Keyv and unstorage. Keyv's own suite runs with the installed package, in packages/system-tests. */
+/**
+ * Tests the adapters of Keyv and unstorage. Keyv's own suite runs with the installed package, in packages/system-tests.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { waitUntil } from '@quorate/testkit';

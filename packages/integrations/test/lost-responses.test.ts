@@ -1,4 +1,6 @@
-/** Tests that the adapters repeat a write whose response is lost, as happens when the host of a shared directory dies. */
+/**
+ * Tests that the adapters repeat a write whose response is lost, as happens when the host of a shared directory dies.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { promisify } from 'node:util';

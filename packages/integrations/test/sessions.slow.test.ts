@@ -1,4 +1,7 @@
-/** Tests both session stores, with the real libraries' types, and @fastify/session itself. The guide's example runs express-session. */
+/**
+ * Tests both session stores, with the real libraries' types, and @fastify/session itself. The guide's example runs
+ * express-session.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { test } from 'node:test';

@@ -9,7 +9,10 @@ import { open } from '@quorate/replica';
 import { TestStore } from '@quorate/replica/test-store';
 import { EtcdServers, skipWithoutEtcd, userWorld } from '@quorate/testkit';
 
-/** Returns a store whose user may read and write only the keys that begin with `prefix`, and whose clock the test advances. */
+/**
+ * Returns a store whose user may read and write only the keys that begin with `prefix`, and whose clock the test
+ * advances.
+ */
 export function storeForUser(t: TestContext, prefix: string): TestStore {
   const store = new TestStore(userWorld([{ key: prefix, rangeEnd: `${prefix.slice(0, -1)}0` }]), {});
   t.after(() => store.close());
