@@ -1,4 +1,7 @@
-/** The interfaces through which a member reaches its machine, and the rules for locking a data directory. Nothing here needs Node.js. */
+/**
+ * The interfaces through which a member reaches its machine, and the rules for locking a data directory. Nothing here
+ * needs Node.js.
+ */
 
 export type { Clock, WallClock } from './interfaces/clock.js';
 export { type Disk, type DiskDone, DiskError, type DiskErrorCode } from './interfaces/disk.js';

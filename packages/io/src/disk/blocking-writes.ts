@@ -1,8 +1,9 @@
 /**
- * Lets a watchdog thread see whether the main thread is blocked in a disk write, which the main thread cannot report itself.
+ * Lets a watchdog thread see whether the main thread is blocked in a disk write, which the main thread cannot report
+ * itself.
  *
- * The watchdog costs several megabytes, so it runs only while writes are frequent. Rare writes gain little from blocking, and go to the
- * thread pool instead.
+ * The watchdog costs several megabytes, so it runs only while writes are frequent. Rare writes gain little from
+ * blocking, and go to the thread pool instead.
  */
 
 /** The watchdog thread starts after this many writes within PERIOD_MS. */
@@ -18,8 +19,8 @@ let periodStartMs = 0;
 let writes = 0;
 
 /**
- * Calls `listener` with a counter in shared memory whenever writes become frequent. To stop observing, raise an even counter with
- * Atomics.compareExchange().
+ * Calls `listener` with a counter in shared memory whenever writes become frequent. To stop observing, raise an even
+ * counter with Atomics.compareExchange().
  */
 export function observeBlockingWrites(listener: (counter: Int32Array) => void): void {
   observe = listener;

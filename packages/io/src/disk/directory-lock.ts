@@ -1,17 +1,20 @@
 /**
- * Locks a data directory, so that at most one member uses it. The lock works across threads, processes, containers and machines.
+ * Locks a data directory, so that at most one member uses it. The lock works across threads, processes, containers and
+ * machines.
  *
- * A process first takes a kernel lock and writes its own lock file (lock-file.ts). The process then checks all other lock files. If
- * two processes start at the same time, at least the later one sees the other's file and gives up.
+ * A process first takes a kernel lock and writes its own lock file (lock-file.ts). The process then checks all other
+ * lock files. If two processes start at the same time, at least the later one sees the other's file and gives up.
  *
- * Any process may remove the lock file of a process that has ended. File names are never reused, so a newer file cannot be removed by
- * mistake.
+ * Any process may remove the lock file of a process that has ended. File names are never reused, so a newer file cannot
+ * be removed by mistake.
  *
- * Kernel locks are visible to all processes and containers on one machine, but not to other machines that share the directory. To show
- * those machines that it is alive, the holder regularly updates its lock file's mtime (ownership/ownership.ts). Another machine may revoke
- * the file only after `takeoverTimeoutMs` without such a renewal (ownership/takeover.ts).
+ * Kernel locks are visible to all processes and containers on one machine, but not to other machines that share the
+ * directory. To show those machines that it is alive, the holder regularly updates its lock file's mtime
+ * (ownership/ownership.ts). Another machine may revoke the file only after `takeoverTimeoutMs` without such a renewal
+ * (ownership/takeover.ts).
  *
- * A holder whose lock file is gone has lost the directory for good, because it cannot tell a cleanup from a move or a restore.
+ * A holder whose lock file is gone has lost the directory for good, because it cannot tell a cleanup from a move or a
+ * restore.
  */
 import { randomInt } from 'node:crypto';
 import { realpathSync, statSync } from 'node:fs';
@@ -48,8 +51,8 @@ export interface DirectoryLockOptions {
   /** Called once if the lock file is gone. The caller must then stop using the directory. */
   readonly lost?: (error: DiskError) => void;
   /**
-   * Milliseconds to wait when this process cannot tell whether the directory's owner is alive. If the owner does not renew its lock file in
-   * that time, this process takes over the directory. Default: 10 s.
+   * Milliseconds to wait when this process cannot tell whether the directory's owner is alive. If the owner does not
+   * renew its lock file in that time, this process takes over the directory. Default: 10 s.
    */
   readonly takeoverTimeoutMs?: number;
   /** Announces in the lock file that other processes can attach to this process's member. */
@@ -71,21 +74,27 @@ export class DirectoryInUse extends DiskError {
 
 const TAKEOVER_TIMEOUT_MS = 10_000;
 const POLL_INTERVAL_MS = 250;
-/** Fraction of `takeoverTimeoutMs` after which a warning explains the wait. A live owner has renewed its lock file by then. */
+/**
+ * Fraction of `takeoverTimeoutMs` after which a warning explains the wait. A live owner has renewed its lock file by
+ * then.
+ */
 const WARN_AFTER_FRACTION = 0.2;
 /**
- * Number of attempts to lock the directory, with a random pause between attempts. Retries are needed because two processes that start
- * together can both fail to get the lock.
+ * Number of attempts to lock the directory, with a random pause between attempts. Retries are needed because two
+ * processes that start together can both fail to get the lock.
  */
 const ATTEMPTS = 3;
 const PAUSE_MS_MAX = 150;
 /**
- * Milliseconds between finding the lock file gone and reporting the loss. A test may be removing the parent directory too, and that removal
- * would fail if the member saved its backup there meanwhile.
+ * Milliseconds between finding the lock file gone and reporting the loss. A test may be removing the parent directory
+ * too, and that removal would fail if the member saved its backup there meanwhile.
  */
 const LOSS_REPORT_DELAY_MS = 500;
 
-/** Locks an existing directory. If the directory is in use, rejects with a DirectoryInUse that names the process using it. */
+/**
+ * Locks an existing directory. If the directory is in use, rejects with a DirectoryInUse that names the process using
+ * it.
+ */
 export async function lockDirectory(root: string, options: DirectoryLockOptions = {}): Promise<DirectoryLock> {
   const directory = realpathSync(root);
   for (let attempt = 1; ; attempt += 1) {
@@ -156,8 +165,8 @@ class FileDirectoryLock implements DirectoryLock {
   }
 
   /**
-   * Removes stale lock files, and throws if another live process is using the directory. If it is unknown whether a lock file's owner is
-   * alive, waits up to `takeoverTimeoutMs` to see whether the owner renews the file.
+   * Removes stale lock files, and throws if another live process is using the directory. If it is unknown whether a
+   * lock file's owner is alive, waits up to `takeoverTimeoutMs` to see whether the owner renews the file.
    */
   async acquire(takeoverTimeoutMs: number): Promise<void> {
     const others = listLockFiles(this.#directory).filter((name) => name !== this.file);
@@ -176,8 +185,8 @@ class FileDirectoryLock implements DirectoryLock {
   }
 
   /**
-   * Takes the directory from other processes: revokes their lock files if none is renewed within `takeoverTimeoutMs`. If a file is renewed during
-   * that wait, its owner is alive, and this method throws at once.
+   * Takes the directory from other processes: revokes their lock files if none is renewed within `takeoverTimeoutMs`.
+   * If a file is renewed during that wait, its owner is alive, and this method throws at once.
    */
   async #takeOver(former: FormerHolders, names: readonly string[], takeoverTimeoutMs: number): Promise<void> {
     const takeover = new Takeover(former, names, takeoverTimeoutMs, performance.now());
@@ -185,13 +194,14 @@ class FileDirectoryLock implements DirectoryLock {
     for (;;) {
       const seen = takeover.poll(performance.now());
       if (seen === 'over') return;
-      if (seen !== undefined)
+      if (seen !== undefined) {
         throw inUseError(
           this.#directory,
           readLockFile(this.#directory, seen.alive, this.#lockFile.owner),
           this.#lockFile.owner,
           false,
         );
+      }
       if (performance.now() >= explainAtMs) {
         explainAtMs = Infinity;
         for (const name of names) this.#explainWait(name, takeoverTimeoutMs);

@@ -1,9 +1,9 @@
 /**
- * Implements the Disk interface on one real data directory. Reads are synchronous and happen only during member startup. Writes use Node's
- * thread pool, so that a hanging disk does not stop the main thread.
+ * Implements the Disk interface on one real data directory. Reads are synchronous and happen only during member
+ * startup. Writes use Node's thread pool, so that a hanging disk does not stop the main thread.
  *
- * There is one exception, which allowBlockingWrites() enables. While the disk is fast, small writes that need a sync run on the main thread. This
- * saves a thread switch.
+ * There is one exception, which allowBlockingWrites() enables. While the disk is fast, small writes that need a sync
+ * run on the main thread. This saves a thread switch.
  */
 import {
   access,
@@ -44,8 +44,8 @@ const OPEN_FILES_MAX = 32;
 /** Maximum size of a blocking write on the main thread. */
 const BLOCKING_WRITE_BYTES_MAX: number = 16 * 1024;
 /**
- * Operations that always confirm the directory lock first. They use a path rather than an open file, and an operator may just have replaced
- * or removed the directory at that path.
+ * Operations that always confirm the directory lock first. They use a path rather than an open file, and an operator
+ * may just have replaced or removed the directory at that path.
  */
 const PATH_OPERATIONS: ReadonlySet<string> = new Set(['make directory', 'create', 'rename', 'remove']);
 
@@ -68,8 +68,8 @@ export interface BlockingWritePolicy {
 }
 
 /**
- * Flags for open() that make every write durable without a separate sync call. This cuts the latency of a small write by about a fifth.
- * Used only on Linux: elsewhere, O_DSYNC is missing or weaker than fdatasync.
+ * Flags for open() that make every write durable without a separate sync call. This cuts the latency of a small write
+ * by about a fifth. Used only on Linux: elsewhere, O_DSYNC is missing or weaker than fdatasync.
  */
 const DSYNC_FLAGS: number | undefined = operatingSystem().hasSyncedWrites
   ? constants.O_RDWR | constants.O_DSYNC
@@ -92,7 +92,10 @@ export class FileDisk implements Disk {
   /** The callback passed to close(), deferred until all operations in flight have finished. */
   #onClosed: (() => void) | undefined;
   #closed = false;
-  /** Number of descriptors that are being closed. close() waits for them, because Windows cannot remove the directory before that. */
+  /**
+   * Number of descriptors that are being closed. close() waits for them, because Windows cannot remove the directory
+   * before that.
+   */
   #closingFds = 0;
 
   /** `root` must exist. A relative path is resolved now, because the process may change its working directory. */
@@ -112,8 +115,8 @@ export class FileDisk implements Disk {
   }
 
   /**
-   * Closes the files once all operations have finished, including follow-up operations started by their callbacks. The disk must not be
-   * used after `done` is called.
+   * Closes the files once all operations have finished, including follow-up operations started by their callbacks. The
+   * disk must not be used after `done` is called.
    */
   close(done: () => void = () => {}): void {
     this.#onClosed = done;
@@ -199,8 +202,8 @@ export class FileDisk implements Disk {
 
   writeSynced(path: string, offset: number, chunks: readonly Uint8Array[], done: DiskDone): void {
     this.#withFile('write', path, done, (file, finished) => {
-      // Use O_DSYNC only if all earlier writes to the file are synced, because O_DSYNC covers only the write itself. Otherwise call
-      // fdatasync() after the write.
+      // Use O_DSYNC only if all earlier writes to the file are synced, because O_DSYNC covers only the write itself.
+      // Otherwise call fdatasync() after the write.
       if (DSYNC_FLAGS === undefined || file.isUnsynced) writeAndSync(file, offset, chunks, finished);
       else if (file.syncedFd !== undefined) this.#writeThrough(file.syncedFd, offset, chunks, finished);
       else {
@@ -238,7 +241,10 @@ export class FileDisk implements Disk {
     this.#fsyncPath('sync directory', directory, done);
   }
 
-  /** Syncs a file with its metadata, to see whether the disk responds. Ignores errors, which the next real operation will report. */
+  /**
+   * Syncs a file with its metadata, to see whether the disk responds. Ignores errors, which the next real operation
+   * will report.
+   */
   probe(path: string): void {
     if (!this.#closed && this.#onClosed === undefined) this.#fsyncPath('sync', path, () => {});
   }
@@ -336,8 +342,8 @@ export class FileDisk implements Disk {
   }
 
   /**
-   * Tries to set the file's `syncedFd`. If another program has removed or replaced the file, all writes must keep going to the open one,
-   * until the member notices the loss and writes its files again.
+   * Tries to set the file's `syncedFd`. If another program has removed or replaced the file, all writes must keep going
+   * to the open one, until the member notices the loss and writes its files again.
    */
   #openSynced(file: OpenFile, path: string, then: () => void): void {
     open(this.#path(path), DSYNC_FLAGS as number, (error, fd) => {
@@ -347,7 +353,9 @@ export class FileDisk implements Disk {
     });
   }
 
-  /** Writes to a descriptor opened with O_DSYNC. A short write to a fast disk may run synchronously on the main thread. */
+  /**
+   * Writes to a descriptor opened with O_DSYNC. A short write to a fast disk may run synchronously on the main thread.
+   */
   #writeThrough(fd: number, offset: number, chunks: readonly Uint8Array[], finished: FileCallback): void {
     const [only] = chunks;
     if (only === undefined || chunks.length > 1 || only.length > BLOCKING_WRITE_BYTES_MAX) {
@@ -389,7 +397,10 @@ export class FileDisk implements Disk {
     }
   }
 
-  /** Closes a path's descriptors before the file is replaced, renamed or removed. Ignores errors: all needed data is already synced. */
+  /**
+   * Closes a path's descriptors before the file is replaced, renamed or removed. Ignores errors: all needed data is
+   * already synced.
+   */
   #closeFile(path: string): void {
     const file = this.#files.get(path);
     if (file === undefined) return;

@@ -8,21 +8,23 @@ export type FileCallback = (error?: Error | null) => void;
 /** Maximum number of buffers per writev() call: IOV_MAX on Linux and macOS. */
 const CHUNKS_MAX = 1024;
 /**
- * Chunk size for filling a file with zeros. Each chunk is synced separately, so that a concurrent sync of the log waits for at most one
- * chunk. After each chunk, the filling pauses for as long as that chunk's sync took.
+ * Chunk size for filling a file with zeros. Each chunk is synced separately, so that a concurrent sync of the log waits
+ * for at most one chunk. After each chunk, the filling pauses for as long as that chunk's sync took.
  */
 const ZEROS_BYTES: number = 1024 * 1024;
 /**
- * Default size of one write when a log file is filled with zeros. Writes grow larger only after a slow write (see PIECE_MS).
+ * Default size of one write when a log file is filled with zeros. Writes grow larger only after a slow write (see
+ * PIECE_MS).
  *
- * Small writes of zeros make later log appends cheaper. Linux caches a file in blocks (folios) as large as the write that created them, and
- * a synced append must process the whole block that it touches. An append needs a third less CPU time with 64 KiB blocks than with 1
- * MiB blocks.
+ * Small writes of zeros make later log appends cheaper. Linux caches a file in blocks (folios) as large as the write
+ * that created them, and a synced append must process the whole block that it touches. An append needs a third less CPU
+ * time with 64 KiB blocks than with 1 MiB blocks.
  */
 const PIECE_BYTES: number = 64 * 1024;
 /**
- * Expected milliseconds for one write of zeros. A slower write suggests a busy event loop, so the next write grows in proportion to keep
- * the file filling fast enough. Example: after a write that took 3 * PIECE_MS, the next write has 3 * PIECE_BYTES.
+ * Expected milliseconds for one write of zeros. A slower write suggests a busy event loop, so the next write grows in
+ * proportion to keep the file filling fast enough. Example: after a write that took 3 * PIECE_MS, the next write has
+ * 3 * PIECE_BYTES.
  */
 const PIECE_MS = 0.75;
 
@@ -63,8 +65,8 @@ function dropBytes(chunks: readonly Uint8Array[], count: number): readonly Uint8
 /**
  * Writes zeros one piece at a time, so that writes to the log always find a free thread in Node's pool.
  *
- * Each piece takes at least one event loop iteration, so a busy event loop slows this function down. To compensate, the function then
- * writes larger pieces: the next log file must be ready before the current one is full.
+ * Each piece takes at least one event loop iteration, so a busy event loop slows this function down. To compensate, the
+ * function then writes larger pieces: the next log file must be ready before the current one is full.
  */
 function writeZeros(fd: number, offset: number, end: number, pieceBytes: number, finished: FileCallback): void {
   zeros ??= new Uint8Array(ZEROS_BYTES);
@@ -80,7 +82,10 @@ function writeZeros(fd: number, offset: number, end: number, pieceBytes: number,
   });
 }
 
-/** Reserves space by writing zeros. ftruncate() would make a sparse file, which is slower to write to (docs/internals/decisions/0004). */
+/**
+ * Reserves space by writing zeros. ftruncate() would make a sparse file, which is slower to write to
+ * (docs/internals/decisions/0004).
+ */
 export function fillWithZeros(fd: number, offset: number, end: number, finished: FileCallback): void {
   if (offset >= end) {
     realSetImmediate(finished, null);

@@ -1,8 +1,9 @@
 /**
- * Takes over a data directory from a previous owner that may still be alive. That owner may be merely paused, with a disk write still in
- * flight.
+ * Takes over a data directory from a previous owner that may still be alive. That owner may be merely paused, with a
+ * disk write still in flight.
  *
- * Kernel locks cannot show whether an owner is alive if it ran on another machine, or ran Quorate 0.1.0 in another container.
+ * Kernel locks cannot show whether an owner is alive if it ran on another machine, or ran Quorate 0.1.0 in another
+ * container.
  */
 import { constants, readdirSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { copyFile, open, rename, rm } from 'node:fs/promises';
@@ -26,8 +27,8 @@ export class FormerHolders implements ForeignLockFiles {
   }
 
   /**
-   * Returns the mtimes of the lock file and the log files as one string. The string keeps changing while the lock file's owner is active.
-   * The log files are included because Quorate 0.1.0 never renews its lock file.
+   * Returns the mtimes of the lock file and the log files as one string. The string keeps changing while the lock
+   * file's owner is active. The log files are included because Quorate 0.1.0 never renews its lock file.
    */
   fingerprintOf(lockFile: string): string | undefined {
     const renewed = modifiedMs(join(this.#directory, lockFile));
@@ -52,28 +53,29 @@ export class FormerHolders implements ForeignLockFiles {
   }
 
   /**
-   * Protects the log from late writes by the directory's former owner. The newest log files are replaced with copies, so a late write
-   * reaches only an unlinked original. If an earlier takeover of the directory crashed halfway, this call completes that takeover.
+   * Protects the log from late writes by the directory's former owner. The newest log files are replaced with copies,
+   * so a late write reaches only an unlinked original. If an earlier takeover of the directory crashed halfway, this
+   * call completes that takeover.
    *
-   * `confirm()` is called before each file is replaced, and must reject if this process no longer owns the directory. Otherwise a stale
-   * copy could overwrite the next owner's log.
+   * `confirm()` is called before each file is replaced, and must reject if this process no longer owns the directory.
+   * Otherwise a stale copy could overwrite the next owner's log.
    */
   async fenceOff(confirm: () => Promise<void>): Promise<void> {
     const revoked = listRevokedLockFiles(this.#directory);
     if (revoked.length === 0) return;
-    // revoke() revoked the former owners' lock files by renaming them. Now delete those files, because on NFS a former owner could still
-    // renew a renamed file through a cached file handle.
+    // revoke() revoked the former owners' lock files by renaming them. Now delete those files, because on NFS a former
+    // owner could still renew a renamed file through a cached file handle.
     //
-    // The renamed files are also the only sign of an unfinished takeover, so create a marker file first. If this process crashes, the
-    // marker shows the next owner that the log files must still be replaced with copies.
+    // The renamed files are also the only sign of an unfinished takeover, so create a marker file first. If this
+    // process crashes, the marker shows the next owner that the log files must still be replaced with copies.
     const marker = `${this.#ownLockFile}${REVOKED_SUFFIX}`;
     writeFileSync(join(this.#directory, marker), '');
     for (const name of revoked) removeLockFile(this.#directory, name);
     const log = join(this.#directory, LOG_FOLDER);
     for (const path of logFiles(this.#directory).slice(-FILES_IN_USE)) {
       const copy = `${path}.copy`;
-      // Delete any copy left by an earlier takeover instead of reusing it. The process that made that copy may only be paused, and could
-      // still write to it.
+      // Delete any copy left by an earlier takeover instead of reusing it. The process that made that copy may only be
+      // paused, and could still write to it.
       await rm(copy, { force: true });
       await copyFile(path, copy, constants.COPYFILE_FICLONE | constants.COPYFILE_EXCL);
       await sync(copy, 'r+');

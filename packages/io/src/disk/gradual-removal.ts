@@ -1,11 +1,12 @@
 /**
  * Removes large files without stalling the disk: unlinks them immediately, then frees their space incrementally.
  *
- * When a file is deleted, the file system frees and discards all its blocks in one transaction. For a file of a few hundred megabytes,
- * this can delay every log sync by 50 to 300 ms. To avoid that, this module keeps the unlinked file open and truncates it in small steps.
+ * When a file is deleted, the file system frees and discards all its blocks in one transaction. For a file of a few
+ * hundred megabytes, this can delay every log sync by 50 to 300 ms. To avoid that, this module keeps the unlinked file
+ * open and truncates it in small steps.
  *
- * Only unlinked files are truncated, so no reader sees a shortened file. After a crash the file system frees the rest. When the disk is
- * full, files are removed at once: the log needs the space for its next segment.
+ * Only unlinked files are truncated, so no reader sees a shortened file. After a crash the file system frees the rest.
+ * When the disk is full, files are removed at once: the log needs the space for its next segment.
  */
 import { close, fstat, ftruncate, open, unlink } from 'node:fs';
 import { operatingSystem } from '../system/operating-system.js';
@@ -38,8 +39,8 @@ export class GradualRemoval {
   }
 
   /**
-   * Frees the space of all remaining files at once rather than gradually, by closing them. If a file is being truncated right now, it is
-   * closed when that truncation has finished.
+   * Frees the space of all remaining files at once rather than gradually, by closing them. If a file is being truncated
+   * right now, it is closed when that truncation has finished.
    */
   freeAllNow(): void {
     this.#freesAtOnce = true;

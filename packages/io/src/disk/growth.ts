@@ -1,11 +1,17 @@
-/** Waits for disk work with a timeout on stalls. A total timeout would not do, because a large store on a slow disk can exceed any. */
+/**
+ * Waits for disk work with a timeout on stalls. A total timeout would not do, because a large store on a slow disk can
+ * exceed any.
+ */
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { clearTimer, realSetInterval } from '../system/timers.js';
 
 const POLLS_PER_TIMEOUT = 10;
 
-/** Waits for `work`, but gives up once the directory has reached no new peak size for `stallMs`. Failing retries set no new peak. */
+/**
+ * Waits for `work`, but gives up once the directory has reached no new peak size for `stallMs`. Failing retries set no
+ * new peak.
+ */
 export async function waitWhileGrowing(dir: string, stallMs: number, work: Promise<void>): Promise<void> {
   let peakBytes = 0;
   let idlePolls = 0;

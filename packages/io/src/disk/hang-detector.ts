@@ -1,8 +1,9 @@
 /**
- * Detects a disk that hangs. FileDisk registers each operation here, and check() reports the oldest one once it has exceeded the timeout.
+ * Detects a disk that hangs. FileDisk registers each operation here, and check() reports the oldest one once it has
+ * exceeded the timeout.
  *
- * An idle member writes nothing, and would learn of a dead disk only when it is needed. So check() asks for a probe when no operation has
- * ended for a while.
+ * An idle member writes nothing, and would learn of a dead disk only when it is needed. So check() asks for a probe
+ * when no operation has ended for a while.
  */
 import type { Clock } from '../interfaces/clock.js';
 import type { Tracer } from '../interfaces/trace.js';
@@ -16,7 +17,10 @@ export interface PendingDiskOperation {
   readonly operation: string;
   readonly file: string;
   readonly startedMs: number;
-  /** Whether an earlier check() has seen the operation. Avoids false alarms after a process pause, which makes every operation seem old. */
+  /**
+   * Whether an earlier check() has seen the operation. Avoids false alarms after a process pause, which makes every
+   * operation seem old.
+   */
   isSeen: boolean;
 }
 
@@ -73,8 +77,9 @@ export class DiskHangDetector {
 
   /** Reports that the newest operation has blocked the main thread, so check() could not run meanwhile. */
   recordBlockingWrite(milliseconds: number): void {
-    if (milliseconds >= (this.#options?.timeoutMs ?? Number.POSITIVE_INFINITY))
+    if (milliseconds >= (this.#options?.timeoutMs ?? Number.POSITIVE_INFINITY)) {
       this.#hungOperation ??= this.#running.at(-1);
+    }
   }
 
   check(): void {

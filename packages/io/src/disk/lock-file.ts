@@ -5,8 +5,8 @@
  *   lock-<process id>-<random digits>.held   the file that carries the kernel lock (kernel-lock.ts)
  *   lock-<process id>-<random digits>.taken  a lock file that another process has revoked
  *
- * Quorate 0.1.0 uses the same file names and understands the first three JSON fields. A 0.1.0 process therefore respects the lock file of a
- * newer Quorate version, provided that both processes run in the same container.
+ * Quorate 0.1.0 uses the same file names and understands the first three JSON fields. A 0.1.0 process therefore
+ * respects the lock file of a newer Quorate version, provided that both processes run in the same container.
  *
  * From another container, a 0.1.0 process takes the directory, and the newer process stops.
  */
@@ -22,7 +22,10 @@ export interface LockOwner {
   readonly startTime: string;
   /** The machine's current boot id, from /proc; '' on systems without /proc. */
   readonly boot: string;
-  /** Name of the machine or container. This field, `isLocal` and `isHeld` are absent from lock files written by Quorate 0.1.0. */
+  /**
+   * Name of the machine or container. This field, `isLocal` and `isHeld` are absent from lock files written by Quorate
+   * 0.1.0.
+   */
   readonly host?: string;
   /** True if only one machine can mount the directory's file system. */
   readonly isLocal?: boolean | undefined;
@@ -71,8 +74,8 @@ export function listRevokedLockFiles(directory: string): readonly string[] {
 }
 
 /**
- * Reads a lock file. If its content is incomplete, for example after a power loss, takes the process id from the file name instead. File
- * names from version 0.1.0 also contain the process's start time.
+ * Reads a lock file. If its content is incomplete, for example after a power loss, takes the process id from the file
+ * name instead. File names from version 0.1.0 also contain the process's start time.
  */
 export function readLockFile(directory: string, name: string, own: LockOwner): LockOwner {
   try {
@@ -95,8 +98,8 @@ export function readLockFile(directory: string, name: string, own: LockOwner): L
  * State of the process or thread that created a lock file:
  * - `alive`: the process uses the directory or is about to.
  * - `dead`: the process has ended, or has given up the directory.
- * - `unknown`: the process may be running on another machine or in another container. If so, its only sign of life is that it renews the
- *   lock file.
+ * - `unknown`: the process may be running on another machine or in another container. If so, its only sign of life is
+ *   that it renews the lock file.
  */
 export type LockOwnerState = 'alive' | 'dead' | 'unknown';
 
@@ -109,7 +112,8 @@ export async function checkLockOwner(
   const owner = readLockFile(directory, name, own);
   if (isHeld) return { state: 'alive', owner };
   if (wasDeleted(directory, name)) return { state: 'dead', owner };
-  // Somebody may have deleted the `.held` file of a running process. A missing socket is usual, because archives leave sockets out.
+  // Somebody may have deleted the `.held` file of a running process. A missing socket is usual, because archives leave
+  // sockets out.
   const isDeleted =
     operatingSystem().kernelLock !== 'socket' && !existsSync(join(directory, `${name}${KERNEL_LOCK_SUFFIX}`));
   if (owner.isHeld === true && isDeleted) return { state: 'unknown', owner };
@@ -117,16 +121,16 @@ export async function checkLockOwner(
 }
 
 /**
- * True if a lock file was deleted after the directory was listed, as happens when processes start together. A revoked file may be renamed
- * back at any moment, so the function looks for the original name twice.
+ * True if a lock file was deleted after the directory was listed, as happens when processes start together. A revoked
+ * file may be renamed back at any moment, so the function looks for the original name twice.
  */
 function wasDeleted(directory: string, name: string): boolean {
   return [name, `${name}${REVOKED_SUFFIX}`, name].every((file) => !existsSync(join(directory, file)));
 }
 
 /**
- * Classifies the owner of a lock file whose kernel lock is not held on this machine. Returns `dead` if the owner has certainly ended, and
- * `unknown` if the owner may be running elsewhere.
+ * Classifies the owner of a lock file whose kernel lock is not held on this machine. Returns `dead` if the owner has
+ * certainly ended, and `unknown` if the owner may be running elsewhere.
  */
 function stateByLock(owner: LockOwner, own: LockOwner): LockOwnerState {
   const isSameKernel = owner.boot === own.boot && (own.boot !== '' || owner.host === own.host);
@@ -134,12 +138,15 @@ function stateByLock(owner: LockOwner, own: LockOwner): LockOwnerState {
   return owner.isHeld === true && (isSameKernel || isLocalToBoth) ? 'dead' : 'unknown';
 }
 
-/** Uses the process id to check whether a lock file's owner is alive. Needed for version 0.1.0, which took no kernel locks. */
+/**
+ * Uses the process id to check whether a lock file's owner is alive. Needed for version 0.1.0, which took no kernel
+ * locks.
+ */
 function stateByProcess(owner: LockOwner, own: LockOwner): LockOwnerState {
   if (owner.boot !== '' && owner.boot !== own.boot) return own.isLocal === true ? 'dead' : 'unknown';
   if (isRunning(owner)) return 'alive';
-  // No process has this id here, but the lock file's owner may be running in another container. Containers exist only on systems with
-  // /proc, so on any other system the owner is dead.
+  // No process has this id here, but the lock file's owner may be running in another container. Containers exist only
+  // on systems with /proc, so on any other system the owner is dead.
   return own.boot === '' ? 'dead' : 'unknown';
 }
 

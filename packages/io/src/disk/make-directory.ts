@@ -9,7 +9,10 @@ import { mkdir, open, readdir, stat } from 'node:fs/promises';
 import { dirname, relative, sep } from 'node:path';
 import { operatingSystem } from '../system/operating-system.js';
 
-/** Creates the directory, and its missing parents below `base`. On failure, rejects with an error that names the path and the cause. */
+/**
+ * Creates the directory, and its missing parents below `base`. On failure, rejects with an error that names the path
+ * and the cause.
+ */
 export async function makeFolder(directory: string, base?: string): Promise<void> {
   if (base === undefined) await refuseTilde(directory);
   const missing = await missingDirectories(directory, async (path) => path === base || (await isDirectory(path)));
@@ -45,15 +48,16 @@ async function makeOne(directory: string): Promise<void> {
   try {
     await mkdir(directory);
   } catch (error) {
-    // An existing directory is not an error. Another process may have made the directory meanwhile, or the path may end in `..`.
+    // An existing directory is not an error. Another process may have made the directory meanwhile, or the path may end
+    // in `..`.
     if (codeOf(error) === 'EEXIST' && (await isDirectory(directory))) return;
     throw error;
   }
 }
 
 /**
- * Syncs the parent directory to make the new directory durable (not needed on Windows). Ignores errors other than EIO, because some systems
- * do not allow syncing a directory.
+ * Syncs the parent directory to make the new directory durable (not needed on Windows). Ignores errors other than EIO,
+ * because some systems do not allow syncing a directory.
  */
 async function syncParent(directory: string): Promise<void> {
   if (!operatingSystem().syncsDirectories) return;

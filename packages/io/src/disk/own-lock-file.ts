@@ -1,4 +1,7 @@
-/** This process's lock file in a data directory, with its kernel lock. directory-lock.ts decides whether the process gets the directory. */
+/**
+ * This process's lock file in a data directory, with its kernel lock. directory-lock.ts decides whether the process
+ * gets the directory.
+ */
 import { randomInt } from 'node:crypto';
 import { type FSWatcher, utimes, watch, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,8 +18,8 @@ export class OwnLockFile {
   readonly #lock: KernelLock | undefined;
   #watcher: FSWatcher | undefined;
   /**
-   * The lock file's mtime in seconds. Each renewal adds one second instead of reading the clock, so the mtime changes even if the clock is
-   * set back.
+   * The lock file's mtime in seconds. Each renewal adds one second instead of reading the clock, so the mtime changes
+   * even if the clock is set back.
    */
   #mtimeSeconds: number = Math.floor(Date.now() / 1000);
 
@@ -30,7 +33,8 @@ export class OwnLockFile {
 
   static async write(directory: string, mayAttach: boolean): Promise<OwnLockFile> {
     const name = `lock-${process.pid}-${randomInt(2 ** 48 - 1)}`;
-    // Take the kernel lock before writing the lock file. Otherwise another process could consider the file stale and delete it.
+    // Take the kernel lock before writing the lock file. Otherwise another process could consider the file stale and
+    // delete it.
     const lock = await acquireKernelLock(directory, `${name}${KERNEL_LOCK_SUFFIX}`);
     try {
       return new OwnLockFile(directory, name, lock, mayAttach);
@@ -48,8 +52,8 @@ export class OwnLockFile {
   }
 
   /**
-   * Calls `changed` as soon as the lock file is removed or renamed. Without this watch, the process would notice only when it next renews
-   * the file.
+   * Calls `changed` as soon as the lock file is removed or renamed. Without this watch, the process would notice only
+   * when it next renews the file.
    *
    * The watch is needed only on Linux, where a Quorate 0.1.0 process in another container may delete the file.
    */
@@ -61,7 +65,8 @@ export class OwnLockFile {
       });
       this.#watcher = watcher.on('error', () => watcher.close());
     } catch {
-      // The system may not support file watchers, or may have none left. The next renewal still notices a missing lock file.
+      // The system may not support file watchers, or may have none left. The next renewal still notices a missing lock
+      // file.
     }
   }
 
@@ -70,8 +75,8 @@ export class OwnLockFile {
     try {
       removeLockFile(this.#directory, this.name);
     } catch {
-      // Ignore a failure to delete the lock file, for example on a read-only file system. The leftover file is harmless, because it counts
-      // as stale once the kernel lock is released.
+      // Ignore a failure to delete the lock file, for example on a read-only file system. The leftover file is
+      // harmless, because it counts as stale once the kernel lock is released.
     }
     this.#lock?.release();
   }

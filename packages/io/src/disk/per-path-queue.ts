@@ -1,4 +1,7 @@
-/** Runs operations on the same path in order, and those on different paths in parallel. Used by both the real and the simulated disk. */
+/**
+ * Runs operations on the same path in order, and those on different paths in parallel. Used by both the real and the
+ * simulated disk.
+ */
 interface Operation {
   readonly paths: readonly string[];
   readonly start: (finished: () => void) => void;
@@ -12,8 +15,8 @@ const IDLE_PATHS_MAX = 64;
 
 export class PerPathQueue {
   /**
-   * The last unfinished operation on each path. An entry stays in the map after its operation ends, so that the frequent writes to the log
-   * file can reuse the entry.
+   * The last unfinished operation on each path. An entry stays in the map after its operation ends, so that the
+   * frequent writes to the log file can reuse the entry.
    */
   readonly #last = new Map<string, { operation: Operation | undefined }>();
   #unfinished = 0;
@@ -22,7 +25,10 @@ export class PerPathQueue {
     return this.#unfinished;
   }
 
-  /** Calls `start` once all earlier operations on these paths have finished. If none is pending, calls `start` immediately. */
+  /**
+   * Calls `start` once all earlier operations on these paths have finished. If none is pending, calls `start`
+   * immediately.
+   */
   run(paths: readonly string[], start: (finished: () => void) => void): void {
     const operation: Operation = { paths, start, waitsFor: 0, dependents: [] };
     this.#unfinished += 1;

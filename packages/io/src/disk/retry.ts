@@ -1,8 +1,8 @@
 /**
  * Retries file system calls after transient errors.
  *
- * For example, the process or the machine may have run out of file handles. Windows also refuses to open, rename or remove a file while
- * another program has it open. This is common, because virus scanners open every new file.
+ * For example, the process or the machine may have run out of file handles. Windows also refuses to open, rename or
+ * remove a file while another program has it open. This is common, because virus scanners open every new file.
  */
 
 import { operatingSystem } from '../system/operating-system.js';

@@ -2,11 +2,14 @@
  * Tracks the exponentially weighted average duration of writes, to decide whether the main thread may block on the disk
  * (docs/internals/decisions/0004).
  *
- * A failing disk usually becomes slow before it hangs. The rising average then moves writes off the main thread, before a hang can block
- * that thread.
+ * A failing disk usually becomes slow before it hangs. The rising average then moves writes off the main thread, before
+ * a hang can block that thread.
  */
 
-/** The disk counts as quick if its average write takes fewer milliseconds than this. Only a quick disk may block the main thread. */
+/**
+ * The disk counts as quick if its average write takes fewer milliseconds than this. Only a quick disk may block the
+ * main thread.
+ */
 const QUICK_WRITE_MS = 0.4;
 
 /** Assumed write duration in milliseconds, until the first write has been measured. */

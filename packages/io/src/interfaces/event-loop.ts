@@ -9,7 +9,10 @@ export interface EventLoop {
 }
 
 export interface Timer {
-  /** Calls the timer's function once after `delayMs`, which may be fractional. Calling start() again reschedules the timer. */
+  /**
+   * Calls the timer's function once after `delayMs`, which may be fractional. Calling start() again reschedules the
+   * timer.
+   */
   start(delayMs: number): void;
   stop(): void;
 }

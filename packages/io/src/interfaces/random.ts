@@ -1,4 +1,7 @@
-/** The interface to random numbers, which come in independent, named streams. Taking numbers from one stream does not affect the others. */
+/**
+ * The interface to random numbers, which come in independent, named streams. Taking numbers from one stream does not
+ * affect the others.
+ */
 export interface Random {
   /** Returns the random number stream called `name`. Repeated calls with one name return the same stream. */
   stream(name: string): RandomStream;

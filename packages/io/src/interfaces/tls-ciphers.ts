@@ -1,6 +1,6 @@
 /**
- * Maps IANA cipher suite names, which Go and etcd also use, to OpenSSL names. Suites that use CBC or lack forward secrecy are
- * deliberately left out.
+ * Maps IANA cipher suite names, which Go and etcd also use, to OpenSSL names. Suites that use CBC or lack forward
+ * secrecy are deliberately left out.
  */
 
 const SUITES: ReadonlyMap<string, string> = new Map([

@@ -9,7 +9,10 @@ export interface TlsOptions {
   readonly clientCertFile?: string;
   /** Private key of `clientCertFile`. */
   readonly clientKeyFile?: string;
-  /** PEM file with the trusted CAs, root or intermediate. If set, clients need a certificate by default. Default: the system's CAs. */
+  /**
+   * PEM file with the trusted CAs, root or intermediate. If set, clients need a certificate by default. Default: the
+   * system's CAs.
+   */
   readonly caFile?: string;
   /** Whether inbound connections must present a certificate. Default: true if `caFile` is set. */
   readonly requireCertificate?: boolean;
@@ -22,8 +25,8 @@ export interface TlsOptions {
   /** Allowed host names. A certificate must be valid for one of them. Default: any host. */
   readonly allowedHosts?: readonly string[];
   /**
-   * If true, an inbound connection must come from an IP address or host name listed in its certificate. A certificate that lists neither is
-   * accepted from anywhere. Default: false.
+   * If true, an inbound connection must come from an IP address or host name listed in its certificate. A certificate
+   * that lists neither is accepted from anywhere. Default: false.
    */
   readonly checkSource?: boolean;
   /** Whether to verify the server's certificate on outbound connections. Default: true. */
@@ -34,7 +37,10 @@ export interface TlsOptions {
   readonly maxVersion?: 'TLSv1.2' | 'TLSv1.3';
   /** Allowed cipher suites, such as TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256. Default: Node.js's default suites. */
   readonly cipherSuites?: readonly string[];
-  /** Whether to accept connections without TLS. Accepting them lets a running cluster migrate to TLS. Default: `refused`. */
+  /**
+   * Whether to accept connections without TLS. Accepting them lets a running cluster migrate to TLS. Default:
+   * `refused`.
+   */
   readonly plain?: 'refused' | 'allowed';
   /** The only peer addresses (host:port) at which `plain: 'allowed'` holds. Default: all. @internal */
   readonly plainAt?: readonly string[];

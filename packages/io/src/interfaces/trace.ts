@@ -1,6 +1,6 @@
 /**
- * The interface through which a member reports its events as data. A running member logs some events; tests and the simulator record all of
- * them.
+ * The interface through which a member reports its events as data. A running member logs some events; tests and the
+ * simulator record all of them.
  */
 import type { PeerChannel } from './network.js';
 
@@ -20,7 +20,10 @@ export interface TraceEvents {
   restored: { timeline: string; at: string; revision: number; raisedRevision: number; keys: number; advice: string };
   /** `leader` is 0 while no leader is known. */
   role: { role: string; term: number; leader: number };
-  /** The leader's connections have closed and its address refuses new ones, so this member does not wait for the election timeout. */
+  /**
+   * The leader's connections have closed and its address refuses new ones, so this member does not wait for the
+   * election timeout.
+   */
   'leader-gone': { leader: number; term: number };
   configuration: { index: number; config: object };
   'cluster-version': { from: number; to: number };
@@ -28,7 +31,9 @@ export interface TraceEvents {
   'member-replaced': NewMember;
   /** This leader transfers leadership to a voter with a higher election priority. */
   'priority-handover': { to: number; priority: number; ownPriority: number };
-  /** This member has an election priority, but the cluster's version is too low for leadership transfers by priority. */
+  /**
+   * This member has an election priority, but the cluster's version is too low for leadership transfers by priority.
+   */
   'priority-waits': { priority: number; clusterVersion: number };
   'member-promoted': { name?: string; id: number };
   'member-removed': { id: number };
@@ -76,14 +81,22 @@ export interface TraceEvents {
     stopped: string;
     unchecked: string;
     hashes: string;
-    /** Number of members that report the most common state hash. Members whose states are copies of one source count as one. */
+    /**
+     * Number of members that report the most common state hash. Members whose states are copies of one source count as
+     * one.
+     */
     witnesses?: number | undefined;
     /** Whether the alarm CORRUPT is active. */
     isAlarmed: boolean;
   };
-  /** The cluster has begun a timeline (its history in a continuous backup), with its first backup or after a restore. */
+  /**
+   * The cluster has begun a timeline (its history in a continuous backup), with its first backup or after a restore.
+   */
   'backup-timeline': { timeline: string; parent: string | undefined };
-  /** The cluster has switched to a new backup timeline, because a member running on a copy of its data directory wrote to the old one. */
+  /**
+   * The cluster has switched to a new backup timeline, because a member running on a copy of its data directory wrote
+   * to the old one.
+   */
   'backup-forked': { timeline: string; parent: string | undefined };
   'backup-full': { timeline: string; index: number; revision: number };
   'backup-stalled': { state: string; problem: string };
@@ -120,7 +133,10 @@ export interface TraceEvents {
   'tls-failed': { address: string; reason: string };
   /** A connection between members was ended because the other side did not prove that it knows the join token. */
   'join-token-refused': { remote: string; reason: string };
-  /** A member of another cluster, or of another restore with this cluster's id, was refused. `address` is the caller's peer address. */
+  /**
+   * A member of another cluster, or of another restore with this cluster's id, was refused. `address` is the caller's
+   * peer address.
+   */
   'network.other-cluster': { clusterId: number; address: string };
   'network.listen-error': { reason: string };
   'network.connection-dropped': { connectionsMax: number };
@@ -165,7 +181,10 @@ export interface Tracer {
   event<Name extends TraceEventName>(name: Name, data: Readonly<TraceEvents[Name]>): void;
 }
 
-/** The listener that an application supplies. It accepts any event name, so it still compiles when a release changes the events. */
+/**
+ * The listener that an application supplies. It accepts any event name, so it still compiles when a release changes the
+ * events.
+ */
 export interface Trace {
   event(name: string, data: Readonly<Record<string, unknown>>): void;
 }

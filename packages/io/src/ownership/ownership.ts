@@ -1,9 +1,10 @@
 /**
- * Keeps a member's data directory locked. It uses a lock file, because on shared storage a kernel lock cannot keep other machines out.
+ * Keeps a member's data directory locked. It uses a lock file, because on shared storage a kernel lock cannot keep
+ * other machines out.
  *
- * The member renews the file periodically. Another process may take over the directory only after `takeoverTimeoutMs` without a renewal
- * (takeover.ts), so each renewal guarantees ownership for a while. After a long pause, such as a suspended machine, the member must confirm
- * that it still owns the directory before doing anything else:
+ * The member renews the file periodically. Another process may take over the directory only after `takeoverTimeoutMs`
+ * without a renewal (takeover.ts), so each renewal guarantees ownership for a while. After a long pause, such as a
+ * suspended machine, the member must confirm that it still owns the directory before doing anything else:
  *
  *     renewed ---- safe: half of the timeout ----> may be lost -- confirm() --> renewed: continues
  *                                                                           --> the lock file is gone: halts
@@ -14,11 +15,14 @@ import type { EventLoop, Timer } from '../interfaces/event-loop.js';
 
 export interface Ownership {
   /**
-   * True if another process may have taken over the data directory. This is assumed once the lock file has not been renewed for half of
-   * `takeoverTimeoutMs`.
+   * True if another process may have taken over the data directory. This is assumed once the lock file has not been
+   * renewed for half of `takeoverTimeoutMs`.
    */
   readonly mayBeLost: boolean;
-  /** Renews the lock file. Reports an error if another process has taken over the data directory, or if ownership cannot be checked. */
+  /**
+   * Renews the lock file. Reports an error if another process has taken over the data directory, or if ownership cannot
+   * be checked.
+   */
   confirm(done: (error: DiskError | undefined) => void): void;
 }
 
@@ -27,13 +31,19 @@ export interface OwnershipOptions {
   readonly loop: Pick<EventLoop, 'timer'>;
   /** Another process may take over the data directory if the lock file is not renewed for this many milliseconds. */
   readonly takeoverTimeoutMs: number;
-  /** Touches the lock file to show that this process is alive. Fails with `not-found` if another process has revoked the lock. */
+  /**
+   * Touches the lock file to show that this process is alive. Fails with `not-found` if another process has revoked the
+   * lock.
+   */
   readonly renew: (done: (error: DiskError | undefined) => void) => void;
   /** Called once if another process takes over the data directory. */
   readonly lost: (error: DiskError) => void;
 }
 
-/** Lock file renewals per `takeoverTimeoutMs`. The member keeps the data directory even if several renewals fail or are late. */
+/**
+ * Lock file renewals per `takeoverTimeoutMs`. The member keeps the data directory even if several renewals fail or are
+ * late.
+ */
 const RENEWALS_PER_TIMEOUT = 10;
 
 export class LockRenewer implements Ownership {
@@ -75,8 +85,9 @@ export class LockRenewer implements Ownership {
   }
 
   #renewLater(): void {
-    if (!this.#isReleased && this.#lostError === undefined)
+    if (!this.#isReleased && this.#lostError === undefined) {
       this.#timer.start(this.#options.takeoverTimeoutMs / RENEWALS_PER_TIMEOUT);
+    }
   }
 
   #onLockLost(): void {

@@ -1,6 +1,6 @@
 /**
- * Takes over a data directory from its owner, a process on another machine that may have died. A live owner keeps renewing its lock file.
- * This process revokes a lock file that is not renewed in time.
+ * Takes over a data directory from its owner, a process on another machine that may have died. A live owner keeps
+ * renewing its lock file. This process revokes a lock file that is not renewed in time.
  *
  * The owner may only be paused, and could renew its file at any moment. Revoking takes two steps to handle this race:
  * 1. Revoke the file atomically, which blocks further renewals.
@@ -12,7 +12,8 @@ export interface ForeignLockFiles {
   /** Returns a value that changes whenever the lock file is renewed, or undefined if the file is gone. */
   fingerprintOf(lockFile: string): string | undefined;
   /**
-   * Revokes a lock file, so that its owner can no longer renew it. Returns the fingerprintOf() value that the file had when it was revoked.
+   * Revokes a lock file, so that its owner can no longer renew it. Returns the fingerprintOf() value that the file had
+   * when it was revoked.
    */
   revoke(lockFile: string): string | undefined;
   restore(lockFile: string): void;

@@ -1,6 +1,6 @@
 /**
- * Computes bcrypt, the hash of etcd's passwords, which Node.js lacks. The library is plain JavaScript and needs about 100 ms, so it runs in
- * a worker thread. The thread ends when it is idle, because it takes 10 MiB.
+ * Computes bcrypt, the hash of etcd's passwords, which Node.js lacks. The library is plain JavaScript and needs about
+ * 100 ms, so it runs in a worker thread. The thread ends when it is idle, because it takes 10 MiB.
  */
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';

@@ -1,6 +1,6 @@
 /**
- * The queue of passwords that wait to be hashed. Jobs run one at a time, and round-robin between client addresses (sources), so that a
- * flood of logins from one address delays another address by one job.
+ * The queue of passwords that wait to be hashed. Jobs run one at a time, and round-robin between client addresses
+ * (sources), so that a flood of logins from one address delays another address by one job.
  */
 
 /** Maximum number of jobs, including the running one. A full queue takes about 13 s to drain. */
@@ -24,7 +24,10 @@ export class PasswordQueue {
   readonly #queues = new Map<string, PasswordTask[]>();
   #jobs = 0;
 
-  /** Queues a job. The job is skipped if isWanted() returns false when the job is about to start. May reject with a PasswordsBusyError. */
+  /**
+   * Queues a job. The job is skipped if isWanted() returns false when the job is about to start. May reject with a
+   * PasswordsBusyError.
+   */
   run<Value>(
     work: () => Promise<Value>,
     source: string = INTERNAL_SOURCE,
@@ -44,11 +47,14 @@ export class PasswordQueue {
     });
   }
 
-  /** Refuses the newest job of the source that has the most jobs. In a tie, the job that has just arrived is refused. */
+  /**
+   * Refuses the newest job of the source that has the most jobs. In a tie, the job that has just arrived is refused.
+   */
   #shed(source: string, queue: PasswordTask[]): void {
     let longest = { source, line: queue };
-    for (const [other, jobs] of this.#queues)
+    for (const [other, jobs] of this.#queues) {
       if (jobs.length > longest.line.length) longest = { source: other, line: jobs };
+    }
     const job = longest.line.pop();
     if (longest.line.length === 0) this.#queues.delete(longest.source);
     this.#jobs -= 1;

@@ -1,8 +1,8 @@
 /**
  * Hashes passwords, one at a time.
  *
- * Each hash occupies a thread of Node's pool for about 100 ms, and the same four threads sync the log. Concurrent hashing could delay log
- * syncs by seconds and cost a leader its leadership. Hashes are stored as:
+ * Each hash occupies a thread of Node's pool for about 100 ms, and the same four threads sync the log. Concurrent
+ * hashing could delay log syncs by seconds and cost a leader its leadership. Hashes are stored as:
  *
  *     scrypt$LOG2_N$R$P$SALT$HASH, with salt and hash in base64
  *     $2a$COST$SALTHASH, which is bcrypt, for the passwords that come from etcd or may go there
@@ -36,7 +36,10 @@ function derive(password: string, salt: Uint8Array, { log2N, r, p }: Cost): Prom
 /** All jobs of the process share one queue, because they share one thread pool. */
 const queue = new PasswordQueue();
 
-/** The supported bcrypt cost factors. Each step doubles the time, and a login at the highest cost blocks the queue for about 5 s. */
+/**
+ * The supported bcrypt cost factors. Each step doubles the time, and a login at the highest cost blocks the queue for
+ * about 5 s.
+ */
 export const BCRYPT_COSTS = { min: 4, max: 16 } as const;
 /** bcrypt ignores the rest of a longer password. */
 const BCRYPT_PASSWORD_BYTES_MAX = 72;
@@ -59,16 +62,17 @@ export async function hashPassword(password: string, bcryptCost?: number): Promi
 }
 
 /**
- * A hash that matches no password. Checking it takes as long as checking a real one, so it stands in for an unknown user's. A user who has
- * it is locked until the next change of password, unlike a user without a password, who never gets one.
+ * A hash that matches no password. Checking it takes as long as checking a real one, so it stands in for an unknown
+ * user's. A user who has it is locked until the next change of password, unlike a user without a password, who never
+ * gets one.
  */
 export const LOCKED_HASH: string = `scrypt$${LOG2_N}$${R}$${P}$${Buffer.alloc(SALT_BYTES).toString('base64')}$${Buffer.alloc(HASH_BYTES).toString('base64')}`;
 
 /**
  * Verifies a password. `passwordHash` is undefined or empty if the user is unknown or has no password.
  *
- * `isWanted` should return false once the caller has given up. The call then rejects without computing a hash. `source` is the host of
- * the client: each host gets an equal share of the hashing time.
+ * `isWanted` should return false once the caller has given up. The call then rejects without computing a hash. `source`
+ * is the host of the client: each host gets an equal share of the hashing time.
  */
 export async function verifyPassword(
   password: string,

@@ -2,10 +2,12 @@
  * Implements locks that the kernel releases when the owning process or thread ends, even in a crash.
  *
  * Node.js has no file locks, so each system needs its own substitute:
- * - Linux: a listening Unix socket. If a connection to it succeeds, the lock is held. This also works across containers.
+ * - Linux: a listening Unix socket. If a connection to it succeeds, the lock is held. This also works across
+ *   containers.
  * - macOS and the BSDs: a file that is opened with O_EXLOCK.
- * - Windows: a file that is simply kept open, which makes an exclusive open() by any other process fail. The holder's own open() must not
- *   be exclusive: file watchers such as nodemon open every file of a project, and crash if they cannot.
+ * - Windows: a file that is simply kept open, which makes an exclusive open() by any other process fail. The holder's
+ *   own open() must not be exclusive: file watchers such as nodemon open every file of a project, and crash if they
+ *   cannot.
  */
 import { chmodSync, closeSync, constants, existsSync, openSync, unlinkSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
@@ -29,7 +31,9 @@ export const SOCKET_PATH_BYTES_MAX = 103;
 
 const hasSockets = kernelLock === 'socket';
 
-/** Creates and locks a file. Returns undefined if the operating system or the file system does not support such locks. */
+/**
+ * Creates and locks a file. Returns undefined if the operating system or the file system does not support such locks.
+ */
 export async function acquireKernelLock(folder: string, name: string): Promise<KernelLock | undefined> {
   return hasSockets ? await lockWithSocket(folder, name) : lockWithFile(join(folder, name));
 }
@@ -74,7 +78,8 @@ async function isSocketHeld(folder: string, name: string): Promise<boolean> {
           connection.destroy();
           resolve(true);
         });
-        // Assume that the lock is held after any error not listed in FREE, such as a full backlog or a denied permission.
+        // Assume that the lock is held after any error not listed in FREE, such as a full backlog or a denied
+        // permission.
         connection.once('error', ({ code }: NodeJS.ErrnoException) => resolve(!UNLOCKED_CODES.has(code ?? '')));
       }),
   );
@@ -91,7 +96,10 @@ const UNLOCKED_CODES: ReadonlySet<string> = new Set([
   'EOPNOTSUPP',
 ]);
 
-/** Calls `use` with a path to the file that is short enough for a Unix socket address. Returns undefined if there is no such path. */
+/**
+ * Calls `use` with a path to the file that is short enough for a Unix socket address. Returns undefined if there is no
+ * such path.
+ */
 async function withShortPath<T>(
   folder: string,
   name: string,
@@ -139,7 +147,8 @@ function openToAll(path: string): void {
   try {
     chmodSync(path, 0o666);
   } catch {
-    // Ignore the error. Other users' processes then cannot connect to the socket, and safely assume that the lock is held.
+    // Ignore the error. Other users' processes then cannot connect to the socket, and safely assume that the lock is
+    // held.
   }
 }
 

@@ -1,4 +1,7 @@
-/** Lists the differences between operating systems. Other source files test a capability here, and never a system's name. */
+/**
+ * Lists the differences between operating systems. Other source files test a capability here, and never a system's
+ * name.
+ */
 
 export interface OperatingSystem {
   /** Whether /proc describes processes, and gives each open file a short path. */
@@ -69,7 +72,10 @@ export function operatingSystem(platform: string = process.platform): OperatingS
   return SYSTEMS[platform] ?? BSD;
 }
 
-/** Whether Finder or Explorer has made this file. Both hide their files, so a directory that holds only those looks empty. */
+/**
+ * Whether Finder or Explorer has made this file. Both hide their files, so a directory that holds only those looks
+ * empty.
+ */
 export function isFileManagerFile(name: string): boolean {
   return /^(?:\.DS_Store|\._.+|desktop\.ini|Thumbs\.db)$/i.test(name);
 }

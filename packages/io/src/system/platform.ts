@@ -3,7 +3,9 @@ import { getHeapStatistics } from 'node:v8';
 import { crc32 as nativeCrc32 } from 'node:zlib';
 import type { Platform } from '../interfaces/index.js';
 
-/** Strings up to these lengths are encoded or decoded in a JavaScript loop. For longer strings, a native call is faster. */
+/**
+ * Strings up to these lengths are encoded or decoded in a JavaScript loop. For longer strings, a native call is faster.
+ */
 const LOOP_WRITE_CHARS_MAX = 48;
 const LOOP_READ_CHARS_MAX = 20;
 /** Reusable arrays of character codes for decoding short strings, one array for each string length. */
@@ -31,8 +33,8 @@ function writeLatin1(text: string, into: Uint8Array, offset: number): number {
 }
 
 /**
- * Matches characters that do not fit in one byte. This test is usually cheap: V8 can skip the scan for strings that it stores with one byte
- * per character.
+ * Matches characters that do not fit in one byte. This test is usually cheap: V8 can skip the scan for strings that it
+ * stores with one byte per character.
  */
 const BEYOND_LATIN1 = /[^\0-\xff]/;
 
@@ -48,8 +50,8 @@ function latin1(bytes: Uint8Array, start: number, end: number): string {
 }
 
 /**
- * Small arrays are allocated from shared blocks of this size. Sharing wastes little memory, because neighbouring arrays, such as log
- * entries, tend to be freed together.
+ * Small arrays are allocated from shared blocks of this size. Sharing wastes little memory, because neighbouring
+ * arrays, such as log entries, tend to be freed together.
  */
 const BLOCK_BYTES = 64 * 1024;
 const SMALL_BYTES_MAX = 4 * 1024;
@@ -73,8 +75,9 @@ function allocate(bytes: number): Uint8Array {
 /** Maximum number of bytes whose checksum is computed in a JavaScript loop. For more bytes a native call is faster. */
 const LOOP_CRC_BYTES_MAX = 32;
 /**
- * Lookup table with the CRC-32 remainder of each byte value, computed with zlib. zlib inverts all bits before and after its computation,
- * but the table needs the raw remainders. The all-ones seed undoes the first inversion, and `~` undoes the second.
+ * Lookup table with the CRC-32 remainder of each byte value, computed with zlib. zlib inverts all bits before and after
+ * its computation, but the table needs the raw remainders. The all-ones seed undoes the first inversion, and `~` undoes
+ * the second.
  */
 const REMAINDERS = Int32Array.from({ length: 256 }, (_, byte) => ~nativeCrc32(Buffer.of(byte), 0xffff_ffff));
 

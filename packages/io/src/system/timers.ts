@@ -9,8 +9,8 @@ export const realSetImmediate: typeof setImmediate = setImmediate;
 export const clearTimer: typeof clearTimeout = clearTimeout;
 
 /**
- * Resolves in the next iteration of the event loop. Unlike realSetImmediate(), it also works if a test installed fake timers before this
- * module was loaded, because Jest, Vitest, Sinon and node:test all leave scheduler.yield() alone.
+ * Resolves in the next iteration of the event loop. Unlike realSetImmediate(), it also works if a test installed fake
+ * timers before this module was loaded, because Jest, Vitest, Sinon and node:test all leave scheduler.yield() alone.
  */
 export function nextIteration(): Promise<void> {
   return scheduler.yield();
@@ -18,7 +18,10 @@ export function nextIteration(): Promise<void> {
 
 const RESOLVED = Promise.resolve();
 
-/** Calls `run` in a microtask. Using a resolved promise for this is much cheaper than process.nextTick() or queueMicrotask(). */
+/**
+ * Calls `run` in a microtask. Using a resolved promise for this is much cheaper than process.nextTick() or
+ * queueMicrotask().
+ */
 export function inMicrotask(run: () => void): void {
   void RESOLVED.then(run);
 }

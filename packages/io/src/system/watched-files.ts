@@ -1,8 +1,9 @@
 /**
  * Detects changes to small files, such as certificates, that other programs replace.
  *
- * Watches the parent directories rather than the files, because tools replace a file by renaming, and Kubernetes swaps a symbolic link.
- * Also polls once a minute, because some file systems report no changes, and because a symbolic link may point into an unwatched directory.
+ * Watches the parent directories rather than the files, because tools replace a file by renaming, and Kubernetes swaps
+ * a symbolic link. Also polls once a minute, because some file systems report no changes, and because a symbolic link
+ * may point into an unwatched directory.
  */
 import { type FSWatcher, watch } from 'node:fs';
 import path from 'node:path';

@@ -1,8 +1,9 @@
 /**
  * Turns accepted sockets into TLS connections, and closes those whose certificate is refused.
  *
- * A handshake blocks the main thread for about two milliseconds, and after a restart all clients reconnect at once. So only a limited
- * number of handshakes run concurrently, and the rest are queued. A stalled handshake stops counting toward that limit after one second.
+ * A handshake blocks the main thread for about two milliseconds, and after a restart all clients reconnect at once. So
+ * only a limited number of handshakes run concurrently, and the rest are queued. A stalled handshake stops counting
+ * toward that limit after one second.
  */
 import { constants } from 'node:crypto';
 import type { Socket } from 'node:net';
@@ -51,7 +52,8 @@ export class TlsAcceptor {
       ...this.#contextOptions(),
       handshakeTimeout,
       requestCert: this.#asksForCertificate,
-      // Reject bad certificates in this class rather than in Node.js, so that each rejection is reported with its reason.
+      // Reject bad certificates in this class rather than in Node.js, so that each rejection is reported with its
+      // reason.
       rejectUnauthorized: false,
       ...(chooseProtocol && {
         ALPNCallback: ({ protocols }: { readonly protocols: readonly string[] }) => chooseProtocol(protocols),
@@ -59,7 +61,8 @@ export class TlsAcceptor {
     });
     this.#server.on('secureConnection', (socket) => this.#onSecureConnection(socket));
     this.#server.on('tlsClientError', (error, socket) => {
-      // A disconnect is no refusal. It shows as a timeout at a port that lets HTTP clients half-close their connections.
+      // A disconnect is no refusal. It shows as a timeout at a port that lets HTTP clients half-close their
+      // connections.
       const { code } = error as NodeJS.ErrnoException;
       const hasLeft =
         code === 'ECONNRESET' || code === 'EPIPE' || (code === 'ERR_TLS_HANDSHAKE_TIMEOUT' && socket.readableEnded);
@@ -83,8 +86,8 @@ export class TlsAcceptor {
     return {
       ...credentials.server,
       ...(ofMembers.length > 0 && { ca: [...own, ...ofMembers] }),
-      // A resumed session has no chain to check, and would outlive its certificate. Without TLS session tickets, every handshake is a full
-      // one.
+      // A resumed session has no chain to check, and would outlive its certificate. Without TLS session tickets, every
+      // handshake is a full one.
       ...(this.#asksForCertificate && { secureOptions: constants.SSL_OP_NO_TICKET }),
     };
   }
@@ -175,7 +178,10 @@ function remoteOf(socket: Socket): string {
   return `${socket.remoteAddress ?? '?'}:${socket.remotePort ?? '?'}`;
 }
 
-/** Returns the underlying TCP socket, whose address stays available after the TLS socket closes. `_parent` is undocumented. */
+/**
+ * Returns the underlying TCP socket, whose address stays available after the TLS socket closes. `_parent` is
+ * undocumented.
+ */
 function tcpSocketOf(socket: TLSSocket & { readonly _parent?: Socket }): Socket {
   return socket._parent ?? socket;
 }

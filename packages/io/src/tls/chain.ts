@@ -1,8 +1,9 @@
 /**
  * Finds out which CA has issued the certificate of a connection's other side.
  *
- * Node.js reports whether OpenSSL found a valid chain, but not that chain. It links the certificates that the other side sent by their
- * names alone, and anybody can make a certificate with any name. So this file verifies each link itself.
+ * Node.js reports whether OpenSSL found a valid chain, but not that chain. It links the certificates that the other
+ * side sent by their names alone, and anybody can make a certificate with any name. So this file verifies each link
+ * itself.
  */
 import { X509Certificate } from 'node:crypto';
 import type { DetailedPeerCertificate, TLSSocket } from 'node:tls';
@@ -17,7 +18,10 @@ export interface PeerCertificates {
   readonly issuers: readonly X509Certificate[];
 }
 
-/** Returns undefined if the other side has sent no certificate. `authorities` are the CAs of the connection's secure context. */
+/**
+ * Returns undefined if the other side has sent no certificate. `authorities` are the CAs of the connection's secure
+ * context.
+ */
 export function peerCertificatesOf(
   socket: TLSSocket,
   authorities: readonly X509Certificate[],
@@ -32,15 +36,18 @@ export function peerCertificatesOf(
   const [leaf] = all;
   if (leaf === undefined) return undefined;
   if (!all.some((one) => authorities.includes(one))) {
-    // Node.js stops linking early if the certificates came out of order. getPeerX509Certificate() lists them all, but must be the last
-    // call: on Node.js 20 and 22 it removes them from the connection.
+    // Node.js stops linking early if the certificates came out of order. getPeerX509Certificate() lists them all, but
+    // must be the last call: on Node.js 20 and 22 it removes them from the connection.
     let sent = socket.getPeerX509Certificate()?.issuerCertificate;
     for (; sent !== undefined && all.length < CERTIFICATES_MAX; sent = sent.issuerCertificate) all.push(sent);
   }
   return { leaf, commonName: commonNameOf(linked[0]), issuers: all.slice(1) };
 }
 
-/** Returns the chain from the leaf to one of `anchors`, or undefined if there is none whose signatures and dates are all valid. */
+/**
+ * Returns the chain from the leaf to one of `anchors`, or undefined if there is none whose signatures and dates are all
+ * valid.
+ */
 export function chainTo(
   anchors: readonly X509Certificate[],
   { leaf, issuers }: Pick<PeerCertificates, 'leaf' | 'issuers'>,

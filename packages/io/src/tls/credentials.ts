@@ -1,6 +1,6 @@
 /**
- * Loads a port's certificate, key, CAs and revocation list, and reloads them when the files change. If the new files are unreadable or do
- * not match, for example halfway through an update, the previous credentials stay in use.
+ * Loads a port's certificate, key, CAs and revocation list, and reloads them when the files change. If the new files
+ * are unreadable or do not match, for example halfway through an update, the previous credentials stay in use.
  */
 import type { X509Certificate } from 'node:crypto';
 import type { SecureContext, SecureContextOptions } from 'node:tls';
@@ -41,7 +41,10 @@ export class TlsCredentials {
     this.#watchedFiles = new WatchedFiles(filesOf(options), () => void this.reload());
   }
 
-  /** Loads the credentials. Ports with identical options share one instance. Rejects with an Error that names the unusable file. */
+  /**
+   * Loads the credentials. Ports with identical options share one instance. Rejects with an Error that names the
+   * unusable file.
+   */
   static async load(options: TlsOptions): Promise<TlsCredentials> {
     const key = JSON.stringify(options, Object.keys(options).toSorted());
     const contents = CACHE.has(key) ? undefined : await readTlsFiles(options);
@@ -85,7 +88,10 @@ export class TlsCredentials {
     return this.#material.expiry;
   }
 
-  /** Time at which the loaded certificate revocation list is due to be replaced by a newer one, in milliseconds since 1970. */
+  /**
+   * Time at which the loaded certificate revocation list is due to be replaced by a newer one, in milliseconds
+   * since 1970.
+   */
   get revocationsUntilMs(): number | undefined {
     return this.#material.revocations.nextUpdateMs;
   }
@@ -110,7 +116,9 @@ export class TlsCredentials {
     return () => this.#listeners.delete(listener);
   }
 
-  /** Reloads the files and never rejects. On failure, counts and reports the error and keeps the previous credentials. */
+  /**
+   * Reloads the files and never rejects. On failure, counts and reports the error and keeps the previous credentials.
+   */
   reload(): Promise<void> {
     this.#reloading = this.#reloading.then(() => this.#reload());
     return this.#reloading;

@@ -34,7 +34,9 @@ export function elementsOf(der: Buffer): readonly Element[] {
   return elements;
 }
 
-/** Returns the fields that the signature of a certificate or a revocation list covers; none if `der` has another shape. */
+/**
+ * Returns the fields that the signature of a certificate or a revocation list covers; none if `der` has another shape.
+ */
 export function signedFieldsOf(der: Buffer): readonly Element[] {
   const [whole] = elementsOf(der);
   const [signed] = whole?.tag === SEQUENCE ? elementsOf(whole.body) : [];
@@ -54,8 +56,9 @@ export function objectId(text: string): Buffer {
   const [first = 0, second = 0, ...rest] = text.split('.').map(Number);
   const bytes = rest.flatMap((number) => {
     const digits = [number % 128];
-    for (let left = Math.floor(number / 128); left > 0; left = Math.floor(left / 128))
+    for (let left = Math.floor(number / 128); left > 0; left = Math.floor(left / 128)) {
       digits.unshift(128 + (left % 128));
+    }
     return digits;
   });
   return element(OBJECT_ID, Buffer.from([40 * first + second, ...bytes]));

@@ -1,4 +1,7 @@
-/** Translates handshake errors into plain words. OpenSSL's messages are cluttered with source file names and memory addresses. */
+/**
+ * Translates handshake errors into plain words. OpenSSL's messages are cluttered with source file names and memory
+ * addresses.
+ */
 
 const NOT_TLS = 'it does not speak TLS';
 const REFUSED = 'it refuses the certificate of this side';

@@ -3,7 +3,10 @@ import { EXPIRY_CHECK_MS, type Expiry, nearExpiryOf } from '@quorate/api/tls-fil
 import { clearTimer, realSetInterval } from '../system/timers.js';
 import type { TlsCredentials } from './credentials.js';
 
-/** Calls `warn` whenever a check finds that a certificate expires soon or has expired. Returns a function that stops the checks. */
+/**
+ * Calls `warn` whenever a check finds that a certificate expires soon or has expired. Returns a function that stops the
+ * checks.
+ */
 export function watchExpiry(credentials: TlsCredentials, warn: (expiry: Expiry) => void): () => void {
   const check = (): void => {
     const expiry = nearExpiryOf(credentials.expiry);

@@ -1,6 +1,6 @@
 /**
- * Creates X.509 certificates and revocation lists (RFC 5280), since Node.js cannot. Uses P-256 keys, which make handshakes much faster
- * than RSA.
+ * Creates X.509 certificates and revocation lists (RFC 5280), since Node.js cannot. Uses P-256 keys, which make
+ * handshakes much faster than RSA.
  */
 import {
   createHash,
@@ -37,7 +37,10 @@ export interface KeyPair {
 
 export interface CertificateRequest {
   readonly commonName: string;
-  /** `ca` signs certificates; `server` allows server and client authentication; `client` allows client authentication only. */
+  /**
+   * `ca` signs certificates; `server` allows server and client authentication; `client` allows client authentication
+   * only.
+   */
   readonly use: 'ca' | 'server' | 'client';
   /** Host names and addresses at which a server is reached. */
   readonly hosts?: readonly string[];
@@ -107,7 +110,8 @@ export function makeRevocationList(revoked: readonly Revocation[], issuer: KeyPa
   const entries = revoked.map(({ serial, atMs }) =>
     element(SEQUENCE, element(INTEGER, Buffer.from(serial, 'hex')), time(atMs)),
   );
-  // Each list needs a higher number than the one before. A list only grows, so its length serves; the leading 1 keeps it positive.
+  // Each list needs a higher number than the one before. A list only grows, so its length serves; the leading 1 keeps
+  // it positive.
   const number = element(INTEGER, Buffer.from(`01${entries.length.toString(16).padStart(8, '0')}`, 'hex'));
   const signed = element(
     SEQUENCE,
@@ -166,7 +170,8 @@ function alternativeName(host: string): Buffer {
 
 function addressBytes(address: string): Buffer {
   if (isIPv4(address)) return Buffer.from(address.split('.').map(Number));
-  // Normalise the IPv6 address with the URL parser, which converts an embedded IPv4 part to hex groups. Only `::` is then left to expand.
+  // Normalise the IPv6 address with the URL parser, which converts an embedded IPv4 part to hex groups. Only `::` is
+  // then left to expand.
   const [head = '', tail] = new URL(`http://[${address.replace(/%.*$/, '')}]`).hostname.slice(1, -1).split('::');
   const [before, after] = [groupsOf(head), groupsOf(tail ?? '')];
   const zeros = Array.from({ length: 8 - before.length - after.length }, () => '0');

@@ -98,8 +98,8 @@ export function parseTlsFiles(options: TlsOptions, contents: TlsFileContents): T
 }
 
 /**
- * If the certificate file has only a leaf, returns it in PEM with its intermediates from the CA file, for clients that know only the root.
- * OpenSSL would add just the first one, because each is a trust anchor.
+ * If the certificate file has only a leaf, returns it in PEM with its intermediates from the CA file, for clients that
+ * know only the root. OpenSSL would add just the first one, because each is a trust anchor.
  */
 function withIntermediates(
   [leaf, ...sent]: ReturnType<typeof checkKeyPair>,

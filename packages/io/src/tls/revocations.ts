@@ -1,6 +1,6 @@
 /**
- * Reads revocation lists (RFC 5280, section 5), in PEM or DER. As in etcd, a list's signature is not checked, because the list is a trusted
- * local file.
+ * Reads revocation lists (RFC 5280, section 5), in PEM or DER. As in etcd, a list's signature is not checked, because
+ * the list is a trusted local file.
  */
 import { type Element, elementsOf, GENERALIZED_TIME, INTEGER, SEQUENCE, signedFieldsOf, UTC_TIME } from './der.js';
 
@@ -60,8 +60,8 @@ function serialAndIssuerOf(certificate: Uint8Array): { readonly serial: Element;
 }
 
 /**
- * Returns a revocation's lookup key. A short serial number is combined with its issuer, because many CAs count up from the same number. A
- * random serial number matches in any CA's list, as in etcd.
+ * Returns a revocation's lookup key. A short serial number is combined with its issuer, because many CAs count up from
+ * the same number. A random serial number matches in any CA's list, as in etcd.
  */
 function idOf({ body }: Element, issuer: () => string): string {
   const serial = body.toString('hex').replace(/^0+(?=.)/, '');

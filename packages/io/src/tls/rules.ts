@@ -1,6 +1,6 @@
 /**
- * Decides whether the certificate of a connection's other side is accepted, and whose it is. The rules are etcd's: any certificate in the
- * CA file is a trust anchor, and a chain is refused if one of its certificates is revoked.
+ * Decides whether the certificate of a connection's other side is accepted, and whose it is. The rules are etcd's: any
+ * certificate in the CA file is a trust anchor, and a chain is refused if one of its certificates is revoked.
  */
 import { X509Certificate } from 'node:crypto';
 import { lookup, lookupService, reverse } from 'node:dns/promises';
@@ -24,7 +24,10 @@ export interface CertificateIdentity {
 /** The credentials whose CAs and revocation lists apply to a connection. */
 export interface Trust {
   readonly credentials: TlsCredentials;
-  /** Credentials for connections between members. A certificate that is valid for those connections is accepted on this port too. */
+  /**
+   * Credentials for connections between members. A certificate that is valid for those connections is accepted on this
+   * port too.
+   */
   readonly members?: TlsCredentials | undefined;
 }
 
@@ -45,7 +48,9 @@ const ANONYMOUS: VerifiedConnection = {
   revocationIds: [],
 };
 
-/** Verifies the client certificate of an inbound connection. Returns the reason as a string if the client is refused. */
+/**
+ * Verifies the client certificate of an inbound connection. Returns the reason as a string if the client is refused.
+ */
 export function verifyClient(socket: TLSSocket, trust: Trust): VerifiedConnection | string {
   return refuseIfUnreadable(() => {
     const { credentials, members } = trust;
@@ -79,8 +84,8 @@ export function verifyClient(socket: TLSSocket, trust: Trust): VerifiedConnectio
 }
 
 /**
- * Verifies the server certificate of an outbound connection, after Node.js has done so. Returns the reason as a string if the server is
- * refused.
+ * Verifies the server certificate of an outbound connection, after Node.js has done so. Returns the reason as a string
+ * if the server is refused.
  */
 export function verifyServer(socket: TLSSocket, trust: Trust): Pick<VerifiedConnection, 'revocationIds'> | string {
   return refuseIfUnreadable(() => {
@@ -94,7 +99,9 @@ export function verifyServer(socket: TLSSocket, trust: Trust): Pick<VerifiedConn
   });
 }
 
-/** Checks the revocation lists of both the client and the peer port, so that a revoked member cannot connect as a user. */
+/**
+ * Checks the revocation lists of both the client and the peer port, so that a revoked member cannot connect as a user.
+ */
 export function isRevoked(revocationIds: readonly string[], { credentials, members }: Trust): boolean {
   return revocationIds.some((id) => credentials.revoked.has(id) || members?.revoked.has(id) === true);
 }
@@ -143,8 +150,9 @@ function nameRefusal({ leaf, commonName }: PeerCertificates, { options }: TlsCre
 }
 
 /**
- * Checks a connection's source address against its certificate, as etcd does, so that a stolen certificate is useless elsewhere. The
- * address must match a listed IP address or DNS name. A certificate that lists neither is accepted from anywhere.
+ * Checks a connection's source address against its certificate, as etcd does, so that a stolen certificate is useless
+ * elsewhere. The address must match a listed IP address or DNS name. A certificate that lists neither is accepted from
+ * anywhere.
  */
 export async function matchesSourceAddress(certificate: X509Certificate, address: string): Promise<boolean> {
   const entries = (certificate.subjectAltName ?? '').split(', ');
@@ -154,7 +162,8 @@ export async function matchesSourceAddress(certificate: X509Certificate, address
   const plain = address.replace(/^::ffff:/, '').replace(/%.*$/, '');
   if (hasAddresses && matchesHost(certificate, plain)) return true;
   if (names.length === 0) return false;
-  // Both calls are needed: reverse() omits the first name of a line in the hosts file, and lookupService() returns only that name.
+  // Both calls are needed: reverse() omits the first name of a line in the hosts file, and lookupService() returns only
+  // that name.
   for (const namesOf of [async () => [(await lookupService(plain, 0)).hostname], async () => await reverse(plain)]) {
     const found = await namesOf().catch((): readonly string[] => []);
     if (found.some((name) => isIP(name) === 0 && matchesHost(certificate, name.replace(/\.$/, '')))) return true;

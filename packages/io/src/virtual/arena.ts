@@ -1,8 +1,8 @@
 /**
  * Arena allocator for the byte arrays of one simulation. The next simulation reuses the blocks.
  *
- * Without the arena, each array would be a separate off-heap allocation. V8 runs a full GC after every 64 MB of off-heap allocations, and
- * that GC also discards optimized code.
+ * Without the arena, each array would be a separate off-heap allocation. V8 runs a full GC after every 64 MB of
+ * off-heap allocations, and that GC also discards optimized code.
  */
 const BLOCK_BYTES = 1024 * 1024;
 /** Largest array allocated from a block. Larger arrays would waste too much of the block. */

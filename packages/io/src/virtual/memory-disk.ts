@@ -1,15 +1,15 @@
 /**
- * The simulated Disk: files in memory. The caller provides a scheduler and random numbers, so a seed determines every delay and loss. It
- * simulates the faults that the Disk interface allows:
- * - crash: any unsynced sector may be lost (memory-file.ts). A file's creation, rename or removal may be lost too, unless syncDirectory()
- *   followed it
+ * The simulated Disk: files in memory. The caller provides a scheduler and random numbers, so a seed determines every
+ * delay and loss. It simulates the faults that the Disk interface allows:
+ * - crash: any unsynced sector may be lost (memory-file.ts). A file's creation, rename or removal may be lost too,
+ *   unless syncDirectory() followed it
  * - failed write: only part of the data is written
  * - failed sync: some data is lost for good, even if a later sync succeeds
  * - full disk: a write stores what fits, and fails
  * - latency: operations on different paths may finish out of order
  * - hang: no operation ends before resume()
- * flipBit(), loseSector() and loseFile() go beyond these faults: they damage data that was already durable. The disk throws if the caller
- * modifies a chunk before `done` is called.
+ * flipBit(), loseSector() and loseFile() go beyond these faults: they damage data that was already durable. The disk
+ * throws if the caller modifies a chunk before `done` is called.
  */
 import { PerPathQueue } from '../disk/per-path-queue.js';
 import { type Disk, type DiskDone, DiskError, type DiskErrorCode } from '../interfaces/disk.js';
@@ -75,8 +75,8 @@ export class MemoryDisk implements Disk {
   }
 
   /**
-   * Simulates a power loss: stops this disk and returns a new disk with the surviving data. In a torn crash, each file keeps a random
-   * prefix of its unsynced bytes (MemoryFile.tear()).
+   * Simulates a power loss: stops this disk and returns a new disk with the surviving data. In a torn crash, each file
+   * keeps a random prefix of its unsynced bytes (MemoryFile.tear()).
    */
   crash(isTorn: boolean = false): MemoryDisk {
     const { random } = this.#options;
@@ -99,7 +99,10 @@ export class MemoryDisk implements Disk {
     return next;
   }
 
-  /** Simulates a killed process. The returned disk keeps all data, synced or not; operations in flight may or may not have taken effect. */
+  /**
+   * Simulates a killed process. The returned disk keeps all data, synced or not; operations in flight may or may not
+   * have taken effect.
+   */
   kill(): MemoryDisk {
     const next = this.#successor();
     for (const folder of this.#durable.folders) next.#durable.folders.add(folder);
@@ -208,8 +211,9 @@ export class MemoryDisk implements Disk {
     const bytes = join(chunks, this.#options.allocate);
     const { length } = bytes;
     const checked: DiskDone = (error) => {
-      if (!chunksEqual(chunks, bytes))
+      if (!chunksEqual(chunks, bytes)) {
         throw new Error(`assertion failed: a chunk for ${path} was changed while it was being written`);
+      }
       done(error);
     };
     this.#run(
@@ -296,8 +300,8 @@ export class MemoryDisk implements Disk {
   }
 
   /**
-   * Delays both an operation's effect and its completion callback. A crash can therefore come before the effect, between the effect and
-   * the callback, or after the callback.
+   * Delays both an operation's effect and its completion callback. A crash can therefore come before the effect,
+   * between the effect and the callback, or after the callback.
    */
   #run(
     operation: DiskOperation,
@@ -331,7 +335,8 @@ export class MemoryDisk implements Disk {
   }
 
   /**
-   * Returns true if an operation cannot run now, because the disk has crashed or is hanging. A hanging disk queues `run` until resume().
+   * Returns true if an operation cannot run now, because the disk has crashed or is hanging. A hanging disk queues
+   * `run` until resume().
    */
   #isStoppedOrHung(run: () => void): boolean {
     if (this.#hanging && !this.#isStopped) this.#suspended.push(run);

@@ -1,12 +1,13 @@
 /**
- * One file of the simulated disk. Tracks the durable content, the content visible to reads, and the possible outcomes of a crash.
+ * One file of the simulated disk. Tracks the durable content, the content visible to reads, and the possible outcomes
+ * of a crash.
  *
- * Each write since the last sync adds a version of every sector that it touches. After a crash, each sector has one of these versions or
- * its durable version, as with a page cache over a disk. Crashes are rare, so a write is stored in one piece and split into sectors only
- * when a crash happens.
+ * Each write since the last sync adds a version of every sector that it touches. After a crash, each sector has one of
+ * these versions or its durable version, as with a page cache over a disk. Crashes are rare, so a write is stored in
+ * one piece and split into sectors only when a crash happens.
  *
- * The simulation is harsher than real disks in one case. If a file is truncated and extended again before a sync, a crash may bring the
- * truncated data back.
+ * The simulation is harsher than real disks in one case. If a file is truncated and extended again before a sync, a
+ * crash may bring the truncated data back.
  */
 import type { RandomStream } from '../interfaces/random.js';
 import { type Allocate, allocate, matchesAt } from './chunks.js';
@@ -94,8 +95,8 @@ interface Change {
 }
 
 /**
- * Limit on the synced writes that wait to be merged into a file's durable content. The writes are merged once their total size exceeds the
- * file's size by this many bytes.
+ * Limit on the synced writes that wait to be merged into a file's durable content. The writes are merged once their
+ * total size exceeds the file's size by this many bytes.
  */
 const UNMERGED_BYTES_MAX = 64 * 1024;
 
@@ -103,18 +104,24 @@ export class MemoryFile {
   sizeBytes = 0;
   #durableSizeBytes = 0;
   readonly #durable: Image;
-  /** Durable writes that are not merged into #durable yet. Merging is lazy because most files are removed without ever being read. */
+  /**
+   * Durable writes that are not merged into #durable yet. Merging is lazy because most files are removed without ever
+   * being read.
+   */
   #unmerged: Change[] = [];
   #unmergedBytes = 0;
   /** Changes since the last sync, oldest first. */
   #changes: Change[] = [];
   #hasShrunk = false;
-  /** The content that reads see. It is built lazily, from the durable content plus the first #visibleChanges unsynced changes. */
+  /**
+   * The content that reads see. It is built lazily, from the durable content plus the first #visibleChanges unsynced
+   * changes.
+   */
   #visible: Image | undefined;
   #visibleChanges = 0;
   /**
-   * The content that reads saw at the last sync, if a failed sync made it differ from the durable content; otherwise undefined. Whenever
-   * this field is set, #visible is set too.
+   * The content that reads saw at the last sync, if a failed sync made it differ from the durable content; otherwise
+   * undefined. Whenever this field is set, #visible is set too.
    */
   #visibleAtLastSync: Image | undefined;
 
@@ -155,9 +162,11 @@ export class MemoryFile {
 
   sync(): void {
     const end = Math.ceil(this.sizeBytes / MEMORY_SECTOR_BYTES);
-    // Persist only the sectors written since the last sync. Data that an earlier, failed sync lost is not written again.
+    // Persist only the sectors written since the last sync. Data that an earlier, failed sync lost is not written
+    // again.
     //
-    // The condition below checks that no durable sector lies past the end of the file. The condition need not look at the writes in
+    // The condition below checks that no durable sector lies past the end of the file. The condition need not look at
+    // the writes in
     // #unmerged. Only a truncation could leave them past the end, and syncing a truncation merges them first.
     if (this.#visibleAtLastSync === undefined && !this.#hasShrunk && this.#durable.end <= end) {
       this.#markDurable();

@@ -1,6 +1,6 @@
 /**
- * Tests that only one member at a time can hold a data directory's lock. This includes cases where the holder dies or runs on another
- * machine.
+ * Tests that only one member at a time can hold a data directory's lock. This includes cases where the holder dies or
+ * runs on another machine.
  */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
@@ -35,13 +35,13 @@ const containerSkip =
   spawnSync(CONTAINER[0] as string, [...CONTAINER.slice(1), 'true']).status === 0 ? false : 'no namespaces here';
 const linuxSkip = fs.existsSync('/proc/self/stat') ? false : 'there is no /proc';
 /**
- * Milliseconds to wait for the current lock holder to renew its lock. If no renewal comes in that time, the lock is taken over, even though
- * the holder may still be alive.
+ * Milliseconds to wait for the current lock holder to renew its lock. If no renewal comes in that time, the lock is
+ * taken over, even though the holder may still be alive.
  */
 const TAKEOVER_TIMEOUT_MS = 1_500;
 /**
- * Options for tests that expect to take over the lock immediately. The wait for a renewal is so long that the test times out if the
- * takeover waits at all.
+ * Options for tests that expect to take over the lock immediately. The wait for a renewal is so long that the test
+ * times out if the takeover waits at all.
  */
 const AT_ONCE = { takeoverTimeoutMs: 600_000 };
 const SOON = { timeout: 60_000 };
@@ -99,7 +99,10 @@ async function withHolder(
   }
 }
 
-/** Returns a new holder's first line, and kills the holder: one that wrongly got the lock would keep the test from exiting. */
+/**
+ * Returns a new holder's first line, and kills the holder: one that wrongly got the lock would keep the test from
+ * exiting.
+ */
 async function tryToHold(folder: string, wrapper: readonly string[] = []): Promise<string> {
   const holder = new Holder(folder, wrapper);
   const line = await holder.line();
@@ -268,8 +271,8 @@ describe('data directory lock: claims of version 0.1.0', { skip: linuxSkip }, ()
       await assert.rejects(lockDirectory(folder, { takeoverTimeoutMs: TAKEOVER_TIMEOUT_MS }), refusedFor(claim.pid));
       clearInterval(writing);
       await lockAndRelease(folder);
-      // The former lock holder turns out to be alive, and writes through its old file descriptor. That write must not reach the current
-      // log.
+      // The former lock holder turns out to be alive, and writes through its old file descriptor. That write must not
+      // reach the current log.
       fs.writeSync(fd, 'damage', 0);
       fs.closeSync(fd);
       assert.equal(fs.readFileSync(log, 'latin1'), 'b');
@@ -352,20 +355,20 @@ describe('data directory lock: a holder on another machine', () => {
       fs.mkdirSync(join(folder, 'wal'));
       const log = join(folder, 'wal', '0000000000000001.log');
       fs.writeFileSync(log, 'old');
-      // First case: this process takes over the lock, and copies the log to shut out the former holder. Right after the copy, this process
-      // loses the lock too.
+      // First case: this process takes over the lock, and copies the log to shut out the former holder. Right after the
+      // copy, this process loses the lock too.
       const lost = new DiskError('denied', 'lock', folder, 'lost');
       const stopped = new FormerHolders(folder, 'lock-2-1').fenceOff(() => {
-        // The former holder's lock file must be gone by now. If that holder runs on another machine and has the file cached, it could
-        // otherwise still renew the lock.
+        // The former holder's lock file must be gone by now. If that holder runs on another machine and has the file
+        // cached, it could otherwise still renew the lock.
         assert.equal(fs.existsSync(taken), false);
         fs.writeFileSync(log, 'new');
         return Promise.reject(lost);
       });
       await assert.rejects(stopped, lost);
       assert.equal(fs.readFileSync(log, 'latin1'), 'new');
-      // Second case: a process was paused while copying the log, and has lost the lock meanwhile. When it resumes, its writes must not
-      // reach the current log.
+      // Second case: a process was paused while copying the log, and has lost the lock meanwhile. When it resumes, its
+      // writes must not reach the current log.
       const copy = fs.openSync(`${log}.copy`, 'w');
       await new FormerHolders(folder, 'lock-3-1').fenceOff(() => Promise.resolve());
       fs.writeSync(copy, 'old', 0);

@@ -28,8 +28,8 @@ test('if a write fails, the caller gets the error once', async () => {
   const fd = openSync(file, 'r');
   const errors: unknown[] = [];
   await new Promise((resolve) => fillWithZeros(fd, 0, 2048 * KiB, (error) => resolve(errors.push(error))));
-  // Check that no further write follows the error. Such a write would be queued in the thread pool before this close(), and would report a
-  // second error.
+  // Check that no further write follows the error. Such a write would be queued in the thread pool before this close(),
+  // and would report a second error.
   await new Promise((resolve) => close(fd, resolve));
   assert.equal(errors.length, 1);
   assert.ok(errors[0] instanceof Error);

@@ -1,4 +1,7 @@
-/** Tests the creation of data directories. Missing parents are created. A failure is reported immediately, with the path and the cause. */
+/**
+ * Tests the creation of data directories. Missing parents are created. A failure is reported immediately, with the path
+ * and the cause.
+ */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';

@@ -18,7 +18,10 @@ type Call = (...parameters: unknown[]) => unknown;
 /** The node:fs functions that take a callback as their last argument. */
 const CALLS = ['close', 'fdatasync', 'fstat', 'fsync', 'ftruncate', 'open', 'rename', 'unlink', 'write', 'writev'];
 
-/** Replaces functions of node:fs, even in modules that have already imported them. Returns a function that restores the originals. */
+/**
+ * Replaces functions of node:fs, even in modules that have already imported them. Returns a function that restores the
+ * originals.
+ */
 function replace(names: readonly string[], replacement: (original: Call, name: string) => Call): () => void {
   const functions = fs as unknown as Record<string, Call>;
   const originals = names.map((name) => [name, functions[name] as Call] as const);
@@ -213,8 +216,8 @@ describe('a disk on other systems', () => {
       assert.equal(await finish((done) => disk.create('log', sizeBytes, done)), undefined);
       fs.linkSync(path.join(folder, 'log'), path.join(folder, 'backup'));
       assert.equal(await finish((done) => disk.remove('log', done)), undefined);
-      // Wait until the disk adapter has finished with the removed file `log`. The adapter truncates removed files in the background, in
-      // order. So remove a second file, and wait for that file to shrink.
+      // Wait until the disk adapter has finished with the removed file `log`. The adapter truncates removed files in
+      // the background, in order. So remove a second file, and wait for that file to shrink.
       assert.equal(await finish((done) => disk.create('next', sizeBytes, done)), undefined);
       const witness = fs.openSync(path.join(folder, 'next'), 'r');
       assert.equal(await finish((done) => disk.remove('next', done)), undefined);

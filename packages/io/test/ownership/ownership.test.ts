@@ -1,4 +1,7 @@
-/** Tests a member's lock on a data directory that several machines share, while another process tries to take the directory. */
+/**
+ * Tests a member's lock on a data directory that several machines share, while another process tries to take the
+ * directory.
+ */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { DiskError } from '../../src/interfaces/disk.js';

@@ -1,6 +1,6 @@
 /**
- * Tests TLS handshakes with clients that have not been identified yet: the timeout, the limit on concurrent handshakes, and the allowed
- * ciphers.
+ * Tests TLS handshakes with clients that have not been identified yet: the timeout, the limit on concurrent handshakes,
+ * and the allowed ciphers.
  */
 import assert from 'node:assert/strict';
 import { connect, createServer, type Socket } from 'node:net';

@@ -1,4 +1,6 @@
-/** Tests that simulations reuse memory safely: old content is never visible, and concurrent simulations share no memory. */
+/**
+ * Tests that simulations reuse memory safely: old content is never visible, and concurrent simulations share no memory.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Arena } from '../../src/virtual/arena.js';

@@ -1,6 +1,6 @@
 /**
- * Compares a file on the simulated disk with a simple model. The model is an array of the file's bytes, plus a copy made at the last sync.
- * In this test, a crash keeps either all of the changes since the last sync or none of them.
+ * Compares a file on the simulated disk with a simple model. The model is an array of the file's bytes, plus a copy
+ * made at the last sync. In this test, a crash keeps either all of the changes since the last sync or none of them.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -24,8 +24,8 @@ const sync = fc.constant({ do: 'sync' as const });
 const crash = fc.record({ do: fc.constant('crash' as const), keepsAll: fc.boolean() });
 
 /**
- * Returns a fake random generator that always yields its maximum or always its minimum. With the maximum, a simulated crash keeps all
- * written sectors and the latest file size. With the minimum, a crash keeps only synced data.
+ * Returns a fake random generator that always yields its maximum or always its minimum. With the maximum, a simulated
+ * crash keeps all written sectors and the latest file size. With the minimum, a crash keeps only synced data.
  */
 function extreme(isMost: boolean): { integer(bound: number): number } {
   return { integer: (bound) => (isMost ? bound - 1 : 0) };
