@@ -1,7 +1,8 @@
 /**
  * Entry point of the `quorate` package. Exports the member, the server and the command line.
  *
- * Most programs only call `open()`, so every asynchronous function of the server and the command line loads its code at the first call.
+ * Most programs only call `open()`, so every asynchronous function of the server and the command line loads its code at
+ * the first call.
  */
 
 import type { CliIo } from '@quorate/cli/common/io';
@@ -16,7 +17,8 @@ export { open } from './sharing/open.js';
 export type { SharedOptions, SharedStore } from './sharing/types.js';
 
 /**
- * Runs a server in this process: `await startServer(config)`. Resolves when the member is open, which may be before `member.ready()` does.
+ * Runs a server in this process: `await startServer(config)`. Resolves when the member is open, which may be before
+ * `member.ready()` does.
  *
  * Each of the `modules` has a default. The log then goes to standard error, with the level and the format of `config`.
  */
@@ -29,8 +31,8 @@ export async function startServer(
 }
 
 /**
- * Runs one command line and resolves with the exit code. `argv` excludes the program's name. `loadServe` replaces the functions with
- * which a server command opens its member.
+ * Runs one command line and resolves with the exit code. `argv` excludes the program's name. `loadServe` replaces the
+ * functions with which a server command opens its member.
  */
 export async function runCli(
   argv: readonly string[],

@@ -1,11 +1,13 @@
 /**
- * Ensures that a shared data directory has a host (the process that runs its member), for as long as one store has it open.
+ * Ensures that a shared data directory has a host (the process that runs its member), for as long as one store has it
+ * open.
  *
  *     attach to the host --(no host listens)--> lock the directory --(a host is starting or closing)--> pause, and begin again
  *            |                                        |
  *     guest, until the host has gone           host, until the store closes or the member stops
  *
- * The directory's lock alone elects the host. A host that is merely paused keeps that lock, so two members never run on one directory.
+ * The directory's lock alone elects the host. A host that is merely paused keeps that lock, so two members never run on
+ * one directory.
  */
 
 import { existsSync } from 'node:fs';
@@ -31,7 +33,10 @@ const UNSHARED_ADVICE =
 
 const AFTER_OUTAGE_WARNING = 'If the directory was removed and not restored, calls now reach a new, empty store';
 
-/** The result of trying to attach or to become the host. DirectoryInUse means that another host has the lock but does not respond yet. */
+/**
+ * The result of trying to attach or to become the host. DirectoryInUse means that another host has the lock but does
+ * not respond yet.
+ */
 type AttachResult = Host | Guest | DirectoryInUse;
 
 export class Attachment {
@@ -102,7 +107,10 @@ export class Attachment {
     this.file.close();
   }
 
-  /** Finds the next host, however long that takes: the store's calls have their own deadlines. Resolves with undefined after close(). */
+  /**
+   * Finds the next host, however long that takes: the store's calls have their own deadlines. Resolves with undefined
+   * after close().
+   */
   async #reattach(): Promise<Host | Guest | undefined> {
     const { signal } = this.#closing;
     let reported = '';
@@ -131,8 +139,9 @@ function warn(text: string): void {
 }
 
 /**
- * Attaches to the host, or becomes it. Waits without limit for this process's own member, and for another host that renews its lock file: a
- * large store on a slow disk may need minutes to start. A `requestTimeoutMs` that the caller has given stays a deadline.
+ * Attaches to the host, or becomes it. Waits without limit for this process's own member, and for another host that
+ * renews its lock file: a large store on a slow disk may need minutes to start. A `requestTimeoutMs` that the caller
+ * has given stays a deadline.
  */
 async function attachInitially(options: OpenOptions, file: SocketFile, timeoutMs: number): Promise<Host | Guest> {
   const { signal } = options;
@@ -148,8 +157,9 @@ async function attachInitially(options: OpenOptions, file: SocketFile, timeoutMs
       const found = await attachOrHost(options, file, waiting.signal);
       if (!(found instanceof DirectoryInUse)) return found;
       signal?.throwIfAborted();
-      if (options.requestTimeoutMs === undefined && failures > 0 && found.renewedMs !== renewedMs)
+      if (options.requestTimeoutMs === undefined && failures > 0 && found.renewedMs !== renewedMs) {
         endMs = performance.now() + timeoutMs;
+      }
       ({ renewedMs } = found);
       if (performance.now() >= endMs) throw hostTimeoutError(found, timeoutMs);
       if (performance.now() >= warningMs) {

@@ -7,8 +7,8 @@ const TOOL_FOLDERS: ReadonlySet<string> = new Set(['.next', '.nuxt', '.output', 
 const PROJECT_FOLDERS: ReadonlySet<string> = new Set(['dist', 'build', 'out']);
 
 /**
- * Returns the build output directory that contains `folder`, if any. It recurses, because Next.js 16 miscompiles a `for` loop whose step
- * calls an import.
+ * Returns the build output directory that contains `folder`, if any. It recurses, because Next.js 16 miscompiles a
+ * `for` loop whose step calls an import.
  */
 function enclosingBuildOutput(folder: string): string | undefined {
   const { dir, base } = path.parse(folder);

@@ -1,6 +1,7 @@
 /**
- * A guest is a store whose member is run by another store, the host. Besides its client's connection, a guest keeps an idle connection to
- * the host. The kernel closes that connection when the host dies, so no timeout has to guess at the host's death.
+ * A guest is a store whose member is run by another store, the host. Besides its client's connection, a guest keeps an
+ * idle connection to the host. The kernel closes that connection when the host dies, so no timeout has to guess at the
+ * host's death.
  */
 import { connect, type Socket } from 'node:net';
 import { onAbort } from '@quorate/api';
@@ -13,7 +14,10 @@ export const HELLO: number = 0x0a;
 
 export class Guest {
   readonly greeting: Greeting;
-  /** Resolves when the host has gone, or after close(). A host that stops with an error of the disk sends that error after its greeting. */
+  /**
+   * Resolves when the host has gone, or after close(). A host that stops with an error of the disk sends that error
+   * after its greeting.
+   */
   readonly ended: Promise<Error | undefined>;
   readonly #socket: Socket;
 
@@ -23,7 +27,10 @@ export class Guest {
     this.ended = ended;
   }
 
-  /** Attaches to the host. Resolves with undefined if no host listens, or if the signal is aborted before the host responds. */
+  /**
+   * Attaches to the host. Resolves with undefined if no host listens, or if the signal is aborted before the host
+   * responds.
+   */
   static attach(file: SocketFile, signal: AbortSignal): Promise<Guest | undefined> {
     return new Promise((resolve, reject) => {
       const socket = connect({ path: file.address });

@@ -1,4 +1,7 @@
-/** The host is the store that has locked a shared data directory. It runs the member, and serves all stores and commands at the socket. */
+/**
+ * The host is the store that has locked a shared data directory. It runs the member, and serves all stores and commands
+ * at the socket.
+ */
 
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
@@ -35,7 +38,10 @@ const VERSION_WAIT_MS = 2_000;
 const VERSION_POLL_MS = 5;
 
 export class Host {
-  /** Resolves when the directory is unlocked: with undefined after close(), with an error if the member stopped by itself. */
+  /**
+   * Resolves when the directory is unlocked: with undefined after close(), with an error if the member stopped by
+   * itself.
+   */
   readonly ended: Promise<Error | undefined>;
   readonly #member: Member;
   readonly #file: SocketFile;
@@ -62,7 +68,8 @@ export class Host {
     // Ignore a failure to accept a connection, for example for lack of file descriptors. The guest connects again.
     this.#server.on('error', () => {});
     member.door.onStop(() => void this.#stopServing());
-    // Disconnect the guests only once the member has stopped, because none could lock the directory and take over earlier.
+    // Disconnect the guests only once the member has stopped, because none could lock the directory and take over
+    // earlier.
     this.ended = member.stopped.then(async (error) => {
       // Forward a disk error to the guests: it affects every process, and may explain how to recover the data.
       const isDiskError = error instanceof QuorateError && error.code === 'disk';
@@ -82,8 +89,9 @@ export class Host {
     try {
       await host.#awaitVersion(memberSettings(options).clusterVersionMax);
       await host.#listen();
-      if (host.#stoppedServing === undefined)
+      if (host.#stoppedServing === undefined) {
         host.#socketCheckTimer = setInterval(() => host.#restoreSocket(), SOCKET_CHECK_INTERVAL_MS).unref();
+      }
       return host;
     } catch (error) {
       await host.close();
@@ -107,8 +115,8 @@ export class Host {
   }
 
   /**
-   * Waits until a new directory has its cluster version. Before that, writes carry no request id, so they could not be retried if this host
-   * died.
+   * Waits until a new directory has its cluster version. Before that, writes carry no request id, so they could not be
+   * retried if this host died.
    */
   async #awaitVersion(version: number): Promise<void> {
     for (let waitedMs = 0; waitedMs < VERSION_WAIT_MS; waitedMs += VERSION_POLL_MS) {
@@ -126,8 +134,9 @@ export class Host {
   }
 
   /**
-   * Listens again if the socket is gone, because nobody could reach this host or take over from it. A cleaner of temporary files deletes
-   * sockets, and so does a former host that learns late that it has lost the directory. Open connections stay.
+   * Listens again if the socket is gone, because nobody could reach this host or take over from it. A cleaner of
+   * temporary files deletes sockets, and so does a former host that learns late that it has lost the directory. Open
+   * connections stay.
    */
   #restoreSocket(): void {
     if (this.#file.exists) return;
@@ -168,7 +177,10 @@ export class Host {
     }
   }
 
-  /** Removes the socket and finishes the calls in progress. This must begin before the member unlocks the directory for the next host. */
+  /**
+   * Removes the socket and finishes the calls in progress. This must begin before the member unlocks the directory for
+   * the next host.
+   */
   #stopServing(): Promise<void> {
     if (this.#stoppedServing !== undefined) return this.#stoppedServing;
     clearInterval(this.#socketCheckTimer);

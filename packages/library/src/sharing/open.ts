@@ -1,4 +1,7 @@
-/** The `open()` of the `quorate` package. The code for sharing, with its client and server, is loaded only if the caller asks for it. */
+/**
+ * The `open()` of the `quorate` package. The code for sharing, with its client and server, is loaded only if the caller
+ * asks for it.
+ */
 import type { Store } from '@quorate/api';
 import { DirectoryInUse, operatingSystem } from '@quorate/io/node';
 import { type ClusterOptions, type MemberStore, open as openAlone } from '@quorate/replica';
@@ -10,8 +13,9 @@ const SHARING_ADVICE = '; pass `shared: true` to every open() that uses it, or c
 const SERVER_ADVICE = '; run a server and use connect(), or choose another directory';
 
 /**
- * Opens a member on a data directory: `open({ dir: './data' })`. If the directory is empty, the member creates a single-member cluster,
- * creates a cluster with the members listed in `cluster`, or joins an existing cluster through `join`.
+ * Opens a member on a data directory: `open({ dir: './data' })`. If the directory is empty, the member creates a
+ * single-member cluster, creates a cluster with the members listed in `cluster`, or joins an existing cluster through
+ * `join`.
  *
  * With `shared: true`, several processes of one machine can open the same directory.
  */

@@ -25,7 +25,10 @@ const REFUSED_OPTIONS: Readonly<Record<Exclude<keyof OpenOptions, keyof SharedOp
   tls: NO_CLUSTER,
 };
 
-/** The options that decide which data the store keeps. A different value would take effect at a takeover, which may come as a surprise. */
+/**
+ * The options that decide which data the store keeps. A different value would take effect at a takeover, which may come
+ * as a surprise.
+ */
 const COMPARED_OPTIONS = [
   'quotaBytes',
   'historyMode',
@@ -35,13 +38,19 @@ const COMPARED_OPTIONS = [
   'clusterVersionMax',
 ] as const;
 
-/** The host's description of itself, which it sends to each process that attaches. Processes of other releases read it too. */
+/**
+ * The host's description of itself, which it sends to each process that attaches. Processes of other releases read it
+ * too.
+ */
 export type Greeting = {
   readonly pid: number;
   readonly backupUrl?: string | undefined;
 } & Pick<MemberSettings, 'name' | (typeof COMPARED_OPTIONS)[number]>;
 
-/** Returns a checked copy of the options. The copy's `dir` is absolute, because the working directory may change before a takeover. */
+/**
+ * Returns a checked copy of the options. The copy's `dir` is absolute, because the working directory may change before
+ * a takeover.
+ */
 export function sharedOptions(given: ClusterOptions): OpenOptions {
   for (const [option, reason] of Object.entries(REFUSED_OPTIONS)) {
     if (given[option as keyof typeof REFUSED_OPTIONS] === undefined) continue;
@@ -58,8 +67,8 @@ export function greetingOf(options: OpenOptions): Greeting {
 }
 
 /**
- * Throws if this process could never take over from the host. Other differences cause only a warning, so that processes can be restarted
- * with new options one at a time.
+ * Throws if this process could never take over from the host. Other differences cause only a warning, so that processes
+ * can be restarted with new options one at a time.
  */
 export function compareWithHost(options: OpenOptions, host: Greeting): void {
   const own = greetingOf(options);

@@ -1,8 +1,8 @@
 /**
  * The store of `open({ dir, shared: true })`: a client of the socket in the data directory.
  *
- * The host's own store uses the socket too. A takeover is then the same for every store, and nothing new to the client: a lost connection,
- * after which it repeats its calls, resumes its watches and renews its leases.
+ * The host's own store uses the socket too. A takeover is then the same for every store, and nothing new to the client:
+ * a lost connection, after which it repeats its calls, resumes its watches and renews its leases.
  */
 
 import { Client, ClientStore } from '@quorate/client';
@@ -51,7 +51,8 @@ export async function openShared(given: ClusterOptions): Promise<SharedStore> {
     endpoints: [socketEndpoint(attachment.file.address)],
     callTimeoutMs: memberSettings(options).requestTimeoutMs,
     callsMax: NO_LIMIT,
-    // A Unix socket never breaks unnoticed. Dropping the connection to a paused host would only leave writes with an unknown outcome.
+    // A Unix socket never breaks unnoticed. Dropping the connection to a paused host would only leave writes with an
+    // unknown outcome.
     connectTimeoutMs: NO_LIMIT,
     keepAliveMs: NO_LIMIT,
     // Connecting is cheap, and a takeover is quick.

@@ -1,8 +1,9 @@
 /**
  * The Unix socket at which the host of a shared data directory listens: `host/socket` in that directory.
  *
- * A caller that can connect has every permission. The socket therefore lies in a folder that only the host's user can enter. The mode of
- * the socket itself would not do: the umask decides that mode until a chmod(), and some systems ignore it.
+ * A caller that can connect has every permission. The socket therefore lies in a folder that only the host's user can
+ * enter. The mode of the socket itself would not do: the umask decides that mode until a chmod(), and some systems
+ * ignore it.
  *
  * Only the process that has locked the data directory creates or deletes the folder.
  */
@@ -32,7 +33,8 @@ export class SocketFile {
   /** Creates the data directory if necessary. `dir` must be absolute. */
   static async of(dir: string, platform?: string): Promise<SocketFile> {
     const { hasSocketFiles, hasProc } = operatingSystem(platform);
-    // Windows has named pipes instead. Node.js cannot stop another user from taking the name of a pipe while no host runs.
+    // Windows has named pipes instead. Node.js cannot stop another user from taking the name of a pipe while no host
+    // runs.
     if (!hasSocketFiles) throw invalidArgument('shared does not work on Windows: run a server, and use connect()');
     const bytes = Buffer.byteLength(dir);
     if (bytes > DIR_BYTES_MAX && !hasProc) {

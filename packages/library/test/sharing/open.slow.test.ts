@@ -164,8 +164,9 @@ test("open() warns of a directory in a build's output, and of no other", async (
   for (const folder of ['app/.next', 'volume']) mkdirSync(path.join(root, folder), { recursive: true });
   writeFileSync(path.join(root, 'app/package.json'), '{}');
   symlinkSync(path.join(root, 'volume'), path.join(root, 'app/.next/linked'));
-  for (const dir of ['app/data', 'build/data', 'app/.next/linked', 'app/.next/standalone/data', 'app/dist/data'])
+  for (const dir of ['app/data', 'build/data', 'app/.next/linked', 'app/.next/standalone/data', 'app/dist/data']) {
     await (await open({ dir: path.join(root, dir), shared: dir.includes('dist') })).close();
+  }
   assert.deepEqual(
     warnings.map((text) => /([^/]+), which the next build/.exec(text)?.[1]),
     ['.next', 'dist'],
