@@ -1,6 +1,7 @@
 /**
- * Generates src/messages/messages.generated.ts, which contains the type and the codec of every message. Every request and response passes
- * through the codecs, so for speed they are generated as straight-line code with one line per field.
+ * Generates src/messages/messages.generated.ts, which contains the type and the codec of every message. Every request
+ * and response passes through the codecs, so for speed they are generated as straight-line code with one line per
+ * field.
  */
 import protobuf from 'protobufjs';
 import { fullName, type Schema } from './schema.js';
@@ -40,7 +41,9 @@ function kindOf(field: protobuf.Field): Kind {
   return kind;
 }
 
-/** Returns an enum's TypeScript name. `Permission.Type` becomes PermissionType, and all other enums keep their names. */
+/**
+ * Returns an enum's TypeScript name. `Permission.Type` becomes PermissionType, and all other enums keep their names.
+ */
 function enumType(values: protobuf.Enum): string {
   return values.name === 'Type' ? `${values.parent?.name}Type` : values.name;
 }
@@ -72,7 +75,10 @@ interface FieldCode {
   readonly type: string;
   readonly zero: string;
   readonly wireType: number;
-  /** Returns code that reads a value. A nested message is merged into the message that the expression `existing` refers to. */
+  /**
+   * Returns code that reads a value. A nested message is merged into the message that the expression `existing` refers
+   * to.
+   */
   read(existing: string): string;
   /** Returns a statement that writes the value of an expression. */
   write(value: string): string;
@@ -118,15 +124,15 @@ function fieldCode(field: protobuf.Field): FieldCode {
     ...kind,
     read: () => `reader.${kind.method}()`,
     write: (value) => {
-      // An ordinary bool field is written only when true, so Writer.bool() takes no value. A bool in a oneof is also written when false,
-      // and needs boolValue().
+      // An ordinary bool field is written only when true, so Writer.bool() takes no value. A bool in a oneof is also
+      // written when false, and needs boolValue().
       if (isBool) return isMember ? `writer.boolValue(${tag}, ${value});` : `writer.bool(${tag});`;
       return `writer.${kind.method}(${tag}, ${value});`;
     },
     isPresent: (value) => {
       if (kind.zero === 'EMPTY_BYTES') return `${value} !== undefined && ${value}.length > 0`;
-      // Compare numbers with 0 instead of testing truthiness, so that NaN reaches the writer, which rejects it. A truthiness test would
-      // omit NaN, and the receiver would read the field as 0.
+      // Compare numbers with 0 instead of testing truthiness, so that NaN reaches the writer, which rejects it. A
+      // truthiness test would omit NaN, and the receiver would read the field as 0.
       return kind.type === 'number' ? `${value} !== undefined && ${value} !== 0` : value;
     },
   };
@@ -135,7 +141,8 @@ function fieldCode(field: protobuf.Field): FieldCode {
 /**
  * Returns true if the message or a nested message has a `bytes` field that is not repeated.
  *
- * Skipping repeated fields guarantees that the recursion ends: in this schema, a message type contains itself only through repeated fields.
+ * Skipping repeated fields guarantees that the recursion ends: in this schema, a message type contains itself only
+ * through repeated fields.
  */
 function hasBytes(message: protobuf.Type): boolean {
   return message.fieldsArray.some(
@@ -144,14 +151,17 @@ function hasBytes(message: protobuf.Type): boolean {
   );
 }
 
-/** Returns an expression that estimates a nested message's size. Messages without bytes fields are small, so their estimate is 0. */
+/**
+ * Returns an expression that estimates a nested message's size. Messages without bytes fields are small, so their
+ * estimate is 0.
+ */
 function sizeHint(message: protobuf.Type, value: string): string {
   return hasBytes(message) ? `${lowerFirst(message.name)}Size(${value})` : '0';
 }
 
 /**
- * Generates a function that estimates a message's encoded size. The estimate for a bytes field is its length plus 2, and for a number it is
- * 4 bytes.
+ * Generates a function that estimates a message's encoded size. The estimate for a bytes field is its length plus 2,
+ * and for a number it is 4 bytes.
  */
 function sizeFunction(message: protobuf.Type): string {
   const single = message.fieldsArray.filter(({ repeated }) => !repeated).map(fieldCode);
@@ -197,7 +207,8 @@ function readCase(code: FieldCode): string {
         }\n`;
   }
   const assign = `message.${property} = ${code.read(`message.${property}`)};`;
-  // A protobuf oneof holds at most one of its fields. The generated code clears the oneof's other fields, so the field read last wins.
+  // A protobuf oneof holds at most one of its fields. The generated code clears the oneof's other fields, so the field
+  // read last wins.
   const others = (field.partOf?.fieldsArray ?? []).filter((other) => other !== field);
   const clear = others.map((other) => ` message.${propertyName(other.name)} = undefined;`).join('');
   return `${indent}case ${tag}: ${assign}${clear} break;\n`;
@@ -223,8 +234,9 @@ ${fields.map(readCase).join('')}        default: reader.skip(tag, ${numbers});
 function writeLines(code: FieldCode): string[] {
   const { field, property, wireType } = code;
   if (field.repeated && wireType === WIRE_VARINT) {
-    if (!(field.resolvedType instanceof protobuf.Enum))
+    if (!(field.resolvedType instanceof protobuf.Enum)) {
       throw new Error(`${field.fullName}: only enumerations are packed`);
+    }
     const names = `${lowerFirst(enumType(field.resolvedType))}Names`;
     return [
       `if (${property} && ${property}.length > 0) {`,

@@ -1,4 +1,7 @@
-/** Writes src/common/tables.generated.ts. The JSON codecs and the client's argument checks use the descriptors in that file. */
+/**
+ * Writes src/common/tables.generated.ts. The JSON codecs and the client's argument checks use the descriptors in that
+ * file.
+ */
 import type protobuf from 'protobufjs';
 import { fullName, type Schema } from './schema.js';
 

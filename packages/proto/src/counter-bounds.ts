@@ -1,9 +1,9 @@
 /**
  * The bounds of an increment, as requests and errors carry them.
  *
- * A put with bounds has a separate `change` value, because a server that does not know the fields `min` and `max` would ignore them. The
- * error identifies the put by its position among the request's bounded increments: a key may be too long for a gRPC trailer or a session's
- * cached result.
+ * A put with bounds has a separate `change` value, because a server that does not know the fields `min` and `max` would
+ * ignore them. The error identifies the put by its position among the request's bounded increments: a key may be too
+ * long for a gRPC trailer or a session's cached result.
  */
 import { parseDecimal } from './updates.js';
 
@@ -37,7 +37,10 @@ export function isWithin({ min, max }: CounterBounds, value: Uint8Array): boolea
   return number >= min && number <= max;
 }
 
-/** `position` is the zero-based index among the request's bounded increments, depth first, with `success` before `failure`. */
+/**
+ * `position` is the zero-based index among the request's bounded increments, depth first, with `success` before
+ * `failure`.
+ */
 export function outOfBoundsMessage(position: number): string {
   return `bounded increment ${position} would pass its min or max`;
 }

@@ -1,6 +1,6 @@
 /**
- * The gRPC code and message of every etcd v3 error. Clients tell errors apart by message. This table lists the codes that etcd actually
- * sends, which in a few cases differ from those declared in its source.
+ * The gRPC code and message of every etcd v3 error. Clients tell errors apart by message. This table lists the codes
+ * that etcd actually sends, which in a few cases differ from those declared in its source.
  */
 import { GRPC_CODES, type GrpcCode, type GrpcCodeName } from './status.js';
 
@@ -79,8 +79,8 @@ const TABLE = {
   Unhealthy: ['UNAVAILABLE', 'etcdserver: unhealthy cluster'],
   RangeStreamSortUnsupported: ['UNIMPLEMENTED', 'RangeStream does not support custom sort orders'],
   RangeStreamFilterUnsupported: ['UNIMPLEMENTED', 'RangeStream does not support revision filters'],
-  // etcd's source declares the next two errors as RESOURCE_EXHAUSTED and FAILED_PRECONDITION. But etcd sends them as UNKNOWN, because it
-  // loses the code when it wraps the error.
+  // etcd's source declares the next two errors as RESOURCE_EXHAUSTED and FAILED_PRECONDITION. But etcd sends them as
+  // UNKNOWN, because it loses the code when it wraps the error.
   TooManyRequests: ['UNKNOWN', 'etcdserver: too many requests'],
   MemberNotEnoughStarted: ['UNKNOWN', 'etcdserver: re-configuration failed due to not enough started members'],
   // etcd assigns no gRPC code to the following errors.

@@ -1,6 +1,7 @@
 /**
- * Infers the refusal code (refusals.ts) of an error that came without one: from etcd, a proxy, gRPC itself, or a member up to release
- * 0.7.0. No other client file may match on error messages. A new error needs a code in refusals.ts, and nothing here.
+ * Infers the refusal code (refusals.ts) of an error that came without one: from etcd, a proxy, gRPC itself, or a member
+ * up to release 0.7.0. No other client file may match on error messages. A new error needs a code in refusals.ts, and
+ * nothing here.
  */
 import { ETCD_ERRORS, etcdErrorNameOf } from './etcd-errors.js';
 import { REFUSALS, type RefusalCode } from './refusals.js';
@@ -57,12 +58,18 @@ export function refusalOf({ grpcCode, message, refusal }: ErrorStatus): RefusalC
   return name ?? texts.find(([text]) => text.test(message))?.[1] ?? CODES_BY_GRPC_STATUS[grpcCode] ?? 'Failed';
 }
 
-/** Infers an invalid request's code. A leader sends followers only the message, for a missing feature as for an exceeded limit. */
+/**
+ * Infers an invalid request's code. A leader sends followers only the message, for a missing feature as for an exceeded
+ * limit.
+ */
 export function refusalOfInvalid(message: string): RefusalCode {
   return refusalOf({ grpcCode: GRPC_CODES.INVALID_ARGUMENT, message });
 }
 
-/** Returns the status of a watch's cancellation, which has no gRPC code of its own. Go puts a prefix before some reasons. */
+/**
+ * Returns the status of a watch's cancellation, which has no gRPC code of its own. Go puts a prefix before some
+ * reasons.
+ */
 export function statusOfCancellation(reason: string, refusal: string): ErrorStatus {
   const message = reason.replace(/^rpc error: code = \w+ desc = /, '') || ETCD_ERRORS.WatchCanceled.text;
   const name = message.includes(ETCD_ERRORS.NoLeader.text) ? 'NoLeader' : etcdErrorNameOf(message);

@@ -1,6 +1,6 @@
 /**
- * The code of every error that a member sends, and what a client may conclude from that code. Codes are part of the protocol: never rename
- * one, or change its meaning (docs/internals/decisions/0042-refusal-codes.md).
+ * The code of every error that a member sends, and what a client may conclude from that code. Codes are part of the
+ * protocol: never rename one, or change its meaning (docs/internals/decisions/0042-refusal-codes.md).
  */
 import type { EtcdErrorName } from './etcd-errors.js';
 
@@ -10,7 +10,10 @@ export const REFUSAL_TRAILER = 'quorate-refusal';
 export interface RefusalTraits {
   /** Whether the request was applied: `rejected` and `invalid` promise that it was not. */
   readonly outcome: 'rejected' | 'invalid' | 'unknown';
-  /** When a retry may succeed. A client retries `soon` automatically, and `later` only if the server says how long to wait. */
+  /**
+   * When a retry may succeed. A client retries `soon` automatically, and `later` only if the server says how long to
+   * wait.
+   */
   readonly retry: 'soon' | 'later' | 'never';
   /** Whether the error is specific to this member, so that a retry at another member may succeed. */
   readonly isLocal: boolean;

@@ -1,15 +1,19 @@
 /**
- * The gRPC encoding of a request id, which lets the store deduplicate a retried write (docs/internals/decisions/0041-client-sessions.md).
+ * The gRPC encoding of a request id, which lets the store deduplicate a retried write
+ * (docs/internals/decisions/0041-client-sessions.md).
  *
- * The call has the `grpc-encoding` REQUEST_ID_ENCODING, and its message is marked as encoded. That message is the request id and then the
- * request:
+ * The call has the `grpc-encoding` REQUEST_ID_ENCODING, and its message is marked as encoded. That message is the
+ * request id and then the request:
  *
  *     session f64 | since f64 | number f64 | lowest f64 | nonce u32 | cluster id u64, or 0 | request
  */
 
 export const REQUEST_ID_ENCODING = 'quorate-ticket';
 export const REQUEST_ID_BYTES = 44;
-/** The gRPC trailer that marks an error as final: the store has cached the error under the request id, so no retry is applied. */
+/**
+ * The gRPC trailer that marks an error as final: the store has cached the error under the request id, so no retry is
+ * applied.
+ */
 export const FINAL_TRAILER = 'quorate-final';
 
 /** The paths of the methods that accept a request id. */
@@ -26,7 +30,10 @@ export const NONCE_BOUND: number = 2 ** 28;
 /** Maximum value of a request id's field, low enough that the store's sums stay safe integers. */
 const FIELD_MAX = 2 ** 52;
 
-/** Identifies a write by its client session and sequence number. The store applies each number once. Requires cluster version 7. */
+/**
+ * Identifies a write by its client session and sequence number. The store applies each number once. Requires cluster
+ * version 7.
+ */
 export interface RequestId {
   /** A random id. Together with `sinceMs`, it names the session. */
   readonly session: number;
@@ -35,7 +42,10 @@ export interface RequestId {
   readonly number: number;
   /** The lowest sequence number whose result the client still awaits. */
   readonly lowest: number;
-  /** All attempts at one write share this number. It distinguishes the writes of two copies of a process, which share a session. */
+  /**
+   * All attempts at one write share this number. It distinguishes the writes of two copies of a process, which share a
+   * session.
+   */
   readonly nonce: number;
 }
 

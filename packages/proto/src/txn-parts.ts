@@ -20,8 +20,8 @@ export function* txnKeyRanges(txn: MessageInit<TxnRequest>): Generator<TxnKeyRan
 }
 
 /**
- * Whether a server responds to a transaction without a quorum: all its operations are serializable ranges. As at etcd, that includes a
- * transaction without any operation [E14].
+ * Whether a server responds to a transaction without a quorum: all its operations are serializable ranges. As at etcd,
+ * that includes a transaction without any operation [E14].
  */
 export function isSerializable({ success = [], failure = [] }: MessageInit<TxnRequest>): boolean {
   return success.every(isSerializableRange) && failure.every(isSerializableRange);

@@ -1,12 +1,16 @@
 /**
- * Computes a key's new value after an increment, append or merge operation. Every member runs this code. The client also runs it, to
- * emulate these operations on a server that lacks them.
+ * Computes a key's new value after an increment, append or merge operation. Every member runs this code. The client
+ * also runs it, to emulate these operations on a server that lacks them.
  *
- * This file is a separate entry point of the package, so that the store can import it without loading the message codecs.
+ * This file is a separate entry point of the package, so that the store can import it without loading the message
+ * codecs.
  */
 import { mergePatch, PATCH_DEPTH_MAX } from './json/merge-patch.js';
 
-/** `increment` adds whole numbers that are stored as text, `append` adds bytes at the end, and `merge` applies a JSON Merge Patch. */
+/**
+ * `increment` adds whole numbers that are stored as text, `append` adds bytes at the end, and `merge` applies a JSON
+ * Merge Patch.
+ */
 export type Computation = 'increment' | 'append' | 'merge';
 
 /** The computation for each `change` of a put, except for the checks of rate limits. */
@@ -57,8 +61,8 @@ function sumOf(present: Uint8Array | undefined, by: Uint8Array): Uint8Array | Up
 }
 
 /**
- * Returns the key's new value, or the reason why the update failed. `present` is the current value, or undefined if the key is missing. A
- * missing key counts as 0 for `increment`, as empty for `append`, and as {} for `merge`.
+ * Returns the key's new value, or the reason why the update failed. `present` is the current value, or undefined if the
+ * key is missing. A missing key counts as 0 for `increment`, as empty for `append`, and as {} for `merge`.
  */
 export function updatedValue(
   computation: Computation,
@@ -86,7 +90,10 @@ export function updatedValue(
 export const BUCKET_KEY = 'bucket';
 
 const DAY_MS = 86_400_000;
-/** A rate limit's period is round if it is whole days, or up to UNITS_MAX times one of these units, as people would choose it. */
+/**
+ * A rate limit's period is round if it is whole days, or up to UNITS_MAX times one of these units, as people would
+ * choose it.
+ */
 const UNITS_MS = [1, 10, 100, 1_000, 10_000, 60_000, 600_000, 3_600_000];
 const UNITS_MAX = 120;
 
@@ -95,26 +102,34 @@ function isRoundPeriod(periodMs: number): boolean {
 }
 
 /**
- * Whether two periods with the same rate limit name count as separate limits, which requires both to be round numbers. A program may
- * compute its period for each call, such as the time until midnight, and a separate limit for each value would let every call pass.
+ * Whether two periods with the same rate limit name count as separate limits, which requires both to be round numbers.
+ * A program may compute its period for each call, such as the time until midnight, and a separate limit for each value
+ * would let every call pass.
  */
 export function areSeparateLimits(oneMs: number, otherMs: number): boolean {
   return oneMs !== otherMs && isRoundPeriod(oneMs) && isRoundPeriod(otherMs);
 }
 
-/** Returns the key range that covers every periodPrefix() of a rate limit. The range ends at ':', the character after '9'. */
+/**
+ * Returns the key range that covers every periodPrefix() of a rate limit. The range ends at ':', the character after
+ * '9'.
+ */
 export function periodsRange(prefix: string): { readonly from: string; readonly to: string } {
   return { from: `${prefix}@0`, to: `${prefix}@:` };
 }
 
-/** Returns the periodPrefix() with which a key in periodsRange() begins, or undefined if the key belongs to a longer name. */
+/**
+ * Returns the periodPrefix() with which a key in periodsRange() begins, or undefined if the key belongs to a longer
+ * name.
+ */
 export function periodPrefixIn(prefix: string, key: string): string | undefined {
   const [part] = /^@\d+ms\//.exec(key.slice(prefix.length)) ?? [];
   return part && prefix + part;
 }
 
 /**
- * Returns the key prefix for one period of a rate limit. It is used if another period already occupies the keys directly under `prefix`.
+ * Returns the key prefix for one period of a rate limit. It is used if another period already occupies the keys
+ * directly under `prefix`.
  */
 export function periodPrefix(prefix: string, periodMs: number): string {
   return `${prefix}@${periodMs}ms/`;

@@ -20,7 +20,10 @@ export const FOREIGN: protobuf.Root = parseApi();
 
 const DEPTH_MAX = 4;
 
-/** Generates int64 values, including edge cases: numbers at which a varint gets longer, the sign changes or a double loses precision. */
+/**
+ * Generates int64 values, including edge cases: numbers at which a varint gets longer, the sign changes or a double
+ * loses precision.
+ */
 const INT64 = fc.oneof(
   fc.constantFrom(
     0,
@@ -71,7 +74,10 @@ const missing = fc.constant(undefined);
 
 const MADE = new Map<string, fc.Arbitrary<Record<string, unknown>>>();
 
-/** Returns a generator of random messages of type `name`. Each message sets some of its fields, and at most one field per oneof. */
+/**
+ * Returns a generator of random messages of type `name`. Each message sets some of its fields, and at most one field
+ * per oneof.
+ */
 export function message(name: string, depth: number = 0): fc.Arbitrary<Record<string, unknown>> {
   const key = `${name} ${depth}`;
   const made = MADE.get(key) ?? makeMessage(name, depth);

@@ -39,8 +39,9 @@ test('a text of any pieces is JSON exactly if JSON.parse takes it', () => {
       ['{"a":', '}'],
       ['{', '}'],
       ['"', '"'],
-    ])
+    ]) {
       agrees(before + some.join('') + after);
+    }
   });
   fc.assert(property, { numRuns: 4_000 });
 });
@@ -48,8 +49,9 @@ test('a text of any pieces is JSON exactly if JSON.parse takes it', () => {
 test('so is a JSON text with one piece more, or one character less', () => {
   const property = fc.property(fc.json({ maxDepth: 3 }), fc.nat(), pieces, (text, place, piece) => {
     const at = place % (text.length + 1);
-    for (const one of [text, text.slice(0, at) + piece + text.slice(at), text.slice(0, at) + text.slice(at + 1)])
+    for (const one of [text, text.slice(0, at) + piece + text.slice(at), text.slice(0, at) + text.slice(at + 1)]) {
       agrees(one);
+    }
   });
   fc.assert(property, { numRuns: 2_000 });
 });

@@ -283,8 +283,8 @@ test('JSON that is nested too deep is refused before it is parsed', (t) => {
     refused(() => parseJson(text), reason);
   }
   assert.equal(parse.mock.callCount(), 0);
-  // Wide but shallow JSON is accepted: only brackets that are still open count towards the nesting limit. Brackets inside strings do not
-  // count.
+  // Wide but shallow JSON is accepted: only brackets that are still open count towards the nesting limit. Brackets
+  // inside strings do not count.
   const wide = Array.from({ length: 10_001 }, () => ['[', '{\\', '"[']);
   assert.deepEqual(parseJson(JSON.stringify(wide)), wide);
 });

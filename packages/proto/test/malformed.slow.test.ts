@@ -36,8 +36,8 @@ test('a message that ends within a field is refused', () => {
 });
 
 test('a nested message that is longer than its outer one is refused', () => {
-  // The bytes encode a transaction: success { request_put { key: "abc" } }. The `success` field wrongly declares a length of 4, although
-  // its content takes 7 bytes.
+  // The bytes encode a transaction: success { request_put { key: "abc" } }. The `success` field wrongly declares a
+  // length of 4, although its content takes 7 bytes.
   refused(TxnRequest, '12 04 12 05 0a 03 61 62 63', /ends at byte 6/);
   refused(TxnRequest, '12 03 12 03 0a', /ends/);
 });
@@ -90,8 +90,9 @@ const field = (tag: number, inner: Uint8Array): Uint8Array => {
 test('transactions nested up to the limit are read, deeper ones are refused', () => {
   let levels = TxnRequest.encode({});
   // Each nested transaction adds two levels of messages: a RequestOp and the TxnRequest inside it.
-  for (let depth = 0; depth < MAX_DEPTH; depth += 2)
+  for (let depth = 0; depth < MAX_DEPTH; depth += 2) {
     levels = TxnRequest.encode({ success: [{ requestTxn: TxnRequest.decode(levels) }] });
+  }
   assert.doesNotThrow(() => TxnRequest.decode(levels));
   const writerRefuses = { success: [{ requestTxn: TxnRequest.decode(levels) }] };
   assert.throws(() => TxnRequest.encode(writerRefuses), RangeError);

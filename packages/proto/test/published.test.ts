@@ -1,6 +1,6 @@
 /**
- * Tests that our descriptor tables cover everything in etcd's .proto files, using the copies in the etcd3 npm package. Those copies are
- * from an older etcd version, so our tables may contain more.
+ * Tests that our descriptor tables cover everything in etcd's .proto files, using the copies in the etcd3 npm package.
+ * Those copies are from an older etcd version, so our tables may contain more.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -44,7 +44,8 @@ test('the tables have every message, enumeration and method of the published fil
       }
     } else if (found instanceof protobuf.Enum) {
       counts.enums += 1;
-      // The etcd3 package spells enum values differently (NotEqual instead of NOT_EQUAL), so ignore case and underscores.
+      // The etcd3 package spells enum values differently (NotEqual instead of NOT_EQUAL), so ignore case and
+      // underscores.
       const theirs = Object.entries(found.values).map(([value, number]) => [value.toUpperCase(), number]);
       const ours = Object.entries(ENUM_TABLE[name] as EnumDescriptor).map(([value, number]) => [
         value.replaceAll('_', ''),

@@ -22,25 +22,32 @@ export interface Codec<T> {
   /** Appends the message to a writer. On error, the writer is left unchanged. */
   encodeInto(writer: Writer, message: MessageInit<T>): void;
   /**
-   * Decodes one message. Its byte fields are views into the input, so copy them before you reuse the input buffer. Throws ProtoError if
-   * the message is malformed or exceeds `limits`.
+   * Decodes one message. Its byte fields are views into the input, so copy them before you reuse the input buffer.
+   * Throws ProtoError if the message is malformed or exceeds `limits`.
    */
   decode(bytes: Uint8Array, limits?: DecodeLimits): T;
   /**
-   * Converts the message to a plain object for JSON.stringify, in the format of etcd's gateway. Throws MessageTooLargeError if the JSON
-   * would exceed roughly `lengthMax` characters, not counting escapes (default: no limit).
+   * Converts the message to a plain object for JSON.stringify, in the format of etcd's gateway. Throws
+   * MessageTooLargeError if the JSON would exceed roughly `lengthMax` characters, not counting escapes (default: no
+   * limit).
    */
   toJson(message: MessageInit<T>, lengthMax?: number): JsonObject;
-  /** Serializes the message to JSON in parts. Long byte fields are not copied, so do not modify them until the parts are sent. */
+  /**
+   * Serializes the message to JSON in parts. Long byte fields are not copied, so do not modify them until the parts are
+   * sent.
+   */
   toJsonParts(message: MessageInit<T>): readonly JsonPart[];
   /**
-   * Reads the message from the result of parseJson(). If a field is invalid, throws a ProtoError that names the field and its allowed
-   * values.
+   * Reads the message from the result of parseJson(). If a field is invalid, throws a ProtoError that names the field
+   * and its allowed values.
    */
   fromJson(json: unknown): T;
 }
 
-/** Size of the buffer that small encoded messages share. Allocating a buffer per message would cost more than the encoding itself. */
+/**
+ * Size of the buffer that small encoded messages share. Allocating a buffer per message would cost more than the
+ * encoding itself.
+ */
 const SLAB_BYTES = 16 * 1024;
 const IN_SLAB_BYTES_MAX = SLAB_BYTES / 8;
 
@@ -61,8 +68,8 @@ function pooledCopy(bytes: Uint8Array): Uint8Array {
 }
 
 /**
- * If the shared writer's buffer grows beyond this size, the writer is replaced. Otherwise one large message would keep that memory
- * allocated forever.
+ * If the shared writer's buffer grows beyond this size, the writer is replaced. Otherwise one large message would keep
+ * that memory allocated forever.
  */
 const SHARED_WRITER_BYTES_MAX = 1024 * 1024;
 

@@ -13,7 +13,9 @@ export interface Method<Request, Response, Kind extends MethodKind = MethodKind>
   readonly kind: Kind;
   readonly request: Codec<Request>;
   readonly response: Codec<Response>;
-  /** The method's HTTP paths in the JSON gateway, all for POST requests. Empty if the gateway does not offer the method. */
+  /**
+   * The method's HTTP paths in the JSON gateway, all for POST requests. Empty if the gateway does not offer the method.
+   */
   readonly httpPaths: readonly string[];
 }
 

@@ -1,5 +1,6 @@
 /**
- * Limits on what one message may decode into. A size limit is not enough, because two bytes can decode into an object of a hundred bytes.
+ * Limits on what one message may decode into. A size limit is not enough, because two bytes can decode into an object
+ * of a hundred bytes.
  */
 import { ProtoError } from './error.js';
 

@@ -1,4 +1,7 @@
-/** TextEncoder and TextDecoder exist on every JavaScript platform. Declaring them here avoids depending on DOM or Node.js types. */
+/**
+ * TextEncoder and TextDecoder exist on every JavaScript platform. Declaring them here avoids depending on DOM or
+ * Node.js types.
+ */
 interface Decoder {
   decode(bytes: Uint8Array): string;
 }
@@ -11,7 +14,9 @@ interface Encoder {
 declare const TextDecoder: new (label: string, options: { fatal: boolean; ignoreBOM: boolean }) => Decoder;
 declare const TextEncoder: new () => Encoder;
 
-/** A UTF-8 decoder that throws on invalid input and does not strip a byte order mark. Proto3 requires both behaviours. */
+/**
+ * A UTF-8 decoder that throws on invalid input and does not strip a byte order mark. Proto3 requires both behaviours.
+ */
 export const UTF8_DECODER: Decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 export const UTF8_ENCODER: Encoder = new TextEncoder();

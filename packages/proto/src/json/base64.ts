@@ -1,4 +1,7 @@
-/** Base64 for bytes in JSON. Encoding uses the standard alphabet with padding. Decoding also accepts URL-safe and unpadded input. */
+/**
+ * Base64 for bytes in JSON. Encoding uses the standard alphabet with padding. Decoding also accepts URL-safe and
+ * unpadded input.
+ */
 import { UTF8_DECODER } from '../common/platform.js';
 
 const ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/';
@@ -35,14 +38,18 @@ export function toBase64(bytes: Uint8Array): string {
   return UTF8_DECODER.decode(symbols);
 }
 
-/** Returns the bytes, or undefined if `text` is not base64. Ignores line breaks, as Go does, because many tools add them. */
+/**
+ * Returns the bytes, or undefined if `text` is not base64. Ignores line breaks, as Go does, because many tools add
+ * them.
+ */
 export function fromBase64(text: string): Uint8Array | undefined {
   return fromOneLine(text) ?? (/[\r\n]/.test(text) ? fromOneLine(text.replaceAll(/[\r\n]/g, '')) : undefined);
 }
 
 function fromOneLine(text: string): Uint8Array | undefined {
   let { length } = text;
-  // Strip the `=` padding only if the text's length is a multiple of four. Otherwise the padding is invalid and is rejected below.
+  // Strip the `=` padding only if the text's length is a multiple of four. Otherwise the padding is invalid and is
+  // rejected below.
   if (length % 4 === 0 && text.endsWith('=')) length -= text.endsWith('==') ? 2 : 1;
   if (length % 4 === 1) return undefined;
   const bytes = new Uint8Array(Math.floor((length * 3) / 4));

@@ -1,8 +1,9 @@
 /**
  * Converts messages to and from the JSON format of etcd's gateway.
  *
- * The encoder uses proto field names, omits default values, and writes bytes as base64, 64-bit integers as strings and enums by name. The
- * decoder also accepts camelCase names, URL-safe base64, and JSON numbers for integers and enums. It ignores unknown fields and nulls.
+ * The encoder uses proto field names, omits default values, and writes bytes as base64, 64-bit integers as strings and
+ * enums by name. The decoder also accepts camelCase names, URL-safe base64, and JSON numbers for integers and enums. It
+ * ignores unknown fields and nulls.
  */
 
 import {
@@ -135,8 +136,9 @@ export class MessageJsonCodec {
       if (field === undefined || value === null) continue;
       const at = path === '' ? field.name : `${path}.${field.name}`;
       if (field.oneof !== undefined) {
-        if (oneofs.has(field.oneof))
+        if (oneofs.has(field.oneof)) {
           throw new ProtoError(`error parsing ${at}: its oneof ${field.oneof} is already set`);
+        }
         oneofs.add(field.oneof);
       }
       message[field.property] = field.isRepeated
@@ -169,8 +171,9 @@ function isOmitted(field: JsonField, value: unknown): boolean {
 }
 
 function listFromJson(field: JsonField, json: unknown, path: string, depth: number): unknown[] {
-  if (!Array.isArray(json))
+  if (!Array.isArray(json)) {
     throw new ProtoError(`invalid value for repeated field ${path}: ${formatForError(json)} (allowed: an array)`);
+  }
   return json.map((element: unknown, index) => singleFromJson(field, element, `${path}[${index}]`, depth));
 }
 
@@ -178,10 +181,11 @@ function singleFromJson(field: JsonField, json: unknown, path: string, depth: nu
   if (field.message !== undefined) return field.message.fromJson(json, path, depth + 1);
   const kind = field.kind as JsonKind;
   const value = kind.fromJson(json);
-  if (value === undefined)
+  if (value === undefined) {
     throw new ProtoError(
       `invalid value for ${kind.name} field ${path}: ${formatForError(json)} (allowed: ${kind.allowed})`,
     );
+  }
   return value;
 }
 

@@ -1,4 +1,7 @@
-/** Limits JSON's depth and element count. Megabytes of brackets would make JSON.parse block for seconds, or fill the heap. */
+/**
+ * Limits JSON's depth and element count. Megabytes of brackets would make JSON.parse block for seconds, or fill the
+ * heap.
+ */
 import { ProtoError } from '../common/error.js';
 import { type DecodeLimits, TooManyPartsError } from '../common/limits.js';
 
@@ -14,8 +17,8 @@ const OPEN_OBJECT = 0x7b;
 const CLOSE_OBJECT = 0x7d;
 
 /**
- * Returns the error if arrays and objects are nested deeper than JSON_DEPTH_MAX, or exceed `limits`. The function counts brackets and commas
- * outside strings instead of parsing, so the text need not be valid JSON.
+ * Returns the error if arrays and objects are nested deeper than JSON_DEPTH_MAX, or exceed `limits`. The function
+ * counts brackets and commas outside strings instead of parsing, so the text need not be valid JSON.
  */
 export function excessOf(text: string, limits?: DecodeLimits): ProtoError | undefined {
   let messagesLeft = limits?.messagesMax ?? text.length;
@@ -30,8 +33,9 @@ export function excessOf(text: string, limits?: DecodeLimits): ProtoError | unde
       width += 1;
       fieldsLeft -= 1;
     } else if (code === OPEN_ARRAY || code === OPEN_OBJECT) {
-      if (outerWidths.push(width) > JSON_DEPTH_MAX)
+      if (outerWidths.push(width) > JSON_DEPTH_MAX) {
         return new ProtoError(`syntax error: nested deeper than ${JSON_DEPTH_MAX}`);
+      }
       width = 1;
       if (code === OPEN_OBJECT) messagesLeft -= 1;
       else fieldsLeft -= 1;
@@ -44,7 +48,8 @@ export function excessOf(text: string, limits?: DecodeLimits): ProtoError | unde
 }
 
 /**
- * Finds the closing quotation mark of the string that opens at index `start`. Returns its index, or the text's length if it is missing.
+ * Finds the closing quotation mark of the string that opens at index `start`. Returns its index, or the text's length
+ * if it is missing.
  */
 export function endOfString(text: string, start: number): number {
   for (let end = text.indexOf('"', start + 1); end !== -1; end = text.indexOf('"', end + 1)) {

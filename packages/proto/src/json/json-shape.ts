@@ -1,6 +1,7 @@
 /**
- * Checks a JSON text without building its values. JSON.parse takes a tenth of a second and 30 MB for a megabyte of small objects, which
- * is too much while a member applies its log. The check must accept exactly the texts that JSON.parse accepts.
+ * Checks a JSON text without building its values. JSON.parse takes a tenth of a second and 30 MB for a megabyte of
+ * small objects, which is too much while a member applies its log. The check must accept exactly the texts that
+ * JSON.parse accepts.
  */
 
 const QUOTE = 0x22;
@@ -50,7 +51,10 @@ function skipMemberName(text: string, start: number): number {
   return text.charCodeAt(colon) === COLON ? skipWhitespace(text, colon + 1) : INVALID_INDEX;
 }
 
-/** Maps the index of each opening bracket or brace to that of its closing one. Returns undefined unless the text is JSON within the depth. */
+/**
+ * Maps the index of each opening bracket or brace to that of its closing one. Returns undefined unless the text is JSON
+ * within the depth.
+ */
 export function matchBrackets(text: string, depthMax: number): Int32Array | undefined {
   const ends = new Int32Array(text.length);
   const open: number[] = [];

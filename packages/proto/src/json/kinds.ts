@@ -21,7 +21,10 @@ export interface JsonKind {
   isDefault(value: unknown): boolean;
 }
 
-/** Matches a decimal integer. The length is capped so that BigInt() wastes no time on values that are out of range anyway. */
+/**
+ * Matches a decimal integer. The length is capped so that BigInt() wastes no time on values that are out of range
+ * anyway.
+ */
 const INTEGER = /^-?\d{1,32}$/;
 
 function parseInteger(json: unknown, least: bigint, most: bigint): bigint | undefined {
@@ -59,8 +62,8 @@ function exactKind(kind: JsonKind): JsonKind {
 }
 
 /**
- * Formats an integer in decimal, without an exponent. Values above `most` are written as `most`, because a double rounds the largest 64-bit
- * integer up to an out-of-range value.
+ * Formats an integer in decimal, without an exponent. Values above `most` are written as `most`, because a double
+ * rounds the largest 64-bit integer up to an out-of-range value.
  */
 function text(value: bigint | number, most: bigint): string {
   if (Number.isSafeInteger(value)) return String(value);

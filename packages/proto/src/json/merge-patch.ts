@@ -125,7 +125,9 @@ function write(output: Output, target: JsonSpan | undefined, patch: JsonSpan): v
   output.add(separator === '{' ? '{}' : '}');
 }
 
-/** Returns the patched value, or undefined if `target` or `patch` is not valid JSON. A missing target is treated as {}. */
+/**
+ * Returns the patched value, or undefined if `target` or `patch` is not valid JSON. A missing target is treated as {}.
+ */
 export function mergePatch(target: Uint8Array | undefined, patch: Uint8Array): Uint8Array | undefined {
   const before = target && parseRoot(target);
   const change = parseRoot(patch);

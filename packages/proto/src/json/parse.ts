@@ -1,14 +1,18 @@
 /**
  * Parses JSON without rounding 64-bit integers.
  *
- * JSON.parse rounds integers beyond 2^53, but ids use all 64 bits and some clients send them as plain JSON numbers. So parseJson first
- * turns each long integer into a string. It marks these strings with a prefix, and only 64-bit fields accept a marked string.
+ * JSON.parse rounds integers beyond 2^53, but ids use all 64 bits and some clients send them as plain JSON numbers. So
+ * parseJson first turns each long integer into a string. It marks these strings with a prefix, and only 64-bit fields
+ * accept a marked string.
  */
 import { ProtoError } from '../common/error.js';
 import type { DecodeLimits } from '../common/limits.js';
 import { endOfString, excessOf } from './depth.js';
 
-/** parseJson turns long integers into strings that start with this prefix. The prefix distinguishes them from ordinary strings. */
+/**
+ * parseJson turns long integers into strings that start with this prefix. The prefix distinguishes them from ordinary
+ * strings.
+ */
 export const QUOTED_INTEGER = '\u0000int:';
 
 /** An integer needs at least 16 digits to exceed 2^53. */
@@ -18,8 +22,8 @@ const LONG_INTEGER_AT = /-?\d{16,}(?![\d.eE])/y;
 const QUOTE = 34;
 
 /**
- * Parses JSON for Codec.fromJson, without rounding large integers. Empty input is treated as `{}`, as in etcd. Throws ProtoError if the
- * JSON is invalid or exceeds `limits`.
+ * Parses JSON for Codec.fromJson, without rounding large integers. Empty input is treated as `{}`, as in etcd. Throws
+ * ProtoError if the JSON is invalid or exceeds `limits`.
  */
 export function parseJson(text: string, limits?: DecodeLimits): unknown {
   if (text.trim() === '') return {};

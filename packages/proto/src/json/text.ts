@@ -1,6 +1,6 @@
 /**
- * Builds JSON output in parts. Long byte strings are base64-encoded only when sent, which saves memory while a response waits for a slow
- * client.
+ * Builds JSON output in parts. Long byte strings are base64-encoded only when sent, which saves memory while a response
+ * waits for a slow client.
  */
 import { UTF8_ENCODER } from '../common/platform.js';
 import { base64Length, toBase64 } from './base64.js';

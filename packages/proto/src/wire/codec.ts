@@ -9,8 +9,8 @@ export type UnknownEnum = number;
 export type Empty = Readonly<Record<string, never>>;
 
 /**
- * A message to encode, with all fields optional. An omitted scalar or list defaults to 0, false or empty; an omitted nested message or
- * oneof field stays unset.
+ * A message to encode, with all fields optional. An omitted scalar or list defaults to 0, false or empty; an omitted
+ * nested message or oneof field stays unset.
  */
 export type MessageInit<T> = T extends Uint8Array
   ? Uint8Array

@@ -1,5 +1,6 @@
 /**
- * Reads protobuf's wire format from untrusted bytes. No read goes beyond the end of its message, and the nesting depth is limited.
+ * Reads protobuf's wire format from untrusted bytes. No read goes beyond the end of its message, and the nesting depth
+ * is limited.
  *
  * Each field starts with a tag: `(field number << 3) | wire type`.
  */
@@ -8,8 +9,8 @@ import { type DecodeLimits, TooManyPartsError } from '../common/limits.js';
 import { UTF8_DECODER } from '../common/platform.js';
 
 /**
- * Maximum nesting depth of messages, which bounds the decoder's recursion. The limit is high enough for 128 nested transactions, each of
- * which takes two levels.
+ * Maximum nesting depth of messages, which bounds the decoder's recursion. The limit is high enough for 128 nested
+ * transactions, each of which takes two levels.
  */
 export const MAX_DEPTH = 300;
 
@@ -172,8 +173,8 @@ export class ProtoReader {
   }
 
   /**
-   * Skips an unknown field. `known` lists the message's field numbers. If a known field ends up here, it has the wrong wire type, and this
-   * method throws, as etcd does.
+   * Skips an unknown field. `known` lists the message's field numbers. If a known field ends up here, it has the wrong
+   * wire type, and this method throws, as etcd does.
    */
   skip(tag: number, known: readonly number[]): void {
     const number = tag >>> 3;
@@ -231,7 +232,10 @@ export class ProtoReader {
     this.#varintTail(low);
   }
 
-  /** Reads bytes 5 to 10 of a varint. The fifth byte holds four bits of #low and three bits of #high. The tenth byte must be 0 or 1. */
+  /**
+   * Reads bytes 5 to 10 of a varint. The fifth byte holds four bits of #low and three bits of #high. The tenth byte
+   * must be 0 or 1.
+   */
   #varintTail(low: number): void {
     const bytes = this.#bytes;
     const { end } = this;

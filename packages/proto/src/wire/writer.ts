@@ -1,11 +1,12 @@
 /**
  * Writes protobuf's wire format and gRPC's frames into one growing buffer.
  *
- * A nested message starts with its length, which is unknown until the message has been written. So open() reserves room for the length,
- * based on the caller's estimate, and close() fills in the real length. close() moves the message only if the real length needs a
- * different number of bytes.
+ * A nested message starts with its length, which is unknown until the message has been written. So open() reserves room
+ * for the length, based on the caller's estimate, and close() fills in the real length. close() moves the message only
+ * if the real length needs a different number of bytes.
  *
- * A writer can keep references to long byte strings instead of copying them. In that case, takeParts() returns the message in parts.
+ * A writer can keep references to long byte strings instead of copying them. In that case, takeParts() returns the
+ * message in parts.
  */
 import { MessageTooLargeError } from '../common/error.js';
 import { UTF8_ENCODER } from '../common/platform.js';
@@ -55,7 +56,10 @@ export class Writer {
   #references: Reference[] = [];
   #referencedBytes = 0;
 
-  /** Byte strings of at least `referencedBytesMin` bytes are referenced, not copied. Do not modify them until the message is sent. */
+  /**
+   * Byte strings of at least `referencedBytesMin` bytes are referenced, not copied. Do not modify them until the
+   * message is sent.
+   */
   constructor(initialBytes: number = INITIAL_BYTES, referencedBytesMin: number = Number.POSITIVE_INFINITY) {
     this.#memory = new Uint8Array(initialBytes);
     this.#referencedBytesMin = referencedBytesMin;
@@ -118,15 +122,19 @@ export class Writer {
     if (length > this.#position) throw new RangeError('a writer cannot be truncated to more than its length');
     this.#position = length;
     this.#depth = 0;
-    // A reference is a byte string that was not copied into the buffer; `at` is the offset where the string belongs. Drop the references
-    // after `length`, but keep one at exactly `length`, which is the content of the last remaining field.
+    // A reference is a byte string that was not copied into the buffer; `at` is the offset where the string belongs.
+    // Drop the references after `length`, but keep one at exactly `length`, which is the content of the last remaining
+    // field.
     for (let last = this.#references.at(-1); last !== undefined && last.at > length; last = this.#references.at(-1)) {
       this.#references.pop();
       this.#referencedBytes -= last.bytes.length;
     }
   }
 
-  /** Leaves room for gRPC's message prefix. Returns the offset at which the message starts; pass that offset to endFrame(). */
+  /**
+   * Leaves room for gRPC's message prefix. Returns the offset at which the message starts; pass that offset to
+   * endFrame().
+   */
   beginFrame(): number {
     this.#reserve(GRPC_PREFIX_BYTES);
     this.#position += GRPC_PREFIX_BYTES;
@@ -182,7 +190,10 @@ export class Writer {
     else this.#writeVarint64(value >>> 0, 0xffff_ffff);
   }
 
-  /** Writes a number as int64. The value 2^63 is written as 2^63 - 1, because JavaScript rounds the largest int64 up to 2^63. */
+  /**
+   * Writes a number as int64. The value 2^63 is written as 2^63 - 1, because JavaScript rounds the largest int64 up to
+   * 2^63.
+   */
   int64(tag: number, value: number): void {
     this.#reserve(2 * VARINT_BYTES_MAX);
     this.#writeVarint32(tag);
@@ -190,8 +201,9 @@ export class Writer {
       this.#writeVarint32(value);
       return;
     }
-    if (!Number.isInteger(value) || value > TWO_TO_63 || value < -TWO_TO_63)
+    if (!Number.isInteger(value) || value > TWO_TO_63 || value < -TWO_TO_63) {
       throw new RangeError(`${value} is not an int64`);
+    }
     if (value === TWO_TO_63) this.#writeVarint64(0xffff_ffff, 0x7fff_ffff);
     else this.#writeVarint64(value >>> 0, Math.floor(value / TWO_TO_32) >>> 0);
   }
@@ -202,7 +214,10 @@ export class Writer {
     else this.int64(tag, value);
   }
 
-  /** Writes a number as uint64. The value 2^64 is written as 2^64 - 1, because JavaScript rounds the largest uint64 up to 2^64. */
+  /**
+   * Writes a number as uint64. The value 2^64 is written as 2^64 - 1, because JavaScript rounds the largest uint64 up
+   * to 2^64.
+   */
   uint64(tag: number, value: number): void {
     this.#reserve(2 * VARINT_BYTES_MAX);
     this.#writeVarint32(tag);
@@ -249,8 +264,8 @@ export class Writer {
   }
 
   /**
-   * Starts a nested message whose estimated size is `hintBytes`. To finish the message, call close() with the returned offset and the same
-   * `hintBytes`.
+   * Starts a nested message whose estimated size is `hintBytes`. To finish the message, call close() with the returned
+   * offset and the same `hintBytes`.
    */
   open(tag: number, hintBytes: number): number {
     this.#depth += 1;
