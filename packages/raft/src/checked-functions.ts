@@ -1,4 +1,7 @@
-/** Public wrappers around the configuration functions. Each validates its arguments and throws a RangeError that names the invalid one. */
+/**
+ * Public wrappers around the configuration functions. Each validates its arguments and throws a RangeError that names
+ * the invalid one.
+ */
 import {
   checkBytes,
   checkConfig,
@@ -13,7 +16,8 @@ import * as codec from './config/config-change-codec.js';
 import * as quorum from './config/quorum.js';
 
 /**
- * Returns the configuration after applying `change`. Handles simple changes as well as entering and leaving a joint configuration.
+ * Returns the configuration after applying `change`. Handles simple changes as well as entering and leaving a joint
+ * configuration.
  * @throws ConfigChangeError if the change does not fit `config`.
  */
 export function applyConfigChange(config: ConfigState, change: ConfigChange): ConfigState {
@@ -29,8 +33,8 @@ export function configMembers(config: ConfigState): MemberId[] {
 }
 
 /**
- * True if the member is currently a learner. A voter that is being demoted (`learnersNext`) is not a learner until the joint configuration
- * ends.
+ * True if the member is currently a learner. A voter that is being demoted (`learnersNext`) is not a learner until the
+ * joint configuration ends.
  */
 export function isLearner(config: ConfigState, member: MemberId): boolean {
   checkConfig('config', config);

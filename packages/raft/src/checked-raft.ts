@@ -1,8 +1,9 @@
 /**
  * The public Raft class. Each method validates all its arguments first, so a rejected call has no effect.
  *
- * An invalid argument throws a RangeError that names the argument. A well-formed argument can still conflict with the member's state, for
- * example by naming an unknown Ready batch. Such an argument fails an assertion in the underlying Raft implementation.
+ * An invalid argument throws a RangeError that names the argument. A well-formed argument can still conflict with the
+ * member's state, for example by naming an unknown Ready batch. Such an argument fails an assertion in the underlying
+ * Raft implementation.
  */
 import {
   checkBytes,
@@ -30,7 +31,8 @@ import { Raft } from './raft.js';
 
 export class CheckedRaft extends Raft {
   /**
-   * Validates the settings and the initial state. An initial state whose fields are valid but contradict each other fails an assertion.
+   * Validates the settings and the initial state. An initial state whose fields are valid but contradict each other
+   * fails an assertion.
    * @throws RangeError if a setting or a field of `initial` is invalid.
    */
   constructor(config: RaftConfig, initial: InitialState) {
@@ -99,7 +101,10 @@ export class CheckedRaft extends Raft {
   }
 }
 
-/** Creates a Raft instance. The config and the initial state are validated, but the arguments of later method calls are not. */
+/**
+ * Creates a Raft instance. The config and the initial state are validated, but the arguments of later method calls are
+ * not.
+ */
 export function openRaft(config: RaftConfig, initial: InitialState): Raft {
   return new Raft(checkedConfig(config, initial), initial);
 }
@@ -113,7 +118,10 @@ function checkedConfig(config: RaftConfig, initial: InitialState): RaftConfig {
     : config;
 }
 
-/** The integer and boolean fields to validate for each message type. The common fields `to`, `from` and `term` are not listed. */
+/**
+ * The integer and boolean fields to validate for each message type. The common fields `to`, `from` and `term` are not
+ * listed.
+ */
 const FIELDS: Readonly<
   Record<MessageType, { readonly integers: readonly string[]; readonly flags: readonly string[] }>
 > = {
@@ -142,8 +150,9 @@ function checkMessage(message: Message): void {
   checkInteger('message.from', message.from, 1);
   checkInteger('message.term', message.term, 1);
   for (const name of integers) checkInteger(name, fields[name]);
-  for (const name of flags)
+  for (const name of flags) {
     if (typeof fields[name] !== 'boolean') throwInvalidArgument(name, fields[name], 'true or false');
+  }
   if (type === 'install-snapshot') checkPosition('snapshot', message.snapshot);
   else if (type === 'append') checkEntries('entries', message.entries, message.previousIndex, message.previousTerm);
 }
@@ -163,8 +172,8 @@ function checkInitial(initial: InitialState): void {
 }
 
 /**
- * Validates a result of the caller's random() function, which is used to choose the election timeout. With a bad value, a member might
- * start an election immediately, or never start one.
+ * Validates a result of the caller's random() function, which is used to choose the election timeout. With a bad value,
+ * a member might start an election immediately, or never start one.
  */
 function checkRandomResult(value: number, bound: number): number {
   if (!(Number.isSafeInteger(value) && value >= 0 && value < bound)) {

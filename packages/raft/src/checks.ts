@@ -1,5 +1,6 @@
 /**
- * Validates the arguments of exported functions. Each check throws a RangeError with the argument's name, its value and what is allowed.
+ * Validates the arguments of exported functions. Each check throws a RangeError with the argument's name, its value and
+ * what is allowed.
  */
 
 import type { ConfigChange, ConfigState, Entry, MemberId, SingleChange, SnapshotMetadata } from './common/types.js';
@@ -17,8 +18,9 @@ export function checkConfig(name: string, config: ConfigState): void {
   checkVoters(name, config);
   checkMembers(`${name}.learners`, config.learners);
   checkMembers(`${name}.learnersNext`, config.learnersNext);
-  if (typeof config.autoLeave !== 'boolean')
+  if (typeof config.autoLeave !== 'boolean') {
     throwInvalidArgument(`${name}.autoLeave`, config.autoLeave, 'true or false');
+  }
 }
 
 export function checkVoters(name: string, config: Pick<ConfigState, 'voters' | 'votersOutgoing'>): void {
@@ -77,8 +79,9 @@ export function checkConfigChange(change: ConfigChange): void {
 }
 
 export function checkInteger(name: string, value: unknown, min: 0 | 1 = 0): void {
-  if (!Number.isSafeInteger(value) || (value as number) < min)
+  if (!Number.isSafeInteger(value) || (value as number) < min) {
     throwInvalidArgument(name, value, `a safe integer from ${min}`);
+  }
 }
 
 export function checkOneOf(name: string, value: string, allowed: readonly string[]): void {
@@ -90,8 +93,9 @@ export function checkBytes(name: string, value: Uint8Array): void {
   const isBytes = ArrayBuffer.isView(value) && value[Symbol.toStringTag] === 'Uint8Array';
   if (!isBytes) throwInvalidArgument(name, value, 'a Uint8Array');
   // A buffer that was transferred to another thread is detached and has length 0.
-  if (value.length === 0 && isDetached(value.buffer))
+  if (value.length === 0 && isDetached(value.buffer)) {
     throwInvalidArgument(name, value, 'a Uint8Array whose memory is still there');
+  }
 }
 
 function isDetached(memory: ArrayBufferLike): boolean {
@@ -110,7 +114,9 @@ export function throwInvalidArgument(name: string, value: unknown, allowed: stri
   throw new RangeError(`${name} is ${formatValue(value)}; allowed: ${allowed}`);
 }
 
-/** Formats a value for an error message. Objects are not stringified, because their toString() may be missing or throw. */
+/**
+ * Formats a value for an error message. Objects are not stringified, because their toString() may be missing or throw.
+ */
 export function formatValue(value: unknown): string {
   return typeof value === 'object' && value !== null ? 'an object' : String(value);
 }

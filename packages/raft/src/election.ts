@@ -9,13 +9,13 @@
  *           ^        a leader, a higher term,                                       |                        |
  *           +-----  a quorum refused  <---------------------------------------------+------------------------+
  *
- * A pre-candidate asks whether it could win in term + 1 without entering that term, so a member that was cut off returns without deposing
- * anyone. A member that was ordered to campaign (TimeoutNow) skips the pre-vote [B49]. A follower with a failure hint about its leader
- * requests pre-votes without becoming a pre-candidate (suspicion.ts).
+ * A pre-candidate asks whether it could win in term + 1 without entering that term, so a member that was cut off
+ * returns without deposing anyone. A member that was ordered to campaign (TimeoutNow) skips the pre-vote [B49]. A
+ * follower with a failure hint about its leader requests pre-votes without becoming a pre-candidate (suspicion.ts).
  *
  * Two rules are stricter than in etcd-io/raft with asynchronous writes, because a vote is counted while it is written:
- * - A candidate's requests are sent only when its own term and vote are durable. Otherwise it could win, send entries, crash,
- *   forget the term, and win the same term again with other entries at the same positions.
+ * - A candidate's requests are sent only when its own term and vote are durable. Otherwise it could win, send entries,
+ *   crash, forget the term, and win the same term again with other entries at the same positions.
  * - A candidate wins only once its own vote is durable, so every leader is known to have its term on disk.
  */
 import { assert } from '@quorate/common/assert';
@@ -39,17 +39,21 @@ const NO_DATA: Uint8Array = new Uint8Array(0);
 /** A candidate's election timeout doubles with each term without a leader, at most this many times. */
 const DOUBLINGS_MAX = 5;
 
-/** The reason for a campaign: `pre-vote` after a timeout, `election` after winning the pre-vote, `transfer` at the leader's request. */
+/**
+ * The reason for a campaign: `pre-vote` after a timeout, `election` after winning the pre-vote, `transfer` at the
+ * leader's request.
+ */
 export type CampaignKind = 'pre-vote' | 'election' | 'transfer';
 
 /**
- * Picks a new random election timeout. A follower repeats this when it learns its leader, because the application's random() may then
- * stagger the campaigns that follow the loss of a leader.
+ * Picks a new random election timeout. A follower repeats this when it learns its leader, because the application's
+ * random() may then stagger the campaigns that follow the loss of a leader.
  */
 export function drawElectionTimeout(core: Core): void {
   const { electionTicks, random } = core.options;
   if (core.leader !== NO_MEMBER) core.leaderlessTerms = 0;
-  // Only a candidate backs off: it waits for two disk syncs in a row, which may outlast any fixed timeout. A pre-vote needs no sync.
+  // Only a candidate backs off: it waits for two disk syncs in a row, which may outlast any fixed timeout. A pre-vote
+  // needs no sync.
   const doublings = core.role === 'candidate' ? core.leaderlessTerms - 1 : 0;
   core.electionTimeout = (electionTicks + random(electionTicks)) * 2 ** Math.min(doublings, DOUBLINGS_MAX);
 }
@@ -123,11 +127,12 @@ export function recordOwnRemoval(core: Core, change: ConfigChange): void {
 }
 
 /**
- * Returns whether this member may campaign: it is a voter, has no unwritten snapshot or unapplied configuration change, and its disk works.
+ * Returns whether this member may campaign: it is a voter, has no unwritten snapshot or unapplied configuration change,
+ * and its disk works.
  */
 export function mayCampaign(core: Core): boolean {
-  // An unwritten snapshot could be lost in a crash after the election. A committed but unapplied configuration change may remove this
-  // member from the voters, or change the other voters [B12].
+  // An unwritten snapshot could be lost in a crash after the election. A committed but unapplied configuration change
+  // may remove this member from the voters, or change the other voters [B12].
   return (
     core.isVoter &&
     core.log.persistedIndex >= core.log.compactedIndex &&
@@ -173,15 +178,19 @@ export function requestVotes(core: Core, kind: CampaignKind): void {
 }
 
 /**
- * Resends the vote requests of a candidate whose timeout is doubled. Each request restarts the election timer of a member that voted for
- * it, so voters wait longer only while the candidate is alive. Also, a lost message does not cost the whole timeout.
+ * Resends the vote requests of a candidate whose timeout is doubled. Each request restarts the election timer of a
+ * member that voted for it, so voters wait longer only while the candidate is alive. Also, a lost message does not cost
+ * the whole timeout.
  */
 export function tickCandidate(core: Core): void {
   if (core.leaderlessTerms <= 1 || !core.votes.has(core.id)) return;
   if (core.electionElapsed % core.options.heartbeatTicks === 0) requestVotes(core, 'election');
 }
 
-/** A candidate whose timeout is doubled counts an unreachable voter as a refusal, so that a split vote need not wait for a dead member. */
+/**
+ * A candidate whose timeout is doubled counts an unreachable voter as a refusal, so that a split vote need not wait for
+ * a dead member.
+ */
 export function countUnreachable(core: Core, id: MemberId): void {
   if (core.role !== 'candidate' || core.leaderlessTerms <= 1 || id === core.id || core.votes.has(id)) return;
   core.votes.set(id, false);
@@ -219,8 +228,8 @@ export function handleVoteResponse(core: Core, message: VoteResponseMessage): vo
 }
 
 /**
- * Returns whether this member must refuse votes because it heard from a leader within electionTicks (thesis 4.2.3). Lease reads rely on
- * this refusal (thesis 6.4.1), so with them it also holds after a restart and with irregular ticks.
+ * Returns whether this member must refuse votes because it heard from a leader within electionTicks (thesis 4.2.3).
+ * Lease reads rely on this refusal (thesis 6.4.1), so with them it also holds after a restart and with irregular ticks.
  */
 export function inLease(core: Core): boolean {
   if (core.suspicion !== undefined) return false;
@@ -234,20 +243,20 @@ export function hasGrantedLease(core: Core): boolean {
 }
 
 /**
- * Handles a vote or pre-vote request of this or a later term. raft.ts has already checked the leader's lease, and nothing here extends it
- * [B47].
+ * Handles a vote or pre-vote request of this or a later term. raft.ts has already checked the leader's lease, and
+ * nothing here extends it [B47].
  */
 export function handleVoteRequest(core: Core, message: VoteMessage): void {
   const { from, term, type } = message;
   const preVote = type === 'pre-vote';
-  // The member can vote if it repeats its vote, if it has neither a vote nor a leader in this term, or if this is a pre-vote for a later
-  // term.
+  // The member can vote if it repeats its vote, if it has neither a vote nor a leader in this term, or if this is a
+  // pre-vote for a later term.
   const canVote =
     core.vote === from || (core.vote === NO_MEMBER && core.leader === NO_MEMBER) || (preVote && term > core.term);
   const granted = canVote && core.log.isUpToDate(message.lastIndex, message.lastTerm);
   if (granted && preVote && !reservePreVote(core, from)) return;
-  // A granted pre-vote echoes the future term; a refusal carries the current term, or members of different terms would refuse each other
-  // for ever [B45].
+  // A granted pre-vote echoes the future term; a refusal carries the current term, or members of different terms would
+  // refuse each other for ever [B45].
   const response: VoteResponseMessage = {
     type: preVote ? 'pre-vote-response' : 'vote-response',
     from: core.id,
@@ -263,8 +272,9 @@ export function handleVoteRequest(core: Core, message: VoteMessage): void {
 }
 
 /**
- * Returns false if a pre-vote granted to another member is already waiting for a slow disk sync. Both responses would be sent when the sync
- * ends, so their recipients would campaign at the same moment, split the vote, and cause another slow sync here.
+ * Returns false if a pre-vote granted to another member is already waiting for a slow disk sync. Both responses would
+ * be sent when the sync ends, so their recipients would campaign at the same moment, split the vote, and cause another
+ * slow sync here.
  */
 function reservePreVote(core: Core, from: MemberId): boolean {
   const write = core.log.writes.oldest;

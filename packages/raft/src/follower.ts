@@ -35,8 +35,8 @@ export function handleAppend(core: Core, message: AppendMessage): void {
     () => `append after ${previousIndex} does not hold the entries up to ${lastNewIndex}`,
   );
   checkCommittedEntriesMatch(core, message);
-  // The append starts below the commit index, where this member may have compacted its log and cannot compare entries. Just acknowledge the
-  // commit index, which is safe because committed entries always match the leader's log [B20].
+  // The append starts below the commit index, where this member may have compacted its log and cannot compare entries.
+  // Just acknowledge the commit index, which is safe because committed entries always match the leader's log [B20].
   if (previousIndex < log.commit) {
     acknowledgeAppend(core, from, log.commit);
     return;
@@ -47,8 +47,9 @@ export function handleAppend(core: Core, message: AppendMessage): void {
     acknowledgeAppend(core, from, lastNewIndex);
     return;
   }
-  // Reject the append, with a hint that tells the leader where the logs may match. The hint skips back over local entries with a term above
-  // `previousTerm`. Those entries cannot match, because the leader's entries up to `previousIndex` have no such term.
+  // Reject the append, with a hint that tells the leader where the logs may match. The hint skips back over local
+  // entries with a term above `previousTerm`. Those entries cannot match, because the leader's entries up to
+  // `previousIndex` have no such term.
   const hint = log.lastPositionAtOrBelowTerm(Math.min(previousIndex, log.lastIndex), previousTerm);
   core.sendAfterPersist({
     type: 'append-response',
@@ -63,11 +64,11 @@ export function handleAppend(core: Core, message: AppendMessage): void {
 }
 
 /**
- * Throws a LostEntriesError if the leader's log contradicts an entry that this member has committed. That can happen only if some member
- * lost acknowledged entries from its disk and then voted for this leader.
+ * Throws a LostEntriesError if the leader's log contradicts an entry that this member has committed. That can happen
+ * only if some member lost acknowledged entries from its disk and then voted for this leader.
  *
- * One comparison is enough: the last entry that is both committed here and covered by the message. Raft's log matching property then
- * guarantees that the earlier entries match.
+ * One comparison is enough: the last entry that is both committed here and covered by the message. Raft's log matching
+ * property then guarantees that the earlier entries match.
  */
 function checkCommittedEntriesMatch({ log }: Core, { previousIndex, previousTerm, entries }: AppendMessage): void {
   const index = Math.min(previousIndex + entries.length, log.commit);
@@ -89,23 +90,25 @@ export function handleHeartbeat(core: Core, message: HeartbeatMessage): void {
     readContext: message.readContext,
   } as const;
   const { hardStatePersisted, options } = core;
-  // If a configuration change was just committed, persist the commit index before responding. The change may have removed the leader. A
-  // removed leader takes the response as proof that this follower will remember the removal after a crash (transfer.ts).
+  // If a configuration change was just committed, persist the commit index before responding. The change may have
+  // removed the leader. A removed leader takes the response as proof that this follower will remember the removal after
+  // a crash (transfer.ts).
   const confirmsConfig = core.configCommit > hardStatePersisted.commit;
-  // If no term is on disk yet, persist the term before responding. After a restart, a stored term is what makes this member refuse votes
-  // for a while (see inLease). The leader relies on that refusal, because this response renews the leader's lease.
+  // If no term is on disk yet, persist the term before responding. After a restart, a stored term is what makes this
+  // member refuse votes for a while (see inLease). The leader relies on that refusal, because this response renews the
+  // leader's lease.
   const mustPersistTerm = options.reads === 'lease' && hardStatePersisted.term === 0;
   const waits = confirmsConfig || mustPersistTerm;
   if (waits) core.sendAfterPersist(response);
   else core.send(response);
-  // If the disk is slow, also respond at once, or the leader would hear from nobody and step down. With round 0, this response confirms
-  // nothing.
+  // If the disk is slow, also respond at once, or the leader would hear from nobody and step down. With round 0, this
+  // response confirms nothing.
   if (waits && core.writingTicks >= options.heartbeatTicks) core.send({ ...response, readContext: 0 });
 }
 
 /**
- * Handles a snapshot from the leader; the snapshot's data is already on disk. The snapshot replaces the log, unless the log already has the
- * entries that the snapshot covers.
+ * Handles a snapshot from the leader; the snapshot's data is already on disk. The snapshot replaces the log, unless the
+ * log already has the entries that the snapshot covers.
  */
 export function handleInstallSnapshot(core: Core, message: InstallSnapshotMessage): void {
   if (restore(core, message.snapshot)) acknowledgeAppend(core, message.from, core.log.lastIndex);
@@ -117,7 +120,8 @@ function restore(core: Core, snapshot: SnapshotMetadata): boolean {
   const { log } = core;
   // Ignore a snapshot at or below the commit index, because this member already has that state.
   //
-  // Do not compare terms here. Only a snapshot from another cluster could disagree with the term of a committed entry [B23].
+  // Do not compare terms here. Only a snapshot from another cluster could disagree with the term of a committed entry
+  // [B23].
   if (snapshot.index <= log.commit) return false;
   if (log.matches(snapshot.index, snapshot.term)) {
     // The log already contains the snapshot's last entry, so keep the log and just commit up to that entry [B5] [B64].
@@ -130,14 +134,17 @@ function restore(core: Core, snapshot: SnapshotMetadata): boolean {
   // The log's configuration entries were just discarded, so adopt the snapshot's configuration [B24].
   core.config = snapshot.config;
   core.pendingConfigIndex = 0;
-  // Treat the snapshot as the last committed configuration change. The commit index needs no extra disk write, because the snapshot itself
-  // makes the configuration durable.
+  // Treat the snapshot as the last committed configuration change. The commit index needs no extra disk write, because
+  // the snapshot itself makes the configuration durable.
   core.configCommit = snapshot.index;
   core.unreportedSnapshot = snapshot;
   return true;
 }
 
-/** Starts a campaign at the leader's request. If a committed configuration change is not applied yet, the campaign waits for that. */
+/**
+ * Starts a campaign at the leader's request. If a committed configuration change is not applied yet, the campaign waits
+ * for that.
+ */
 export function handleTimeoutNow(core: Core): void {
   if (!core.isVoter) return;
   if (core.hasUnappliedConfig) core.isCampaignDeferred = true;
@@ -150,8 +157,8 @@ export function handleResignation(core: Core): void {
 }
 
 /**
- * Starts a deferred campaign. The leader requested this campaign earlier, but this member first had to apply its committed configuration
- * entries.
+ * Starts a deferred campaign. The leader requested this campaign earlier, but this member first had to apply its
+ * committed configuration entries.
  */
 export function resumeDeferredCampaign(core: Core): void {
   if (!core.isCampaignDeferred || core.role !== 'follower' || core.hasUnappliedConfig) return;
@@ -160,7 +167,8 @@ export function resumeDeferredCampaign(core: Core): void {
 }
 
 /**
- * Acknowledges all entries up to `index` once they are durable. Consecutive acknowledgements between two ready() calls become one message.
+ * Acknowledges all entries up to `index` once they are durable. Consecutive acknowledgements between two ready() calls
+ * become one message.
  */
 function acknowledgeAppend(core: Core, to: MemberId, index: number): void {
   const response: AppendResponseMessage = {

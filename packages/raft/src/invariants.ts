@@ -1,8 +1,8 @@
 /**
  * Checks one member's invariants: those of each state (checkState), and those across one input (checkTransition).
  *
- * Tests and the simulator call these after every step. The checks are written independently of the code that maintains the state, so a
- * mistake must be made twice to stay hidden. Tests and documents cite these ids:
+ * Tests and the simulator call these after every step. The checks are written independently of the code that maintains
+ * the state, so a mistake must be made twice to stay hidden. Tests and documents cite these ids:
  *
  *     S1 index order   S2 log    S3 role                S4 leader's progress   S5 configuration         S6 byte count   S7 no stale state
  *     T1 term          T2 vote   T3 indexes only grow   T4 commits are final   T5 leader only appends   T6 role changes

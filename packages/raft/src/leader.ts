@@ -1,4 +1,7 @@
-/** How a leader handles ticks, responses from followers, and reports of unreachable followers or finished snapshot transfers. */
+/**
+ * How a leader handles ticks, responses from followers, and reports of unreachable followers or finished snapshot
+ * transfers.
+ */
 
 import { type AppendResponseMessage, type HeartbeatResponseMessage, type MemberId, NO_MEMBER } from './common/types.js';
 import { voteResult } from './config/quorum.js';
@@ -26,8 +29,8 @@ function markActive(core: Core, progress: Progress): void {
 }
 
 function handleAppendRejected(core: Core, progress: Progress, message: AppendResponseMessage): void {
-  // The follower's rejection says that its entries up to `hintIndex` have terms of at most `hintTerm`. Skip back over this leader's entries
-  // with a higher term, because they cannot match.
+  // The follower's rejection says that its entries up to `hintIndex` have terms of at most `hintTerm`. Skip back over
+  // this leader's entries with a higher term, because they cannot match.
   //
   // The follower skips its own entries in the same way, so each round trip goes back by a whole term [B59].
   const { hintIndex, hintTerm } = message;
@@ -41,8 +44,9 @@ function handleAppendRejected(core: Core, progress: Progress, message: AppendRes
 
 function handleAppendAccepted(core: Core, progress: Progress, message: AppendResponseMessage): void {
   const { from, index } = message;
-  // Ignore an acknowledgement past the end of this leader's log [B21]. It means that the follower has committed entries that this leader
-  // lacks, so some member's disk has lost data. The follower detects the loss and stops itself (follower.ts).
+  // Ignore an acknowledgement past the end of this leader's log [B21]. It means that the follower has committed entries
+  // that this leader lacks, so some member's disk has lost data. The follower detects the loss and stops itself
+  // (follower.ts).
   if (index > core.log.lastIndex) return;
   const hasAdvanced = progress.maybeUpdate(index);
   if (!hasAdvanced && !(progress.match === index && progress.state === 'probe')) return;
@@ -51,8 +55,8 @@ function handleAppendAccepted(core: Core, progress: Progress, message: AppendRes
       progress.becomeReplicate();
       break;
     case 'snapshot':
-      // Resume sending entries if the leader's log now holds every entry that the follower lacks. There is then no need to wait for the
-      // snapshot in flight.
+      // Resume sending entries if the leader's log now holds every entry that the follower lacks. There is then no need
+      // to wait for the snapshot in flight.
       if (progress.match + 1 >= core.log.firstIndex || progress.match >= progress.pendingSnapshot) {
         progress.becomeProbe();
         progress.becomeReplicate();
@@ -75,7 +79,8 @@ export function handleHeartbeatResponse(core: Core, message: HeartbeatResponseMe
   const progress = core.progress.get(from);
   if (progress === undefined || from === core.id) return;
   markActive(core, progress);
-  // The follower is alive, but earlier appends to it may have been lost. Allow one more append, which will reveal any loss.
+  // The follower is alive, but earlier appends to it may have been lost. Allow one more append, which will reveal any
+  // loss.
   progress.probeSent = false;
   if (progress.match < core.log.lastIndex || progress.state === 'probe') core.forceAppendTo.add(from);
   core.appendsDue = true;
@@ -132,13 +137,17 @@ export function tickLeader(core: Core): void {
   retire(core);
 }
 
-/** True if a quorum has responded to this leader recently (check-quorum, Raft thesis 6.2). A leader without one cannot commit. */
+/**
+ * True if a quorum has responded to this leader recently (check-quorum, Raft thesis 6.2). A leader without one cannot
+ * commit.
+ */
 function quorumIsActive(core: Core): boolean {
   return voteResult(core.config, (id) => id === core.id || core.isResponsive(id)) === 'won';
 }
 
 /**
- * Steps down and asks the voter with the longest log to campaign, so that the followers need not wait for an election timeout.
+ * Steps down and asks the voter with the longest log to campaign, so that the followers need not wait for an election
+ * timeout.
  *
  * The request uses `transfer-leader` instead of `timeout-now`, so that a voter with election priority 0 can decline.
  */

@@ -1,10 +1,13 @@
 /**
- * Proposes and applies changes of the configuration (Raft thesis chapter 4). config-change.ts computes the configurations.
+ * Proposes and applies changes of the configuration (Raft thesis chapter 4). config-change.ts computes the
+ * configurations.
  *
- * A change is a log entry and takes effect when a member applies it. Three rules keep the configurations in use at most one change apart:
+ * A change is a log entry and takes effect when a member applies it. Three rules keep the configurations in use at most
+ * one change apart:
  * - A leader proposes no change while an earlier one may be unapplied (pendingConfigIndex).
- * - A leader proposes no change before it has committed an entry of its own term. Otherwise an earlier leader's uncommitted change could
- *   still be committed later, and the quorums of the two configurations might not overlap [B11].
+ * - A leader proposes no change before it has committed an entry of its own term. Otherwise an earlier leader's
+ *   uncommitted change could still be committed later, and the quorums of the two configurations might not overlap
+ *   [B11].
  * - No member campaigns before it has applied all committed changes [B12].
  */
 import { assert } from '@quorate/common/assert';
@@ -55,8 +58,8 @@ export function appendConfigChange(core: Core, change: ConfigChange): Entry {
 }
 
 /**
- * Proposes leaving the joint configuration once that configuration is committed (Raft thesis 4.3). After a `joint-explicit` change, the
- * application must propose this itself.
+ * Proposes leaving the joint configuration once that configuration is committed (Raft thesis 4.3). After a
+ * `joint-explicit` change, the application must propose this itself.
  */
 export function leaveJointIfDue(core: Core): void {
   if (core.role !== 'leader' || !core.config.autoLeave || core.isRetiring || core.transferee !== NO_MEMBER) return;
@@ -67,7 +70,8 @@ export function leaveJointIfDue(core: Core): void {
 export function applyConfigEntry(core: Core, entry: Entry): ConfigState {
   const { log } = core;
   assert(entry.type === 'config', () => `entry ${entry.index} is not a configuration change`);
-  // Skip this entry if an installed snapshot already covers it. The configuration from that snapshot already includes the entry's change.
+  // Skip this entry if an installed snapshot already covers it. The configuration from that snapshot already includes
+  // the entry's change.
   if (entry.index <= log.applied) return core.config;
   const skipped = log.configEntryBetween(log.applied, entry.index - 1);
   assert(skipped === 0, () => `configuration entry ${entry.index} applied before ${skipped}`);
@@ -108,8 +112,8 @@ function reconfigureLeader(core: Core): void {
       known.learner = isLearner(config, id);
       continue;
     }
-    // Start by sending a new member the leader's last entry, as a probe. If the member rejects the probe, the rejection says where the
-    // member's log ends.
+    // Start by sending a new member the leader's last entry, as a probe. If the member rejects the probe, the rejection
+    // says where the member's log ends.
     progress.set(
       id,
       new Progress({
@@ -133,7 +137,8 @@ function reconfigureLeader(core: Core): void {
 }
 
 /**
- * Stops replicating to a removed member. If possible, first sends a final append to tell the member that its removal is committed [B12].
+ * Stops replicating to a removed member. If possible, first sends a final append to tell the member that its removal is
+ * committed [B12].
  */
 function removePeer(core: Core, id: MemberId): void {
   const progress = core.progress.get(id) as Progress;

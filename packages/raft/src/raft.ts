@@ -5,7 +5,8 @@
  *     time -------> tick()     | Core | ---> ready(): messages, log writes, committed entries, reads
  *     caller -----> propose()  +------+ <--- persisted(), applied()
  *
- * This file passes each input to the file that handles it, by term and role (Raft paper, figure 2, "Rules for Servers"):
+ * This file passes each input to the file that handles it, by term and role (Raft paper, figure 2, "Rules for
+ * Servers"):
  *
  *     election.ts       elections                              read-index.ts   linearizable reads
  *     replication.ts    a leader's messages                    transfer.ts     handing over leadership
@@ -94,7 +95,10 @@ export class Raft {
     if (!hasGrantedLease(core)) campaign(core, 'pre-vote');
   }
 
-  /** Handles a message from another member. The message may be delayed, duplicated, or from a member outside the configuration. */
+  /**
+   * Handles a message from another member. The message may be delayed, duplicated, or from a member outside the
+   * configuration.
+   */
   step(message: Message): void {
     const { core } = this;
     assert(message.to === core.id, () => `message for ${message.to} given to ${core.id}`);
@@ -110,7 +114,8 @@ export class Raft {
   }
 
   /**
-   * Appends an entry to the leader's log. The next ready() call sends the entry, batched with all others proposed since the previous call.
+   * Appends an entry to the leader's log. The next ready() call sends the entry, batched with all others proposed since
+   * the previous call.
    */
   propose(data: Uint8Array): ProposeResult {
     const refusal = this.#proposeRefusal(data.length);
@@ -119,7 +124,10 @@ export class Raft {
     return { accepted: true, index, term };
   }
 
-  /** Appends a configuration change at the leader. The change takes effect when its committed entry is passed to applyConfigChange(). */
+  /**
+   * Appends a configuration change at the leader. The change takes effect when its committed entry is passed to
+   * applyConfigChange().
+   */
   proposeConfigChange(change: ConfigChange): ProposeResult {
     const refusal = this.#proposeRefusal(0) ?? configChangeRefusal(this.core, change);
     if (refusal !== undefined) return { accepted: false, reason: refusal };
@@ -128,10 +136,11 @@ export class Raft {
   }
 
   /**
-   * Requests a read index for a linearizable read. `context` is a number that identifies the request. It must increase with every call,
-   * even across restarts. Returns false if no leader is known or too many reads are pending.
+   * Requests a read index for a linearizable read. `context` is a number that identifies the request. It must increase
+   * with every call, even across restarts. Returns false if no leader is known or too many reads are pending.
    *
-   * The result arrives as a ReadState. If the leader changes or a message is lost, no result arrives; retry with a new context.
+   * The result arrives as a ReadState. If the leader changes or a message is lost, no result arrives; retry with a new
+   * context.
    */
   readIndex(context: number): boolean {
     const { core } = this;
@@ -142,8 +151,8 @@ export class Raft {
   }
 
   /**
-   * Hands leadership to the given member. Pass NO_MEMBER to choose the active voter with the longest log. A follower forwards the request
-   * to the leader.
+   * Hands leadership to the given member. Pass NO_MEMBER to choose the active voter with the longest log. A follower
+   * forwards the request to the leader.
    *
    * Returns false if nothing was started: no leader is known, or the target is the leader itself or is not a voter.
    */
@@ -156,7 +165,8 @@ export class Raft {
   }
 
   /**
-   * Hands leadership to the active voter with the longest log. Returns false if this member is not the leader or no other voter is active.
+   * Hands leadership to the active voter with the longest log. Returns false if this member is not the leader or no
+   * other voter is active.
    */
   yieldLeadership(): boolean {
     return this.core.role === 'leader' && startTransfer(this.core, NO_MEMBER);
@@ -178,7 +188,8 @@ export class Raft {
   /**
    * Number of upcoming ticks in which no timeout fires, or 0 if no leader is known.
    *
-   * The caller may postpone this many tick() calls. The caller must catch up on the postponed calls before giving Raft any other input.
+   * The caller may postpone this many tick() calls. The caller must catch up on the postponed calls before giving Raft
+   * any other input.
    */
   get idleTicks(): number {
     const { core } = this;
@@ -198,8 +209,8 @@ export class Raft {
   }
 
   /**
-   * Reports that the disk writes of every output batch (Ready) up to this id are durable. Send the `messagesAfterPersist` of those batches
-   * before this call. Ids must increase from call to call.
+   * Reports that the disk writes of every output batch (Ready) up to this id are durable. Send the
+   * `messagesAfterPersist` of those batches before this call. Ids must increase from call to call.
    */
   persisted(readyId: number): void {
     const { core } = this;
@@ -217,7 +228,10 @@ export class Raft {
     if (own?.maybeUpdate(core.log.persistedIndex) === true) advanceCommit(core);
   }
 
-  /** Reports that all entries up to `index` are applied. The caller must first pass any configuration entries to applyConfigChange(). */
+  /**
+   * Reports that all entries up to `index` are applied. The caller must first pass any configuration entries to
+   * applyConfigChange().
+   */
   applied(index: number): void {
     applyNormalEntries(this.core, index);
   }
@@ -253,8 +267,8 @@ export class Raft {
   }
 
   /**
-   * The lowest match index among the active members that are not receiving a snapshot, or Infinity if there are none. Only meaningful on
-   * the leader.
+   * The lowest match index among the active members that are not receiving a snapshot, or Infinity if there are none.
+   * Only meaningful on the leader.
    */
   get slowestMatch(): number {
     let slowest = Number.POSITIVE_INFINITY;
@@ -340,8 +354,8 @@ export class Raft {
     const { core } = this;
     if (core.role !== 'leader') return 'not-leader';
     if (core.transferee !== NO_MEMBER || core.removalInLog || core.isRetiring) return 'transferring';
-    // If nothing is uncommitted, accept a proposal of any size. Without this exception, a proposal larger than uncommittedBytesMax could
-    // never succeed.
+    // If nothing is uncommitted, accept a proposal of any size. Without this exception, a proposal larger than
+    // uncommittedBytesMax could never succeed.
     const full = core.uncommittedBytes > 0 && core.uncommittedBytes + bytes > core.options.uncommittedBytesMax;
     return full && bytes > 0 ? 'full' : undefined;
   }
@@ -358,8 +372,8 @@ export class Raft {
         becomeFollower(core, message.term, NO_MEMBER);
         return true;
       case 'pre-vote-response':
-        // Step down only if the pre-vote was rejected. A rejection carries the sender's real term, whereas a granted pre-vote just echoes
-        // the term that this member proposed.
+        // Step down only if the pre-vote was rejected. A rejection carries the sender's real term, whereas a granted
+        // pre-vote just echoes the term that this member proposed.
         if (!message.granted) becomeFollower(core, message.term, NO_MEMBER);
         return true;
       case 'append':
@@ -381,7 +395,10 @@ export class Raft {
     }
   }
 
-  /** Replies with the current term to a stale leader or candidate, which might otherwise never learn of the new term [B46]. */
+  /**
+   * Replies with the current term to a stale leader or candidate, which might otherwise never learn of the new term
+   * [B46].
+   */
   #respondToLowerTerm(message: Message): void {
     const { core } = this;
     const { from: to, type } = message;
@@ -416,8 +433,9 @@ export class Raft {
           core.suspicion === undefined ||
           message.term === core.term ||
           acceptsRivalPreVote(core, core.suspicion, message)
-        )
+        ) {
           handleVoteRequest(core, message);
+        }
         return;
       case 'vote-response':
       case 'pre-vote-response':
@@ -451,7 +469,10 @@ export class Raft {
     }
   }
 
-  /** Handles a message from the current term's leader. A candidate that receives one reverts to follower (Raft paper 5.2). */
+  /**
+   * Handles a message from the current term's leader. A candidate that receives one reverts to follower (Raft paper
+   * 5.2).
+   */
   #followerStep(
     message: Extract<Message, { type: 'append' | 'heartbeat' | 'install-snapshot' | 'timeout-now' }>,
   ): void {

@@ -6,20 +6,20 @@
  *     a quorum acknowledges round 7    this member was still the leader after the reads arrived, so it releases them
  *
  * Rules:
- * - Reads wait until the leader has committed an entry of its own term. Before that, its commit index may be lower than one that an earlier
- *   leader acknowledged (thesis 6.4, step 1) [B6].
- * - A read is confirmed only by responses to its own round or a later one. Round numbers are never reused, so a delayed response cannot
- *   confirm a newer read [B7].
+ * - Reads wait until the leader has committed an entry of its own term. Before that, its commit index may be lower than
+ *   one that an earlier leader acknowledged (thesis 6.4, step 1) [B6].
+ * - A read is confirmed only by responses to its own round or a later one. Round numbers are never reused, so a delayed
+ *   response cannot confirm a newer read [B7].
  * - In a joint configuration, a read needs a majority of both the old and the new voters, just as a commit does [B14].
  *
- * A follower's request counts as its own confirmation of that read: when it sent the request, it had not voted in a later term. If the
- * leader and that follower are a quorum, as in a cluster of three, the leader responds at once. The read then takes one round trip instead
- * of two.
+ * A follower's request counts as its own confirmation of that read: when it sent the request, it had not voted in a
+ * later term. If the leader and that follower are a quorum, as in a cluster of three, the leader responds at once. The
+ * read then takes one round trip instead of two.
  *
- * Lease reads (thesis 6.4.1) need no round of their own. After a message from the leader, a follower refuses to vote for electionTicks
- * ticks. So once a quorum has acknowledged a round, the leader holds a lease for electionTicks, counted from when it *sent* the round. The
- * lease is shortened by LEASE_MARGIN_TICKS to allow for clock drift. A TimeoutNow ends the lease, because voters may elect its recipient at
- * any time [B9] [B10].
+ * Lease reads (thesis 6.4.1) need no round of their own. After a message from the leader, a follower refuses to vote
+ * for electionTicks ticks. So once a quorum has acknowledged a round, the leader holds a lease for electionTicks,
+ * counted from when it *sent* the round. The lease is shortened by LEASE_MARGIN_TICKS to allow for clock drift. A
+ * TimeoutNow ends the lease, because voters may elect its recipient at any time [B9] [B10].
  */
 
 import type { MemberId } from './common/types.js';
@@ -51,7 +51,10 @@ export function canStartReadRound(core: Core): boolean {
   return core.reads.waiting.length > 0 && core.hasCommittedInTerm;
 }
 
-/** Confirms the leadership for all waiting reads with a single heartbeat round. While the leader's lease is valid, no round is needed. */
+/**
+ * Confirms the leadership for all waiting reads with a single heartbeat round. While the leader's lease is valid, no
+ * round is needed.
+ */
 export function startReadRound(core: Core): void {
   if (!canStartReadRound(core)) return;
   const { reads, log } = core;
@@ -70,20 +73,23 @@ export function startReadRound(core: Core): void {
 }
 
 /**
- * Sends the periodic heartbeat. If reads are still waiting for a quorum to confirm the leadership, this heartbeat asks for that
- * confirmation again.
+ * Sends the periodic heartbeat. If reads are still waiting for a quorum to confirm the leadership, this heartbeat asks
+ * for that confirmation again.
  */
 export function heartbeat(core: Core): void {
   const { reads, options } = core;
   const needsNewRound = options.reads === 'lease' || core.isRetiring;
   const round = needsNewRound ? nextRound(core) : reads.round;
-  // A heartbeat with round 0 shows followers that this leader has no read lease (suspicion.ts). Send it even while reads keep rounds
-  // pending.
+  // A heartbeat with round 0 shows followers that this leader has no read lease (suspicion.ts). Send it even while
+  // reads keep rounds pending.
   if (!needsNewRound) broadcastHeartbeat(core, 0);
   if (needsNewRound || reads.confirmedRound < round) broadcastHeartbeat(core, round);
 }
 
-/** Records that a member has acknowledged a heartbeat round. The response proves that the member had not yet voted for another leader. */
+/**
+ * Records that a member has acknowledged a heartbeat round. The response proves that the member had not yet voted for
+ * another leader.
+ */
 export function acknowledgeRound(core: Core, from: MemberId, round: number): void {
   const { reads } = core;
   if (round === 0 || round <= (reads.acknowledged.get(from) ?? 0)) return;

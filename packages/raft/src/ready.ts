@@ -23,8 +23,8 @@ function changedHardState(core: Core): HardState | undefined {
 }
 
 /**
- * True if the next output batch (Ready) can carry committed entries. A batch with a snapshot cannot, because the snapshot must be installed
- * first.
+ * True if the next output batch (Ready) can carry committed entries. A batch with a snapshot cannot, because the
+ * snapshot must be installed first.
  */
 function hasEntriesToApply(core: Core): boolean {
   return core.unreportedSnapshot === undefined && core.log.hasEntriesToApply;
@@ -79,8 +79,8 @@ export function takeReady(core: Core): Ready {
     readStates: readStates.length > 0 ? readStates : NO_READ_STATES,
     // A new term or vote always needs an fsync [B54].
     //
-    // A new commit index needs an fsync only if it commits a configuration change. The change may remove the leader, and the remaining
-    // members must not forget that removal in a crash (transfer.ts).
+    // A new commit index needs an fsync only if it commits a configuration change. The change may remove the leader,
+    // and the remaining members must not forget that removal in a crash (transfer.ts).
     mustSync:
       entries.length > 0 ||
       snapshot !== undefined ||

@@ -1,8 +1,8 @@
 /**
  * The leader's messages to followers (appends, snapshots, heartbeats) and the commit rule (Raft paper 5.3, 5.4.2).
  *
- * A proposal adds its entry to the log and sets the flag appendsDue, but sends nothing. The append messages are built only when ready() is
- * called. That way, a thousand proposals can share one message per follower.
+ * A proposal adds its entry to the log and sets the flag appendsDue, but sends nothing. The append messages are built
+ * only when ready() is called. That way, a thousand proposals can share one message per follower.
  */
 
 import type { Entry, EntryType, MemberId } from './common/types.js';
@@ -22,7 +22,8 @@ export function appendAsLeader(core: Core, type: EntryType, data: Uint8Array): E
 /**
  * Commits up to the last entry that a quorum has stored, provided that this entry is from the leader's current term.
  *
- * Entries of earlier terms are committed only together with an entry of the current term (Raft paper 5.4.2, figure 8) [B1].
+ * Entries of earlier terms are committed only together with an entry of the current term (Raft paper 5.4.2, figure 8)
+ * [B1].
  */
 export function advanceCommit(core: Core): boolean {
   const { log } = core;
@@ -45,8 +46,8 @@ export function raiseCommit(core: Core, index: number): void {
 }
 
 /**
- * True if makeAppends() would send something to this member. Keep the two functions in exact agreement, because hasReady() relies on this
- * one to report pending output.
+ * True if makeAppends() would send something to this member. Keep the two functions in exact agreement, because
+ * hasReady() relies on this one to report pending output.
  */
 function appendWanted(core: Core, id: MemberId, progress: Progress): boolean {
   if (progress.isPaused()) return false;
@@ -78,7 +79,10 @@ export function makeAppends(core: Core): void {
   core.appendsDue = false;
 }
 
-/** Sends one append, starting at the follower's next index. Sends a snapshot instead if those entries have been compacted. */
+/**
+ * Sends one append, starting at the follower's next index. Sends a snapshot instead if those entries have been
+ * compacted.
+ */
 export function sendAppend(core: Core, to: MemberId, progress: Progress): void {
   const { log, options } = core;
   const previousIndex = progress.next - 1;
@@ -88,7 +92,8 @@ export function sendAppend(core: Core, to: MemberId, progress: Progress): void {
     sendSnapshot(core, to, progress);
     return;
   }
-  // If a large probe or too many appends are in flight, send an empty append. The response then shows whether those were lost.
+  // If a large probe or too many appends are in flight, send an empty append. The response then shows whether those
+  // were lost.
   const isWindowFull = progress.state === 'replicate' && progress.inflights.full();
   const entries = isWindowFull || progress.hasLargeProbe ? [] : log.slice(progress.next, options.appendBytesMax);
   const bytes = log.weightBetween(previousIndex, previousIndex + entries.length);
@@ -107,8 +112,8 @@ export function sendAppend(core: Core, to: MemberId, progress: Progress): void {
 }
 
 /**
- * Queues an install-snapshot message, which asks the application to send the follower a snapshot taken at the last applied index. Entries
- * after that index stay in memory until the snapshot has arrived (see compact() in raft.ts).
+ * Queues an install-snapshot message, which asks the application to send the follower a snapshot taken at the last
+ * applied index. Entries after that index stay in memory until the snapshot has arrived (see compact() in raft.ts).
  */
 function sendSnapshot(core: Core, to: MemberId, progress: Progress): void {
   const { log } = core;
@@ -124,13 +129,14 @@ function sendSnapshot(core: Core, to: MemberId, progress: Progress): void {
 }
 
 /**
- * Sends a heartbeat to every follower. `readContext` is the number of the heartbeat round, which followers echo to confirm waiting reads,
- * or 0 if no confirmation is needed.
+ * Sends a heartbeat to every follower. `readContext` is the number of the heartbeat round, which followers echo to
+ * confirm waiting reads, or 0 if no confirmation is needed.
  */
 export function broadcastHeartbeat(core: Core, readContext: number): void {
   for (const to of core.peers) {
     const progress = core.progress.get(to) as Progress;
-    // Cap the commit index at the follower's match index, because the follower's log may differ from the leader's beyond that point.
+    // Cap the commit index at the follower's match index, because the follower's log may differ from the leader's
+    // beyond that point.
     const commit = Math.min(progress.match, core.log.commit);
     if (core.isRetiring && commit >= core.configCommit && readContext > 0 && !core.removalRounds.has(to)) {
       core.removalRounds.set(to, readContext);

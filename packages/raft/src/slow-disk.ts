@@ -1,23 +1,27 @@
 /**
- * Decides when a leader steps down because its disk is slow (docs/internals/decisions/0045-slow-is-not-dead.md). An election helps only if
- * the other voters' disks are clearly faster, so the leader compares its time to write an entry with theirs [C6].
+ * Decides when a leader steps down because its disk is slow (docs/internals/decisions/0045-slow-is-not-dead.md). An
+ * election helps only if the other voters' disks are clearly faster, so the leader compares its time to write an entry
+ * with theirs [C6].
  */
 import type { MemberId } from './common/types.js';
 import { committedIndex } from './config/quorum.js';
 import type { Core } from './core.js';
 
 /**
- * Factor by which the leader's write must be slower than the other voters'. An equally fast disk can take twice as long, waiting for a
- * previous sync.
+ * Factor by which the leader's write must be slower than the other voters'. An equally fast disk can take twice as
+ * long, waiting for a previous sync.
  */
 const SLOWER_FACTOR = 3;
 /**
- * Election timeouts after which a leader with a stuck write steps down without comparing. Voters that it cannot reach may form a majority
- * without it.
+ * Election timeouts after which a leader with a stuck write steps down without comparing. Voters that it cannot reach
+ * may form a majority without it.
  */
 const DEAD_DISK_TIMEOUTS = 32;
 
-/** Returns whether the leader should step down. Call it at each tick, because it also measures the other voters' write times. */
+/**
+ * Returns whether the leader should step down. Call it at each tick, because it also measures the other voters' write
+ * times.
+ */
 export function checkSlowDisk(core: Core): boolean {
   const { log, ticks, options } = core;
   if (log.writes.length === 0) return false;

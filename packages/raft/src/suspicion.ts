@@ -6,10 +6,11 @@
  *         ^                                   |
  *         +--(a message from the leader, or the election timeout)
  *
- * The hint may be wrong. So the member asks for pre-votes as a follower, and keeps its leader, term, vote and election timer.
+ * The hint may be wrong. So the member asks for pre-votes as a follower, and keeps its leader, term, vote and election
+ * timer.
  *
- * All followers get the hint at about the same time, and would split the votes. Each therefore supports only the best-ranked member that
- * has requested pre-votes.
+ * All followers get the hint at about the same time, and would split the votes. Each therefore supports only the
+ * best-ranked member that has requested pre-votes.
  */
 import { type MemberId, NO_MEMBER, type VoteMessage, type VoteResponseMessage } from './common/types.js';
 import { voteResult } from './config/quorum.js';
@@ -17,20 +18,20 @@ import type { CandidateRank, Core, LeaderSuspicion } from './core.js';
 import { campaign, mayCampaign, requestVotes } from './election.js';
 
 /**
- * Ticks for which a member supports a competitor after its last pre-vote request. The competitor resends on each of its ticks, which may be
- * late.
+ * Ticks for which a member supports a competitor after its last pre-vote request. The competitor resends on each of its
+ * ticks, which may be late.
  */
 const SUPPORT_TICKS = 3;
 
 /**
- * Begins to suspect `leader`, and returns whether it did. With `delayTicks` above 0, the member waits that long before it asks for
- * pre-votes, and loses ties against members with an equal log.
+ * Begins to suspect `leader`, and returns whether it did. With `delayTicks` above 0, the member waits that long before
+ * it asks for pre-votes, and loses ties against members with an equal log.
  */
 export function suspectLeader(core: Core, leader: MemberId, delayTicks: number): boolean {
   if (core.role !== 'follower' || leader === NO_MEMBER || leader !== core.leader) return false;
   if (core.suspicion !== undefined || core.electionElapsed >= core.options.electionTicks) return false;
-  // Allow no early election if the leader may use lease reads. A wrongly suspected leader's lease relies on this member waiting out its
-  // timeout.
+  // Allow no early election if the leader may use lease reads. A wrongly suspected leader's lease relies on this member
+  // waiting out its timeout.
   if (core.options.reads === 'lease' || core.termWithoutLease !== core.term) return false;
   const rank = delayTicks > 0 ? Number.POSITIVE_INFINITY : core.id;
   core.suspicion = { rank, waitTicks: delayTicks, rival: undefined, granted: new Set() };
@@ -50,8 +51,8 @@ export function tickSuspicion(core: Core, suspicion: LeaderSuspicion): void {
 }
 
 /**
- * Returns whether to respond to a competing pre-vote request. If this member ranks higher, it resends its own request instead, because the
- * sender now suspects the leader too.
+ * Returns whether to respond to a competing pre-vote request. If this member ranks higher, it resends its own request
+ * instead, because the sender now suspects the leader too.
  */
 export function acceptsRivalPreVote(core: Core, suspicion: LeaderSuspicion, message: VoteMessage): boolean {
   const { lastTerm, lastIndex, from } = message;

@@ -6,13 +6,14 @@
  *     timeout-now -> 2        member 2 campaigns at once, without pre-vote; voters may vote for it despite the leader's lease
  *     electionTicks later     if this member still leads, it gives up the transfer and accepts writes again
  *
- * A removed leader must not leave at once, because the others may not know yet that the removal is committed. In a two-member cluster, the
- * remaining member would wait forever for the removed leader's vote [B12]. So the leader leaves in steps:
+ * A removed leader must not leave at once, because the others may not know yet that the removal is committed. In a
+ * two-member cluster, the remaining member would wait forever for the removed leader's vote [B12]. So the leader leaves
+ * in steps:
  *
  * - The leader keeps leading as a non-voter. Its heartbeats announce that the removal is committed.
  * - The leader refuses writes and appends nothing. A longer log would keep it from voting for any other member.
- * - A member persists the commit index before acknowledging such a heartbeat (follower.ts). Once a quorum of the new configuration has
- *   done so, no crash can undo the removal.
+ * - A member persists the commit index before acknowledging such a heartbeat (follower.ts). Once a quorum of the new
+ *   configuration has done so, no crash can undo the removal.
  * - Finally, the leader orders the voter with the longest log to campaign, and steps down.
  */
 
@@ -23,8 +24,8 @@ import { becomeFollower } from './election.js';
 import type { Progress } from './tracking/progress.js';
 
 /**
- * Returns the voter with the longest log, or NO_MEMBER if none qualifies. Skips this member, and any voter for which `mayLead()` returns
- * false. Ties go to the lowest id.
+ * Returns the voter with the longest log, or NO_MEMBER if none qualifies. Skips this member, and any voter for which
+ * `mayLead()` returns false. Ties go to the lowest id.
  */
 export function voterWithLongestLog(core: Core, mayLead: (progress: Progress) => boolean): MemberId {
   let best = NO_MEMBER;
@@ -43,8 +44,8 @@ function bestTransferee(core: Core): MemberId {
 }
 
 /**
- * Starts a leadership transfer to the given member. Pass NO_MEMBER to choose the active voter with the longest log. Returns false and does
- * nothing if there is no valid target.
+ * Starts a leadership transfer to the given member. Pass NO_MEMBER to choose the active voter with the longest log.
+ * Returns false and does nothing if there is no valid target.
  */
 export function startTransfer(core: Core, to: MemberId): boolean {
   if (core.isRetiring) return false;
@@ -73,7 +74,10 @@ export function abortTransfer(core: Core): void {
   core.transferElapsed = 0;
 }
 
-/** Handles a heartbeat response at a leader that has been removed from the cluster. Records whether the sender knows of the removal. */
+/**
+ * Handles a heartbeat response at a leader that has been removed from the cluster. Records whether the sender knows of
+ * the removal.
+ */
 export function acknowledgeRemoval(core: Core, from: MemberId, round: number): void {
   if (!core.isRetiring) return;
   const farewellRound = core.removalRounds.get(from);
@@ -82,8 +86,8 @@ export function acknowledgeRemoval(core: Core, from: MemberId, round: number): v
 }
 
 /**
- * Makes a removed leader hand over leadership and step down. The handover waits until a quorum knows of the removal and some voter has the
- * whole log.
+ * Makes a removed leader hand over leadership and step down. The handover waits until a quorum knows of the removal and
+ * some voter has the whole log.
  */
 export function retire(core: Core): void {
   if (!core.isRetiring) return;

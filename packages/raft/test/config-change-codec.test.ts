@@ -1,4 +1,7 @@
-/** Tests the encoding of configuration changes: every encoded change can be decoded again, and any other byte sequence is rejected. */
+/**
+ * Tests the encoding of configuration changes: every encoded change can be decoded again, and any other byte sequence
+ * is rejected.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { corruptedCopy, isUserCodeError } from '@quorate/testkit';

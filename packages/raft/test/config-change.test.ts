@@ -1,6 +1,6 @@
 /**
- * Tests configuration changes, with an example for each rule. Random sequences of changes check that the quorums before and after each
- * change overlap.
+ * Tests configuration changes, with an example for each rule. Random sequences of changes check that the quorums before
+ * and after each change overlap.
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';

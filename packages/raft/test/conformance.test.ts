@@ -1,6 +1,6 @@
 /**
- * Runs the test cases of etcd-io/raft for quorums and configuration changes. ETCD_RAFT names a checkout of https://github.com/etcd-io/raft;
- * without it these tests are skipped. The output has the format of etcd-io/raft.
+ * Runs the test cases of etcd-io/raft for quorums and configuration changes. ETCD_RAFT names a checkout of
+ * https://github.com/etcd-io/raft; without it these tests are skipped. The output has the format of etcd-io/raft.
  */
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
@@ -29,7 +29,8 @@ function runFolder(name: string, createHarness: () => (testCase: DataDrivenCase)
     it(name, { skip: 'ETCD_RAFT is not set' }, () => undefined);
     return;
   }
-  // A full checkout keeps the test cases in a `testdata` subfolder. Also accept a copy of the cases without that subfolder.
+  // A full checkout keeps the test cases in a `testdata` subfolder. Also accept a copy of the cases without that
+  // subfolder.
   const testdata = join(checkout, name, 'testdata');
   const folder = existsSync(testdata) ? testdata : join(checkout, name);
   const files = readdirSync(folder).toSorted();
@@ -54,8 +55,8 @@ interface QuorumCase {
 }
 
 /**
- * Parses a quorum test case. Its arguments `cfg` and `cfgj` are the two voter sets of a joint configuration. Another argument lists one
- * vote or index per voter: first for the voters in `cfg`, then for those only in `cfgj`.
+ * Parses a quorum test case. Its arguments `cfg` and `cfgj` are the two voter sets of a joint configuration. Another
+ * argument lists one vote or index per voter: first for the voters in `cfg`, then for those only in `cfgj`.
  */
 function readQuorumCase({ args, command, input }: DataDrivenCase): QuorumCase {
   assert.equal(input, '', 'quorum cases have no input');
@@ -78,7 +79,8 @@ function readQuorumCase({ args, command, input }: DataDrivenCase): QuorumCase {
 }
 
 /**
- * Draws a bar chart of the voters' indexes. A bar's length is the number of voters with a lower index. A missing index is shown as `?`.
+ * Draws a bar chart of the voters' indexes. A bar's length is the number of voters with a lower index. A missing index
+ * is shown as `?`.
  */
 function describeMatches(voters: readonly MemberId[], matches: ReadonlyMap<MemberId, number>): string {
   if (voters.length === 0) return '<empty majority quorum>';
@@ -106,7 +108,8 @@ function runCommitted(testCase: DataDrivenCase): string {
   assert.equal(committedIndex(swapped(config), matchOf), committed, 'the halves are alike');
   if (!joint) {
     assert.equal(committedIndex({ voters: config.voters, votersOutgoing: config.voters }, matchOf), committed);
-    // Check that a voter behind the commit index does not affect the result: reset that voter's index to 0 and expect the same result.
+    // Check that a voter behind the commit index does not affect the result: reset that voter's index to 0 and expect
+    // the same result.
     for (const voter of config.voters.filter((member) => matchOf(member) < committed)) {
       assert.equal(
         committedIndex(config, (member) => (member === voter ? 0 : matchOf(member))),
@@ -160,13 +163,16 @@ function readChanges(input: string): SingleChange[] {
 }
 
 /**
- * Mimics the Changer type of etcd-io/raft. Holds a configuration and each member's replication progress, which is created when the member
- * is added.
+ * Mimics the Changer type of etcd-io/raft. Holds a configuration and each member's replication progress, which is
+ * created when the member is added.
  */
 class ConfigChangeHarness {
   #config = EMPTY_CONFIG;
   #progress = new Map<MemberId, Progress>();
-  /** Number of commands run so far. Like etcd's test, this test uses the count as the last log index, at which a new Progress starts. */
+  /**
+   * Number of commands run so far. Like etcd's test, this test uses the count as the last log index, at which a new
+   * Progress starts.
+   */
   #lastIndex = 0;
 
   run(testCase: DataDrivenCase): string {

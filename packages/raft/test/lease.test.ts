@@ -43,8 +43,8 @@ test('[C5] a leader whose program was busy does not use an expired lease', () =>
   assert.equal(cluster.member(2).raft.role, 'leader');
   cluster.member(2).run((raft) => raft.propose(Uint8Array.of(1)));
   cluster.runUntilIdle();
-  // Read from the old leader, which has had no tick since it was replaced. The old leader must notice from the clock alone that its lease
-  // has expired. If it answers with a stale index, the test cluster throws.
+  // Read from the old leader, which has had no tick since it was replaced. The old leader must notice from the clock
+  // alone that its lease has expired. If it answers with a stale index, the test cluster throws.
   cluster.read(1, 2);
   cluster.runUntilIdle();
   assert.equal(cluster.readsAnswered, 1);
@@ -61,8 +61,8 @@ test('[C5] a follower whose ticks come all at once keeps its promise to the lead
   tick(1, 1);
   cluster.runUntilIdle();
   clock.ticks += 1;
-  // Send member 2 three election timeouts' worth of ticks, but do not advance the clock. The leader's lease is still valid, because it
-  // expires by the clock and not by ticks. So member 2 must neither campaign nor vote for member 3.
+  // Send member 2 three election timeouts' worth of ticks, but do not advance the clock. The leader's lease is still
+  // valid, because it expires by the clock and not by ticks. So member 2 must neither campaign nor vote for member 3.
   for (const count of [ELECTION_TICKS, 2 * ELECTION_TICKS]) {
     tick(count, 2);
     tick(2 * ELECTION_TICKS, 3);

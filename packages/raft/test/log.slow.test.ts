@@ -1,4 +1,7 @@
-/** Tests RaftLog, including its compact entry storage, against a simple model: one array for the log and one for the disk. */
+/**
+ * Tests RaftLog, including its compact entry storage, against a simple model: one array for the log and one for the
+ * disk.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
@@ -7,8 +10,8 @@ import { RaftLog } from '../src/log/log.js';
 
 const DATA = new Uint8Array(1);
 /**
- * Unusual data sizes for test entries, keyed by entry number modulo 40. The sizes near 4,096 bytes test a boundary: the log copies data up
- * to that size into its own buffers.
+ * Unusual data sizes for test entries, keyed by entry number modulo 40. The sizes near 4,096 bytes test a boundary: the
+ * log copies data up to that size into its own buffers.
  */
 const ODD_SIZES: ReadonlyMap<number, number> = new Map([
   [3, 0],
@@ -72,8 +75,8 @@ class Model {
   entries: Entry[] = [];
   disk: Entry[] = [];
   /**
-   * Disk writes in flight. Each write replaces the log on disk from the write's first entry onwards. The write that records a snapshot
-   * replaces the whole log.
+   * Disk writes in flight. Each write replaces the log on disk from the write's first entry onwards. The write that
+   * records a snapshot replaces the whole log.
    */
   writes: { readonly id: number; readonly entries: readonly Entry[] }[] = [];
   term = 1;
@@ -82,7 +85,8 @@ class Model {
   compacted = 0;
   lastId = 0;
   /**
-   * Slices that the log has returned, each paired with a copy. Comparing the two shows whether the log modified a slice after returning it.
+   * Slices that the log has returned, each paired with a copy. Comparing the two shows whether the log modified a slice
+   * after returning it.
    */
   readonly held: { readonly read: readonly Entry[]; readonly was: readonly Entry[] }[] = [];
 
@@ -125,8 +129,8 @@ class Model {
   }
 
   #append(back: number, count: number, newTerm: boolean): void {
-    // Generate only appends that a real leader could send. Such an append never overwrites a committed entry or an entry from that leader's
-    // term.
+    // Generate only appends that a real leader could send. Such an append never overwrites a committed entry or an
+    // entry from that leader's term.
     const previousIndex = Math.max(this.commit, this.entries.length - back);
     if (newTerm) this.term += 1;
     const previousTerm = this.entries[previousIndex - 1]?.term ?? 0;

@@ -13,7 +13,10 @@ interface Start {
   readonly bytesMax?: number;
 }
 
-/** Returns a Progress in the given state. A `replicate` Progress with `next > match + 1` starts with one message in flight. */
+/**
+ * Returns a Progress in the given state. A `replicate` Progress with `next > match + 1` starts with one message in
+ * flight.
+ */
 function progressAt(start: Start): Progress {
   const { state = 'probe', match = 0, next = match + 1, messagesMax = 8, bytesMax = 1_000 } = start;
   const progress = new Progress({
@@ -288,7 +291,10 @@ const event: fc.Arbitrary<Event> = fc.oneof(
   },
 );
 
-/** Handles an event as a leader would. A response may refer to any index sent so far, and may be late, duplicated or out of order. */
+/**
+ * Handles an event as a leader would. A response may refer to any index sent so far, and may be late, duplicated or out
+ * of order.
+ */
 function apply(progress: Progress, event: Event, sentMax: number): void {
   switch (event.kind) {
     case 'send':
@@ -340,8 +346,9 @@ describe('Progress: random histories', () => {
           assert.ok(progress.match < progress.next);
           assert.equal(progress.pendingSnapshot > 0, progress.state === 'snapshot');
           assert.ok(progress.inflights.count <= messagesMax);
-          if (progress.state !== 'replicate')
+          if (progress.state !== 'replicate') {
             assert.deepEqual([progress.inflights.count, progress.inflights.bytes], [0, 0]);
+          }
         }
       }),
     );

@@ -11,8 +11,8 @@ const ids = (max: number): fc.Arbitrary<number[]> =>
   fc.uniqueArray(fc.integer({ min: 1, max: ID_MAX }), { maxLength: max });
 const config: fc.Arbitrary<QuorumConfig> = fc.record({ voters: ids(ID_MAX), votersOutgoing: ids(5) });
 /**
- * Generates match indexes. Many come from a small set, so that ties are common. The set includes 9 and 10, to catch code that sorts
- * numbers as text.
+ * Generates match indexes. Many come from a small set, so that ties are common. The set includes 9 and 10, to catch
+ * code that sorts numbers as text.
  */
 const match = fc.oneof(fc.constantFrom(0, 1, 2, 9, 10, 11, 99, 100), fc.maxSafeNat());
 const perMember = <Value>(value: fc.Arbitrary<Value>): fc.Arbitrary<Value[]> =>

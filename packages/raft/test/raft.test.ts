@@ -1,4 +1,7 @@
-/** Tests what the transcript tests cannot express: misuse of the API, and the Raft paper's rules for an individual member. */
+/**
+ * Tests what the transcript tests cannot express: misuse of the API, and the Raft paper's rules for an individual
+ * member.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
@@ -101,7 +104,8 @@ test('a follower commits only up to the last entry of the message (Raft paper, f
   const raft = new Raft(configOf(), initialOf([1, 2, 3]));
   const old = [2, 3].map((index) => ({ index, term: 1, type: 'normal', data: NO_DATA }) as const);
   raft.step({ type: 'append', from: 2, to: 1, term: 1, previousIndex: 1, previousTerm: 1, entries: old, commit: 1 });
-  // The new leader has committed a different entry at index 3 than this follower has. Its append shows only that the logs match up to index
+  // The new leader has committed a different entry at index 3 than this follower has. Its append shows only that the
+  // logs match up to index
   // 2. The follower must therefore not commit its own entry 3.
   raft.step({ type: 'append', from: 3, to: 1, term: 2, previousIndex: 2, previousTerm: 1, entries: [], commit: 9 });
   assert.equal(raft.commit, 2);
@@ -116,7 +120,8 @@ test('a heartbeat with a commit index after the end of the log shows that entrie
 });
 
 test('a member stops if its leader lacks an entry that it has committed, and the leader goes on', () => {
-  // The scenario: members 1 and 2 committed entry 3 in term 1. Member 2 then lost its disk and voted for member 3, which lacks that entry.
+  // The scenario: members 1 and 2 committed entry 3 in term 1. Member 2 then lost its disk and voted for member 3,
+  // which lacks that entry.
   const ahead = new Raft(configOf(), initialOf([1, 2, 3]));
   const entries = entriesOf(2, 3, 1);
   ahead.step({ type: 'append', from: 2, to: 1, term: 1, previousIndex: 1, previousTerm: 1, entries, commit: 3 });

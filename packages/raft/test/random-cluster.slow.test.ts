@@ -1,9 +1,10 @@
 /**
- * Tests clusters under random faults. Messages are lost, duplicated and reordered. Members crash during writes or are cut off from the
- * network. Meanwhile the test adds, promotes and removes members, transfers leadership and compacts logs.
+ * Tests clusters under random faults. Messages are lost, duplicated and reordered. Members crash during writes or are
+ * cut off from the network. Meanwhile the test adds, promotes and removes members, transfers leadership and compacts
+ * logs.
  *
- * After every step, the test checks the invariants in invariants.ts (S1-S7, T1-T6) and testing/cluster.ts (C1-C5). At the end all faults
- * stop, and the members must converge.
+ * After every step, the test checks the invariants in invariants.ts (S1-S7, T1-T6) and testing/cluster.ts (C1-C5). At
+ * the end all faults stop, and the members must converge.
  *
  * A failure prints its seed. Set SEED=<n> to run only that seed.
  */
@@ -106,7 +107,8 @@ class Run {
   }
 
   /**
-   * Ticks all members, except that one slow member skips most ticks. As a leader, the slow member notices late that it has been replaced.
+   * Ticks all members, except that one slow member skips most ticks. As a leader, the slow member notices late that it
+   * has been replaced.
    *
    * Runs with lease reads have no slow member, because leases need clocks that advance at the same rate.
    */
@@ -200,7 +202,8 @@ class Run {
       this.cluster.heal();
       return;
     }
-    // Half of the time, isolate the leader. Most safety rules concern a leader that has been cut off without knowing it.
+    // Half of the time, isolate the leader. Most safety rules concern a leader that has been cut off without knowing
+    // it.
     const leader = this.cluster.up.find(({ raft }) => raft.role === 'leader');
     if (leader !== undefined && random.chance(50)) this.cluster.isolate(leader.id);
     else this.cluster.cut(1 + random.below(MEMBERS_MAX), 1 + random.below(MEMBERS_MAX));
@@ -211,7 +214,9 @@ class Run {
     this.#random.pick(down)?.start();
   }
 
-  /** Ends all faults. Then checks that a leader is elected and commits an entry, and that the entry reaches all members. */
+  /**
+   * Ends all faults. Then checks that a leader is elected and commits an entry, and that the entry reaches all members.
+   */
   finish(): void {
     const { cluster } = this;
     cluster.heal();

@@ -113,7 +113,10 @@ test('slow and mixed disks elect a leader that stays', () => {
   }
 });
 
-/** Lets member 2 win `terms` pre-votes and lose its requests for votes. Returns its timeout in each term, in election timeouts. */
+/**
+ * Lets member 2 win `terms` pre-votes and lose its requests for votes. Returns its timeout in each term, in election
+ * timeouts.
+ */
 function failCampaigns(cluster: RaftCluster, terms: number): readonly number[] {
   const member = cluster.member(2);
   cluster.isolate(2);

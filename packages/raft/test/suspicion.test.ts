@@ -1,4 +1,7 @@
-/** Elections before the timeout, after a sign that the leader's process is gone. The tests tick far less than an election timeout. */
+/**
+ * Elections before the timeout, after a sign that the leader's process is gone. The tests tick far less than an
+ * election timeout.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { EMPTY_CONFIG, type MemberId } from '../src/index.js';

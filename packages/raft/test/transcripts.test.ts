@@ -1,6 +1,6 @@
 /**
- * Runs the transcript tests. In a transcript file, lines that begin with "> " are commands, and the lines after them are the expected
- * output.
+ * Runs the transcript tests. In a transcript file, lines that begin with "> " are commands, and the lines after them
+ * are the expected output.
  *
  * Set REWRITE=1 to replace the expected output with the actual output. Review the diff before you commit it.
  */

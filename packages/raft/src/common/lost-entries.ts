@@ -1,4 +1,7 @@
-/** Thrown when acknowledged entries are missing from the disk of this member or of other members. The member that notices must stop. */
+/**
+ * Thrown when acknowledged entries are missing from the disk of this member or of other members. The member that
+ * notices must stop.
+ */
 export class LostEntriesError extends Error {
   override readonly name = 'LostEntriesError';
 

@@ -1,8 +1,8 @@
 /**
  * The types of the consensus core: entries, messages, durable state (HardState) and its only output (Ready).
  *
- * Terms and indexes are safe integers. Index 0 is the position before the first entry, term 0 is before the first election, and member id 0
- * means "none".
+ * Terms and indexes are safe integers. Index 0 is the position before the first entry, term 0 is before the first
+ * election, and member id 0 means "none".
  */
 
 /** A member id: a positive safe integer that is never reused for another member. */
@@ -11,7 +11,10 @@ export type MemberId = number;
 /** No member: no leader is known, or no vote was given. */
 export const NO_MEMBER: MemberId = 0;
 
-/** A `normal` entry contains application data. A `config` entry contains an encoded ConfigChange, which the core interprets. */
+/**
+ * A `normal` entry contains application data. A `config` entry contains an encoded ConfigChange, which the core
+ * interprets.
+ */
 export type EntryType = 'normal' | 'config';
 
 /** One entry of the replicated log. Never modify `data`: the log, the disk and the network share it. */
@@ -23,16 +26,16 @@ export interface Entry {
 }
 
 /**
- * The "persistent state" in figure 2 of the Raft paper. A member must make this state durable before sending any message that depends on
- * it.
+ * The "persistent state" in figure 2 of the Raft paper. A member must make this state durable before sending any
+ * message that depends on it.
  */
 export interface HardState {
   readonly term: number;
   /** The candidate that this member voted for in `term`, or NO_MEMBER if it has not voted. */
   readonly vote: MemberId;
   /**
-   * Highest index known to be committed. Losing this value in a crash normally only slows the restart. The exception is the commit of a
-   * configuration change, which must be synced (see ready.ts).
+   * Highest index known to be committed. Losing this value in a crash normally only slows the restart. The exception is
+   * the commit of a configuration change, which must be synced (see ready.ts).
    */
   readonly commit: number;
 }
@@ -47,8 +50,8 @@ export interface SoftState {
 export type Role = 'follower' | 'pre-candidate' | 'candidate' | 'leader';
 
 /**
- * Voters and learners. `votersOutgoing` and `learnersNext` are empty outside a joint configuration. All lists are in ascending order, without
- * duplicates.
+ * Voters and learners. `votersOutgoing` and `learnersNext` are empty outside a joint configuration. All lists are in
+ * ascending order, without duplicates.
  */
 export interface ConfigState {
   readonly voters: readonly MemberId[];
@@ -62,8 +65,8 @@ export interface ConfigState {
 }
 
 /**
- * One step of a configuration change. An `update` step adds or removes no member; it only replicates the application data in
- * `ConfigChange.context`.
+ * One step of a configuration change. An `update` step adds or removes no member; it only replicates the application
+ * data in `ConfigChange.context`.
  */
 export type SingleChange = {
   readonly type: 'add-voter' | 'add-learner' | 'remove' | 'update';
@@ -71,8 +74,8 @@ export type SingleChange = {
 };
 
 /**
- * A configuration change in the log. Changing at most one voter takes a single step. Larger changes enter a joint configuration, and a
- * later empty change leaves it.
+ * A configuration change in the log. Changing at most one voter takes a single step. Larger changes enter a joint
+ * configuration, and a later empty change leaves it.
  */
 export interface ConfigChange {
   readonly changes: readonly SingleChange[];
@@ -101,7 +104,10 @@ interface MessageBase {
   readonly term: number;
 }
 
-/** Sends a follower the entries after (`previousIndex`, `previousTerm`). An empty append probes the log or carries the commit index. */
+/**
+ * Sends a follower the entries after (`previousIndex`, `previousTerm`). An empty append probes the log or carries the
+ * commit index.
+ */
 export interface AppendMessage extends MessageBase {
   readonly type: 'append';
   readonly previousIndex: number;
@@ -111,8 +117,8 @@ export interface AppendMessage extends MessageBase {
 }
 
 /**
- * A follower's response to an append. On success, `index` is the last index known to match. On rejection, `index` is the append's
- * previousIndex, and `hintIndex` and `hintTerm` give a position where the logs may match (Raft paper 5.3).
+ * A follower's response to an append. On success, `index` is the last index known to match. On rejection, `index` is
+ * the append's previousIndex, and `hintIndex` and `hintTerm` give a position where the logs may match (Raft paper 5.3).
  */
 export interface AppendResponseMessage extends MessageBase {
   readonly type: 'append-response';
@@ -123,8 +129,8 @@ export interface AppendResponseMessage extends MessageBase {
 }
 
 /**
- * A leader's periodic heartbeat. `commit` is at most the follower's match index. `readContext` is the number of the heartbeat round, which
- * the follower echoes to confirm waiting reads, or 0 if no confirmation is needed.
+ * A leader's periodic heartbeat. `commit` is at most the follower's match index. `readContext` is the number of the
+ * heartbeat round, which the follower echoes to confirm waiting reads, or 0 if no confirmation is needed.
  */
 export interface HeartbeatMessage extends MessageBase {
   readonly type: 'heartbeat';
@@ -142,7 +148,10 @@ export interface VoteMessage extends MessageBase {
   readonly type: 'vote' | 'pre-vote';
   readonly lastIndex: number;
   readonly lastTerm: number;
-  /** True if the campaign is part of a leadership transfer. Voters may then vote despite the current leader's lease (Raft thesis 3.10). */
+  /**
+   * True if the campaign is part of a leadership transfer. Voters may then vote despite the current leader's lease
+   * (Raft thesis 3.10).
+   */
   readonly transfer: boolean;
 }
 
@@ -152,15 +161,18 @@ export interface VoteResponseMessage extends MessageBase {
 }
 
 /**
- * Tells a follower to install a snapshot, because the leader has compacted the entries that the follower needs. The message contains only
- * metadata; the application sends the snapshot data (see the README).
+ * Tells a follower to install a snapshot, because the leader has compacted the entries that the follower needs. The
+ * message contains only metadata; the application sends the snapshot data (see the README).
  */
 export interface InstallSnapshotMessage extends MessageBase {
   readonly type: 'install-snapshot';
   readonly snapshot: SnapshotMetadata;
 }
 
-/** Tells a follower to campaign immediately. The leader sends this message to hand over its leadership (Raft thesis 3.10). */
+/**
+ * Tells a follower to campaign immediately. The leader sends this message to hand over its leadership (Raft thesis
+ * 3.10).
+ */
 export interface TimeoutNowMessage extends MessageBase {
   readonly type: 'timeout-now';
 }
@@ -168,14 +180,18 @@ export interface TimeoutNowMessage extends MessageBase {
 /**
  * This message has two uses:
  * - A follower sends it to ask the leader to hand over leadership to `transferee`.
- * - A leader that has just stepped down sends it to ask `transferee` to campaign. The recipient ignores the request if it may not lead.
+ * - A leader that has just stepped down sends it to ask `transferee` to campaign. The recipient ignores the request if
+ *   it may not lead.
  */
 export interface TransferLeaderMessage extends MessageBase {
   readonly type: 'transfer-leader';
   readonly transferee: MemberId;
 }
 
-/** A follower's request for a read index (Raft thesis 6.4). The follower uses `context` to match the response to the request. */
+/**
+ * A follower's request for a read index (Raft thesis 6.4). The follower uses `context` to match the response to the
+ * request.
+ */
 export interface ReadIndexMessage extends MessageBase {
   readonly type: 'read-index';
   readonly context: number;
@@ -202,7 +218,9 @@ export type Message =
 
 export type MessageType = Message['type'];
 
-/** The response to a readIndex() call. The read is linearizable once the state machine has applied the entry at `index`. */
+/**
+ * The response to a readIndex() call. The read is linearizable once the state machine has applied the entry at `index`.
+ */
 export interface ReadState {
   readonly context: number;
   readonly index: number;
@@ -212,10 +230,11 @@ export interface ReadState {
  * The output of the core. The caller must handle each Ready as follows:
  *
  * 1. Send `messages` at once. Send `install-snapshot` before applying any of `committedEntries`.
- * 2. Write `snapshot`, `hardState` and `entries` to the log, in this order and as one write. When this and all earlier writes are durable,
- *    send `messagesAfterPersist`, then call persisted(id). Several Readys may be in flight, and become durable in the order of their ids.
- * 3. Restore the state machine from `snapshot`, or apply `committedEntries` in order; a Ready never contains both. Call applyConfigChange()
- *    for `config` entries, and applied(index) at the end.
+ * 2. Write `snapshot`, `hardState` and `entries` to the log, in this order and as one write. When this and all earlier
+ *    writes are durable, send `messagesAfterPersist`, then call persisted(id). Several Readys may be in flight, and
+ *    become durable in the order of their ids.
+ * 3. Restore the state machine from `snapshot`, or apply `committedEntries` in order; a Ready never contains both. Call
+ *    applyConfigChange() for `config` entries, and applied(index) at the end.
  * 4. Serve `readStates` once the state machine has applied their index.
  *
  * Step 3 need not wait for step 2: committed entries may be applied before they are durable here.
@@ -235,7 +254,10 @@ export interface Ready {
   readonly messages: readonly Message[];
   readonly messagesAfterPersist: readonly Message[];
   readonly readStates: readonly ReadState[];
-  /** True if the write needs an fsync. False if losing the write in a crash is harmless, because at most the commit index has changed. */
+  /**
+   * True if the write needs an fsync. False if losing the write in a crash is harmless, because at most the commit
+   * index has changed.
+   */
   readonly mustSync: boolean;
 }
 
@@ -254,7 +276,10 @@ export type ProposeResult =
  */
 export type ProposeRefusal = 'not-leader' | 'transferring' | 'full' | 'config-pending' | 'config-invalid';
 
-/** The leader's view of replication to one member (Raft thesis 10.2.1). The values of `state` are the same as in etcd-io/raft. */
+/**
+ * The leader's view of replication to one member (Raft thesis 10.2.1). The values of `state` are the same as in
+ * etcd-io/raft.
+ */
 export interface ProgressStatus {
   readonly member: MemberId;
   readonly match: number;
@@ -298,8 +323,8 @@ export interface InitialState {
 export interface RaftConfig {
   readonly id: MemberId;
   /**
-   * Minimum election timeout in ticks. The actual timeout is random, up to twice as long. The value must exceed heartbeatTicks. A good
-   * choice is 10 x heartbeatTicks, which tolerates a few lost heartbeats.
+   * Minimum election timeout in ticks. The actual timeout is random, up to twice as long. The value must exceed
+   * heartbeatTicks. A good choice is 10 x heartbeatTicks, which tolerates a few lost heartbeats.
    */
   readonly electionTicks: number;
   /** Ticks between a leader's heartbeats. */
@@ -307,45 +332,49 @@ export interface RaftConfig {
   /** Returns a random integer in [0, bound). */
   readonly random: (bound: number) => number;
   /**
-   * Maximum bytes of entry data per append message; a single larger entry is still sent. Small values make probes cheap, and large values
-   * increase throughput.
+   * Maximum bytes of entry data per append message; a single larger entry is still sent. Small values make probes
+   * cheap, and large values increase throughput.
    */
   readonly appendBytesMax: number;
   /** Maximum append messages in flight to one follower (Raft thesis 10.2.1). */
   readonly inflightMessagesMax: number;
   /**
-   * Maximum bytes of entries in flight to one follower. Set it to at least the throughput times the round-trip time, for example 100 MB/s
-   * x 10 ms = 1 MB.
+   * Maximum bytes of entries in flight to one follower. Set it to at least the throughput times the round-trip time,
+   * for example 100 MB/s x 10 ms = 1 MB.
    */
   readonly inflightBytesMax: number;
   /**
-   * Maximum bytes of uncommitted data at the leader. A proposal that would exceed this limit is rejected as `full`. If no data is
-   * uncommitted, a proposal of any size is accepted.
+   * Maximum bytes of uncommitted data at the leader. A proposal that would exceed this limit is rejected as `full`. If
+   * no data is uncommitted, a proposal of any size is accepted.
    */
   readonly uncommittedBytesMax: number;
-  /** Maximum bytes of committed entries in one output batch (Ready), so that applying them does not delay other work. */
+  /**
+   * Maximum bytes of committed entries in one output batch (Ready), so that applying them does not delay other work.
+   */
   readonly committedBytesPerReadyMax: number;
   /**
-   * Minimum bytes that each entry counts towards appendBytesMax, inflightBytesMax and committedBytesPerReadyMax. Default: 0.
+   * Minimum bytes that each entry counts towards appendBytesMax, inflightBytesMax and committedBytesPerReadyMax.
+   * Default: 0.
    *
-   * An Entry object takes about 200 bytes of heap, however small its data. Without a minimum, those byte limits could allow enough tiny
-   * entries to exhaust the heap.
+   * An Entry object takes about 200 bytes of heap, however small its data. Without a minimum, those byte limits could
+   * allow enough tiny entries to exhaust the heap.
    */
   readonly entryBytesMin?: number;
   /**
-   * How the leader confirms reads. `safe` confirms each batch of reads with a quorum (ReadIndex). `lease` relies on the leader's lease
-   * instead, which is correct only while all clocks advance at nearly the same rate.
+   * How the leader confirms reads. `safe` confirms each batch of reads with a quorum (ReadIndex). `lease` relies on the
+   * leader's lease instead, which is correct only while all clocks advance at nearly the same rate.
    */
   readonly reads: 'safe' | 'lease';
   /**
-   * Monotonic clock in fractional ticks, used for leases because tick() can be late under load. Without this clock, lease reads are safe
-   * only if every tick() is on time.
+   * Monotonic clock in fractional ticks, used for leases because tick() can be late under load. Without this clock,
+   * lease reads are safe only if every tick() is on time.
    */
   readonly now?: () => number;
   /**
    * Election priority from 0 to 255. A member with priority 0 never campaigns on its own.
    *
-   * Priorities do not make a leader step down. To move leadership to a voter with a higher priority, the application must start a transfer.
+   * Priorities do not make a leader step down. To move leadership to a voter with a higher priority, the application
+   * must start a transfer.
    */
   readonly priority: number;
 }

@@ -5,8 +5,8 @@
  *
  * Varints are little-endian groups of 7 bits. They must be in their shortest form, and at most 2^53-1.
  *
- * Each change has exactly one valid encoding, and the decoder rejects all others. This strictness matters because members that decoded an
- * entry differently would count votes differently.
+ * Each change has exactly one valid encoding, and the decoder rejects all others. This strictness matters because
+ * members that decoded an entry differently would count votes differently.
  */
 
 import { assert } from '@quorate/common/assert';

@@ -1,8 +1,9 @@
 /**
- * Configurations and the changes between them (Raft thesis chapter 4). Rules and error messages are those of etcd-io/raft.
+ * Configurations and the changes between them (Raft thesis chapter 4). Rules and error messages are those of
+ * etcd-io/raft.
  *
- * Each majority of the old configuration must share a member with each majority of the new one. Otherwise each configuration could elect
- * its own leader.
+ * Each majority of the old configuration must share a member with each majority of the new one. Otherwise each
+ * configuration could elect its own leader.
  *
  * - Simple (thesis 4.1): one step may add or remove one voter, and any number of learners, which do not vote.
  * - Joint (thesis 4.3): larger changes pass through a configuration that needs a majority of both sets of voters.
@@ -11,15 +12,18 @@
  *     voters=(3 4 5)&&(1 2 3) learners_next=(2)          joint: new voters && old voters
  *     voters=(3 4 5) learners=(2)                        after leaving the joint configuration
  *
- * A member cannot be both a voter and a learner. Member 2 is still one of the old voters, so it becomes a learner only when the joint
- * configuration ends.
+ * A member cannot be both a voter and a learner. Member 2 is still one of the old voters, so it becomes a learner only
+ * when the joint configuration ends.
  */
 import type { ConfigChange, ConfigState, MemberId, SingleChange } from '../common/types.js';
 
 /** Maximum number of steps (SingleChange values) in one ConfigChange. */
 export const CONFIG_CHANGES_MAX = 1_024;
 
-/** Thrown if a change does not fit the configuration, or the configuration is invalid. The messages are those of etcd-io/raft. */
+/**
+ * Thrown if a change does not fit the configuration, or the configuration is invalid. The messages are those of
+ * etcd-io/raft.
+ */
 export class ConfigChangeError extends Error {
   override readonly name = 'ConfigChangeError';
 }
@@ -34,12 +38,12 @@ export const EMPTY_CONFIG: ConfigState = Object.freeze({
 });
 
 /**
- * Applies one configuration change. The change may be simple, may enter a joint configuration, or may leave one. Every member computes the
- * same result.
+ * Applies one configuration change. The change may be simple, may enter a joint configuration, or may leave one. Every
+ * member computes the same result.
  *
- * With the `auto` transition, a change enters a joint configuration only if it adds or removes more than one voter in total. For example,
- * removing a voter and adding a learner is a simple change. In contrast, etcd-io/raft enters a joint configuration whenever a change has
- * several steps.
+ * With the `auto` transition, a change enters a joint configuration only if it adds or removes more than one voter in
+ * total. For example, removing a voter and adding a learner is a simple change. In contrast, etcd-io/raft enters a
+ * joint configuration whenever a change has several steps.
  * @throws ConfigChangeError if the change does not fit `config`.
  */
 export function applyConfigChange(config: ConfigState, change: ConfigChange): ConfigState {
@@ -59,16 +63,16 @@ export function applyConfigChange(config: ConfigState, change: ConfigChange): Co
 }
 
 /**
- * True if the change ends a joint configuration: it has no steps, and its transition is `auto`. With any other transition, a change without
- * steps starts a joint configuration.
+ * True if the change ends a joint configuration: it has no steps, and its transition is `auto`. With any other
+ * transition, a change without steps starts a joint configuration.
  */
 export function leavesJoint(change: ConfigChange): boolean {
   return change.changes.length === 0 && change.transition === 'auto';
 }
 
 /**
- * Enters a joint configuration (C_old to C_old,new). The old set of voters is the current one. The new set is the result of applying
- * `changes`.
+ * Enters a joint configuration (C_old to C_old,new). The old set of voters is the current one. The new set is the
+ * result of applying `changes`.
  */
 export function enterJoint(config: ConfigState, autoLeave: boolean, changes: readonly SingleChange[]): ConfigState {
   checkInvariants(config);
@@ -79,7 +83,10 @@ export function enterJoint(config: ConfigState, autoLeave: boolean, changes: rea
   return finishDraft(draft, autoLeave);
 }
 
-/** Leaves a joint configuration (C_old,new to C_new). Drops the old set of voters and turns the members of `learnersNext` into learners. */
+/**
+ * Leaves a joint configuration (C_old,new to C_new). Drops the old set of voters and turns the members of
+ * `learnersNext` into learners.
+ */
 export function leaveJoint(config: ConfigState): ConfigState {
   checkInvariants(config);
   if (!isJoint(config)) throw new ConfigChangeError("can't leave a non-joint config");
@@ -90,7 +97,10 @@ export function leaveJoint(config: ConfigState): ConfigState {
   return finishDraft(draft, false);
 }
 
-/** Applies a simple change, which adds or removes at most one voter and needs no joint configuration (Raft thesis 4.1, figure 4.3). */
+/**
+ * Applies a simple change, which adds or removes at most one voter and needs no joint configuration (Raft thesis 4.1,
+ * figure 4.3).
+ */
 export function applySimpleChange(config: ConfigState, changes: readonly SingleChange[]): ConfigState {
   checkInvariants(config);
   if (isJoint(config)) throw new ConfigChangeError("can't apply simple config change in joint config");
@@ -115,7 +125,10 @@ export function isVoter(config: ConfigState, member: MemberId): boolean {
   return config.voters.includes(member) || config.votersOutgoing.includes(member);
 }
 
-/** True if the member is a learner now. False for members in `learnersNext`, which vote until the joint configuration ends. */
+/**
+ * True if the member is a learner now. False for members in `learnersNext`, which vote until the joint configuration
+ * ends.
+ */
 export function isLearner(config: ConfigState, member: MemberId): boolean {
   return config.learners.includes(member);
 }
@@ -124,7 +137,10 @@ export function isJoint(config: ConfigState): boolean {
   return config.votersOutgoing.length > 0;
 }
 
-/** Formats a configuration as etcd-io/raft does. Example: "voters=(1 2 3)&&(1) learners=(4) learners_next=(5) autoleave". */
+/**
+ * Formats a configuration as etcd-io/raft does. Example: "voters=(1 2 3)&&(1) learners=(4) learners_next=(5)
+ * autoleave".
+ */
 export function describeConfig(config: ConfigState): string {
   const parts = [`voters=${describeList(config.voters)}`];
   if (isJoint(config)) parts[0] += `&&${describeList(config.votersOutgoing)}`;
@@ -145,8 +161,8 @@ export function checkInvariants(config: ConfigState): void {
   checkList(learners);
   checkList(learnersNext);
   for (const member of learnersNext) {
-    // Every member in `learnersNext` must be an old voter that is waiting to become a learner when the joint configuration ends. A member
-    // that is not an old voter has no need to wait, and belongs in `learners`.
+    // Every member in `learnersNext` must be an old voter that is waiting to become a learner when the joint
+    // configuration ends. A member that is not an old voter has no need to wait, and belongs in `learners`.
     refuseIf(!votersOutgoing.includes(member), () => `${member} is in LearnersNext, but not Voters[1]`);
     refuseIf(voters.includes(member), () => `${member} is in LearnersNext and Voters[0]`);
     refuseIf(learners.includes(member), () => `${member} is in LearnersNext, but is already marked as learner`);
@@ -163,7 +179,10 @@ export function checkInvariants(config: ConfigState): void {
   }
 }
 
-/** A mutable copy of a configuration, to which changes are applied. In a joint configuration, `voters` is the new set of voters. */
+/**
+ * A mutable copy of a configuration, to which changes are applied. In a joint configuration, `voters` is the new set of
+ * voters.
+ */
 interface Draft {
   readonly voters: Set<MemberId>;
   readonly votersOutgoing: Set<MemberId>;
@@ -192,7 +211,10 @@ function finishDraft(draft: Draft, autoLeave: boolean): ConfigState {
   return config;
 }
 
-/** Applies changes in order. A later change of a member overrides an earlier one, and a change without effect is allowed. */
+/**
+ * Applies changes in order. A later change of a member overrides an earlier one, and a change without effect is
+ * allowed.
+ */
 function applyChanges(draft: Draft, changes: readonly SingleChange[]): void {
   refuseIf(changes.length > CONFIG_CHANGES_MAX, () => `more than ${CONFIG_CHANGES_MAX} changes at once`);
   for (const { type, member } of changes) {
@@ -220,8 +242,8 @@ function applyChanges(draft: Draft, changes: readonly SingleChange[]): void {
 }
 
 /**
- * Removes the member from a draft configuration. If the draft is joint, the set of old voters is left unchanged, even if it contains the
- * member.
+ * Removes the member from a draft configuration. If the draft is joint, the set of old voters is left unchanged, even
+ * if it contains the member.
  */
 function removeMember(draft: Draft, member: MemberId): void {
   draft.voters.delete(member);

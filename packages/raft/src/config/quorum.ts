@@ -1,17 +1,18 @@
 /**
  * Computes commit indexes and vote results.
  *
- * A majority of n voters has floor(n/2)+1 members. Any two majorities share a member, so a committed entry survives an election (Raft paper
- * 5.4.3). A joint configuration (Raft thesis 4.3) has two sets of voters, and a decision needs a majority of each.
+ * A majority of n voters has floor(n/2)+1 members. Any two majorities share a member, so a committed entry survives an
+ * election (Raft paper 5.4.3). A joint configuration (Raft thesis 4.3) has two sets of voters, and a decision needs a
+ * majority of each.
  *
- * An index is committed if a majority has stored it. With the voters' match indexes in ascending order, the highest committed index is at
- * position n - (floor(n/2)+1): the voters from that position onwards form a majority.
+ * An index is committed if a majority has stored it. With the voters' match indexes in ascending order, the highest
+ * committed index is at position n - (floor(n/2)+1): the voters from that position onwards form a majority.
  *
  *     match   3  5  5  8  9        n = 5, position 2: index 5 is on three voters, index 8 on two only
  *                  ^
  *
- * Other stores had many bugs here [B13] [B14] [B15] [B16] [B17]. So all quorums are computed in this file, and the tests compare the
- * results with a brute-force search over all majorities.
+ * Other stores had many bugs here [B13] [B14] [B15] [B16] [B17]. So all quorums are computed in this file, and the
+ * tests compare the results with a brute-force search over all majorities.
  */
 import { assert } from '@quorate/common/assert';
 import type { MemberId } from '../common/types.js';
@@ -31,20 +32,22 @@ export function majorityOf(voterCount: number): number {
 }
 
 /**
- * Returns the highest index that a majority of the voters has stored, or Infinity if there are no voters. In a joint configuration, the
- * index needs a majority of both the old and the new voters.
+ * Returns the highest index that a majority of the voters has stored, or Infinity if there are no voters. In a joint
+ * configuration, the index needs a majority of both the old and the new voters.
  *
- * `matchOf` returns the last durable index of a voter, or 0 if unknown. This function is not reentrant, because it uses a shared scratch
- * array.
+ * `matchOf` returns the last durable index of a voter, or 0 if unknown. This function is not reentrant, because it uses
+ * a shared scratch array.
  */
 export function committedIndex(config: QuorumConfig, matchOf: (id: MemberId) => number): number {
   return Math.min(majorityIndex(config.voters, matchOf), majorityIndex(config.votersOutgoing, matchOf));
 }
 
 /**
- * Counts the votes for an election, a read confirmation or a leader's quorum check. `voteOf` returns undefined for a missing vote.
+ * Counts the votes for an election, a read confirmation or a leader's quorum check. `voteOf` returns undefined for a
+ * missing vote.
  *
- * In a joint configuration, winning takes a majority of both the old and the new voters. An empty set of voters counts as agreeing.
+ * In a joint configuration, winning takes a majority of both the old and the new voters. An empty set of voters counts
+ * as agreeing.
  */
 export function voteResult(config: QuorumConfig, voteOf: (id: MemberId) => boolean | undefined): VoteResult {
   const incoming = majorityVote(config.voters, voteOf);

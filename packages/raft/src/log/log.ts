@@ -16,9 +16,9 @@
  *
  * `commit` may pass `persisted`: a quorum of other members can commit an entry that this member has not written yet.
  *
- * Applied entries are final, so they are stored in a compact form (packed-entries.ts). Unapplied entries are objects in an array.
- * When an entry is applied, its slot at the front of that array is cleared. The cleared slots are removed only once they make up half of
- * the array, so each entry moves at most once on average.
+ * Applied entries are final, so they are stored in a compact form (packed-entries.ts). Unapplied entries are objects in
+ * an array. When an entry is applied, its slot at the front of that array is cleared. The cleared slots are removed
+ * only once they make up half of the array, so each entry moves at most once on average.
  */
 import { assert, assertionFailed } from '@quorate/common/assert';
 import { LostEntriesError } from '../common/lost-entries.js';
@@ -53,7 +53,8 @@ export class RaftLog {
   /** Highest index that Raft has asked its caller to write to disk. */
   handedToWrite: number;
   /**
-   * Highest durable index. It can be below compactedIndex after a snapshot is installed, until the log on disk has recorded that snapshot.
+   * Highest durable index. It can be below compactedIndex after a snapshot is installed, until the log on disk has
+   * recorded that snapshot.
    */
   persistedIndex: number;
   /** The entries that are applied but not compacted yet. */
@@ -71,8 +72,8 @@ export class RaftLog {
     this.#packed = new PackedEntries(compacted.index);
     this.lastIndex = compacted.index + entries.length;
     this.lastTerm = entries.at(-1)?.term ?? compacted.term;
-    // A crash may lose unacknowledged entries, but the recovered log must still reach the state machine's applied index. Stop the member if
-    // the applied index lies outside the log [B41] [B65].
+    // A crash may lose unacknowledged entries, but the recovered log must still reach the state machine's applied
+    // index. Stop the member if the applied index lies outside the log [B41] [B65].
     assert(
       compacted.index <= applied && applied <= this.lastIndex,
       () => `applied ${applied} is outside of the log (${compacted.index}, ${this.lastIndex}]`,
@@ -132,8 +133,8 @@ export class RaftLog {
   }
 
   /**
-   * Returns the term at `index`, or undefined if the index is out of range. The term of the last compacted entry is retained, so that log
-   * comparisons work even if a snapshot has emptied the log [B39].
+   * Returns the term at `index`, or undefined if the index is out of range. The term of the last compacted entry is
+   * retained, so that log comparisons work even if a snapshot has emptied the log [B39].
    */
   termAt(index: number): number | undefined {
     if (index === this.compactedIndex) return this.compactedTerm;
@@ -161,10 +162,11 @@ export class RaftLog {
   }
 
   /**
-   * Appends a leader's entries at a follower. Returns false if the log has no entry with `previousIndex` and `previousTerm`.
+   * Appends a leader's entries at a follower. Returns false if the log has no entry with `previousIndex` and
+   * `previousTerm`.
    *
-   * Skips entries that the log already has, so that a delayed append cannot truncate newer entries [B4]. At the first conflicting entry,
-   * truncates the log and appends the remaining entries.
+   * Skips entries that the log already has, so that a delayed append cannot truncate newer entries [B4]. At the first
+   * conflicting entry, truncates the log and appends the remaining entries.
    */
   tryAppend(previousIndex: number, previousTerm: number, entries: readonly Entry[]): boolean {
     if (!this.matches(previousIndex, previousTerm)) return false;
@@ -190,13 +192,14 @@ export class RaftLog {
   }
 
   /**
-   * Finds the last position where this log could still match another member's log (Raft paper 5.3). `index` and `term` describe an entry of
-   * the other log. The result is the last local entry whose index is at most `index` and whose term is at most `term`.
+   * Finds the last position where this log could still match another member's log (Raft paper 5.3). `index` and `term`
+   * describe an entry of the other log. The result is the last local entry whose index is at most `index` and whose
+   * term is at most `term`.
    *
    * Leader and follower both call this method, so a mismatch costs one round trip per term instead of one per entry.
    *
-   * A position before compactedIndex is returned with term 0, because its term is no longer known. The logs agree there anyway, because
-   * compacted entries are committed.
+   * A position before compactedIndex is returned with term 0, because its term is no longer known. The logs agree there
+   * anyway, because compacted entries are committed.
    */
   lastPositionAtOrBelowTerm(index: number, term: number): LogPosition {
     let low = this.compactedIndex;
@@ -213,8 +216,8 @@ export class RaftLog {
   }
 
   /**
-   * Returns consecutive entries starting at `from`, up to a total of `bytesMax`. Each entry counts as at least entryBytesMin. The first
-   * entry is included even if it exceeds the limit.
+   * Returns consecutive entries starting at `from`, up to a total of `bytesMax`. Each entry counts as at least
+   * entryBytesMin. The first entry is included even if it exceeds the limit.
    */
   slice(from: number, bytesMax: number, to: number = this.lastIndex): readonly Entry[] {
     if (from > to) return NO_ENTRIES;
@@ -234,8 +237,8 @@ export class RaftLog {
   /**
    * Raises the commit index, which never decreases and never exceeds the last index [B43].
    *
-   * Throws a LostEntriesError if the log ends before `index`. A leader never sends a commit index beyond the entries that this member has
-   * acknowledged. A shorter log therefore means that this member's disk has lost entries.
+   * Throws a LostEntriesError if the log ends before `index`. A leader never sends a commit index beyond the entries
+   * that this member has acknowledged. A shorter log therefore means that this member's disk has lost entries.
    */
   commitTo(index: number): boolean {
     if (index <= this.commit) return false;
@@ -244,7 +247,9 @@ export class RaftLog {
     return true;
   }
 
-  /** True if there are committed entries to apply, and the application has finished applying the previous batch [B58]. */
+  /**
+   * True if there are committed entries to apply, and the application has finished applying the previous batch [B58].
+   */
   get hasEntriesToApply(): boolean {
     return this.handedToApply < this.commit && this.applied === this.handedToApply;
   }
@@ -256,7 +261,9 @@ export class RaftLog {
     return page;
   }
 
-  /** Rewinds `handedToApply`, so that the next Ready again contains the entries that the application has not applied. */
+  /**
+   * Rewinds `handedToApply`, so that the next Ready again contains the entries that the application has not applied.
+   */
   takeBackUnapplied(): void {
     this.handedToApply = this.applied;
   }
@@ -284,7 +291,10 @@ export class RaftLog {
     return this.handedToWrite < this.lastIndex;
   }
 
-  /** Returns the entries that have not yet been passed to the application for writing to disk. Call trackWrite() afterwards. */
+  /**
+   * Returns the entries that have not yet been passed to the application for writing to disk. Call trackWrite()
+   * afterwards.
+   */
   takeEntriesToWrite(): readonly Entry[] {
     const entries = this.slice(this.handedToWrite + 1, Number.POSITIVE_INFINITY);
     this.handedToWrite = this.lastIndex;
@@ -316,8 +326,8 @@ export class RaftLog {
       snapshot.index > this.commit && !this.matches(snapshot.index, snapshot.term),
       () => `reset to ${snapshot.index}@${snapshot.term} would drop a matching log`,
     );
-    // A disk write of the discarded entries may still be in flight. When it completes, that write must not advance persistedIndex past the
-    // commit index.
+    // A disk write of the discarded entries may still be in flight. When it completes, that write must not advance
+    // persistedIndex past the commit index.
     this.persistedIndex = Math.min(this.persistedIndex, this.commit);
     this.writes.truncated(this.commit);
     this.#packed = new PackedEntries(snapshot.index);
@@ -361,7 +371,8 @@ export class RaftLog {
   /**
    * Lower bound on the commit index, inferred from the log's configuration entries; 0 if they prove nothing.
    *
-   * A leader appends a configuration entry only after the previous one is committed. So the second-to-last one must be committed.
+   * A leader appends a configuration entry only after the previous one is committed. So the second-to-last one must be
+   * committed.
    */
   #provenCommit(): number {
     const newest = this.configEntryBetween(this.commit, this.lastIndex);

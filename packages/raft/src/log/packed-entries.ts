@@ -1,11 +1,13 @@
 /**
- * A compact queue of log entries. Numeric fields are stored in typed arrays (columns), and entry data in reusable buffers (slabs).
+ * A compact queue of log entries. Numeric fields are stored in typed arrays (columns), and entry data in reusable
+ * buffers (slabs).
  *
- * The log keeps tens of thousands of applied entries for followers that lag. As objects they would take 170 more bytes each, and would make
- * the garbage collector copy more and run more often (docs/internals/decisions/0011-garbage-collector.md).
+ * The log keeps tens of thousands of applied entries for followers that lag. As objects they would take 170 more bytes
+ * each, and would make the garbage collector copy more and run more often
+ * (docs/internals/decisions/0011-garbage-collector.md).
  *
- * Small data is therefore copied into slabs, and readers get new Entry objects with their own copies. This class never exposes a view of a
- * slab, so it knows when a slab can be reused.
+ * Small data is therefore copied into slabs, and readers get new Entry objects with their own copies. This class never
+ * exposes a view of a slab, so it knows when a slab can be reused.
  *
  *     position   0                      SLAB_BYTES                         offset in the sequence of all slabs
  *     slabs      |1111222333333334444..|555556666...                    |  data of the entries 1, 2, 3 ...
@@ -19,8 +21,8 @@ import type { Entry, EntryType } from '../common/types.js';
 const CHUNK_ENTRIES = 256;
 const SLAB_BYTES: number = 64 * 1024;
 /**
- * Entry data up to this size is copied into shared buffers (slabs). Larger data is not copied: it usually has its own buffer, and would
- * waste space at the end of a slab.
+ * Entry data up to this size is copied into shared buffers (slabs). Larger data is not copied: it usually has its own
+ * buffer, and would waste space at the end of a slab.
  */
 const COPIED_BYTES_MAX: number = 4 * 1024;
 /** Maximum numbers of free data buffers (slabs) and free metadata blocks (chunks) kept for reuse. */
@@ -33,7 +35,9 @@ class Chunk {
   readonly positions: Float64Array = new Float64Array(CHUNK_ENTRIES);
   readonly lengths: Float64Array = new Float64Array(CHUNK_ENTRIES);
   readonly areConfig: Uint8Array = new Uint8Array(CHUNK_ENTRIES);
-  /** References to the data of entries larger than COPIED_BYTES_MAX. Such data is not copied into the shared buffers. */
+  /**
+   * References to the data of entries larger than COPIED_BYTES_MAX. Such data is not copied into the shared buffers.
+   */
   readonly large: (Uint8Array | undefined)[] = [];
 }
 
@@ -137,8 +141,8 @@ export class PackedEntries {
   }
 
   /**
-   * Reserves contiguous space for an entry's data at the write position (`#end`), and returns the buffer (slab) that contains the space. If
-   * the current slab has too little space, the write position first moves to the next slab.
+   * Reserves contiguous space for an entry's data at the write position (`#end`), and returns the buffer (slab) that
+   * contains the space. If the current slab has too little space, the write position first moves to the next slab.
    */
   #reserve(bytes: number): Uint8Array {
     const free = SLAB_BYTES - (this.#end % SLAB_BYTES);

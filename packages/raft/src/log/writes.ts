@@ -1,12 +1,13 @@
 /**
  * Tracks log writes in flight, oldest first.
  *
- * Each write records the last log index that it will make durable. When the log is truncated, that index is capped at the truncation
- * point for every write in flight. So a completed write never marks replaced entries as durable.
+ * Each write records the last log index that it will make durable. When the log is truncated, that index is capped at
+ * the truncation point for every write in flight. So a completed write never marks replaced entries as durable.
  *
- * It would not be enough to check whether a completed write's index and term still match the log (an ABA problem). Suppose entries 3 and 4
- * of term 1 are being written. A second leader replaces them with entry 3 of term 2, and a third leader restores them. The first write now
- * matches the log again, but the pending second write will still remove entry 4 from disk. (See newStorageAppendRespMsg in etcd-io/raft.)
+ * It would not be enough to check whether a completed write's index and term still match the log (an ABA problem).
+ * Suppose entries 3 and 4 of term 1 are being written. A second leader replaces them with entry 3 of term 2, and a
+ * third leader restores them. The first write now matches the log again, but the pending second write will still remove
+ * entry 4 from disk. (See newStorageAppendRespMsg in etcd-io/raft.)
  */
 import { assert } from '@quorate/common/assert';
 import type { HardState } from '../common/types.js';
@@ -19,7 +20,10 @@ export interface PendingLogWrite {
   readonly hardState: HardState;
   /** Once this write completes, the current log is durable up to this index. */
   durableIndex: number;
-  /** Leader only: whole ticks that the other voters took to store the same entries; undefined until they have (slow-disk.ts). */
+  /**
+   * Leader only: whole ticks that the other voters took to store the same entries; undefined until they have
+   * (slow-disk.ts).
+   */
   othersTicks: number | undefined;
 }
 
@@ -55,8 +59,8 @@ export class WriteQueue {
   }
 
   /**
-   * Handles a truncation of the log after `index`. Caps each in-flight write's durableIndex at `index`, so that the write cannot mark
-   * replaced entries as durable.
+   * Handles a truncation of the log after `index`. Caps each in-flight write's durableIndex at `index`, so that the
+   * write cannot mark replaced entries as durable.
    */
   truncated(index: number): void {
     for (const write of this.#writes) write.durableIndex = Math.min(write.durableIndex, index);

@@ -1,8 +1,9 @@
 /**
  * An in-memory cluster and network that a test advances one step at a time.
  *
- * Messages stay in `network` until the test delivers, drops or duplicates them. Each member likewise queues its disk writes and its
- * committed entries. After every input the cluster checks the invariants of the member and of the whole cluster (Raft paper, figure 3):
+ * Messages stay in `network` until the test delivers, drops or duplicates them. Each member likewise queues its disk
+ * writes and its committed entries. After every input the cluster checks the invariants of the member and of the whole
+ * cluster (Raft paper, figure 3):
  *
  *     C1 election safety        at most one leader in a term
  *     C2 log matching           entries with the same index and term have the same content and predecessor on all members
@@ -58,16 +59,22 @@ export class RaftCluster {
   readonly #blockedLinks: Set<string> = new Set();
   readonly #options: RaftClusterOptions;
   readonly #leaders: Map<number, MemberId> = new Map();
-  /** Maps each (index, term) to the entry's content and the previous entry's term. Used to check Raft's log matching property (rule C2). */
+  /**
+   * Maps each (index, term) to the entry's content and the previous entry's term. Used to check Raft's log matching
+   * property (rule C2).
+   */
   readonly #writtenEntries: Map<string, string> = new Map();
   /**
-   * The committed entry at each index, and the term in which a member first saw it committed. Used to check leader completeness (C3) and
-   * state machine safety (C4).
+   * The committed entry at each index, and the term in which a member first saw it committed. Used to check leader
+   * completeness (C3) and state machine safety (C4).
    */
   readonly #committed: Map<number, { readonly text: string; readonly term: number; readonly seenIn: number }> =
     new Map();
   #commitMax: number = BOOTSTRAP_POSITION.index;
-  /** The cluster's commit index at the time of each read request, keyed by member and context. Used to check linearizable reads (C5). */
+  /**
+   * The cluster's commit index at the time of each read request, keyed by member and context. Used to check
+   * linearizable reads (C5).
+   */
   readonly #readFloors: Map<string, number> = new Map();
   readsAnswered = 0;
 
@@ -111,7 +118,9 @@ export class RaftCluster {
     return [...this.members.values()].filter((member) => member.up).toSorted((a, b) => a.id - b.id);
   }
 
-  /** Blocks messages from `from` to `to`, but not in the opposite direction. Messages already in flight still arrive. */
+  /**
+   * Blocks messages from `from` to `to`, but not in the opposite direction. Messages already in flight still arrive.
+   */
   cut(from: MemberId, to: MemberId): void {
     this.#blockedLinks.add(`${from}>${to}`);
   }
@@ -196,7 +205,10 @@ export class RaftCluster {
     return ready;
   }
 
-  /** Takes one output batch (Ready) and processes it completely: sends its messages, writes its entries and applies the committed ones. */
+  /**
+   * Takes one output batch (Ready) and processes it completely: sends its messages, writes its entries and applies the
+   * committed ones.
+   */
   process(id: MemberId): Ready {
     const ready = this.take(id);
     const member = this.member(id);
@@ -211,7 +223,10 @@ export class RaftCluster {
     return this.member(id).run((raft) => raft.readIndex(context));
   }
 
-  /** Delivers messages and processes each member's Raft output until the cluster is idle. Returns the number of messages delivered. */
+  /**
+   * Delivers messages and processes each member's Raft output until the cluster is idle. Returns the number of messages
+   * delivered.
+   */
   runUntilIdle(rounds: number = 1_000): number {
     let delivered = 0;
     for (let round = 0; round < rounds; round++) {
@@ -245,8 +260,8 @@ export class RaftCluster {
     for (; this.#commitMax < raft.commit; this.#commitMax++) {
       const { log } = raft.core;
       const index = this.#commitMax + 1;
-      // The entry must still be in the log, because this check runs after every input, before a snapshot can replace a newly committed
-      // entry.
+      // The entry must still be in the log, because this check runs after every input, before a snapshot can replace a
+      // newly committed entry.
       assert(
         index > log.compactedIndex,
         () => `C4 ${index} was committed by nobody, but n${raft.id} has a snapshot of it`,

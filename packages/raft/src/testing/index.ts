@@ -1,5 +1,6 @@
 /**
- * @quorate/raft/testing: in-memory clusters, the transcript interpreter and invariant checks, for testing the core and code built on it.
+ * @quorate/raft/testing: in-memory clusters, the transcript interpreter and invariant checks, for testing the core and
+ * code built on it.
  */
 export { checkState, checkTransition, type RaftSnapshot, snapshotState } from '../invariants.js';
 // Release 0.1.0 exported these names.

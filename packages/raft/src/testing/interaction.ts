@@ -39,7 +39,10 @@ export class Interaction {
     return this.#cluster;
   }
 
-  /** Runs a command and returns lines that describe what happened. A failed assertion is returned as a line instead of being thrown. */
+  /**
+   * Runs a command and returns lines that describe what happened. A failed assertion is returned as a line instead of
+   * being thrown.
+   */
   run(command: string): string[] {
     this.#output = [];
     const words = command.trim().split(/\s+/);
@@ -99,7 +102,8 @@ export class Interaction {
   }
 
   /**
-   * Processes each member's pending Raft output and delivers messages until the cluster is idle. An empty `ids` list selects all members.
+   * Processes each member's pending Raft output and delivers messages until the cluster is idle. An empty `ids` list
+   * selects all members.
    */
   runUntilIdle(ids: readonly MemberId[]): void {
     const { cluster } = this;
@@ -129,8 +133,9 @@ const COMMANDS: Readonly<Record<string, ScriptCommand>> = {
     for (let n = 0; n < Number(count); n++) i.cluster.member(Number(id)).run((raft) => raft.tick());
   },
   propose: (i, [id, ...texts]) => {
-    for (const text of texts)
+    for (const text of texts) {
       i.print(describeResult(i.cluster.member(Number(id)).run((raft) => raft.propose(bytesOf(text)))));
+    }
   },
   'propose-bytes': (i, [id, count]) => {
     i.print(describeResult(i.cluster.member(Number(id)).run((raft) => raft.propose(new Uint8Array(Number(count))))));

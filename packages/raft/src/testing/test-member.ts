@@ -1,6 +1,6 @@
 /**
- * A test cluster member: a Raft core that sends, writes and applies one step at a time. A crash loses unfinished writes. The state
- * machine is simply the list of applied entries.
+ * A test cluster member: a Raft core that sends, writes and applies one step at a time. A crash loses unfinished
+ * writes. The state machine is simply the list of applied entries.
  */
 import { assert } from '@quorate/common/assert';
 import type {
@@ -46,7 +46,9 @@ export class TestMember {
   #raft: Raft | undefined;
   history: string[] = [];
   appliedIndex = 0;
-  /** Output batches (Readys) whose disk writes are in progress, oldest first. Each comes with its snapshot data, if any. */
+  /**
+   * Output batches (Readys) whose disk writes are in progress, oldest first. Each comes with its snapshot data, if any.
+   */
   readonly writing: { readonly ready: Ready; readonly state: MachineState | undefined }[] = [];
   readonly applying: Entry[] = [];
   /** Received snapshot data, by index. */
@@ -108,8 +110,8 @@ export class TestMember {
   }
 
   /**
-   * Takes the Raft core's next output batch (Ready), and queues its disk write and its committed entries. The caller sends the batch's
-   * messages.
+   * Takes the Raft core's next output batch (Ready), and queues its disk write and its committed entries. The caller
+   * sends the batch's messages.
    */
   take(): Ready {
     const promised = this.raft.hasReady();
@@ -130,8 +132,8 @@ export class TestMember {
   }
 
   /**
-   * Completes the oldest disk write, and returns the output batch (Ready) that requested it. The caller must send the batch's
-   * `messagesAfterPersist`, then call reportPersisted().
+   * Completes the oldest disk write, and returns the output batch (Ready) that requested it. The caller must send the
+   * batch's `messagesAfterPersist`, then call reportPersisted().
    */
   write(): Ready {
     const oldest = this.writing.shift();
@@ -185,7 +187,8 @@ export class TestMember {
     // Skip compaction if a received snapshot is about to replace the state.
     if (this.raft.appliedIndex !== this.appliedIndex) return;
     const state = this.machineState();
-    // Save the snapshot only if no writes are in flight. Otherwise a write could later add entries that the snapshot already covers.
+    // Save the snapshot only if no writes are in flight. Otherwise a write could later add entries that the snapshot
+    // already covers.
     if (index === state.metadata.index && this.writing.length === 0) {
       this.disk.snapshot = state;
       this.disk.entries = this.disk.entries.filter((entry) => entry.index > index);

@@ -1,12 +1,14 @@
 /**
  * The append messages in flight to one follower (Raft thesis 10.2.1, pipelining).
  *
- * A ring buffer stores the last index and the size of each message, oldest first. The ring is full once it holds `messagesMax` messages or
- * `bytesMax` bytes. The last message may exceed the byte limit; otherwise a very large message could never be sent.
+ * A ring buffer stores the last index and the size of each message, oldest first. The ring is full once it holds
+ * `messagesMax` messages or `bytesMax` bytes. The last message may exceed the byte limit; otherwise a very large
+ * message could never be sent.
  *
  * Example: after add(4), add(6) and add(9), the ring holds [4 6 9]. An acknowledgement up to index 6 leaves [9].
  *
- * The byte count must return to 0 when the ring is empty. A leftover count could stall replication to the follower forever [B57].
+ * The byte count must return to 0 when the ring is empty. A leftover count could stall replication to the follower
+ * forever [B57].
  */
 import { assert } from '@quorate/common/assert';
 

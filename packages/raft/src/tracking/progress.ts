@@ -1,5 +1,6 @@
 /**
- * The leader's knowledge of one member's log, which decides what to send next (Raft thesis 10.2.1). The states are those of etcd-io/raft.
+ * The leader's knowledge of one member's log, which decides what to send next (Raft thesis 10.2.1). The states are
+ * those of etcd-io/raft.
  *
  *     1 ........ match ........ next ........ last
  *     acknowledged | in flight    | not yet sent
@@ -17,13 +18,14 @@
  *             +- |           snapshot            | -+
  *                +-------------------------------+
  *
- * - `probe`: the position where the logs agree is unknown. One append is sent at a time, the next one after a response. A large
- *   probe is repeated without its entries.
+ * - `probe`: the position where the logs agree is unknown. One append is sent at a time, the next one after a response.
+ *   A large probe is repeated without its entries.
  * - `replicate`: appends are pipelined within the in-flight window, and `next` is ahead of `match`.
  * - `snapshot`: no append is sent until the snapshot has arrived or failed.
  *
- * If `match` were too high, the leader could commit entries without a quorum. So the caller must drop acknowledgements from other terms
- * or beyond the leader's last index [B21]. A delayed rejection never moves `next` back to `match` or below [B22] [B57].
+ * If `match` were too high, the leader could commit entries without a quorum. So the caller must drop acknowledgements
+ * from other terms or beyond the leader's last index [B21]. A delayed rejection never moves `next` back to `match` or
+ * below [B22] [B57].
  */
 import { assert } from '@quorate/common/assert';
 import { Inflights } from './inflights.js';
@@ -42,7 +44,10 @@ export interface ProgressOptions {
   readonly inflightBytesMax: number;
 }
 
-/** A probe of up to this size fits one packet, as an empty one does. Repeating its entries saves a round trip after a loss. */
+/**
+ * A probe of up to this size fits one packet, as an empty one does. Repeating its entries saves a round trip after a
+ * loss.
+ */
 const SMALL_PROBE_BYTES = 1_280;
 
 /** Names of the states in etcd-io/raft. */
@@ -56,17 +61,19 @@ export class Progress {
   /** Highest index that is known to be durable at the member. */
   match: number;
   /**
-   * Index of the next entry to send. In the `replicate` state, all entries between the match index and this index are in flight.
-   * Invariant: 0 <= match < next.
+   * Index of the next entry to send. In the `replicate` state, all entries between the match index and this index are
+   * in flight. Invariant: 0 <= match < next.
    */
   next: number;
   state: ProgressState = 'probe';
   /** The last index of the snapshot in flight, or 0 outside the `snapshot` state. Invariant: pendingSnapshot < next. */
   pendingSnapshot = 0;
   /**
-   * True if the member has sent a message since the leader last cleared this flag, which happens once per election timeout.
+   * True if the member has sent a message since the leader last cleared this flag, which happens once per election
+   * timeout.
    *
-   * A newly added member starts with true, because it has had no time to respond. After an election, all followers start with false.
+   * A newly added member starts with true, because it has had no time to respond. After an election, all followers
+   * start with false.
    */
   recentlyActive = true;
   /** Tick of the member's last message. Initially the tick at which this Progress was created. */
@@ -74,11 +81,14 @@ export class Progress {
   /** The value that `recentlyActive` had just before the leader last cleared it. */
   activeBefore = false;
   /**
-   * True while sending is paused, because a probe is unanswered or the in-flight window is full. Any response ends the pause, even a
-   * heartbeat response. So lost messages cannot stall replication forever.
+   * True while sending is paused, because a probe is unanswered or the in-flight window is full. Any response ends the
+   * pause, even a heartbeat response. So lost messages cannot stall replication forever.
    */
   probeSent = false;
-  /** True if an unanswered probe has exceeded SMALL_PROBE_BYTES. Its entries may still be crossing a slow link, or being synced. */
+  /**
+   * True if an unanswered probe has exceeded SMALL_PROBE_BYTES. Its entries may still be crossing a slow link, or being
+   * synced.
+   */
   hasLargeProbe = false;
   learner: boolean;
   /** Append messages in flight. Invariant: empty outside `replicate`. */
@@ -93,8 +103,8 @@ export class Progress {
   #commitSent = 0;
 
   /**
-   * True if the member has sent a message within the last two election timeouts. Unlike `recentlyActive`, this value does not drop to false
-   * each time the leader starts a new election timeout.
+   * True if the member has sent a message within the last two election timeouts. Unlike `recentlyActive`, this value
+   * does not drop to false each time the leader starts a new election timeout.
    */
   get isActive(): boolean {
     return this.recentlyActive || this.activeBefore;
@@ -110,7 +120,8 @@ export class Progress {
   }
 
   /**
-   * Switches to the `probe` state. Probing starts after the match index, or after the snapshot in flight if that is further ahead.
+   * Switches to the `probe` state. Probing starts after the match index, or after the snapshot in flight if that is
+   * further ahead.
    *
    * If sending the snapshot failed, clear pendingSnapshot before this call.
    */
@@ -154,12 +165,14 @@ export class Progress {
   }
 
   /**
-   * Handles the rejection of an append. `rejected` is the append's previousIndex, and `hint` is the highest index at which the logs may
-   * match.
+   * Handles the rejection of an append. `rejected` is the append's previousIndex, and `hint` is the highest index at
+   * which the logs may match.
    *
-   * If the rejection is stale, returns false and does nothing. Otherwise lowers the next index, but keeps it above the match index.
+   * If the rejection is stale, returns false and does nothing. Otherwise lowers the next index, but keeps it above the
+   * match index.
    *
-   * After a true result, the caller must resend the entries. In the `replicate` state, the caller must call becomeProbe() first.
+   * After a true result, the caller must resend the entries. In the `replicate` state, the caller must call
+   * becomeProbe() first.
    */
   maybeDecrementTo(rejected: number, hint: number): boolean {
     if (this.state === 'replicate') {
@@ -183,15 +196,17 @@ export class Progress {
   }
 
   /**
-   * Records that an append was sent, starting at the follower's next index. `count` is the number of entries and `bytes` is their size.
+   * Records that an append was sent, starting at the follower's next index. `count` is the number of entries and
+   * `bytes` is their size.
    *
-   * An append may be empty, to probe the log or to carry the commit index. While the in-flight window is full, appends must be empty. In
-   * the `snapshot` state, no append is allowed.
+   * An append may be empty, to probe the log or to carry the commit index. While the in-flight window is full, appends
+   * must be empty. In the `snapshot` state, no append is allowed.
    */
   sentEntries(count: number, bytes: number): void {
     assert(this.state !== 'snapshot', () => 'append sent while a snapshot is under way');
     if (this.state === 'probe') {
-      // Every append in this state is a probe, even an empty one. The next index advances only when the response arrives.
+      // Every append in this state is a probe, even an empty one. The next index advances only when the response
+      // arrives.
       this.probeSent = true;
       this.hasLargeProbe ||= bytes > SMALL_PROBE_BYTES;
       return;

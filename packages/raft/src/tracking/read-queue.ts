@@ -1,7 +1,10 @@
 /** Queue of reads waiting for the leader to confirm its leadership. See read-index.ts for the rules. */
 import type { MemberId } from '../common/types.js';
 
-/** Maximum number of pending read requests at a leader. Callers batch many reads into one request, so they stay far below this limit. */
+/**
+ * Maximum number of pending read requests at a leader. Callers batch many reads into one request, so they stay far
+ * below this limit.
+ */
 export const READS_WAITING_MAX = 65_536;
 
 export interface WaitingRead {
@@ -19,8 +22,8 @@ export interface ReadRound {
 
 export class ReadQueue {
   /**
-   * Reads that no heartbeat round has been sent for yet. The next ready() call sends that round, provided that the leader has committed an
-   * entry in its term.
+   * Reads that no heartbeat round has been sent for yet. The next ready() call sends that round, provided that the
+   * leader has committed an entry in its term.
    */
   waiting: WaitingRead[] = [];
   /** Heartbeat rounds in flight, with their reads, oldest first. */

@@ -1,9 +1,9 @@
 /**
  * Reads test cases in the format of Go's datadriven package. Lines that start with # are comments.
  *
- * A case consists of a command line, optional input lines, a `----` line and the expected output. The command's arguments have the form
- * name, name=value or name=(a, b). An empty line ends the output. Output that contains empty lines must have two `----` lines before it
- * and two after it.
+ * A case consists of a command line, optional input lines, a `----` line and the expected output. The command's
+ * arguments have the form name, name=value or name=(a, b). An empty line ends the output. Output that contains empty
+ * lines must have two `----` lines before it and two after it.
  */
 
 export interface DataDrivenCase {
@@ -35,8 +35,8 @@ export function parseDataDriven(text: string): DataDrivenCase[] {
     const fence = lines.indexOf(FENCE, place);
     if (fence < 0) throw new Error(`line ${line}: no ${FENCE} after the command`);
     const inputLines = lines.slice(place + 1, fence);
-    // A test case's input cannot contain a blank line. If it seems to, the case lacks its `----` line, and the one found belongs to a later
-    // case.
+    // A test case's input cannot contain a blank line. If it seems to, the case lacks its `----` line, and the one
+    // found belongs to a later case.
     if (inputLines.includes('')) throw new Error(`line ${line}: no ${FENCE} before a blank line`);
     const input = inputLines.join('\n');
     const output = readOutput(lines, fence + 1);
@@ -67,12 +67,12 @@ function parseCommand(head: string, line: number): Pick<DataDrivenCase, 'command
     if (name === undefined) throw new Error(`line ${line}: arguments of "${head}" do not parse`);
     const list = groups?.['list'];
     const value = groups?.['value'];
-    if (list !== undefined)
+    if (list !== undefined) {
       args.set(
         name,
         list.split(',').map((item) => item.trim()),
       );
-    else args.set(name, value === undefined ? [] : [value]);
+    } else args.set(name, value === undefined ? [] : [value]);
   }
   return { command, args };
 }

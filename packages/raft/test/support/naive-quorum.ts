@@ -1,4 +1,7 @@
-/** Computes quorums by brute force, trying every subset of voters. The code is slow, simple, and independent of src/config/quorum.ts. */
+/**
+ * Computes quorums by brute force, trying every subset of voters. The code is slow, simple, and independent of
+ * src/config/quorum.ts.
+ */
 
 import type { MemberId } from '../../src/common/types.js';
 import type { QuorumConfig, VoteResult } from '../../src/config/quorum.js';
@@ -31,7 +34,10 @@ export function naiveCommittedIndex(config: QuorumConfig, matchOf: (id: MemberId
   return Math.min(...committed);
 }
 
-/** An election is won if the granted votes form a quorum, and lost if they cannot form one even with all outstanding votes. */
+/**
+ * An election is won if the granted votes form a quorum, and lost if they cannot form one even with all outstanding
+ * votes.
+ */
 export function naiveVoteResult(config: QuorumConfig, voteOf: (id: MemberId) => boolean | undefined): VoteResult {
   const voters = [...new Set([...config.voters, ...config.votersOutgoing])];
   const granted = voters.filter((id) => voteOf(id) === true);
