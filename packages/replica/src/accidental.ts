@@ -1,7 +1,10 @@
 /** Names that became public by accident. They keep working, but the API reference leaves them out. Add nothing here. */
 import type { StoreReader } from './member/interface/api.js';
 
-/** @deprecated Use `AnyStore` for the store that `open()` and `connect()` return. `Store` is the former name of `StoreReader`. */
+/**
+ * @deprecated Use `AnyStore` for the store that `open()` and `connect()` return. `Store` is the former name of
+ * `StoreReader`.
+ */
 type Store = StoreReader;
 
 /** @internal */

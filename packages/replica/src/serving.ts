@@ -1,4 +1,7 @@
-/** The parts of a running member that a protocol server needs, for this repository's own packages: doors, failures, limits and reports. */
+/**
+ * The parts of a running member that a protocol server needs, for this repository's own packages: doors, failures,
+ * limits and reports.
+ */
 
 export { MemberBackend } from './embedded/backend.js';
 export { hasCreated, withoutPrevious } from './embedded/created.js';

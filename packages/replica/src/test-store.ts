@@ -1,7 +1,8 @@
 /**
  * In-memory stores for tests: `import { testStore } from 'quorate/testing'`.
  *
- * Commands behave as in a real store, but the test controls the clock, so it never has to wait for leases, delays or schedules.
+ * Commands behave as in a real store, but the test controls the clock, so it never has to wait for leases, delays or
+ * schedules.
  */
 import { type CloseOptions, STORE_CLOSED, Store } from '@quorate/api';
 import { type MovableClock, type TestNetwork, TestProcess } from './embedded/test-process.js';
@@ -33,7 +34,10 @@ export class TestStore extends Store {
     return new TestStore(this.#shared, network);
   }
 
-  /** Pauses this process until resume(), like a long garbage collection. Time keeps passing, but timers and responses are held back. */
+  /**
+   * Pauses this process until resume(), like a long garbage collection. Time keeps passing, but timers and responses
+   * are held back.
+   */
   pause(): void {
     this.#process.pause();
   }
@@ -67,8 +71,8 @@ export class TestStore extends Store {
 }
 
 /**
- * Maximum time that close() waits for background work, in milliseconds. A test need not advance the clock for this wait, because the test
- * clock skips such short waits automatically.
+ * Maximum time that close() waits for background work, in milliseconds. A test need not advance the clock for this
+ * wait, because the test clock skips such short waits automatically.
  */
 const CLOSE_TIMEOUT_MS = 100;
 

@@ -1,5 +1,6 @@
 /**
- * `@quorate/replica/testing`, with the names that it had in release 0.1.0. It resolves only in the workspace, and is not published.
+ * `@quorate/replica/testing`, with the names that it had in release 0.1.0. It resolves only in the workspace, and is
+ * not published.
  *
  * This file is among the tests, because the package's sources cannot import testkit, which imports them.
  */

@@ -1,13 +1,16 @@
-/** Clusters given as a list of addresses: `open({ dir, cluster: ['a:21001', 'b:21001', 'c:21001'], peer: { listen: 'a:21001' } })`. */
+/**
+ * Clusters given as a list of addresses: `open({ dir, cluster: ['a:21001', 'b:21001', 'c:21001'], peer: { listen:
+ * 'a:21001' } })`.
+ */
 import { invalidArgument } from '../member/arguments/kinds.js';
 import type { OpenOptions } from '../member/arguments/options.js';
 
 /** The options of open(). */
 export interface ClusterOptions extends Omit<OpenOptions, 'cluster'> {
   /**
-   * Creates a cluster from the peer addresses (host:port) of all members. Open every member with the same list. Each member's
-   * `peer.advertise` or `peer.listen` must be in the list. A majority is enough to start. To set member names or a token, pass a
-   * StaticCluster.
+   * Creates a cluster from the peer addresses (host:port) of all members. Open every member with the same list. Each
+   * member's `peer.advertise` or `peer.listen` must be in the list. A majority is enough to start. To set member names
+   * or a token, pass a StaticCluster.
    */
   readonly cluster?: readonly string[] | NonNullable<OpenOptions['cluster']>;
 }
@@ -17,8 +20,8 @@ function isList(cluster: ClusterOptions['cluster']): cluster is readonly string[
 }
 
 /**
- * Converts an address list to a StaticCluster. A static cluster needs every member's name in advance, so each address also serves as the
- * name.
+ * Converts an address list to a StaticCluster. A static cluster needs every member's name in advance, so each address
+ * also serves as the name.
  */
 export function memberOptions(options: ClusterOptions): OpenOptions {
   const { cluster, ...others } = options ?? {};

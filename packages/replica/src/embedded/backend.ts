@@ -71,7 +71,10 @@ export interface MemberBackendOptions {
   readonly newLeaseId?: () => bigint;
   /** Whether the order of responses must not depend on real time, as in a test store. Default: false. */
   readonly isSimulated?: boolean;
-  /** Runs synchronously with each range read and read-only transaction, before anything is copied. It may throw to refuse the read. */
+  /**
+   * Runs synchronously with each range read and read-only transaction, before anything is copied. It may throw to
+   * refuse the read.
+   */
   readonly checkRead?: (operation: RangeOperation | TxnOperation) => void;
   /** Retries calls while the cluster has no leader. @internal */
   readonly repeated?: CallRetrier | undefined;
@@ -206,7 +209,7 @@ export class MemberBackend implements Backend {
 
   async txn(request: MessageInit<TxnRequest>, call: WriteOptions): Promise<TxnResult> {
     const operation = txnOperation(request, sharedLeaseIds(this.#newLeaseId));
-    if (isReadOnly(operation))
+    if (isReadOnly(operation)) {
       return await this.#withDeadline(call, 'rejected', () =>
         this.#query(
           operation,
@@ -214,6 +217,7 @@ export class MemberBackend implements Backend {
           call,
         ),
       );
+    }
     return await this.#write(operation, call, txnResultOf, longTxnResultOf);
   }
 
@@ -226,8 +230,8 @@ export class MemberBackend implements Backend {
   }
 
   /**
-   * Executes a command. `convert` runs in the member's callback, while the response's bytes are still valid. If `convertLong` is given, a
-   * large response goes there instead, without its key-values.
+   * Executes a command. `convert` runs in the member's callback, while the response's bytes are still valid. If
+   * `convertLong` is given, a large response goes there instead, without its key-values.
    */
   execute<Value>(
     command: Command,
@@ -318,7 +322,10 @@ export class MemberBackend implements Backend {
   }
 }
 
-/** The most key-values that a read-only transaction may return. Its ranges may overlap, so they can fill the heap of any store. */
+/**
+ * The most key-values that a read-only transaction may return. Its ranges may overlap, so they can fill the heap of any
+ * store.
+ */
 function queryResultsMax(): number {
   return resultsMaxOf(quotaOptions(0, machineMemory()));
 }

@@ -1,6 +1,6 @@
 /**
- * Retries the calls of an embedded member until their deadline while it has no leader, and gives each write a request id so that it is
- * applied once.
+ * Retries the calls of an embedded member until their deadline while it has no leader, and gives each write a request
+ * id so that it is applied once.
  */
 
 import {
@@ -29,7 +29,10 @@ import type { ServedDoor } from '../member/user-door.js';
 /** Milliseconds before the second retry. The pause doubles. */
 const PAUSE_MS = 10;
 const PAUSE_MS_MAX = 200;
-/** Milliseconds by which the attempts end before the caller's own timer, which cannot know that a write has had no effect. */
+/**
+ * Milliseconds by which the attempts end before the caller's own timer, which cannot know that a write has had no
+ * effect.
+ */
 const DEADLINE_MARGIN_MS = 5;
 const TRANSIENT_CODES: ReadonlySet<FailureCode> = new Set(['outcome-unknown', 'no-leader', 'not-leader', 'timeout']);
 
@@ -167,7 +170,9 @@ export class CallRetrier {
     return uncheckedStoreOf(door).clusterVersion >= SINCE.sessions && this.#options.hasPeers();
   }
 
-  /** A member that has just started may not have applied the entries that add its peers and raise the cluster version. */
+  /**
+   * A member that has just started may not have applied the entries that add its peers and raise the cluster version.
+   */
   #mustCatchUp(door: ServedDoor): boolean {
     return this.#awaitingCatchUp.length > 0 || (this.#options.isBehind() && !this.#usesRequestIds(door));
   }
@@ -198,16 +203,17 @@ function attemptFailureOf(
   isOutcomeUnknown: boolean,
 ): AttemptFailure | undefined {
   if (!result.ok) {
-    // `busy` is retried only after an unknown outcome, because a program that writes too fast would otherwise fill its heap with waiting
-    // writes.
+    // `busy` is retried only after an unknown outcome, because a program that writes too fast would otherwise fill its
+    // heap with waiting writes.
     const isTransient = TRANSIENT_CODES.has(result.code) || (result.code === 'busy' && isOutcomeUnknown);
     return { kind: result.outcome === 'unknown' ? 'unknown' : 'refused', isTransient };
   }
   const response = result.value;
   if (response.kind !== 'error') return undefined;
   if (response.isFinal === true) return { kind: 'final' };
-  if (response.code === 'session-lost')
+  if (response.code === 'session-lost') {
     return { kind: 'session-lost', openingMs: uncheckedStoreOf(door).deduplicator.newSessionStartMs(door.user) };
+  }
   return { kind: response.code === 'result-not-kept' ? 'unknown' : 'refused', isTransient: false };
 }
 

@@ -1,6 +1,6 @@
 /**
- * Finds out afterwards whether a put has created its key. A put that returned the previous pair would show the same, but write
- * deduplication cannot cache a large pair, and a retry would then end with an unknown outcome.
+ * Finds out afterwards whether a put has created its key. A put that returned the previous pair would show the same,
+ * but write deduplication cannot cache a large pair, and a retry would then end with an unknown outcome.
  */
 
 import { failure, type Result, success } from '@quorate/core';
@@ -9,7 +9,10 @@ import { type ServedDoor, UserDoor } from '../member/user-door.js';
 
 const REVISION_UNAVAILABLE = failure('outcome-unknown', 'unknown', "applied, but this member lacks the put's revision");
 
-/** Turns `returnPrevious` off. A put that would be denied stays unchanged, so that a missing read permission still denies it. */
+/**
+ * Turns `returnPrevious` off. A put that would be denied stays unchanged, so that a missing read permission still
+ * denies it.
+ */
 export function withoutPrevious(door: ServedDoor, put: PutOperation): PutOperation {
   return door instanceof UserDoor && door.refusalOf(put) !== undefined ? put : { ...put, returnPrevious: false };
 }

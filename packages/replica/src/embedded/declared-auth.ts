@@ -1,6 +1,7 @@
 /**
- * Creates the users and roles declared in open()'s `auth` option. Every step is idempotent: several members can do this concurrently, and
- * the next open() completes an interrupted run. If nothing has changed, existing authentication tokens stay valid.
+ * Creates the users and roles declared in open()'s `auth` option. Every step is idempotent: several members can do this
+ * concurrently, and the next open() completes an interrupted run. If nothing has changed, existing authentication
+ * tokens stay valid.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { verifyPassword } from '@quorate/io/passwords';
@@ -16,8 +17,8 @@ const RETRY_MS = 100;
 const TRANSIENT_CODES: ReadonlySet<string> = new Set(['no-leader', 'not-leader', 'outcome-unknown', 'timeout', 'busy']);
 
 /**
- * Rejects a role that has two permissions for the same key range, because the second would replace the first. Ranges are compared by the
- * keys that they cover, not by how they are written.
+ * Rejects a role that has two permissions for the same key range, because the second would replace the first. Ranges
+ * are compared by the keys that they cover, not by how they are written.
  */
 export function checkRanges({ roles = [] }: AuthOptions): void {
   for (const [at, { permissions }] of roles.entries()) {
@@ -40,8 +41,8 @@ export function declareAuth(member: BareMember, options: AuthOptions, versionWai
 }
 
 /**
- * Adds root and enables authentication, unless it is enabled already: a password that root has changed since then stays. Without a
- * password, root logs in with a certificate.
+ * Adds root and enables authentication, unless it is enabled already: a password that root has changed since then
+ * stays. Without a password, root logs in with a certificate.
  */
 export function declareRoot(member: BareMember, password: string | undefined, versionWaitMs: number): Promise<void> {
   const root = { name: 'root', ...(password !== undefined && { password }), roles: ['root'] };
@@ -63,8 +64,9 @@ async function withRetries(member: BareMember, versionWaitMs: number, attempt: (
       if (!(error instanceof QuorateError)) throw error;
       if (error.code === 'configuration-refused') refusal = error;
       else if (!TRANSIENT_CODES.has(error.code)) throw error;
-      // Give up once the deadline has passed and the cluster version is still too old for authentication. Do so even after a transient
-      // error such as `no-leader`: the other members may have given up and stopped, and then a quorum would never return.
+      // Give up once the deadline has passed and the cluster version is still too old for authentication. Do so even
+      // after a transient error such as `no-leader`: the other members may have given up and stopped, and then a quorum
+      // would never return.
       const lacksVersion = error === refusal || (member.cluster.status().clusterVersion ?? 0) < SINCE.users;
       if (lacksVersion && performance.now() >= deadlineMs) throw refusal ?? error;
     }
@@ -74,7 +76,8 @@ async function withRetries(member: BareMember, versionWaitMs: number, attempt: (
 
 async function apply(member: BareMember, roles: readonly AuthRole[], declared: readonly AuthUser[]): Promise<void> {
   const auth = new MemberAuth(member);
-  // Check the declared passwords against the existing users before any write, so that a rejected `auth` option changes nothing.
+  // Check the declared passwords against the existing users before any write, so that a rejected `auth` option changes
+  // nothing.
   await auth.status();
   for (const { name, password } of declared) if (password !== undefined) changeableHashOf(member, name);
   for (const { name, permissions } of roles) {
@@ -95,12 +98,15 @@ async function apply(member: BareMember, roles: readonly AuthRole[], declared: r
     for (const role of user.roles ?? []) await auth.grantRole(user.name, role);
   }
   await auth.enable();
-  // Call status() only to wait: as a linearizable read, it returns after this member has applied the changes above. This ensures that the
-  // member enforces the permissions by the time open() resolves.
+  // Call status() only to wait: as a linearizable read, it returns after this member has applied the changes above.
+  // This ensures that the member enforces the permissions by the time open() resolves.
   await auth.status();
 }
 
-/** Adds a user or role if it is missing. Returns false if it already exists, for example because another member added it first. */
+/**
+ * Adds a user or role if it is missing. Returns false if it already exists, for example because another member added it
+ * first.
+ */
 async function addMissing(
   name: string,
   list: () => Promise<readonly string[]>,
@@ -122,8 +128,8 @@ async function updatePassword(member: BareMember, auth: MemberAuth, { name, pass
 }
 
 /**
- * Returns the hash of a password that may have to be changed, or undefined for an unknown user. Throws if the user was added without a
- * password, because a password cannot be added later.
+ * Returns the hash of a password that may have to be changed, or undefined for an unknown user. Throws if the user was
+ * added without a password, because a password cannot be added later.
  */
 function changeableHashOf(member: BareMember, name: string): string | undefined {
   const hash = directDoor(member.door).rights().auth.users.get(toKey('name', name))?.passwordHash;

@@ -15,8 +15,8 @@ export class EventLoopYielder {
   #nextIteration: Promise<void> | undefined;
 
   /**
-   * Yields to the event loop if back-to-back store calls have blocked the loop for longer than BLOCKED_MS_MAX. Await this method before
-   * returning each result to the application.
+   * Yields to the event loop if back-to-back store calls have blocked the loop for longer than BLOCKED_MS_MAX. Await
+   * this method before returning each result to the application.
    */
   yieldIfDue(): Promise<void> {
     const nowMs = systemClock.nowMs();

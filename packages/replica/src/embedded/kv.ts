@@ -1,4 +1,6 @@
-/** The `kv` of an in-process member: the common Kv with the member's error class, the option `limits`, and execute(). */
+/**
+ * The `kv` of an in-process member: the common Kv with the member's error class, the option `limits`, and execute().
+ */
 import {
   type Bytes,
   type CallOptions,
@@ -33,8 +35,8 @@ import type { MemberBackend } from './backend.js';
 /** Options for put() on an in-process member. */
 export type MemberPutOptions = PutOptions & {
   /**
-   * Size and key count limits that apply to this write only. Cannot be combined with `fence`, `once`, `ttlMs`, `lease`, `keepLease` or
-   * `previous`.
+   * Size and key count limits that apply to this write only. Cannot be combined with `fence`, `once`, `ttlMs`, `lease`,
+   * `keepLease` or `previous`.
    */
   readonly limits?: Limits;
 };
@@ -71,8 +73,8 @@ export class MemberKv extends Kv {
     return #backend in kv ? kv.#backend : undefined;
   }
 
-  // The first overload repeats the signature of `Member.kv.range()`. Without that overload, TypeScript would reject a call to range() on a
-  // union of this class and `Member.kv`.
+  // The first overload repeats the signature of `Member.kv.range()`. Without that overload, TypeScript would reject a
+  // call to range() on a union of this class and `Member.kv`.
   override range<Given extends MemberSelecting<Given>>(options?: Given): Promise<RangeResult>;
   override range<Given extends Selecting<Given, RangeOptions>>(options?: Given): Promise<RangeResult>;
   override range(options?: RangeOptions): Promise<RangeResult> {

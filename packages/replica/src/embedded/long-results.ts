@@ -54,8 +54,8 @@ export async function readRangeInSlices(
 }
 
 /**
- * Reads a large response. Call this synchronously when it arrives. Rejects if its ranges return more than `resultsMax` key-values, which
- * would fill the heap.
+ * Reads a large response. Call this synchronously when it arrives. Rejects if its ranges return more than `resultsMax`
+ * key-values, which would fill the heap.
  */
 export async function longResultOf({ response, walks }: LongResponse, resultsMax: number): Promise<OperationResult> {
   const found = new Map<RangeWalk, KeyValue[]>();

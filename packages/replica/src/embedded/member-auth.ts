@@ -21,13 +21,18 @@ const TOKEN_KEY_BYTES = 32;
 export interface AuthPermission {
   readonly access: PermissionType;
   readonly key: Buffer;
-  /** Exclusive end of the key range. An empty value selects only `key`. A single zero byte selects all keys from `key` onwards. */
+  /**
+   * Exclusive end of the key range. An empty value selects only `key`. A single zero byte selects all keys from `key`
+   * onwards.
+   */
   readonly rangeEnd: Buffer;
 }
 
 const access = checks.oneOf<PermissionType>('read', 'write', 'readwrite');
 
-/** The in-process equivalent of `client.auth`. The member's own process has full access, so no credentials are needed. */
+/**
+ * The in-process equivalent of `client.auth`. The member's own process has full access, so no credentials are needed.
+ */
 export class MemberAuth {
   static {
     addCallerStacks(MemberAuth.prototype);
@@ -53,7 +58,10 @@ export class MemberAuth {
     return { enabled: isEnabled, revision };
   }
 
-  /** Enables authentication, so that network clients must authenticate as a user. The user `root` must exist and have the role `root`. */
+  /**
+   * Enables authentication, so that network clients must authenticate as a user. The user `root` must exist and have
+   * the role `root`.
+   */
   enable(): Promise<void> {
     return this.#change({ change: 'enable', tokenKey: randomBytes(TOKEN_KEY_BYTES) });
   }
@@ -70,12 +78,17 @@ export class MemberAuth {
     await this.#change({ change: 'add-user', user, passwordHash });
   }
 
-  /** Deletes a user and invalidates the user's tokens. The user `root` cannot be deleted while authentication is enabled. */
+  /**
+   * Deletes a user and invalidates the user's tokens. The user `root` cannot be deleted while authentication is
+   * enabled.
+   */
   async deleteUser(name: string): Promise<void> {
     await this.#change({ change: 'delete-user', user: nameOf('name', name) });
   }
 
-  /** Sets a user's password and invalidates the user's tokens. Has no effect on a user who was added without a password. */
+  /**
+   * Sets a user's password and invalidates the user's tokens. Has no effect on a user who was added without a password.
+   */
   async changePassword(name: string, password: string): Promise<void> {
     const user = nameOf('name', name);
     await this.#change({ change: 'change-password', user, passwordHash: await hashOf(password) });
@@ -133,8 +146,8 @@ export class MemberAuth {
 
   /**
    * Grants a role access to keys: `grantPermission('writer', 'readwrite', { prefix: 'jobs/' })`.
-   * Replaces an earlier grant for the same keys. `{ from: 'quorate:backup', to: 'quorate:backup' }` grants the permission `backup`, and
-   * `quorate:monitor` likewise.
+   * Replaces an earlier grant for the same keys. `{ from: 'quorate:backup', to: 'quorate:backup' }` grants the
+   * permission `backup`, and `quorate:monitor` likewise.
    */
   async grantPermission(role: string, kind: PermissionType, keys: AuthKeys): Promise<void> {
     const type = access('kind', kind);

@@ -56,8 +56,9 @@ export class MemberStore extends Store implements Member {
   }
 
   /**
-   * Changes limits without a restart: `configure({ quotaBytes: 2 ** 30 })`. Omitted options keep their values, and a wrong one changes
-   * nothing. Only the leader's limits apply, so configure every member. The change is not stored: give the same options to the next open().
+   * Changes limits without a restart: `configure({ quotaBytes: 2 ** 30 })`. Omitted options keep their values, and a
+   * wrong one changes nothing. Only the leader's limits apply, so configure every member. The change is not stored:
+   * give the same options to the next open().
    */
   configure(options: LiveOptions): void {
     const given = Object.entries(checks.record(LIVE_OPTIONS)('', options)).filter(([, value]) => value !== undefined);
@@ -67,16 +68,16 @@ export class MemberStore extends Store implements Member {
   }
 
   /**
-   * Resolves when this member can serve: it knows a leader and has applied everything that was committed when it started. A member that
-   * joins as a voter also has its vote by then.
+   * Resolves when this member can serve: it knows a leader and has applied everything that was committed when it
+   * started. A member that joins as a voter also has its vote by then.
    */
   async ready(): Promise<void> {
     await this.#member.ready();
   }
 
   /**
-   * Lets running jobs finish within `timeoutMs` (default 30,000). Then hands over leadership, finishes the requests in progress within
-   * `timeoutMs` (default 5,000), and stops. Safe to call twice.
+   * Lets running jobs finish within `timeoutMs` (default 30,000). Then hands over leadership, finishes the requests in
+   * progress within `timeoutMs` (default 5,000), and stops. Safe to call twice.
    */
   override async close(options?: { readonly timeoutMs?: number }): Promise<void> {
     // Validate the options first, so that an invalid call leaves the store running.
@@ -93,8 +94,9 @@ export function openStandalone(options?: StandaloneOptions): MemberStore {
 }
 
 /**
- * Opens a member on a data directory: `open({ dir: './data' })`. If the directory is empty, the member creates a single-member cluster,
- * creates a cluster with the members listed in `cluster`, or joins an existing cluster through `join`.
+ * Opens a member on a data directory: `open({ dir: './data' })`. If the directory is empty, the member creates a
+ * single-member cluster, creates a cluster with the members listed in `cluster`, or joins an existing cluster through
+ * `join`.
  */
 export async function open(options: ClusterOptions): Promise<MemberStore> {
   const given = memberOptions(options);

@@ -19,7 +19,9 @@ export function randomLeaseId(): LeaseId {
 /** Returns the id of a new lease. The lease may be shared if `ttlMs` is given. */
 export type LeaseIdGenerator = (ttlMs?: number) => LeaseId;
 
-/** Gives the puts of one transaction one lease for each TTL, so that a record and its index keys end in one revision. */
+/**
+ * Gives the puts of one transaction one lease for each TTL, so that a record and its index keys end in one revision.
+ */
 export function sharedLeaseIds(newLeaseId: () => LeaseId = randomLeaseId): LeaseIdGenerator {
   let ids: Map<number, LeaseId> | undefined;
   return (ttlMs) => {
@@ -31,8 +33,8 @@ export function sharedLeaseIds(newLeaseId: () => LeaseId = randomLeaseId): Lease
 }
 
 /**
- * Converts a request's `change` and `ttlMs` fields for use in a put operation. Returns undefined if the request uses neither field, or
- * if the kind of change is unknown or lacks what it needs.
+ * Converts a request's `change` and `ttlMs` fields for use in a put operation. Returns undefined if the request uses
+ * neither field, or if the kind of change is unknown or lacks what it needs.
  */
 export function updateOf(
   request: MessageInit<PutRequest>,

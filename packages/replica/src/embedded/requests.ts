@@ -1,6 +1,7 @@
 /**
- * Translates etcd's requests into the store's operations, for the embedded backend and for the server, and the store's responses into the
- * embedded backend's results. Missing fields get protobuf's defaults. The server first makes etcd's checks (etcd/common/translate.ts).
+ * Translates etcd's requests into the store's operations, for the embedded backend and for the server, and the store's
+ * responses into the embedded backend's results. Missing fields get protobuf's defaults. The server first makes etcd's
+ * checks (etcd/common/translate.ts).
  */
 
 import type { KeyValue, OperationResult } from '@quorate/api';
@@ -64,8 +65,8 @@ export function rangeEndOf(bytes: Uint8Array = EMPTY_BYTES): Key | undefined {
 }
 
 /**
- * Clamps a client's int64 to the safe integer range, which the store uses. Comparisons are unaffected, because real revisions, versions
- * and counts never get near that limit.
+ * Clamps a client's int64 to the safe integer range, which the store uses. Comparisons are unaffected, because real
+ * revisions, versions and counts never get near that limit.
  */
 export function safeInteger(int64: number): number {
   if (int64 > Number.MAX_SAFE_INTEGER) return Number.MAX_SAFE_INTEGER;

@@ -1,4 +1,7 @@
-/** A fake clock that tests advance manually. Short timers fire automatically, so that retries work without the test's help. */
+/**
+ * A fake clock that tests advance manually. Short timers fire automatically, so that retries work without the test's
+ * help.
+ */
 import type { Clock } from '@quorate/api';
 import { nextIteration } from '@quorate/io/node';
 
@@ -17,9 +20,14 @@ export interface TimedStore {
   isCatchingUp(): boolean;
 }
 
-/** Longest delay, in milliseconds, of a timer that fires automatically. The clock advances by itself to fire such a timer. */
+/**
+ * Longest delay, in milliseconds, of a timer that fires automatically. The clock advances by itself to fire such a
+ * timer.
+ */
 const AUTO_FIRE_MS_MAX = 100;
-/** The clock assumes that all pending work is done once the event loop has been idle for this many iterations in a row. */
+/**
+ * The clock assumes that all pending work is done once the event loop has been idle for this many iterations in a row.
+ */
 const IDLE_ITERATIONS = 4;
 /**
  * Maximum event loop iterations for which one advance waits for large reads. Each iteration reads a slice or more.
@@ -27,7 +35,9 @@ const IDLE_ITERATIONS = 4;
  */
 const HELD_ITERATIONS_MAX = 2_000;
 
-/** Lets at least a millisecond of real time pass. A timer would not do, because the test may have installed fake timers. */
+/**
+ * Lets at least a millisecond of real time pass. A timer would not do, because the test may have installed fake timers.
+ */
 function blockForMillisecond(): void {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1);
 }
@@ -38,7 +48,10 @@ export class TestClock implements Clock {
   readonly #isBusy: () => boolean;
   readonly #timers = new Set<Timer>();
   #nowMs = 0;
-  /** Counter that the clock uses to detect idleness. Every event that may trigger further asynchronous work increments the counter. */
+  /**
+   * Counter that the clock uses to detect idleness. Every event that may trigger further asynchronous work increments
+   * the counter.
+   */
   #activity = 0;
   /** Number of unsettled promises that were given to holdFor(). */
   #holds = 0;

@@ -1,6 +1,6 @@
 /**
- * A simulated client process of a test store. The process can be paused or killed, and its calls can be delayed or lose their responses. A
- * random seed determines the delays and losses.
+ * A simulated client process of a test store. The process can be paused or killed, and its calls can be delayed or lose
+ * their responses. A random seed determines the delays and losses.
  */
 
 import {
@@ -26,7 +26,9 @@ import { MemberBackend } from './backend.js';
 export interface TestNetwork {
   /** Maximum one-way latency of a call, in milliseconds. Default: 0. */
   readonly delayMs?: number;
-  /** Fraction of calls that get no response, from 0 to 1. Half of the unanswered calls are still executed. Default: 0. */
+  /**
+   * Fraction of calls that get no response, from 0 to 1. Half of the unanswered calls are still executed. Default: 0.
+   */
   readonly losses?: number;
 }
 
@@ -55,8 +57,8 @@ export class TestProcess implements Backend {
   readonly #backend: MemberBackend;
   readonly #network: Required<TestNetwork>;
   /**
-   * A promise that holds back responses while the simulated process is paused. It is resolved while the process runs, and stays pending
-   * forever after a crash.
+   * A promise that holds back responses while the simulated process is paused. It is resolved while the process runs,
+   * and stays pending forever after a crash.
    */
   #awake: Promise<void> = Promise.resolve();
   #wake: () => void = () => {};
@@ -182,8 +184,8 @@ export class TestProcess implements Backend {
     const roundTrip = async (): Promise<Result> => {
       await this.#networkDelay();
       const result = isCarriedOut ? work() : undefined;
-      // Let the work finish, but hold back its result. The simulated response still has to travel back, and the process may be paused or
-      // killed meanwhile.
+      // Let the work finish, but hold back its result. The simulated response still has to travel back, and the process
+      // may be paused or killed meanwhile.
       await Promise.allSettled([result]);
       await this.#networkDelay();
       this.#time.noteActivity();

@@ -1,4 +1,7 @@
-/** The parts that all simulated processes of a test store share: a member in memory, a clock and a source of random numbers. */
+/**
+ * The parts that all simulated processes of a test store share: a member in memory, a clock and a source of random
+ * numbers.
+ */
 import type { Member } from '../member/interface/api.js';
 import { Standalone } from '../member/standalone.js';
 import { TestClock, type TimedStore } from './test-clock.js';
@@ -10,8 +13,8 @@ export interface TestStoreOptions extends TestNetwork {
   /** Date at which the clock starts. Default: the first moment of 2030 in UTC. */
   readonly startDate?: Date;
   /**
-   * Whether the clock waits for the handlers of jobs and schedules, so that they can do real I/O. While a handler runs, the clock is no
-   * faster than real time, and advance() does not resolve. Default: false.
+   * Whether the clock waits for the handlers of jobs and schedules, so that they can do real I/O. While a handler runs,
+   * the clock is no faster than real time, and advance() does not resolve. Default: false.
    */
   readonly awaitHandlers?: boolean;
 }
@@ -30,8 +33,8 @@ export interface TestWorld {
 const START_DATE_MS = Date.UTC(2030, 0, 1);
 
 export function testWorld({ seed = 1, startDate, awaitHandlers, ...network }: TestStoreOptions = {}): TestWorld {
-  // Scheduled jobs load '@quorate/api/cron' with a dynamic import. Start that import now, and keep the test clock from advancing until
-  // the import has finished.
+  // Scheduled jobs load '@quorate/api/cron' with a dynamic import. Start that import now, and keep the test clock from
+  // advancing until the import has finished.
   const loaded = import('@quorate/api/cron');
   const handlers: TestWorld['handlers'] = awaitHandlers === true ? new Map() : undefined;
   const isBusy = (): boolean => handlers !== undefined && [...handlers.values()].some(({ isRunning }) => isRunning);

@@ -1,6 +1,6 @@
 /**
- * A watch on an in-process member, as an async iterator. If the reader is too slow, the watch pauses, and later fetches the missed events
- * from the store's history.
+ * A watch on an in-process member, as an async iterator. If the reader is too slow, the watch pauses, and later fetches
+ * the missed events from the store's history.
  */
 import { type KeyRange, onAbort, type WatchBatch, type WatchEvent, type WatchSettings } from '@quorate/api';
 import { ConvertedEvents, EVERY_KEY_FROM, type Watcher } from '@quorate/store';
@@ -93,8 +93,8 @@ class Mailbox {
   }
 
   /**
-   * Ends the stream. With an error, the reader receives the buffered batches and then the error. Without an error, the buffered batches are
-   * discarded.
+   * Ends the stream. With an error, the reader receives the buffered batches and then the error. Without an error, the
+   * buffered batches are discarded.
    */
   end(error?: QuorateError): void {
     if (error === undefined) this.#batches.length = 0;

@@ -49,8 +49,8 @@ export interface DoorOptions extends ClusterAndMemberIds {
 }
 
 /**
- * Passes a command's result to a PutWaiter. This is a class rather than a closure to save memory, because thousands of puts can be in
- * flight.
+ * Passes a command's result to a PutWaiter. This is a class rather than a closure to save memory, because thousands of
+ * puts can be in flight.
  */
 class PutWaiterAdapter implements CommandWaiter {
   readonly #waiter: LongWaiter;
@@ -73,7 +73,10 @@ class PutWaiterAdapter implements CommandWaiter {
   }
 }
 
-/** Calls `ended` unless the command fails. A member without a leader refuses at once, which would look like a low latency. */
+/**
+ * Calls `ended` unless the command fails. A member without a leader refuses at once, which would look like a low
+ * latency.
+ */
 function timedWaiter(waiter: CommandWaiter, ended: () => void): CommandWaiter {
   const { long } = waiter;
   return {
@@ -223,8 +226,8 @@ export class ReplicaDoor implements ServedDoor {
 
   isCurrentLeader(): boolean {
     const { raft, state } = this.#replica;
-    // The leader must also have applied an entry of its current term. Until it commits such an entry, a new leader does not know which
-    // earlier entries are committed.
+    // The leader must also have applied an entry of its current term. Until it commits such an entry, a new leader does
+    // not know which earlier entries are committed.
     const hasAll = state.appliedTerm === raft.term && state.appliedIndex === raft.commit;
     return !this.#hasStopped && raft.role === 'leader' && hasAll;
   }
@@ -273,7 +276,10 @@ export class ReplicaDoor implements ServedDoor {
     return { ...backup, next };
   }
 
-  /** Throws if a majority has found the state to differ, except during CORRUPT: the operator then saves every member's state. */
+  /**
+   * Throws if a majority has found the state to differ, except during CORRUPT: the operator then saves every member's
+   * state.
+   */
   #checkBackup(): void {
     const { state, quarantine } = this.#replica;
     if (quarantine.isActive && !state.isAlarmed) refuseWith(quarantine.refusal);
@@ -302,8 +308,8 @@ export class ReplicaDoor implements ServedDoor {
 }
 
 /**
- * Returns an error handler that passes each error to `onFault`. The default `onFault` rethrows the error. `onFault` runs in a later event
- * loop turn, so its exceptions cannot reach the code that reported the error.
+ * Returns an error handler that passes each error to `onFault`. The default `onFault` rethrows the error. `onFault`
+ * runs in a later event loop turn, so its exceptions cannot reach the code that reported the error.
  */
 export function deferredErrorHandler(onFault: (error: unknown) => void = rethrow): (error: unknown) => void {
   return (error) => {
@@ -322,11 +328,11 @@ function rethrow(error: unknown): never {
 /**
  * Streams a point-in-time view of the state in the snapshot file format.
  *
- * The backup gets a key for tokens of its own. With the cluster's key, whoever reads a backup could sign in as root, and a member that is
- * cut off gives backups to administrators whom the cluster has dismissed.
+ * The backup gets a key for tokens of its own. With the cluster's key, whoever reads a backup could sign in as root,
+ * and a member that is cut off gives backups to administrators whom the cluster has dismissed.
  *
- * The new key is a hash and not random: members that are restored from two backups of the same position form one cluster, so they need the
- * same key.
+ * The new key is a hash and not random: members that are restored from two backups of the same position form one
+ * cluster, so they need the same key.
  */
 export function backupOf(
   ids: ClusterAndMemberIds,

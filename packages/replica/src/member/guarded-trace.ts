@@ -6,8 +6,8 @@ import { deferredErrorHandler } from './door.js';
 import { warningTrace } from './warning-trace.js';
 
 /**
- * Catches exceptions from the trace callback, because a logging failure must not stop the member. They are passed to `onFault`. If
- * there is no such handler, the first exception is reported as a process warning.
+ * Catches exceptions from the trace callback, because a logging failure must not stop the member. They are passed to
+ * `onFault`. If there is no such handler, the first exception is reported as a process warning.
  */
 export function guardedTrace(trace: Trace | undefined, onFault: ((error: unknown) => void) | undefined): Tracer {
   if (trace === undefined) return warningTrace(systemClock);

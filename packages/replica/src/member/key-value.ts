@@ -84,8 +84,9 @@ const REJECTIONS: ReadonlySet<StoreErrorCode> = new Set(['too-many-keys', 'no-sp
 
 /** Converts the store's error response to a QuorateError. The command was not applied. */
 export function storeError(response: ErrorResponse): QuorateError {
-  if (response.code === 'out-of-bounds')
+  if (response.code === 'out-of-bounds') {
     return new QuorateError(response.code, 'rejected', outOfBoundsMessage(response.position ?? 0));
+  }
   const [code, message] = STORE_ERRORS[response.code];
   const outcome = REJECTIONS.has(response.code) ? 'rejected' : 'invalid';
   const error = new QuorateError(code, outcome, message);

@@ -31,7 +31,10 @@ interface StatusSources {
 }
 type MemberIdentity = Pick<ReplicaOptions, 'clusterId' | 'memberId' | 'name'>;
 
-/** Returns `member.cluster` for a client, whose permissions `door` checks. A member without Raft has no membership to protect. */
+/**
+ * Returns `member.cluster` for a client, whose permissions `door` checks. A member without Raft has no membership to
+ * protect.
+ */
 export function clusterForCaller(cluster: Cluster, door: UserDoor): Cluster {
   const direct = CheckedCluster.direct(cluster);
   // After a repair, the cluster of an embedded member forwards to another MemberCluster, so `instanceof` would not do.
@@ -160,8 +163,8 @@ export class MemberCluster implements Cluster {
         return;
       }
       this.#client.vouch((caller) => {
-        // Below the cluster version SINCE.membershipCallers, the leader authorizes no caller, so the check that vouch() has just made must
-        // suffice.
+        // Below the cluster version SINCE.membershipCallers, the leader authorizes no caller, so the check that vouch()
+        // has just made must suffice.
         if (!caller.ok) done(caller);
         else if (replica.state.store.clusterVersion < SINCE.membershipCallers) replica.administer(operation, done);
         else replica.administer({ ...operation, caller: caller.value }, done);

@@ -5,8 +5,8 @@ import { exponentialBuckets, Histogram } from './histogram.js';
 import type { AppliedMetrics, MemberMetrics, WorkMetrics } from './interface/api.js';
 
 /**
- * Histogram buckets for one iteration of the replica's main loop, from 50 µs to 1.6 s. Under load, an iteration takes a few hundred
- * microseconds.
+ * Histogram buckets for one iteration of the replica's main loop, from 50 µs to 1.6 s. Under load, an iteration takes a
+ * few hundred microseconds.
  */
 const TURN_BOUNDS_SECONDS = exponentialBuckets(0.00005, 16);
 const APPLY_BOUNDS_SECONDS = exponentialBuckets(0.0001, 20);
@@ -36,7 +36,10 @@ type WorkTimes = Pick<
   | 'receivedSeconds'
 >;
 
-/** A disk is slow if each of its last SLOW_SYNCS syncs of the log has taken SLOW_SYNC_MS. One long sync is common on a healthy disk. */
+/**
+ * A disk is slow if each of its last SLOW_SYNCS syncs of the log has taken SLOW_SYNC_MS. One long sync is common on a
+ * healthy disk.
+ */
 const SLOW_SYNCS = 3;
 const SLOW_SYNC_MS = 250;
 

@@ -30,8 +30,8 @@ import { OpenDirectory } from './start/open-directory.js';
 import { start } from './start/start.js';
 
 /**
- * Opens a member on a data directory. If the directory is empty, the member creates or joins a cluster. With `mayAttach`, the directory's
- * lock shows other processes that the caller will let them attach to the member.
+ * Opens a member on a data directory. If the directory is empty, the member creates or joins a cluster. With
+ * `mayAttach`, the directory's lock shows other processes that the caller will let them attach to the member.
  */
 export async function open(
   options: OpenOptions,
@@ -41,8 +41,8 @@ export async function open(
   try {
     return await openOnce(settings, mayAttach);
   } catch (error) {
-    // A member may learn from its own log that its state differs from the majority's, and halt before it is open. The next start repairs
-    // it.
+    // A member may learn from its own log that its state differs from the majority's, and halt before it is open. The
+    // next start repairs it.
     if (!settings.repair || !(error instanceof QuorateError) || error.code !== 'corrupt') throw error;
     return await openOnce(settings, mayAttach);
   }
@@ -124,7 +124,8 @@ async function openIn(
     await new Promise((resolve) => recovered.wal.close(resolve));
     throw error;
   });
-  // Write the file that keeps etcd out only now: earlier, it could land among etcd's files, in a directory that boot() refuses.
+  // Write the file that keeps etcd out only now: earlier, it could land among etcd's files, in a directory that boot()
+  // refuses.
   guardFromEtcd(directory.path);
   const { clusterId, memberId, instance } = identity;
   return await RunningMember.start(

@@ -1,8 +1,9 @@
 /**
  * Finds members whose address has changed.
  *
- * Normally a member announces its new address by connecting to the others. If two members have both moved, neither can reach the other. So
- * a member without a leader asks every reachable member, and the `locate` callback, for the current addresses.
+ * Normally a member announces its new address by connecting to the others. If two members have both moved, neither can
+ * reach the other. So a member without a leader asks every reachable member, and the `locate` callback, for the current
+ * addresses.
  */
 import { messageOf } from '@quorate/api/common';
 import { type Driver, decodePeerView } from '@quorate/core';
@@ -27,8 +28,8 @@ export class PeerFinder {
   #timer: NodeJS.Timeout | undefined;
   #isClosed = false;
   /**
-   * True if there was no leader at the previous check. Addresses are looked up only if two checks in a row find no leader, so a normal
-   * election does not trigger a lookup.
+   * True if there was no leader at the previous check. Addresses are looked up only if two checks in a row find no
+   * leader, so a normal election does not trigger a lookup.
    */
   #wasLeaderless = false;
 

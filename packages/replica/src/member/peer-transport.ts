@@ -12,7 +12,10 @@ export interface PeerTransport {
   readonly close: () => void;
 }
 
-/** Creates the transport for peer connections. If a TLS file is unusable, rejects with a QuorateError that names the file. */
+/**
+ * Creates the transport for peer connections. If a TLS file is unusable, rejects with a QuorateError that names the
+ * file.
+ */
 export async function peerTransport(settings: MemberSettings, trace: Tracer): Promise<PeerTransport> {
   const { tls: options } = settings;
   const token = joinTokenOf(settings, trace);
@@ -31,8 +34,9 @@ export async function peerTransport(settings: MemberSettings, trace: Tracer): Pr
     refused: ({ message: reason }) => trace.event('certificates-refused', { reason }),
   });
   const stopWarning = watchExpiry(credentials, (expiry) => trace.event('certificate-expires', { ...expiry }));
-  for (const reason of credentials.keyUsageProblems('serverAuth', 'clientAuth'))
+  for (const reason of credentials.keyUsageProblems('serverAuth', 'clientAuth')) {
     trace.event('certificate-unfit', { reason });
+  }
   const transport = new TlsTransport(
     credentials,
     {

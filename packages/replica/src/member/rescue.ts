@@ -1,15 +1,17 @@
 /**
- * Saves the memory of a member that stops without its files, as a backup outside the data directory. Every member does so, because one
- * cleanup may reach all machines. rescued-files.ts says how the backup affects the next start.
+ * Saves the memory of a member that stops without its files, as a backup outside the data directory. Every member does
+ * so, because one cleanup may reach all machines. rescued-files.ts says how the backup affects the next start.
  *
- * The work blocks the thread on purpose: a program may exit at its first failed call, and would take the only copy of the data with it.
+ * The work blocks the thread on purpose: a program may exit at its first failed call, and would take the only copy of
+ * the data with it.
  *
- * The backup begins within two seconds of the removal, so a process that ends earlier saves none. A clean stop also ends here after 20 s
- * without progress in replacing lost files. A directory that has lost only its lock file is still complete. A directory that was moved to
- * another disk is a copy, and may lack the last writes, which the backup has.
+ * The backup begins within two seconds of the removal, so a process that ends earlier saves none. A clean stop also
+ * ends here after 20 s without progress in replacing lost files. A directory that has lost only its lock file is still
+ * complete. A directory that was moved to another disk is a copy, and may lack the last writes, which the backup has.
  *
- * In a shared directory, every process gets the error as the warning QUORATE_BACKGROUND. Calls wait until their deadline for the directory
- * to return. If a restarted process creates an empty store there, the others warn, and use that store.
+ * In a shared directory, every process gets the error as the warning QUORATE_BACKGROUND. Calls wait until their
+ * deadline for the directory to return. If a restarted process creates an empty store there, the others warn, and use
+ * that store.
  */
 import { createHash } from 'node:crypto';
 import { closeSync, fsyncSync, openSync, rmSync, writeFileSync } from 'node:fs';

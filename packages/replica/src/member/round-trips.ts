@@ -1,6 +1,7 @@
 /**
  * Periodically measures the round-trip time to every other member, on both leaders and followers.
- * Each probe opens a new connection, sends one query (transport/src/tcp/query.ts), and divides the elapsed time by the number of round trips involved.
+ * Each probe opens a new connection, sends one query (transport/src/tcp/query.ts), and divides the elapsed time by the
+ * number of round trips involved.
  */
 
 import type { PeerAddress } from '@quorate/io';
@@ -12,8 +13,8 @@ import type { HistogramSnapshot } from './interface/api.js';
 /** Milliseconds between round-trip probes. etcd uses the same interval. */
 const INTERVAL_MS = 4_000;
 /**
- * Milliseconds between round-trip probes over TLS. These probes are rarer, because each handshake blocks the main threads of both members
- * for several milliseconds.
+ * Milliseconds between round-trip probes over TLS. These probes are rarer, because each handshake blocks the main
+ * threads of both members for several milliseconds.
  */
 const SECURE_INTERVAL_MS = 30_000;
 const TIMEOUT_MS = 3_000;
@@ -66,7 +67,8 @@ export class RoundTrips {
       this.#latestMs.delete(id);
       return;
     }
-    // TCP's handshake and the query take one round trip each. So does the TLS 1.3 handshake, or else the proof of the join token.
+    // TCP's handshake and the query take one round trip each. So does the TLS 1.3 handshake, or else the proof of the
+    // join token.
     const roundTrips = this.#transport.isSecure || this.#transport.token !== undefined ? 3 : 2;
     const milliseconds = (systemClock.nowMs() - begunMs) / roundTrips;
     this.#latestMs.set(id, milliseconds);

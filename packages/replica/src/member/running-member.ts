@@ -49,18 +49,22 @@ export const DISK_GRACE_MS = 2_000;
 const REPAIR_GRACE_MS = 60_000;
 /** Milliseconds that shutdown waits for the last probe of the files. */
 const PROBE_GRACE_MS = 5_000;
-/** Milliseconds without progress after which shutdown gives up replacing lost files. The systemd unit must allow more. */
+/**
+ * Milliseconds without progress after which shutdown gives up replacing lost files. The systemd unit must allow more.
+ */
 const STALL_MS = 20_000;
 /** Milliseconds after its start by which a member has had time for its background tasks, so that close() skips them. */
 const BRIEF_RUN_MS = 60_000;
 const CATCH_UP_POLL_MS = 2;
-/** Milliseconds that close() waits to upload entries without writes, such as its own timestamp. The bucket may be down. */
+/**
+ * Milliseconds that close() waits to upload entries without writes, such as its own timestamp. The bucket may be down.
+ */
 const BOOKKEEPING_UPLOAD_MS = 300;
 const LOCK_GONE =
   'its lock file is gone, so the directory was removed, moved or replaced, or another process has taken it';
 /**
- * Maximum number of serializable reads since the last log write for which the member still counts as idle. A busier member must not block
- * the main thread on a log write.
+ * Maximum number of serializable reads since the last log write for which the member still counts as idle. A busier
+ * member must not block the main thread on a log write.
  *
  * Serializable reads need their own limit because they bypass the replica's main loop, which measures all other load.
  */
@@ -215,7 +219,10 @@ export class RunningMember implements BareMember {
     throw member.#haltError;
   }
 
-  /** A script may close its store before the first tick, each time. Its history would then never be compacted, and fill the quota. */
+  /**
+   * A script may close its store before the first tick, each time. Its history would then never be compacted, and fill
+   * the quota.
+   */
   #runTasksEarlyIfAlone(): void {
     if (this.door.hasPeers) return;
     this.#driver.replica.read((result) => {
@@ -231,7 +238,8 @@ export class RunningMember implements BareMember {
   }
 
   async #waitUntilReady(): Promise<void> {
-    // Without a leader, a read fails immediately, so a loop that never sleeps would keep the election timer from firing.
+    // Without a leader, a read fails immediately, so a loop that never sleeps would keep the election timer from
+    // firing.
     do await sleep(this.#options.tickMs);
     while (!(await this.#isReady()));
   }
@@ -283,8 +291,8 @@ export class RunningMember implements BareMember {
   }
 
   /**
-   * Spends the rest of the timeout on a lone member's overdue background tasks. In a store that a script only ever opens
-   * for a moment, the history, the log and the backup would otherwise grow without end.
+   * Spends the rest of the timeout on a lone member's overdue background tasks. In a store that a script only ever
+   * opens for a moment, the history, the log and the backup would otherwise grow without end.
    */
   async #catchUp(leftMs: () => number): Promise<void> {
     const { replica } = this.#driver;
@@ -302,7 +310,10 @@ export class RunningMember implements BareMember {
     await waitAtMost(Math.min(leftMs(), backup.isOverdue ? Infinity : BOOKKEEPING_UPLOAD_MS), caughtUp);
   }
 
-  /** Replaces lost files while the data is still in memory, even after the timeout of close(). Halts the member if that fails. */
+  /**
+   * Replaces lost files while the data is still in memory, even after the timeout of close(). Halts the member if that
+   * fails.
+   */
   async #saveFiles(): Promise<void> {
     if (this.#haltError !== undefined || this.#directory.disk.hangDetector.hang !== undefined) return;
     const { disk, ownership } = this.#directory;
@@ -317,8 +328,9 @@ export class RunningMember implements BareMember {
       STALL_MS,
       Promise.race([files.waitUntilIntact().catch(this.#options.faulted), halted]),
     );
-    if (files.damage?.isReplaced === false || ownership.isLost)
+    if (files.damage?.isReplaced === false || ownership.isLost) {
       this.#driver.haltOnError(new DiskError('io', 'write', disk.root, `no progress for ${STALL_MS / 1000} s`));
+    }
   }
 
   /** Rescues the data if the member halts without its files. Returns the error that says so. */

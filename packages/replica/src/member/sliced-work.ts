@@ -1,20 +1,22 @@
 /**
- * Runs long tasks in short time slices, so that they do not hold up other requests. All members in this process share one scheduler.
+ * Runs long tasks in short time slices, so that they do not hold up other requests. All members in this process share
+ * one scheduler.
  *
- * Each event loop iteration runs slices until its time budget is used up. Clients take turns, one slice at a time. If a client
- * has several tasks, those tasks take turns too.
+ * Each event loop iteration runs slices until its time budget is used up. Clients take turns, one slice at a time. If a
+ * client has several tasks, those tasks take turns too.
  */
 import { nextIteration, systemClock } from '@quorate/io/node';
 
 /**
- * Bounds for the milliseconds that long-running tasks may use per event loop iteration. Within the bounds, the tasks get as much time as
- * the rest of the iteration took. A lone write takes several short iterations, and so waits little. Under load, the tasks still advance.
+ * Bounds for the milliseconds that long-running tasks may use per event loop iteration. Within the bounds, the tasks
+ * get as much time as the rest of the iteration took. A lone write takes several short iterations, and so waits little.
+ * Under load, the tasks still advance.
  */
 const BUDGET_MS_MIN = 0.1;
 const BUDGET_MS_MAX = 0.5;
 /**
- * Maximum number of requests that may start their work immediately in one event loop iteration. Each of them runs one time slice without
- * queueing.
+ * Maximum number of requests that may start their work immediately in one event loop iteration. Each of them runs one
+ * time slice without queueing.
  */
 const FIRST_SLICES_MAX = 4;
 
@@ -38,7 +40,8 @@ export class SlicedWork {
   }
 
   /**
-   * Counts a new request, and returns true if the request may run a full time slice right away. One slice is enough for most requests.
+   * Counts a new request, and returns true if the request may run a full time slice right away. One slice is enough for
+   * most requests.
    *
    * During a burst of requests, the result is false. The caller should then do only a little work and queue the rest.
    */
@@ -49,8 +52,8 @@ export class SlicedWork {
   }
 
   /**
-   * Calls `task` repeatedly, from the next event loop iteration, until it returns false. `client` is any value that identifies the task's
-   * owner.
+   * Calls `task` repeatedly, from the next event loop iteration, until it returns false. `client` is any value that
+   * identifies the task's owner.
    */
   add(task: SlicedTask, client: unknown): void {
     const tasks = this.#tasks.get(client);

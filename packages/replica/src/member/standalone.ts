@@ -68,7 +68,10 @@ export class Standalone implements BareMember {
   readonly cluster: Cluster;
   readonly stopped: Promise<Error | undefined>;
   readonly door: MemberDoor;
-  /** The store begins at the first cluster version, where a renewed lease ends exactly after its TTL, as users' tests expect. */
+  /**
+   * The store begins at the first cluster version, where a renewed lease ends exactly after its TTL, as users' tests
+   * expect.
+   */
   readonly #store: Store = new Store(nodePlatform, { collectEvents: false, sharesKeyLeases: true });
   readonly #watches: WatchHub;
   readonly #counters: ReplicaCounters = zeroCounters();
@@ -99,7 +102,8 @@ export class Standalone implements BareMember {
       this.#settleStopped = resolve;
     });
     this.cluster = new StandaloneCluster(() => this.#status(name, clientAddress));
-    // A test expects all events to have arrived once its clock has advanced, so even a large revision is delivered at once.
+    // A test expects all events to have arrived once its clock has advanced, so even a large revision is delivered at
+    // once.
     const limits = testNowMs === undefined ? {} : { eventsAtOnceMax: Number.MAX_SAFE_INTEGER };
     this.#watches = new WatchHub(() => this.#store, { requestTurn: () => this.#requestPoll(), faulted }, limits);
     this.door = this.#makeDoor();
@@ -182,13 +186,14 @@ export class Standalone implements BareMember {
     this.#store.deduplicator.expire();
     const applied = this.#store.apply(command, Number.POSITIVE_INFINITY, mayPostpone);
     const { response, events, isPartial, deferred, walks } = applied;
-    // Pin the data of the unread ranges, because watchers and the removal of compacted versions change the store before the caller reads
-    // them.
+    // Pin the data of the unread ranges, because watchers and the removal of compacted versions change the store before
+    // the caller reads them.
     for (const walk of walks?.values() ?? []) walk.retain(true);
     countCommand(this.#counters, { kind: operation.kind, response, events });
     if (operation.kind === 'raise-revision') this.#watches.onStoreReplaced();
-    if (events.length > 0 || isPartial === true)
+    if (events.length > 0 || isPartial === true) {
       this.#watches.publish(events, this.#store.revision, isPartial, deferred);
+    }
     this.#store.sweep(Math.max(1, this.#store.sweepDebt.keysToSweep));
     return applied;
   }

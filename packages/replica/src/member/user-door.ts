@@ -1,6 +1,7 @@
 /**
- * Wraps a member's callback interface (MemberDoor) to enforce one user's permissions, so that a service cannot forget to check them. Every
- * command carries the user's name. Every read takes the permissions and the data from the same state of the store.
+ * Wraps a member's callback interface (MemberDoor) to enforce one user's permissions, so that a service cannot forget
+ * to check them. Every command carries the user's name. Every read takes the permissions and the data from the same
+ * state of the store.
  *
  * While authentication is disabled, the wrapper costs one comparison per call.
  */
@@ -41,17 +42,25 @@ export interface Caller {
   /** The user name in the store's encoding: one char per byte. */
   readonly user: string;
   /**
-   * Revision of the users and roles at the time when the caller's JSON Web Token was issued. Undefined for a caller without such a token,
-   * for whom the current revision applies.
+   * Revision of the users and roles at the time when the caller's JSON Web Token was issued. Undefined for a caller
+   * without such a token, for whom the current revision applies.
    */
   readonly revision: number | undefined;
-  /** Revision of the password that the caller logged in with. If set, the caller loses all permissions when the password changes. */
+  /**
+   * Revision of the password that the caller logged in with. If set, the caller loses all permissions when the password
+   * changes.
+   */
   readonly passwordRevision?: number | undefined;
-  /** The key that signed the caller's token. If set, the caller loses all permissions when the cluster gets another key. */
+  /**
+   * The key that signed the caller's token. If set, the caller loses all permissions when the cluster gets another key.
+   */
   readonly tokenKey?: Uint8Array | undefined;
 }
 
-/** The store methods that services may call. authorizedStore() adds permission checks to the methods that return keys or values. */
+/**
+ * The store methods that services may call. authorizedStore() adds permission checks to the methods that return keys or
+ * values.
+ */
 export type ServedStore = StoreReader &
   Pick<Store, 'walkRange' | 'longQuery' | 'changesOf' | 'browse' | 'leaseKeyCount'> & {
     readonly dates?: Store['dates'] | undefined;
@@ -65,13 +74,18 @@ export type LongWaiter = PutWaiter & Pick<CommandWaiter, 'long'>;
 export interface ServedDoor extends MemberDoor {
   /** Set until the member has caught up once since its start. */
   readonly behind?: Behind | undefined;
-  /** The members' reports. They include the keys that clients watch, so the calling service must check permissions. @internal */
+  /**
+   * The members' reports. They include the keys that clients watch, so the calling service must check
+   * permissions. @internal
+   */
   readonly reports?: Reports | undefined;
   /** The name of the door's user, in the store's encoding. @internal */
   readonly user?: string | undefined;
   /** The error of a member that has stopped without its files. It says how to get the data back. @internal */
   readonly fileLoss?: Error | undefined;
-  /** True once the member has stopped because it differs from the majority, if its next start will repair it. @internal */
+  /**
+   * True once the member has stopped because it differs from the majority, if its next start will repair it. @internal
+   */
   readonly awaitsRepair?: boolean | undefined;
   /** Whether the cluster has other members. A user's door lacks this field. @internal */
   readonly hasPeers?: boolean | undefined;
@@ -81,15 +95,19 @@ export interface ServedDoor extends MemberDoor {
   awaitsPromotion?(): boolean | undefined;
   /** Whether the member has applied its own removal, and is about to stop. @internal */
   isRemoved?(): boolean | undefined;
-  /** Changes the options that `changes` has. An undefined value restores the default. A user's door lacks this method. @internal */
+  /**
+   * Changes the options that `changes` has. An undefined value restores the default. A user's door lacks this
+   * method. @internal
+   */
   configure?(changes: LiveOptions): void;
   /**
-   * Like onStop(), for the moment at which a check finds that the member's state differs from the majority's. The member's watchers get no
-   * events from then on. @internal
+   * Like onStop(), for the moment at which a check finds that the member's state differs from the majority's. The
+   * member's watchers get no events from then on. @internal
    */
   onQuarantine?(listener: () => void): () => void;
   /**
-   * The headroom until `revision` may be compacted, by this member's settings. Undefined if the member never compacts by itself. @internal
+   * The headroom until `revision` may be compacted, by this member's settings. Undefined if the member never compacts
+   * by itself. @internal
    */
   historyRoomOf?(revision: number): HistoryRoom | undefined;
   store(): ServedStore;
@@ -100,10 +118,16 @@ export interface ServedDoor extends MemberDoor {
   put(command: Uint8Array, waiter: LongWaiter): void;
 }
 
-/** Maximum number of times that a command is proposed. A command is retried if users or roles change while it is in flight. */
+/**
+ * Maximum number of times that a command is proposed. A command is retried if users or roles change while it is in
+ * flight.
+ */
 const PROPOSALS_MAX = 5;
 
-/** Commands for which the store ignores the author's auth revision. An outdated login is therefore not noticed when they are applied. */
+/**
+ * Commands for which the store ignores the author's auth revision. An outdated login is therefore not noticed when they
+ * are applied.
+ */
 const ADMIN_COMMAND_KINDS: ReadonlySet<AccessRequest['kind']> = new Set(['auth', 'alarm', 'compact', 'raise-revision']);
 
 function refused(code: AuthErrorCode): ErrorResponse {
@@ -140,8 +164,8 @@ export class UserDoor extends ForwardingDoor implements ServedDoor {
   }
 
   /**
-   * Whether the caller's password or the key of its token has been replaced. The credentials were verified on an earlier state, which may
-   * have been far behind.
+   * Whether the caller's password or the key of its token has been replaced. The credentials were verified on an
+   * earlier state, which may have been far behind.
    */
   get #areCredentialsStale(): boolean {
     const caller = this.#caller;
@@ -152,7 +176,8 @@ export class UserDoor extends ForwardingDoor implements ServedDoor {
   }
 
   /**
-   * Whether a stream's caller must log in again: its credentials were replaced, or the stream began before authentication was enabled.
+   * Whether a stream's caller must log in again: its credentials were replaced, or the stream began before
+   * authentication was enabled.
    * @internal
    */
   get isOutdated(): boolean {
@@ -166,7 +191,10 @@ export class UserDoor extends ForwardingDoor implements ServedDoor {
     return signedWith !== tokenKey && Buffer.compare(signedWith, tokenKey) !== 0;
   }
 
-  /** Catches up, and then checks that the caller may change the membership. The result names the caller for the leader's own check. */
+  /**
+   * Catches up, and then checks that the caller may change the membership. The result names the caller for the leader's
+   * own check.
+   */
   vouch(done: (result: Result<NamedAuthor>) => void): void {
     this.#door.read('linearizable', (result) => {
       const failure = failureToCatchUp(result);
@@ -194,8 +222,8 @@ export class UserDoor extends ForwardingDoor implements ServedDoor {
       this.#door.execute(command, done, long);
       return;
     }
-    // Encode now, because the caller may reuse the command's buffers after this call returns. The permission check may still run later on
-    // the original command, which is safe because the check does not read the command's values.
+    // Encode now, because the caller may reuse the command's buffers after this call returns. The permission check may
+    // still run later on the original command, which is safe because the check does not read the command's values.
     const encoded = encodeCommand(nodePlatform, command);
     this.#proposeIfPermitted(command.operation, encoded, {
       put: (revision) => done({ ok: true, value: { kind: 'put', revision, previous: undefined } }),
@@ -211,8 +239,8 @@ export class UserDoor extends ForwardingDoor implements ServedDoor {
     }
     const demand = this.#door.rights().auth.isEnabled ? this.#accessRequestIn(command) : undefined;
     if (demand === undefined) {
-      // Pass the command on without a user name. If authentication is enabled by the time the command is applied, the store rejects
-      // the command as anonymous.
+      // Pass the command on without a user name. If authentication is enabled by the time the command is applied, the
+      // store rejects the command as anonymous.
       this.#door.put(command, waiter);
       return;
     }
@@ -224,9 +252,10 @@ export class UserDoor extends ForwardingDoor implements ServedDoor {
   }
 
   /**
-   * Checks permissions before proposing, to keep denied commands out of the log. A denial may be out of date, because this member may not
-   * have applied a recent grant yet. So after a denial, this method catches up with a linearizable read and checks again. A lease with many
-   * keys and no cached result is left to the check on apply, because nothing limits the rate of the checks here.
+   * Checks permissions before proposing, to keep denied commands out of the log. A denial may be out of date, because
+   * this member may not have applied a recent grant yet. So after a denial, this method catches up with a linearizable
+   * read and checks again. A lease with many keys and no cached result is left to the check on apply, because nothing
+   * limits the rate of the checks here.
    */
   #proposeIfPermitted(demand: AccessRequest, command: Uint8Array, waiter: LongWaiter): void {
     const mustCatchUp = this.#caller !== undefined && ADMIN_COMMAND_KINDS.has(demand.kind);
@@ -250,11 +279,11 @@ export class UserDoor extends ForwardingDoor implements ServedDoor {
       done: (result) => {
         const code = result.ok && result.value.kind === 'error' ? result.value.code : undefined;
         const isOld = code === 'auth-old' || (code === 'user-empty' && author === undefined && this.#isOwner);
-        // The store responds with `auth-old` if users or roles changed while the command was in flight, and `user-empty` if authentication
-        // was enabled meanwhile. The command was not applied, so a retry is safe.
+        // The store responds with `auth-old` if users or roles changed while the command was in flight, and
+        // `user-empty` if authentication was enabled meanwhile. The command was not applied, so a retry is safe.
         //
-        // A retry is pointless for a caller with a JSON Web Token. The token was issued before the change, so the store would reject it
-        // again.
+        // A retry is pointless for a caller with a JSON Web Token. The token was issued before the change, so the store
+        // would reject it again.
         const mayRepeat = this.#caller?.revision === undefined && proposals < PROPOSALS_MAX;
         if (isOld && mayRepeat && !this.#areCredentialsStale) this.#propose(command, waiter, proposals + 1);
         else waiter.done(result);

@@ -6,7 +6,9 @@ import { describeExpiry } from '@quorate/api/tls-files';
 import { removedFailure } from '@quorate/core';
 import type { Clock, TraceEventName, TraceEvents, Tracer } from '@quorate/io';
 
-/** Milliseconds for which a lasting problem is not repeated. The daily check of certificates must not fall within them. */
+/**
+ * Milliseconds for which a lasting problem is not repeated. The daily check of certificates must not fall within them.
+ */
 const REPEAT_MS = 23 * 3_600_000;
 /** Milliseconds for which a member may be down without a warning, as during a deploy. */
 const ABSENT_MS = 300_000;

@@ -66,8 +66,9 @@ test('other work goes on while a deletion returns many previous values', async (
 
 test('the previous values of a deletion are refused if the heap cannot hold them, and their view is released', async () => {
   const store = new Store(nodePlatform);
-  for (let index = 0; index < KEYS; index++)
+  for (let index = 0; index < KEYS; index++) {
     store.apply({ operation: putOf(`k${index}`, new Uint8Array(1)), limits: undefined });
+  }
   const operation = { kind: 'delete', key: 'k', rangeEnd: 'l', returnPrevious: true } as const;
   const { response, walks = new Map() } = store.apply({ operation, limits: undefined }, KEYS - 1, true);
   await assert.rejects(longResultOf({ response, walks }, KEYS - 1), { code: 'answer-too-large' });

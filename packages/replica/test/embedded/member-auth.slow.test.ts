@@ -125,8 +125,8 @@ test('names, and the size of all users and roles, are limited', async (t) => {
   await auth.grantPermission('worker', 'write', { prefix: '0'.padEnd(500_000, 'k') });
   await auth.deleteRole('worker');
   await auth.addRole('worker');
-  // The size limit for users and roles must also hold for concurrent grants. Each grant below would fit if checked alone, but together they
-  // exceed the limit.
+  // The size limit for users and roles must also hold for concurrent grants. Each grant below would fit if checked
+  // alone, but together they exceed the limit.
   await Promise.all(Array.from({ length: 30 }, (_, n) => grant(n)));
   await Promise.allSettled(Array.from({ length: 60 }, (_, n) => grant(30 + n)));
   assert.ok((await auth.permissionsOf('worker')).length <= 67);

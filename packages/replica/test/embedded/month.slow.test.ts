@@ -140,7 +140,8 @@ test('a shop that is killed or closed each night stops growing', async () => {
 });
 
 test('a shop that opens its store for a moment each hour stops growing', async () => {
-  // Records of `once` and the history's retention count only the time in which the store is open, which is a minute in this month.
+  // Records of `once` and the history's retention count only the time in which the store is open, which is a minute in
+  // this month.
   const settings = { snapshotLogBytesMin: 8 * 1024, historyBytesMax: 4 * 1024 };
   const program = new Program(settings, { leaseMs: 10_000, onceEvery: Number.POSITIVE_INFINITY });
   for (let run = 0; run < 24 * DAYS; run++) {

@@ -30,7 +30,10 @@ async function standaloneWithUsers(t: TestContext): Promise<MemberStore> {
   return store;
 }
 
-/** Sends an encoded command through `member.door`, and resolves with the kind of the response or the code of the refusal. */
+/**
+ * Sends an encoded command through `member.door`, and resolves with the kind of the response or the code of the
+ * refusal.
+ */
 function putEncoded(store: MemberStore, command: Command): Promise<string> {
   return new Promise((resolve) => {
     store.door.put(encodeCommand(nodePlatform, command), {

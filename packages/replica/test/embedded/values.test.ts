@@ -1,4 +1,6 @@
-/** Tests that a key or value of the wrong type is refused before anything is written, and that the member keeps running. */
+/**
+ * Tests that a key or value of the wrong type is refused before anything is written, and that the member keeps running.
+ */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -107,7 +107,8 @@ describe('a signal', () => {
     const read = kv.range({ signal: reading.signal });
     reading.abort();
     await assert.rejects(read, { code: 'cancelled', outcome: 'rejected' });
-    // Writes are applied in order. Wait for one more put, so that any earlier write that was cancelled too late has taken effect.
+    // Writes are applied in order. Wait for one more put, so that any earlier write that was cancelled too late has
+    // taken effect.
     await kv.put('last', '');
     assert.equal((await kv.get('signal', { signal: new AbortController().signal }))?.version, 2);
     await assert.rejects(kv.get('a', { signal: as(new AbortController()) }), INVALID);
@@ -233,8 +234,8 @@ describe('member.door', () => {
 });
 
 /**
- * Starts a watch and collects the values of its events. Also overwrites each event's previous value with zeros, so that a test can check
- * that the store is unaffected.
+ * Starts a watch and collects the values of its events. Also overwrites each event's previous value with zeros, so that
+ * a test can check that the store is unaffected.
  */
 function seen(door: MemberDoor): Uint8Array[] {
   const values: Uint8Array[] = [];

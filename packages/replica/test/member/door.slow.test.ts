@@ -23,7 +23,8 @@ const folders: string[] = [];
 async function openMember(options: Partial<Parameters<typeof open>[0]> = {}): Promise<Member> {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-door-'));
   folders.push(dir);
-  // A stall of three heartbeats gives all leases a new grace period, so with short heartbeats none would expire on a busy machine.
+  // A stall of three heartbeats gives all leases a new grace period, so with short heartbeats none would expire on a
+  // busy machine.
   return await open({ dir, heartbeatMs: 100, electionMs: STEADY_ELECTION_MS, ...options });
 }
 
@@ -159,8 +160,9 @@ describe('member.door', () => {
       for (const key of ['k1700', 'other']) {
         door.watch({ ...options, key, rangeEnd: undefined }, { events, compacted: () => assert.fail('compacted') });
       }
-      for (const key of ['k1', 'k'])
+      for (const key of ['k1', 'k']) {
         await execute(door, { kind: 'delete', key, rangeEnd: 'k2', returnPrevious: false });
+      }
       await execute(door, { kind: 'delete', key: 'k', rangeEnd: 'l', returnPrevious: false });
       await put(door, 'other', 'x');
       await waitUntil(() => seen.includes('other'), 'the last event arrives');
@@ -271,8 +273,9 @@ for (const [name, make] of doors) {
       const caughtUp: number[] = [];
       const sink = {
         events: (events: readonly WatchEvent[], revision: number): boolean => {
-          for (const { type, keyValue } of events)
+          for (const { type, keyValue } of events) {
             seen.push(`${type} ${keyValue.key} ${keyValue.modRevision} of ${revision}`);
+          }
           return true;
         },
         compacted: () => assert.fail('nothing was compacted'),

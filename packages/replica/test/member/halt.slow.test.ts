@@ -1,4 +1,7 @@
-/** Tests that an error in a member's own code, or in the caller's trace callback, neither ends the process nor disturbs other members. */
+/**
+ * Tests that an error in a member's own code, or in the caller's trace callback, neither ends the process nor disturbs
+ * other members.
+ */
 import assert from 'node:assert/strict';
 import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -65,7 +68,8 @@ describe('an error in a turn', () => {
     const member = await open(options);
     await member.kv.put('a', 'b');
     breakStore(member);
-    // This test has made store.apply() throw. Use create() to trigger the error, because a plain put bypasses store.apply().
+    // This test has made store.apply() throw. Use create() to trigger the error, because a plain put bypasses
+    // store.apply().
     await assert.rejects(member.kv.create('c', 'd'), { name: 'QuorateError', outcome: 'unknown' });
     const reason = await member.stopped;
     assert.ok(reason instanceof QuorateError);

@@ -1,6 +1,6 @@
 /**
- * Tests a member whose disk hangs. close() must still return, a failing start must still report its error, and the data directory must stay
- * locked against other members.
+ * Tests a member whose disk hangs. close() must still return, a failing start must still report its error, and the data
+ * directory must stay locked against other members.
  */
 import assert from 'node:assert/strict';
 import dns from 'node:dns';
@@ -138,8 +138,8 @@ describe('a disk that hangs', () => {
     const taken = createServer();
     await new Promise<void>((resolve) => void taken.listen(0, '127.0.0.1', resolve));
     const { port } = taken.address() as { port: number };
-    // Make the disk hang when the member saves its vote. Delay the DNS lookup until then, so that the member fails to listen on its port
-    // while the disk hangs.
+    // Make the disk hang when the member saves its vote. Delay the DNS lookup until then, so that the member fails to
+    // listen on its port while the disk hangs.
     const trace = { event: (name: string): void => void (name === 'role' && hang()) };
     mock.method(dns, 'lookup', (_host: string, ...rest: ((error: null, address: string, family: number) => void)[]) => {
       const answer = (): void => {

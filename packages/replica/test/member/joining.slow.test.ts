@@ -30,7 +30,10 @@ async function start(options: Partial<OpenOptions>): Promise<Member> {
   return member;
 }
 
-/** Returns a `join` callback that resolves to `answer`. The response may have a wrong type, as it could in plain JavaScript. */
+/**
+ * Returns a `join` callback that resolves to `answer`. The response may have a wrong type, as it could in plain
+ * JavaScript.
+ */
 function answering(answer: unknown): NonNullable<OpenOptions['join']> {
   return () => Promise.resolve(answer as undefined);
 }
@@ -68,8 +71,9 @@ describe('a member that joins', () => {
       state: 'new',
       members: [{ name: 'a', peerUrls: [`http://${listen}`] }],
     };
-    for (const options of [alone, { ...alone, cluster }])
+    for (const options of [alone, { ...alone, cluster }]) {
       await assert.rejects(start(options), { message: /a running cluster dials this peer address.*option join/ });
+    }
   });
 
   it('bootstraps a cluster if `join` returns nothing and no cluster knows the member', async () => {
@@ -127,8 +131,8 @@ describe('a member that joins', () => {
     };
     const expected = { code: 'stopped', outcome: 'rejected', message: 'no more time' };
     await assert.rejects(start({ join, signal: controller.signal }), expected);
-    // The signal is already aborted, so nothing waits for the promise that `join` returns. The rejection of that promise must not end the
-    // process.
+    // The signal is already aborted, so nothing waits for the promise that `join` returns. The rejection of that
+    // promise must not end the process.
     await assert.rejects(start({ join: rejecting, signal: controller.signal }), expected);
   });
 });

@@ -1,6 +1,6 @@
 /**
- * Tests a member that is low on memory. It must refuse new keys before memory runs out, and must still be able to restart with its existing
- * keys.
+ * Tests a member that is low on memory. It must refuse new keys before memory runs out, and must still be able to
+ * restart with its existing keys.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -18,7 +18,10 @@ const KEYS = 2_500;
 
 const urlOf = (file: string): string => JSON.stringify(new URL(`../../src/${file}.js`, import.meta.url).href);
 
-/** A script that writes long keys until a write fails. It prints the key counts before and after, the error code and the alarm state. */
+/**
+ * A script that writes long keys until a write fails. It prints the key counts before and after, the error code and the
+ * alarm state.
+ */
 const FILLER = `
   import { open } from ${urlOf('index')};
   const member = await open({ dir: process.argv[1] });
@@ -64,7 +67,10 @@ test('long keys activate the alarm before the heap is full', async (t) => {
   assert.deepEqual(again, { before: first.keys, keys: first.keys, code: 'no-space', alarms: 1 });
 });
 
-/** A script that writes and deletes more keys than the heap can hold, and never takes a snapshot. It prints the revision. */
+/**
+ * A script that writes and deletes more keys than the heap can hold, and never takes a snapshot. It prints the
+ * revision.
+ */
 const CHURNER = `
   import { open } from ${urlOf('index')};
   const member = await open({ dir: process.argv[1], snapshotLogBytesMin: 2 ** 30, quotaBytes: -1 });
@@ -109,8 +115,8 @@ test('a member restarts although its log has more entries than the heap could ho
 const TRANSACTIONS = 110_000;
 
 /**
- * A script that fills a store, using transactions of two puts each. It then loads the store's snapshot into a second store. Both stores
- * stay in memory, as on a follower that installs a snapshot.
+ * A script that fills a store, using transactions of two puts each. It then loads the store's snapshot into a second
+ * store. Both stores stay in memory, as on a follower that installs a snapshot.
  */
 const LOADER = `
   import { nodePlatform } from ${JSON.stringify(import.meta.resolve('@quorate/io/node'))};

@@ -222,8 +222,8 @@ describe('a cluster of one', () => {
   it('lets the event loop run while the program reads in a loop without a pause', () =>
     withMember({ dir: folder() }, async ({ kv }) => {
       await kv.put('a', 'b');
-      // Warm up. After enough consecutive reads, the member starts to answer reads without yielding to the event loop. This test checks
-      // that the event loop still gets to run.
+      // Warm up. After enough consecutive reads, the member starts to answer reads without yielding to the event loop.
+      // This test checks that the event loop still gets to run.
       for (let reads = 0; reads < 100; reads++) await kv.get('a');
       const loop = { hasGoneOn: false };
       setImmediate(() => {

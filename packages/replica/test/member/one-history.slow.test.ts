@@ -1,4 +1,7 @@
-/** Tests that a cluster id keeps naming one history through repeated restores, a forgotten `forceNewCluster` and members that return. */
+/**
+ * Tests that a cluster id keeps naming one history through repeated restores, a forgotten `forceNewCluster` and members
+ * that return.
+ */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,6 @@
-/** Tests TLS between members: which peers are accepted, and replacing certificates, CAs and revocation lists at runtime. */
+/**
+ * Tests TLS between members: which peers are accepted, and replacing certificates, CAs and revocation lists at runtime.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,6 @@
-/** Tests how an embedded member copes with its host program: a busy event loop, a new working directory and fake timers. */
+/**
+ * Tests how an embedded member copes with its host program: a busy event loop, a new working directory and fake timers.
+ */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

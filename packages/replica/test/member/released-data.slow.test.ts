@@ -1,6 +1,6 @@
 /**
- * Tests opening data directories written by earlier releases. Each file in `fixtures` holds one directory as a gzipped JSON object. The
- * object maps each file's path to its content in Base64.
+ * Tests opening data directories written by earlier releases. Each file in `fixtures` holds one directory as a gzipped
+ * JSON object. The object maps each file's path to its content in Base64.
  */
 import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -34,8 +34,9 @@ async function withFolder(fixture: string, run: (folder: string) => Promise<void
 }
 
 /**
- * The member that wrote this fixture made 400 puts to the keys key/0 through key/99, and deleted key/7. It then restarted, wrote the keys
- * later/0 through later/19, and was killed. The fixture contains a snapshot, three log segments and a stale lock file.
+ * The member that wrote this fixture made 400 puts to the keys key/0 through key/99, and deleted key/7. It then
+ * restarted, wrote the keys later/0 through later/19, and was killed. The fixture contains a snapshot, three log
+ * segments and a stale lock file.
  */
 test('[D1] a killed member of version 0.1.0 restarts with all its data', () =>
   withFolder('member-0.1.0.json.gz', async (dir) => {
@@ -80,9 +81,9 @@ function leasesOf({ door }: Member): string[] {
 }
 
 /**
- * Authentication is enabled in this fixture. Its snapshot has anna's lease 1 with the key `leased`, lease 2 of the key `kept` with a TTL,
- * and lease 3 of a key with a TTL that a range deletion removed. Its log adds anna's lease 4, lease 5 like lease 3, and an early expiry of
- * leases 3 and 5, which had no effect.
+ * Authentication is enabled in this fixture. Its snapshot has anna's lease 1 with the key `leased`, lease 2 of the key
+ * `kept` with a TTL, and lease 3 of a key with a TTL that a range deletion removed. Its log adds anna's lease 4, lease
+ * 5 like lease 3, and an early expiry of leases 3 and 5, which had no effect.
  */
 test('the leases of version 0.3.0 stay as they are until the cluster version rises', { timeout: 60_000 }, () =>
   withFolder('leases-0.3.0.json.gz', async (dir) => {
@@ -117,8 +118,8 @@ test('the leases of version 0.3.0 stay as they are until the cluster version ris
 );
 
 /**
- * This fixture's snapshot has anna's lease 1 with the key `leased`, and the key `kept` with a TTL of an hour. Its log adds the key `brief`
- * with a TTL of an hour. The release recorded no date, so the time since then cannot count.
+ * This fixture's snapshot has anna's lease 1 with the key `leased`, and the key `kept` with a TTL of an hour. Its log
+ * adds the key `brief` with a TTL of an hour. The release recorded no date, so the time since then cannot count.
  */
 test('the keys of version 0.4.0 keep their TTL, which from then on runs while the store is closed', () =>
   withFolder('leases-0.4.0.json.gz', async (dir) => {
@@ -141,8 +142,8 @@ test('the keys of version 0.4.0 keep their TTL, which from then on runs while th
   }));
 
 /**
- * This fixture's snapshot has format 6, two versions of `key`, and the key `leased`. Its log adds `session` with a TTL of a second, and
- * `logged` at revision 8. The release recorded no dates of revisions.
+ * This fixture's snapshot has format 6, two versions of `key`, and the key `leased`. Its log adds `session` with a TTL
+ * of a second, and `logged` at revision 8. The release recorded no dates of revisions.
  */
 test('the data of version 0.5.0 opens whole, and only later changes get dates', () =>
   withFolder('member-0.5.0.json.gz', async (dir) => {

@@ -1,4 +1,6 @@
-/** Tests what a member remembers and measures for its reports. The server's tests of the web page cover their exchange. */
+/**
+ * Tests what a member remembers and measures for its reports. The server's tests of the web page cover their exchange.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Clock, noTrace } from '@quorate/io';

@@ -1,4 +1,6 @@
-/** Tests backups: saving a snapshot from a running member, inspecting the snapshot, and restoring it into a new cluster. */
+/**
+ * Tests backups: saving a snapshot from a running member, inspecting the snapshot, and restoring it into a new cluster.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -283,8 +285,8 @@ describe('a restored directory', () => {
     const left = folder();
     async function* source(): AsyncGenerator<Uint8Array> {
       yield whole.subarray(0, -1);
-      // Copy the directory in mid-restore, to simulate a process that was killed at this point. Leave out the lock file, because it names
-      // this test process, which is still alive.
+      // Copy the directory in mid-restore, to simulate a process that was killed at this point. Leave out the lock
+      // file, because it names this test process, which is still alive.
       cpSync(dir, left, { recursive: true, filter: (file) => !path.basename(file).startsWith('lock-') });
       yield whole.subarray(-1);
     }

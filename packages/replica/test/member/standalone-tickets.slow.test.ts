@@ -1,4 +1,7 @@
-/** Tests that a store without Raft honours tickets, which its server takes once a change of users has raised the version. */
+/**
+ * Tests that a store without Raft honours tickets, which its server takes once a change of users has raised the
+ * version.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { put } from '@quorate/testkit/common/store';
@@ -11,9 +14,10 @@ test('a standalone store applies a repeated write once', async (t) => {
   await store.auth.addRole('any');
   const ticket = { session: 1, sinceMs: Date.now(), number: 0, lowest: 0, nonce: 1 };
   const command = { operation: put('key', 'value'), limits: undefined, ticket };
-  for (const _ of [1, 2])
+  for (const _ of [1, 2]) {
     await new Promise((resolve) => {
       privilegedDoor(store.door).execute(command, resolve);
     });
+  }
   assert.equal((await store.kv.get('key'))?.version, 1);
 });

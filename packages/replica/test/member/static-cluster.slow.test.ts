@@ -1,6 +1,6 @@
 /**
- * Tests clusters configured with a static member list, as in etcd. Covers bootstrap, joining, lost data directories, and recovering a
- * cluster from its last remaining member.
+ * Tests clusters configured with a static member list, as in etcd. Covers bootstrap, joining, lost data directories,
+ * and recovering a cluster from its last remaining member.
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
@@ -27,7 +27,10 @@ import {
 const root = mkdtempSync(path.join(tmpdir(), 'quorate-static-'));
 after(() => rmSync(root, { recursive: true, force: true }));
 
-/** Ids computed by an earlier release. They must never change, because a cluster's initial members may run different releases. */
+/**
+ * Ids computed by an earlier release. They must never change, because a cluster's initial members may run different
+ * releases.
+ */
 const CLUSTER_ID = 3_764_072_658_132_413;
 const MEMBER_IDS = [900_150_130_033_546, 4_346_866_036_667_896];
 
@@ -414,7 +417,8 @@ describe('a static cluster', () => {
         now.map(({ name }) => name),
         ['node1'],
       );
-      // The `force` option makes a member the only one in its cluster. This member already is, so the option must have no effect.
+      // The `force` option makes a member the only one in its cluster. This member already is, so the option must have
+      // no effect.
       for (const force of [true, false]) {
         await cluster.stop('node1');
         const again = await cluster.start('node1', { force });
@@ -435,7 +439,8 @@ describe('a static cluster', () => {
       await cluster.stop('node1');
       const severed = await cluster.start('node1', { force: true });
       await severed.kv.put('of', 'node1');
-      // The other two members still regard node1 as a peer, and contact it at least once per second. Wait long enough for that to happen.
+      // The other two members still regard node1 as a peer, and contact it at least once per second. Wait long enough
+      // for that to happen.
       await waitUntil(() => second.cluster.status().leaderId !== 0, 'the others have a leader');
       await delay(1_500);
       await third.kv.put('of', 'the others');

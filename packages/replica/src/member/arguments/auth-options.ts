@@ -19,7 +19,10 @@ export interface AuthRole {
 
 export interface AuthUser {
   readonly name: string;
-  /** If omitted, an existing user keeps the current password, and a new user can authenticate only with a client certificate. */
+  /**
+   * If omitted, an existing user keeps the current password, and a new user can authenticate only with a client
+   * certificate.
+   */
   readonly password?: string;
   /** The user's roles. Each must be `root` or be declared in `AuthOptions.roles`. */
   readonly roles?: readonly string[];

@@ -1,4 +1,7 @@
-/** Checks the option `backup` of open(). The bucket is not contacted, because a bucket that is down must not keep a member from starting. */
+/**
+ * Checks the option `backup` of open(). The bucket is not contacted, because a bucket that is down must not keep a
+ * member from starting.
+ */
 import type { Check, FieldChecks } from '@quorate/api/arguments';
 import { BACKUP_INTERVAL_MS, BACKUP_KEEP_MS, type BackupOptions, type BackupS3Options } from '@quorate/backup/options';
 import { checks, invalidArgument } from './kinds.js';

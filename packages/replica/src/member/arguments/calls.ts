@@ -10,8 +10,8 @@ const READ_CHECKS: FieldChecks<ReadOptions> = {
 };
 
 /**
- * Validators for a write's `limits` option. Extra fields are allowed, so that callers can pass their own settings object. A misspelled
- * field is still caught, because all three fields are required.
+ * Validators for a write's `limits` option. Extra fields are allowed, so that callers can pass their own settings
+ * object. A misspelled field is still caught, because all three fields are required.
  */
 export const LIMITS_CHECKS: FieldChecks<Limits> = {
   keyBytesMax: checks.integer(0),

@@ -1,4 +1,7 @@
-/** Validates the arguments of `member.cluster`. Addresses, URLs and the safety of a change are checked later by the leader. */
+/**
+ * Validates the arguments of `member.cluster`. Addresses, URLs and the safety of a change are checked later by the
+ * leader.
+ */
 
 import { type Check, type FieldChecks, isObject } from '@quorate/api/arguments';
 import { addCallerStacks } from '@quorate/api/common';
@@ -31,8 +34,8 @@ const JOIN_CHECKS: FieldChecks<JoinRequest> = {
 };
 
 /**
- * Extends a validator with the limits on field lengths. The leader checks the same limits, but a request that is too long for a network
- * frame would never reach the leader.
+ * Extends a validator with the limits on field lengths. The leader checks the same limits, but a request that is too
+ * long for a network frame would never reach the leader.
  */
 function withLengthLimits<Request extends JoinRequest>(check: Check<Request>): Check<Request> {
   return (name, value) => {

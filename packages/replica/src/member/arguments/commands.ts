@@ -1,6 +1,6 @@
 /**
- * Validates commands at run time, for callers that do not use TypeScript. Errors name the invalid field, and unknown fields are rejected.
- * A field may be omitted if its type allows `false` or undefined.
+ * Validates commands at run time, for callers that do not use TypeScript. Errors name the invalid field, and unknown
+ * fields are rejected. A field may be omitted if its type allows `false` or undefined.
  */
 
 import { type Check, type FieldChecks, isObject } from '@quorate/api/arguments';
@@ -176,12 +176,14 @@ const command: Check<Command> = checks.record<Omit<Command, 'author' | 'ticket'>
 export function commandOf(given: unknown): Command {
   try {
     const { operation, limits } = command('', given);
-    // As a final check, make sure that the command can be encoded. A command that the codec rejects could not be read back from the log.
+    // As a final check, make sure that the command can be encoded. A command that the codec rejects could not be read
+    // back from the log.
     encodeCommand(nodePlatform, { operation, limits });
     return { operation, limits };
   } catch (error) {
     if (error instanceof QuorateError) throw error;
-    // The command cannot be encoded. Examples: a transaction that contains itself, or `limits` on an operation that takes no limits.
+    // The command cannot be encoded. Examples: a transaction that contains itself, or `limits` on an operation that
+    // takes no limits.
     throw invalidArgument(`this is not a command: ${messageOf(error)}`, error);
   }
 }

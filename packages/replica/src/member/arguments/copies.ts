@@ -1,6 +1,7 @@
 /**
- * Copies the store's responses before they reach the application, because the originals point into the store's memory. Without a copy, the
- * application could corrupt this member's state, and the store could overwrite bytes that the application still uses.
+ * Copies the store's responses before they reach the application, because the originals point into the store's memory.
+ * Without a copy, the application could corrupt this member's state, and the store could overwrite bytes that the
+ * application still uses.
  */
 import type { KeyValue, Response, StoreEvent } from '@quorate/store';
 

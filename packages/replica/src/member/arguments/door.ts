@@ -1,5 +1,6 @@
 /**
- * Wraps `member.door`, the callback API for protocol servers, to validate arguments and to copy the bytes passed in and out.
+ * Wraps `member.door`, the callback API for protocol servers, to validate arguments and to copy the bytes passed in and
+ * out.
  *
  * A method reports invalid arguments to its callback. If the method has no callback, it throws instead.
  */
@@ -57,8 +58,8 @@ export class CheckedDoor extends ForwardingDoor implements MemberDoor {
   readonly #direct: MemberDoor;
   readonly #store: StoreReader;
   /**
-   * Cache of the last batch of watch events that was copied out of the store's memory. Watchers of the same range receive the same batch
-   * one after another, so one copy serves them all.
+   * Cache of the last batch of watch events that was copied out of the store's memory. Watchers of the same range
+   * receive the same batch one after another, so one copy serves them all.
    */
   #copied: { readonly from: readonly WatchEvent[]; readonly events: readonly WatchEvent[] } | undefined;
   readonly #copies = new ConvertedEvents(copyOfEvent);
@@ -118,18 +119,22 @@ export class CheckedDoor extends ForwardingDoor implements MemberDoor {
     const { events, compacted, isFull, caughtUp, prepare } = (sink ?? {}) as Partial<WatchSink>;
     if (typeof events !== 'function') throw checks.invalidValue('sink.events', events, 'a function');
     if (typeof compacted !== 'function') throw checks.invalidValue('sink.compacted', compacted, 'a function');
-    if (isFull !== undefined && typeof isFull !== 'function')
+    if (isFull !== undefined && typeof isFull !== 'function') {
       throw checks.invalidValue('sink.isFull', isFull, 'a function');
-    if (caughtUp !== undefined && typeof caughtUp !== 'function')
+    }
+    if (caughtUp !== undefined && typeof caughtUp !== 'function') {
       throw checks.invalidValue('sink.caughtUp', caughtUp, 'a function');
-    if (prepare !== undefined && typeof prepare !== 'function')
+    }
+    if (prepare !== undefined && typeof prepare !== 'function') {
       throw checks.invalidValue('sink.prepare', prepare, 'a function');
+    }
     const { key, rangeEnd } = range;
     if (rangeEnd !== undefined && rangeEnd !== EVERY_KEY_FROM && rangeEnd <= key) {
       throw invalidArgument('the range is empty: rangeEnd must be greater than key');
     }
-    if (!this.#door.canWatch)
+    if (!this.#door.canWatch) {
       throw new QuorateError('busy', 'rejected', 'this member has reached its limit of watchers');
+    }
     return this.#door.watch(range, {
       events: (found, revision) => sink.events(this.#copiesOf(found), revision),
       // A sink with isFull() but without prepare() expects events() to follow isFull() synchronously.
@@ -170,17 +175,20 @@ export class CheckedDoor extends ForwardingDoor implements MemberDoor {
 }
 
 /**
- * Returns a version of the callback API `member.door` that neither validates arguments nor copies bytes. It is meant for servers that need
- * the lowest latency.
+ * Returns a version of the callback API `member.door` that neither validates arguments nor copies bytes. It is meant
+ * for servers that need the lowest latency.
  *
- * The caller must pass arguments of the right types, and must not modify the bytes afterwards. Responses point into the store's memory and
- * must not be modified or retained.
+ * The caller must pass arguments of the right types, and must not modify the bytes afterwards. Responses point into the
+ * store's memory and must not be modified or retained.
  */
 export function directDoor(door: MemberDoor): MemberDoor {
   return CheckedDoor.direct(door);
 }
 
-/** Validates an encoded command and returns a copy. The log keeps the bytes, so the caller must not be able to modify them. */
+/**
+ * Validates an encoded command and returns a copy. The log keeps the bytes, so the caller must not be able to modify
+ * them.
+ */
 function encodedCommand(given: Uint8Array): Result<{ readonly bytes: Uint8Array; readonly hasAuthor: boolean }> {
   const bytes = tryCheck(() => checks.uint8Array('command', given));
   if (!bytes.ok) return bytes;

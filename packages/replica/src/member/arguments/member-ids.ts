@@ -12,8 +12,8 @@ export function idsOf(token: string, members: readonly Omit<FoundingMember, 'id'
   const sorted = members
     .map((member) => ({ ...member, id: hash53(['member', token, ...member.peerUrls]) }))
     .toSorted((a, b) => a.id - b.id);
-  // Include the member names in the cluster id, so that members cannot form one cluster if their configurations disagree on the names. The
-  // names appear in the first log entries, which must be identical on all members.
+  // Include the member names in the cluster id, so that members cannot form one cluster if their configurations
+  // disagree on the names. The names appear in the first log entries, which must be identical on all members.
   const described = sorted.map(({ name, peerUrls }) => [name, ...peerUrls]);
   return { clusterId: hash53(['cluster', token, described]), members: sorted };
 }
@@ -28,11 +28,11 @@ export interface RestoreOrigin {
 }
 
 /**
- * Derives the token of a cluster that is restored from a snapshot. The new token gives the restored cluster different cluster and member
- * ids than the original cluster.
+ * Derives the token of a cluster that is restored from a snapshot. The new token gives the restored cluster different
+ * cluster and member ids than the original cluster.
  *
- * The token depends on the snapshot, and on the amount by which the restore raises the revision. Members restored to different states
- * therefore get different cluster ids and cannot form one cluster.
+ * The token depends on the snapshot, and on the amount by which the restore raises the revision. Members restored to
+ * different states therefore get different cluster ids and cannot form one cluster.
  */
 export function restoredToken(token: string, restored: RestoreOrigin): string {
   const { clusterId, memberId, term, index, bumpRevision } = restored;

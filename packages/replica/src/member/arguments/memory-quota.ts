@@ -1,12 +1,13 @@
 /**
- * Derives the store's default quota from the total memory of the machine or container, and from the JavaScript heap limit.
+ * Derives the store's default quota from the total memory of the machine or container, and from the JavaScript heap
+ * limit.
  *
- * Some of the machine's or container's memory is reserved for the program, the in-memory log and connections (RESERVE_BYTES). The store
- * gets only half of the rest (SHARE), for two reasons: a member keeps its old state while receiving a snapshot, and overwritten values
- * fragment memory.
+ * Some of the machine's or container's memory is reserved for the program, the in-memory log and connections
+ * (RESERVE_BYTES). The store gets only half of the rest (SHARE), for two reasons: a member keeps its old state while
+ * receiving a snapshot, and overwritten values fragment memory.
  *
- * The key tree, long keys and granted leases live on the JavaScript heap and have a separate quota. Part of the heap is reserved for short-lived
- * objects (HEAP_RESERVE_BYTES), and the quota is 45% of the rest (HEAP_SHARE).
+ * The key tree, long keys and granted leases live on the JavaScript heap and have a separate quota. Part of the heap is
+ * reserved for short-lived objects (HEAP_RESERVE_BYTES), and the quota is 45% of the rest (HEAP_SHARE).
  */
 import { totalmem } from 'node:os';
 import { getHeapStatistics } from 'node:v8';
@@ -26,8 +27,8 @@ const OLD_RESERVE_BYTES: number = 20 * MiB;
 const HEAP_BYTES_MIN: number = 8 * MiB;
 const HEAP_SHARE = 0.45;
 /**
- * Fraction of memory up to which the default quota may be raised for a store that already exceeds it. The smaller safety margin is rarely a
- * problem: memory runs short only if a snapshot arrives while memory is badly fragmented.
+ * Fraction of memory up to which the default quota may be raised for a store that already exceeds it. The smaller
+ * safety margin is rarely a problem: memory runs short only if a snapshot arrives while memory is badly fragmented.
  */
 const GROWN_SHARE = 0.75;
 
@@ -48,8 +49,8 @@ export interface MachineMemory {
 const OLD_GENERATION_BYTES = oldBytesOfFlags();
 
 export function machineMemory(): MachineMemory {
-  // Not all runtimes have constrainedMemory(). If the process has no memory limit, that function returns either 0 or a value above the
-  // machine's total memory.
+  // Not all runtimes have constrainedMemory(). If the process has no memory limit, that function returns either 0 or a
+  // value above the machine's total memory.
   const constrained = (process as Partial<NodeJS.Process>).constrainedMemory?.() ?? 0;
   const { heap_size_limit: heapBytes } = getHeapStatistics();
   return {

@@ -26,15 +26,24 @@ export interface PeerOptions {
   readonly alsoListen?: readonly string[];
   /** Whether a peer's https URL forbids plain TCP, as in etcd. @internal */
   readonly followsSchemes?: boolean;
-  /** Secret of all members, at least 16 characters. Members without certificates prove it to each other on every connection. */
+  /**
+   * Secret of all members, at least 16 characters. Members without certificates prove it to each other on every
+   * connection.
+   */
   readonly token?: string;
-  /** Whether other members must prove `token`. Use `optional` while a running cluster gets a new token. Default: `required`. */
+  /**
+   * Whether other members must prove `token`. Use `optional` while a running cluster gets a new token. Default:
+   * `required`.
+   */
   readonly tokenProof?: 'required' | 'optional';
 }
 
 /** Return value of the `join` callback when no cluster exists yet. */
 export interface NewCluster {
-  /** The cluster to create: `alone` for a single-member cluster, or a static member list in the format of open()'s `cluster` option. */
+  /**
+   * The cluster to create: `alone` for a single-member cluster, or a static member list in the format of open()'s
+   * `cluster` option.
+   */
   readonly found: 'alone' | StaticCluster;
 }
 
@@ -43,16 +52,17 @@ export interface Tuning extends RepairTuning {
   /** Member name, unique within the cluster and stored in the data directory. Default 'default'. */
   readonly name: string;
   /**
-   * Limit on learners: adding a learner by its peer URLs fails if the cluster already has this many. Only the leader's setting applies.
-   * Default 1.
+   * Limit on learners: adding a learner by its peer URLs fails if the cluster already has this many. Only the leader's
+   * setting applies. Default 1.
    */
   readonly learnersMax: number;
   /** Milliseconds between the leader's heartbeats. Default 100. */
   readonly heartbeatMs: number;
   /**
-   * Election timeout in milliseconds. A follower starts an election after hearing nothing from a leader for this long, plus a jitter of up
-   * to about a third. Default 500; must be at least 5 heartbeats, so that one lost heartbeat does not trigger an election.
-   * Followers do not wait if the leader's connections have closed and its port refuses new ones.
+   * Election timeout in milliseconds. A follower starts an election after hearing nothing from a leader for this long,
+   * plus a jitter of up to about a third. Default 500; must be at least 5 heartbeats, so that one lost heartbeat does
+   * not trigger an election. Followers do not wait if the leader's connections have closed and its port refuses new
+   * ones.
    */
   readonly electionMs: number;
   /** Milliseconds after which a request without a response fails. Default 20,000. */
@@ -67,16 +77,16 @@ export interface Tuning extends RepairTuning {
    */
   readonly reads: 'safe' | 'lease';
   /**
-   * Election priority, from 0 to 255. Default 100. A leader hands over to a voter with a higher priority once that voter has kept up for 20
-   * election timeouts. Give 1 to a member that should lead only if no other can. With 0, a member starts no election when the leader fails,
-   * even if only this member could win.
+   * Election priority, from 0 to 255. Default 100. A leader hands over to a voter with a higher priority once that
+   * voter has kept up for 20 election timeouts. Give 1 to a member that should lead only if no other can. With 0, a
+   * member starts no election when the leader fails, even if only this member could win.
    */
   readonly priority: number;
   /**
    * Memory quota in bytes for keys, values and history.
    *
-   * Once the quota is exceeded, writes that add data fail with `no-space` until 10% of the quota is free. Deletes, compactions, lease
-   * renewals and lease revocations are always allowed.
+   * Once the quota is exceeded, writes that add data fail with `no-space` until 10% of the quota is free. Deletes,
+   * compactions, lease renewals and lease revocations are always allowed.
    *
    * Keys and leases have a second limit: about half of the JavaScript heap.
    *
@@ -86,8 +96,8 @@ export interface Tuning extends RepairTuning {
    */
   readonly quotaBytes: number;
   /**
-   * Limit on the leases of each user who lacks the role root. Keys with `ttlMs` do not count. Only the leader's setting applies. Default:
-   * 100,000, or as many as fit into an eighth of the quota, whichever is less.
+   * Limit on the leases of each user who lacks the role root. Keys with `ttlMs` do not count. Only the leader's setting
+   * applies. Default: 100,000, or as many as fit into an eighth of the quota, whichever is less.
    */
   readonly userLeasesMax: number;
   /**
@@ -96,49 +106,61 @@ export interface Tuning extends RepairTuning {
    * - `revision`: keeps the number of revisions given in `historyRetentionRevisions`.
    * - `off`: keeps history regardless of its age.
    *
-   * In every mode, including `off`, history is compacted when it exceeds the memory limit `historyBytesMax`. While a slow watch still needs the
-   * history, that limit is quadrupled, up to half of the quota that live data leaves free.
+   * In every mode, including `off`, history is compacted when it exceeds the memory limit `historyBytesMax`. While a
+   * slow watch still needs the history, that limit is quadrupled, up to half of the quota that live data leaves free.
    */
   readonly historyMode: 'periodic' | 'revision' | 'off';
   /**
-   * How long history is kept in `periodic` mode, in milliseconds. Default one hour. For comparison, Kubernetes compacts every 5 minutes.
+   * How long history is kept in `periodic` mode, in milliseconds. Default one hour. For comparison, Kubernetes compacts
+   * every 5 minutes.
    */
   readonly historyRetentionMs: number;
   /** Number of revisions to keep when `historyMode` is `revision`. Default 1,000. */
   readonly historyRetentionRevisions: number;
-  /** Memory limit for history in bytes, whatever the `historyMode`. Default: 64 MiB or a quarter of `quotaBytes`, whichever is smaller. */
+  /**
+   * Memory limit for history in bytes, whatever the `historyMode`. Default: 64 MiB or a quarter of `quotaBytes`,
+   * whichever is smaller.
+   */
   readonly historyBytesMax: number;
   /**
-   * Minimum growth of the log between regular snapshots, in bytes. Default 32 MiB. A snapshot may come earlier if it spares a restart
-   * an eighth of this, and at least 4 MiB.
+   * Minimum growth of the log between regular snapshots, in bytes. Default 32 MiB. A snapshot may come earlier if it
+   * spares a restart an eighth of this, and at least 4 MiB.
    */
   readonly snapshotLogBytesMin: number;
   /** Rate limit for sending snapshots to other members, in bytes per second. Default 256 MiB. */
   readonly snapshotBytesPerSecondMax: number;
   /**
-   * Milliseconds between comparisons of all members' states. Only the leader's setting applies. With 0, members are compared only by
-   * `cluster.check()`, around snapshots that are sent, and after a repair. Default one hour.
+   * Milliseconds between comparisons of all members' states. Only the leader's setting applies. With 0, members are
+   * compared only by `cluster.check()`, around snapshots that are sent, and after a repair. Default one hour.
    */
   readonly checkIntervalMs: number;
-  /** Whether this member asks for a comparison as soon as it has caught up after its start. It serves clients meanwhile. Default false. */
+  /**
+   * Whether this member asks for a comparison as soon as it has caught up after its start. It serves clients meanwhile.
+   * Default false.
+   */
   readonly checkAtStart: boolean;
   /** Size of each log segment file, in bytes. Default 64 MiB. */
   readonly segmentBytes: number;
   /**
    * Whether the main thread may wait for the disk.
-   * - `brief` (default): the main thread does small log writes itself, as long as the disk is fast and at most one request is in flight.
+   * - `brief` (default): the main thread does small log writes itself, as long as the disk is fast and at most one
+   *   request is in flight.
    * - `never`: other threads do all writes.
    *
    * The default saves a thread switch, but lets a hung disk block the main thread.
    */
   readonly awaitDisk: 'brief' | 'never';
-  /** Milliseconds after which an operation on the data directory counts as hanging: `trace` gets `disk-hangs`. Default 10,000. */
+  /**
+   * Milliseconds after which an operation on the data directory counts as hanging: `trace` gets `disk-hangs`. Default
+   * 10,000.
+   */
   readonly diskTimeoutMs: number;
   /**
-   * Upper limit for the cluster version while this member is in the cluster. Default: the highest version that this release supports.
+   * Upper limit for the cluster version while this member is in the cluster. Default: the highest version that this
+   * release supports.
    *
-   * Set this option during an upgrade to keep a rollback possible. Once the cluster version has risen, members cannot return to the older
-   * release.
+   * Set this option during an upgrade to keep a rollback possible. Once the cluster version has risen, members cannot
+   * return to the older release.
    */
   readonly clusterVersionMax: number;
 }
@@ -146,24 +168,26 @@ export interface Tuning extends RepairTuning {
 export interface OpenOptions extends Partial<Tuning> {
   /** The member's data directory. Created if missing, and locked while the member is open. */
   readonly dir: string;
-  /** Addresses for traffic between members. If omitted, the member runs as a single-member cluster and opens no port. */
+  /**
+   * Addresses for traffic between members. If omitted, the member runs as a single-member cluster and opens no port.
+   */
   readonly peer?: PeerOptions;
   /**
-   * Encrypts the connections between members. With `caFile`, only members with a certificate signed by that CA are accepted. Use a
-   * dedicated CA, because any certificate that it signs gives full access to the cluster.
+   * Encrypts the connections between members. With `caFile`, only members with a certificate signed by that CA are
+   * accepted. Use a dedicated CA, because any certificate that it signs gives full access to the cluster.
    */
   readonly tls?: TlsOptions;
   /**
-   * Users and roles that the cluster must have. open() waits for a quorum, then adds the missing users, roles and grants. It also updates
-   * changed passwords and enables authentication. It never removes anything.
+   * Users and roles that the cluster must have. open() waits for a quorum, then adds the missing users, roles and
+   * grants. It also updates changed passwords and enables authentication. It never removes anything.
    */
   readonly auth?: AuthOptions;
   /** Uploads every write to S3 or a directory, so that any revision of the last days can be restored. */
   readonly backup?: BackupOptions;
   /**
-   * With `if-empty`, members that would bootstrap a new cluster restore the latest state of `backup` instead, if there is one. open()
-   * waits while the bucket cannot be read. `required` also waits while there is no backup, so use it after the first start. Give all
-   * members the same value. Default `never`.
+   * With `if-empty`, members that would bootstrap a new cluster restore the latest state of `backup` instead, if there
+   * is one. open() waits while the bucket cannot be read. `required` also waits while there is no backup, so use it
+   * after the first start. Give all members the same value. Default `never`.
    */
   readonly restore?: 'never' | 'if-empty' | 'required';
   /** host:port of the HTTP interface, published to other members. */
@@ -175,25 +199,27 @@ export interface OpenOptions extends Partial<Tuning> {
    *
    * Other members connect to the peer URLs in this list, not to the addresses in `peer`.
    *
-   * If the data directory is empty, open() waits until this member has either created the cluster with the others or joined the cluster.
+   * If the data directory is empty, open() waits until this member has either created the cluster with the others or
+   * joined the cluster.
    */
   readonly cluster?: StaticCluster;
   /**
-   * Disaster recovery: permanently removes all other members from the cluster, while this member keeps its data. Every entry in this
-   * member's log counts as committed. Has no effect if the data directory is empty.
+   * Disaster recovery: permanently removes all other members from the cluster, while this member keeps its data. Every
+   * entry in this member's log counts as committed. Has no effect if the data directory is empty.
    */
   readonly forceNewCluster?: boolean;
   /** Cancels open() while it is waiting for other members. */
   readonly signal?: AbortSignal;
   /**
-   * Callback that finds a cluster when the data directory is empty. Without the callback, the member creates a new cluster. The callback
-   * returns one of these values:
+   * Callback that finds a cluster when the data directory is empty. Without the callback, the member creates a new
+   * cluster. The callback returns one of these values:
    * - The result of calling `cluster.join(request)` on an existing member.
-   * - A NewCluster, to create that cluster. If its members cannot reach each other within ten seconds, the callback runs again.
+   * - A NewCluster, to create that cluster. If its members cannot reach each other within ten seconds, the callback
+   *   runs again.
    * - undefined, to create a cluster after a short wait.
    *
-   * The short wait guards against creating a second cluster. If an existing cluster connects during the wait, that cluster has already
-   * added this member, and open() fails.
+   * The short wait guards against creating a second cluster. If an existing cluster connects during the wait, that
+   * cluster has already added this member, and open() fails.
    */
   readonly join?: (request: JoinRequest) => Promise<JoinResult | NewCluster | undefined>;
   /**
@@ -213,8 +239,8 @@ export interface OpenOptions extends Partial<Tuning> {
   /** Receives operational events, for example for logging. */
   readonly trace?: Trace;
   /**
-   * Receives errors thrown by callbacks that were passed to `member.door`. The member keeps running, but the affected client may get no
-   * response. By default the error becomes an uncaught exception.
+   * Receives errors thrown by callbacks that were passed to `member.door`. The member keeps running, but the affected
+   * client may get no response. By default the error becomes an uncaught exception.
    */
   readonly onFault?: (error: unknown) => void;
 }
@@ -246,8 +272,8 @@ const DEFAULTS: Omit<Tuning, 'historyBytesMax' | 'userLeasesMax'> = {
 };
 
 /**
- * Minimum number of ticks per heartbeat. Randomised election timeouts are whole numbers of ticks. Shorter ticks allow more distinct
- * timeouts, so two members are less likely to time out together.
+ * Minimum number of ticks per heartbeat. Randomised election timeouts are whole numbers of ticks. Shorter ticks allow
+ * more distinct timeouts, so two members are less likely to time out together.
  */
 const TICKS_PER_HEARTBEAT_MIN = 5;
 
@@ -276,8 +302,8 @@ export interface MemberSettings
 }
 
 /**
- * Validates the options of open() and fills in the defaults. Throws a QuorateError `invalid-argument` that names the wrong option, its
- * value and what is allowed.
+ * Validates the options of open() and fills in the defaults. Throws a QuorateError `invalid-argument` that names the
+ * wrong option, its value and what is allowed.
  */
 export function memberSettings(given: OpenOptions): MemberSettings {
   const options = { ...DEFAULTS, ...openOptions(given) };
@@ -286,8 +312,8 @@ export function memberSettings(given: OpenOptions): MemberSettings {
     throw invalidArgument(`restore: '${options.restore}' needs the option backup, which names the bucket`);
   }
   checks.integer(5 * heartbeatMs, 600_000)('electionMs', electionMs);
-  // Round the tick interval down to whole milliseconds. Timers drop fractions of a millisecond, which would make timeouts counted in ticks
-  // inaccurate.
+  // Round the tick interval down to whole milliseconds. Timers drop fractions of a millisecond, which would make
+  // timeouts counted in ticks inaccurate.
   const tickMs = Math.floor(heartbeatMs / TICKS_PER_HEARTBEAT_MIN);
   checks.integer(tickMs, 3_600_000)('requestTimeoutMs', requestTimeoutMs);
   return {
@@ -412,7 +438,8 @@ const OPEN_CHECKS: FieldChecks<OpenOptions & HostCallbacks> = {
 const checkFields = checks.record(OPEN_CHECKS);
 
 /**
- * Validates the options of open() one by one, but not against each other, and returns a copy. Throws the same errors as memberSettings().
+ * Validates the options of open() one by one, but not against each other, and returns a copy. Throws the same errors as
+ * memberSettings().
  */
 export function openOptions(given: OpenOptions | undefined): OpenOptions {
   return checkFields('', given ?? {});

@@ -4,18 +4,20 @@ import { checks } from './kinds.js';
 
 export interface RepairTuning {
   /**
-   * Whether a member of a cluster repairs itself if it differs from the majority, or finds its files damaged at a start. It then sets its
-   * files aside and gets the data from the other members, at most once a day. Default true; otherwise the member stops.
+   * Whether a member of a cluster repairs itself if it differs from the majority, or finds its files damaged at a
+   * start. It then sets its files aside and gets the data from the other members, at most once a day. Default true;
+   * otherwise the member stops.
    */
   readonly repair: boolean;
   /**
-   * Milliseconds between two checks of the member's own files, up to 21 days. The member replaces a damaged file with a new snapshot.
-   * Default one day; 0 turns the checks off. A removed, emptied or replaced file is always noticed within seconds.
+   * Milliseconds between two checks of the member's own files, up to 21 days. The member replaces a damaged file with a
+   * new snapshot. Default one day; 0 turns the checks off. A removed, emptied or replaced file is always noticed within
+   * seconds.
    */
   readonly fileCheckMs: number;
   /**
-   * Whether a member whose state differs from the majority's stops, and is repaired by the next open(). A server reopens its listeners with
-   * the member. @internal
+   * Whether a member whose state differs from the majority's stops, and is repaired by the next open(). A server
+   * reopens its listeners with the member. @internal
    */
   readonly stopsForRepair: boolean;
 }

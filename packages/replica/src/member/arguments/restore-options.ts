@@ -26,20 +26,27 @@ export interface RestoreOptions {
   readonly source: SavedState;
   /** Data directory to write; made if it does not exist. It must be empty. */
   readonly dir: string;
-  /** Name of the member that will use this data directory; it must be listed in `members`. Default 'default', as for open(). */
+  /**
+   * Name of the member that will use this data directory; it must be listed in `members`. Default 'default', as for
+   * open().
+   */
   readonly name?: string;
   /**
-   * All members of the new cluster. Every member must be restored from the same snapshot, with the same member list and ids. Default: a
-   * single member, named by the `name` option.
+   * All members of the new cluster. Every member must be restored from the same snapshot, with the same member list and
+   * ids. Default: a single member, named by the `name` option.
    */
   readonly members?: readonly RestoredMember[];
-  /** Id of the new cluster. Must be the same on all members and differ from the old id. Default: random (single-member clusters only). */
+  /**
+   * Id of the new cluster. Must be the same on all members and differ from the old id. Default: random (single-member
+   * clusters only).
+   */
   readonly clusterId?: number;
   /**
    * Amount to add to the snapshot's revision. Must be the same on all members. Default 0.
    *
-   * A nonzero amount also marks all earlier revisions as compacted. Choose an amount that raises the revision above the old cluster's last
-   * revision. A client that resumes from a revision of the old cluster then gets an error instead of wrong data.
+   * A nonzero amount also marks all earlier revisions as compacted. Choose an amount that raises the revision above the
+   * old cluster's last revision. A client that resumes from a revision of the old cluster then gets an error instead of
+   * wrong data.
    */
   readonly bumpRevision?: number;
   readonly segmentBytes?: number;
@@ -95,8 +102,8 @@ export interface CheckedRestore {
 }
 
 /**
- * Validates the options of restore() and fills in the defaults. Throws a QuorateError `invalid-argument` if an option or the member list is
- * invalid.
+ * Validates the options of restore() and fills in the defaults. Throws a QuorateError `invalid-argument` if an option
+ * or the member list is invalid.
  */
 export function planRestore(given: RestoreOptions): CheckedRestore {
   const options = restoreOptions('', given);

@@ -42,7 +42,10 @@ export const staticCluster: Check<StaticCluster> = checks.lenientRecord({
 
 const checkMemberList = checks.lenientRecord<Pick<StaticCluster, 'token' | 'members'>>(MEMBER_LIST_CHECKS);
 
-/** Computes the ids of a static cluster and its members. As in etcd, every member derives the same ids from the member list. */
+/**
+ * Computes the ids of a static cluster and its members. As in etcd, every member derives the same ids from the member
+ * list.
+ */
 export function staticIds(cluster: Pick<StaticCluster, 'token' | 'members'>): StaticIds {
   const { token, members: given } = checkMemberList('', cluster);
   const members = given.map(({ name, peerUrls }) => {

@@ -1,4 +1,7 @@
-/** Lets a starting member restore from the continuous backup. The code that reads a bucket is loaded only when an empty member needs it. */
+/**
+ * Lets a starting member restore from the continuous backup. The code that reads a bucket is loaded only when an empty
+ * member needs it.
+ */
 
 import type { Tracer } from '@quorate/io';
 import type { MemberSettings } from '../arguments/options.js';
@@ -15,8 +18,9 @@ export function backupReader(
   if (restore === 'never' || backup === undefined) return undefined;
   // Without a trace listener, open() would otherwise wait silently.
   const warn = (reason: string): void => {
-    if (settings.trace === undefined)
+    if (settings.trace === undefined) {
       process.emitWarning(`open() waits to restore: ${reason}`, { code: 'QUORATE_BACKUP' });
+    }
   };
   let latest: LatestBackupReader | undefined;
   return async (shouldRebuild) => {

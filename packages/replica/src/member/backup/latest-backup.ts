@@ -1,8 +1,8 @@
 /**
  * Reads the backup for a member that starts with `restore: 'if-empty'` or `'required'` (core/src/boot/auto-restore.ts).
  *
- * A bucket that cannot be read makes the member wait, because the member cannot tell whether there is a backup. A backup that is damaged
- * or ambiguous fails the start, because somebody has to choose the moment.
+ * A bucket that cannot be read makes the member wait, because the member cannot tell whether there is a backup. A
+ * backup that is damaged or ambiguous fails the start, because somebody has to choose the moment.
  */
 
 import { setTimeout as delay } from 'node:timers/promises';
@@ -60,8 +60,9 @@ export class LatestBackupReader {
       // Each attempt opens the bucket anew, so that corrected credentials take effect.
       const waiting = (problem: string): void => this.#reportWaiting(`${UNREADABLE_BUCKET_REASON}: ${problem}`);
       const archive = await openArchive(backup, { mustExist: true, waiting });
-      if (!(await hasTimeline(archive, signal)))
+      if (!(await hasTimeline(archive, signal))) {
         return isRequired ? await this.#wait(`${backup.url} ${NO_BACKUP_REASON}`) : { kind: 'empty' };
+      }
       return shouldRebuild ? await this.#rebuild(archive) : { kind: 'present' };
     } catch (error) {
       if (error instanceof BucketError || (error instanceof ArchiveError && error.kind === 'denied')) {
@@ -82,7 +83,8 @@ export class LatestBackupReader {
       trace.event('restoring', { timeline, bytes, totalBytes });
     };
     const rebuilt = await rebuild(archive, { kind: 'latest' }, { signal, progress });
-    // A running cluster that this member cannot contact, such as a lone embedded member, can be detected only by its uploads.
+    // A running cluster that this member cannot contact, such as a lone embedded member, can be detected only by its
+    // uploads.
     if (await isBackupGrowing(archive, rebuilt, backup.intervalMs, signal)) {
       return await this.#wait(
         'the backup is still growing, so the cluster that writes it is alive: join it or stop it. To join it, list its members in QUORATE_JOIN',
@@ -114,7 +116,10 @@ export class LatestBackupReader {
   }
 }
 
-/** Whether the prefix has any timeline, even an unfinished or a damaged one. The records are enough, and spare a listing of all files. */
+/**
+ * Whether the prefix has any timeline, even an unfinished or a damaged one. The records are enough, and spare a listing
+ * of all files.
+ */
 async function hasTimeline(archive: Archive, signal: AbortSignal | undefined): Promise<boolean> {
   for await (const page of archive.bucket.list(TIMELINES_FOLDER, '', signal)) {
     if (page.some(({ name }) => parseTimelineName(name) !== undefined)) return true;

@@ -17,7 +17,10 @@ type MemberInfo = Pick<ContinuousBackupOptions, 'clusterId' | 'memberId' | 'clus
 
 export type StartBackup = (self: MemberInfo, io: Omit<UploadIo, 'archive'>, driver: Driver) => ContinuousBackup;
 
-/** Reads the keys and checks the settings, without a request to the bucket. `hasTrace` is true if the application listens to events. */
+/**
+ * Reads the keys and checks the settings, without a request to the bucket. `hasTrace` is true if the application
+ * listens to events.
+ */
 export async function prepareBackup(
   options: BackupOptions,
   dataDirectory: string,

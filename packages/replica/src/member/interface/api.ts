@@ -1,7 +1,8 @@
 /**
  * The public interface of a member, for programs that run one in their own process.
  *
- * Keys and values are bytes; a string stands for its UTF-8 bytes. Results contain Buffers, so `value.toString()` is text again.
+ * Keys and values are bytes; a string stands for its UTF-8 bytes. Results contain Buffers, so `value.toString()` is
+ * text again.
  */
 import { StoreError } from '@quorate/api';
 import type { BackupStatus } from '@quorate/backup/options';
@@ -28,7 +29,10 @@ export type Bytes = string | Uint8Array;
 export type Consistency = 'linearizable' | 'serializable';
 
 export interface CallOptions {
-  /** Aborting makes the call reject with `cancelled`. A write already in flight is not stopped, so its outcome is `unknown`. */
+  /**
+   * Aborting makes the call reject with `cancelled`. A write already in flight is not stopped, so its outcome is
+   * `unknown`.
+   */
   readonly signal?: AbortSignal;
 }
 
@@ -76,8 +80,8 @@ type Field = 'prefix' | 'from' | 'to';
 type Known<Given> = string extends keyof Given ? never : keyof Given;
 
 /**
- * The names among `prefix`, `from` and `to` that the type `Given` declares as required. Those that `Given` declares as optional can be
- * checked only at run time.
+ * The names among `prefix`, `from` and `to` that the type `Given` declares as required. Those that `Given` declares as
+ * optional can be checked only at run time.
  */
 type Present<Given> = {
   [Name in Known<Given> & Field]-?: object extends Pick<Given, Name> ? never : Name;
@@ -101,8 +105,8 @@ export interface RangeResult {
 }
 
 /**
- * Limits that one write must respect: key size, value size and the total number of keys in the store. They are checked when the write is
- * applied, so that all members reach the same result.
+ * Limits that one write must respect: key size, value size and the total number of keys in the store. They are checked
+ * when the write is applied, so that all members reach the same result.
  */
 export interface Limits {
   readonly keyBytesMax: number;
@@ -120,7 +124,10 @@ export interface PutResult {
   readonly created: boolean;
 }
 
-/** The key-value API. Every failed call rejects with a QuorateError, whose `outcome` says whether a write may have been applied. */
+/**
+ * The key-value API. Every failed call rejects with a QuorateError, whose `outcome` says whether a write may have been
+ * applied.
+ */
 export interface Kv {
   get(key: Bytes, options?: GetOptions): Promise<KeyValue | undefined>;
   range<Given extends Selecting<Given>>(options?: Given): Promise<RangeResult>;
@@ -163,8 +170,8 @@ export interface MemberInfo {
 export interface AddByUrls {
   readonly peerUrls: readonly string[];
   /**
-   * Whether the member stays a learner until promote(). Default: false, with which it joins as a learner too, but becomes a voter by itself
-   * once it has caught up.
+   * Whether the member stays a learner until promote(). Default: false, with which it joins as a learner too, but
+   * becomes a voter by itself once it has caught up.
    */
   readonly isLearner?: boolean;
   /** Applies etcd's safety checks, like `RemoveOptions.isStrict`. Default false. */
@@ -175,10 +182,13 @@ export interface RemoveOptions {
   /**
    * Applies etcd's safety checks before removing a voter. The removal fails with:
    * - `not-enough-started` if too few of the remaining voters have been started to form a quorum;
-   * - `unhealthy` if the voter to remove is live, and no quorum of the remaining voters has been connected for five seconds.
+   * - `unhealthy` if the voter to remove is live, and no quorum of the remaining voters has been connected for five
+   *   seconds.
    */
   readonly isStrict?: boolean;
-  /** Lets the member rejoin by itself (QUORATE_REJOIN). By default, the member's data directory must be emptied first. */
+  /**
+   * Lets the member rejoin by itself (QUORATE_REJOIN). By default, the member's data directory must be emptied first.
+   */
   readonly mayRejoin?: boolean;
 }
 
@@ -187,13 +197,16 @@ export interface JoinRequest {
   readonly peerAddress: string;
   readonly clientAddress?: string;
   /**
-   * Random id of the joining member's data directory, used to detect data loss. If an existing member joins again with a different
-   * `instance`, the cluster gives it a new member id in a single configuration change.
+   * Random id of the joining member's data directory, used to detect data loss. If an existing member joins again with
+   * a different `instance`, the cluster gives it a new member id in a single configuration change.
    *
    * If `instance` is omitted, an existing member is recognized by its name and address.
    */
   readonly instance?: string;
-  /** The member's id before its removal, if it rejoins. Such a member never bootstraps, and joins only if its removal allows it. */
+  /**
+   * The member's id before its removal, if it rejoins. Such a member never bootstraps, and joins only if its removal
+   * allows it.
+   */
   readonly formerId?: number;
 }
 
@@ -251,8 +264,8 @@ export interface MemberStatus {
   /** The latest comparison of the members' states. Absent before the first one. */
   readonly check?: CheckStatus;
   /**
-   * The last uses of `--force-new-cluster`, oldest first. Writes after `revision` and before `timeMs` may have been lost, and their revisions
-   * used again. Absent if there was none.
+   * The last uses of `--force-new-cluster`, oldest first. Writes after `revision` and before `timeMs` may have been
+   * lost, and their revisions used again. Absent if there was none.
    */
   readonly forces?: readonly { readonly timeMs: number; readonly revision: number }[];
   /** The host:port at which this member currently reaches each member, by member id. Early releases omit this field. */
@@ -286,24 +299,28 @@ export interface Cluster {
   /** Adds a learner. If `promoteWhenCaughtUp` is set, the learner is promoted to voter automatically. */
   add(request: JoinRequest & { readonly promoteWhenCaughtUp?: boolean }): Promise<JoinResult>;
   /**
-   * Adds a member by its peer URLs. Can fail with `member-exists` (another member has one of the URLs), `too-many-learners`,
-   * `not-enough-started`, `unhealthy` or `invalid-argument`.
+   * Adds a member by its peer URLs. Can fail with `member-exists` (another member has one of the URLs),
+   * `too-many-learners`, `not-enough-started`, `unhealthy` or `invalid-argument`.
    */
   add(request: AddByUrls): Promise<JoinResult>;
   /** Replaces a member's peer URLs. Can fail with `member-not-found`, `member-exists` or `invalid-argument`. */
   update(id: number, peerUrls: readonly string[]): Promise<readonly MemberInfo[]>;
-  /** Promotes a learner to voter. Promoting a voter has no effect, but fails with `not-a-learner` if `learnerOnly` is set. */
+  /**
+   * Promotes a learner to voter. Promoting a voter has no effect, but fails with `not-a-learner` if `learnerOnly` is
+   * set.
+   */
   promote(id: number, options?: { readonly learnerOnly?: boolean }): Promise<void>;
   remove(id: number, options?: RemoveOptions): Promise<void>;
   /**
-   * Hands leadership to `target`, by default to the voter with the longest log. Resolves once another member is the leader. Fails with
-   * `bad-transferee` if the target is not a voter.
+   * Hands leadership to `target`, by default to the voter with the longest log. Resolves once another member is the
+   * leader. Fails with `bad-transferee` if the target is not a voter.
    */
   transferLeadership(target?: number): Promise<void>;
   /**
-   * Compares the states of all members now, and resolves when the slowest member has hashed its state. A member that differs from a
-   * majority is stopped for repair, and the lack of a majority raises the alarm `corrupt`. A lone member resolves with `not-checked`.
-   * Every member of open() has this method. A program's own implementation of this interface may leave it out.
+   * Compares the states of all members now, and resolves when the slowest member has hashed its state. A member that
+   * differs from a majority is stopped for repair, and the lack of a majority raises the alarm `corrupt`. A lone member
+   * resolves with `not-checked`. Every member of open() has this method. A program's own implementation of this
+   * interface may leave it out.
    */
   check?(): Promise<CheckStatus>;
 }
@@ -349,8 +366,8 @@ export type StoreRights = Pick<Store, 'auth' | 'refusalOf'>;
 /**
  * A point-in-time snapshot of a member's state as a byte stream, which restore() and inspectSnapshot() can read.
  *
- * The stream uses the snapshot file format: a header (cluster, member, index, term, configuration), followed by checksummed blocks that
- * hold the member list and the store.
+ * The stream uses the snapshot file format: a header (cluster, member, index, term, configuration), followed by
+ * checksummed blocks that hold the member list and the store.
  */
 export interface StateSnapshot {
   /** Revision of the store in this snapshot. */
@@ -358,81 +375,99 @@ export interface StateSnapshot {
   /** Estimated length of the stream in bytes. */
   readonly bytesEstimate: number;
   /**
-   * Produces the next piece of the stream, or undefined at the end. A piece may be empty, because each call does only limited work. Throws
-   * a `busy` error if the member has aborted the snapshot because it held too much memory.
+   * Produces the next piece of the stream, or undefined at the end. A piece may be empty, because each call does only
+   * limited work. Throws a `busy` error if the member has aborted the snapshot because it held too much memory.
    */
   next(): Uint8Array | undefined;
   /** Frees the snapshot's memory. Call this after reading the snapshot, or when abandoning it. Idempotent. */
   release(): void;
 }
 
-/** Callbacks for a caller that writes a key and needs only the resulting revision. Each request calls either put() or done(), once. */
+/**
+ * Callbacks for a caller that writes a key and needs only the resulting revision. Each request calls either put() or
+ * done(), once.
+ */
 export interface PutWaiter {
   /** The put was applied at this revision. */
   put(revision: number): void;
-  /** Receives a failure or the store's full response. A successful put may be reported here instead of through put(). */
+  /**
+   * Receives a failure or the store's full response. A successful put may be reported here instead of through put().
+   */
   done(result: Result<StoreResponse>): void;
 }
 
 /**
- * A member's low-level interface, for servers that expose the member through a network protocol. It uses callbacks to avoid the cost of a
- * promise per call.
+ * A member's low-level interface, for servers that expose the member through a network protocol. It uses callbacks to
+ * avoid the cost of a promise per call.
  *
- * Each callback is called once, possibly before the call returns. After the member has stopped, every request fails as `stopped`.
+ * Each callback is called once, possibly before the call returns. After the member has stopped, every request fails as
+ * `stopped`.
  */
 export interface MemberDoor {
   readonly header: DoorHeader;
   /**
-   * Executes any command, including lease and alarm commands. A follower forwards the command to the leader. The leader fills in the
-   * command's timestamp field, if there is one.
+   * Executes any command, including lease and alarm commands. A follower forwards the command to the leader. The leader
+   * fills in the command's timestamp field, if there is one.
    */
   execute(command: Command, done: (result: Result<StoreResponse>) => void): void;
   /** Like execute(), but takes a put command that is already encoded with encodeCommand(). @internal */
   put(command: Uint8Array, waiter: PutWaiter): void;
   /**
-   * Waits until store() satisfies the requested consistency, then calls `done`. Read the store inside the callback, because the store may
-   * change afterwards.
+   * Waits until store() satisfies the requested consistency, then calls `done`. Read the store inside the callback,
+   * because the store may change afterwards.
    */
   read(consistency: Consistency, done: (result: Result<undefined>) => void): void;
   /** The current state of this member. */
   store(): StoreReader;
   /**
-   * Returns the users, roles and permissions. Calls through `member.door` run with full permissions, so a server must use this data to
-   * check its own clients' access.
+   * Returns the users, roles and permissions. Calls through `member.door` run with full permissions, so a server must
+   * use this data to check its own clients' access.
    *
-   * Commands sent through directDoor() are the exception. While authentication is enabled, each of them must name a permitted user as its
-   * `author`.
+   * Commands sent through directDoor() are the exception. While authentication is enabled, each of them must name a
+   * permitted user as its `author`.
    * @internal
    */
   rights(): StoreRights;
   /**
-   * Watches a range of keys. `sink` is always called asynchronously, and never after the member has stopped (see onStop()). Throws `busy`
-   * if `canWatch` is false.
+   * Watches a range of keys. `sink` is always called asynchronously, and never after the member has stopped (see
+   * onStop()). Throws `busy` if `canWatch` is false.
    */
   watch(options: WatchOptions, sink: WatchSink): Watcher;
   /** False if the member has reached its watcher limit. */
   readonly canWatch: boolean;
-  /** Hashes all keys and their history up to `revision`, or up to the latest revision if it is 0 or less. Does not block other requests. */
+  /**
+   * Hashes all keys and their history up to `revision`, or up to the latest revision if it is 0 or less. Does not block
+   * other requests.
+   */
   hash(revision: number, done: (result: Result<StoreHash | ErrorResponse>) => void): void;
-  /** Estimate of the cluster's time in milliseconds. The remaining seconds of a lease are floor((deadlineMs - timeMs()) / 1000). */
+  /**
+   * Estimate of the cluster's time in milliseconds. The remaining seconds of a lease are floor((deadlineMs - timeMs())
+   * / 1000).
+   */
   timeMs(): number;
   /** The store's quota and current usage in bytes. `bytesMax` is negative if there is no quota. */
   quota(): { readonly bytesMax: number; readonly bytesUsed: number };
   hasLeader(): boolean;
   /**
-   * True if this member believes that it is the leader and has applied every committed entry. The member does not ask a quorum, so it may
-   * be unaware of a newly elected leader.
+   * True if this member believes that it is the leader and has applied every committed entry. The member does not ask a
+   * quorum, so it may be unaware of a newly elected leader.
    */
   isCurrentLeader(): boolean;
-  /** Increments `MemberMetrics.leasesRenewed`. Call this for a lease renewal that was served without a log entry. @internal */
+  /**
+   * Increments `MemberMetrics.leasesRenewed`. Call this for a lease renewal that was served without a log
+   * entry. @internal
+   */
   countRenewal(): void;
   /** True if this member has no vote. */
   isLearner(): boolean;
-  /** Calls the listener with the id of each new leader; 0 means that none is known. Returns a function that removes the listener. */
+  /**
+   * Calls the listener with the id of each new leader; 0 means that none is known. Returns a function that removes the
+   * listener.
+   */
   onLeaderChange(listener: (leaderId: number) => void): () => void;
   /**
-   * Calls the listener when the member stops serving, or immediately if it has already stopped. The listener is called at most once.
-   * Returns a function that removes the listener.
+   * Calls the listener when the member stops serving, or immediately if it has already stopped. The listener is called
+   * at most once. Returns a function that removes the listener.
    */
   onStop(listener: () => void): () => void;
   snapshot(): StateSnapshot;
@@ -445,26 +480,35 @@ export interface Member {
   /** Returns the member's counters and gauges. The call is cheap. */
   metrics(): MemberMetrics;
   /**
-   * Resolves when this member can serve: it knows a leader and has applied everything that was committed when it started. A member that
-   * joins as a voter also has its vote by then.
+   * Resolves when this member can serve: it knows a leader and has applied everything that was committed when it
+   * started. A member that joins as a voter also has its vote by then.
    */
   ready(): Promise<void>;
-  /** Resolves when the member has stopped: with undefined after close(), with an error if it stopped by itself (disk failure, removal). */
+  /**
+   * Resolves when the member has stopped: with undefined after close(), with an error if it stopped by itself (disk
+   * failure, removal).
+   */
   readonly stopped: Promise<Error | undefined>;
   /**
-   * Hands over leadership, finishes the requests in progress within `timeoutMs` (default 5,000), and stops. Safe to call twice.
+   * Hands over leadership, finishes the requests in progress within `timeoutMs` (default 5,000), and stops. Safe to
+   * call twice.
    *
-   * If the disk hangs, close() waits for the remainder of the timeout, but at least 2 s. Then close() resolves anyway, and the directory
-   * stays locked until the disk responds or the process ends.
+   * If the disk hangs, close() waits for the remainder of the timeout, but at least 2 s. Then close() resolves anyway,
+   * and the directory stays locked until the disk responds or the process ends.
    */
   close(options?: { readonly timeoutMs?: number }): Promise<void>;
 }
 
-/** A member without the `kv` that a MemberStore builds on its door. `metrics().ranges` counts that `kv`'s reads, and is 0 here. */
+/**
+ * A member without the `kv` that a MemberStore builds on its door. `metrics().ranges` counts that `kv`'s reads, and is
+ * 0 here.
+ */
 export type BareMember = Omit<Member, 'kv'>;
 
 export interface MemberMetrics {
-  /** Numbers of the comparisons of all members' states that this member has learned of, by result. Absent without Raft. */
+  /**
+   * Numbers of the comparisons of all members' states that this member has learned of, by result. Absent without Raft.
+   */
   readonly checks?: Readonly<Record<CheckResult, number>>;
   readonly leaderChanges: number;
   readonly proposalsCommitted: number;
@@ -481,8 +525,8 @@ export interface MemberMetrics {
   readonly compactions: number;
   readonly leasesGranted: number;
   /**
-   * Number of lease renewals. Counts those that this member served without a log entry, and those that it committed to the log as the
-   * leader.
+   * Number of lease renewals. Counts those that this member served without a log entry, and those that it committed to
+   * the log as the leader.
    */
   readonly leasesRenewed: number;
   readonly leasesRevoked: number;
@@ -494,7 +538,9 @@ export interface MemberMetrics {
   readonly watchersPending: number;
   readonly watchEventsDelivered: number;
   readonly walBytesWritten: number;
-  /** Number of times that the main thread wrote to the log synchronously. The `awaitDisk` option says when it does so. */
+  /**
+   * Number of times that the main thread wrote to the log synchronously. The `awaitDisk` option says when it does so.
+   */
   readonly walWritesAwaited: number;
   readonly snapshotsTaken: number;
   /** Seconds per sync of the log. */
@@ -505,7 +551,10 @@ export interface MemberMetrics {
   readonly slowTurns: number;
   readonly peerBytesSent: Readonly<Record<number, number>>;
   readonly peerBytesReceived: Readonly<Record<number, number>>;
-  /** Number of heartbeats and appends of this member that each peer has responded to. Undefined for a member that runs without Raft. */
+  /**
+   * Number of heartbeats and appends of this member that each peer has responded to. Undefined for a member that runs
+   * without Raft.
+   */
   readonly peerAcknowledgements?: Readonly<Record<number, number>> | undefined;
   /** Counts and durations of the member's work. Undefined for a member that runs without Raft. */
   readonly work?: WorkMetrics | undefined;
@@ -524,7 +573,8 @@ export interface WorkMetrics {
   /** Seconds spent applying commands, per event loop turn. */
   readonly batchSeconds: HistogramSnapshot;
   /**
-   * Seconds spent delivering events to watchers, per event loop turn. `watchEventSeconds` is the same time divided by the number of events.
+   * Seconds spent delivering events to watchers, per event loop turn. `watchEventSeconds` is the same time divided by
+   * the number of events.
    */
   readonly watchSeconds: HistogramSnapshot;
   readonly watchEventSeconds: HistogramSnapshot;
@@ -539,7 +589,10 @@ export interface WorkMetrics {
   readonly versionsFreed: number;
   /** Time of the last compaction in milliseconds since 1970, or undefined if none has run since the member started. */
   readonly lastCompactionMs: number | undefined;
-  /** Seconds per step of the background sweep that frees memory after a compaction. `sweepSeconds` measures the whole sweep. */
+  /**
+   * Seconds per step of the background sweep that frees memory after a compaction. `sweepSeconds` measures the whole
+   * sweep.
+   */
   readonly sweepSliceSeconds: HistogramSnapshot;
   readonly sweepSeconds: HistogramSnapshot;
   /** Number of point-in-time views of the store that are open for snapshots, backups or hashing. */
@@ -547,12 +600,16 @@ export interface WorkMetrics {
   /** Total backlog of all slow watchers, in revisions that have yet to be delivered. */
   readonly watchRevisionsPending: number;
   /**
-   * Seconds spent encoding a local snapshot. `snapshotSyncSeconds` measures the final disk sync, and `snapshotSeconds` the whole snapshot.
+   * Seconds spent encoding a local snapshot. `snapshotSyncSeconds` measures the final disk sync, and `snapshotSeconds`
+   * the whole snapshot.
    */
   readonly snapshotEncodeSeconds: HistogramSnapshot;
   readonly snapshotSyncSeconds: HistogramSnapshot;
   readonly snapshotSeconds: HistogramSnapshot;
-  /** Seconds spent on the final disk sync of a snapshot received from a leader. `receivedSeconds` measures the whole transfer. */
+  /**
+   * Seconds spent on the final disk sync of a snapshot received from a leader. `receivedSeconds` measures the whole
+   * transfer.
+   */
   readonly receivedSyncSeconds: HistogramSnapshot;
   readonly receivedSeconds: HistogramSnapshot;
   readonly isReceivingSnapshot: boolean;
@@ -580,7 +637,10 @@ export interface PeerMetrics {
 
 export interface HistogramSnapshot {
   readonly bounds: readonly number[];
-  /** For each entry of `bounds`, the number of observations up to that bound. One extra element at the end holds the total count. */
+  /**
+   * For each entry of `bounds`, the number of observations up to that bound. One extra element at the end holds the
+   * total count.
+   */
   readonly cumulative: readonly number[];
   readonly sum: number;
 }
@@ -607,7 +667,9 @@ export type ErrorCode =
   /** The caller aborted the call through its AbortSignal. `cause` is the abort reason. */
   | 'cancelled'
   | 'disk'
-  /** Opening the member failed for an external reason, such as a port in use or a failed `join` callback. See `cause`. */
+  /**
+   * Opening the member failed for an external reason, such as a port in use or a failed `join` callback. See `cause`.
+   */
   | 'not-opened';
 
 /** The error thrown by any failed call to a member. */

@@ -3,8 +3,8 @@ import { setMaxListeners } from 'node:events';
 import { type Outcome, QuorateError } from './api.js';
 
 /**
- * Runs `work`, but rejects as soon as the signal is aborted, with `outcomeOnAbort` as the error's `outcome`. Aborting does not stop work
- * that has begun. If the signal is already aborted, the work never starts.
+ * Runs `work`, but rejects as soon as the signal is aborted, with `outcomeOnAbort` as the error's `outcome`. Aborting
+ * does not stop work that has begun. If the signal is already aborted, the work never starts.
  */
 export function abortable<T>(
   signal: AbortSignal | undefined,

@@ -12,7 +12,10 @@ export interface FileMetrics {
   readonly damagedTotal: number;
   /** 1 while a damaged file is not replaced yet, otherwise 0. */
   readonly damaged: number;
-  /** 1 while the data directory holds a file such as `former-state.db`, with a state that the leader's snapshot has contradicted. Otherwise 0. */
+  /**
+   * 1 while the data directory holds a file such as `former-state.db`, with a state that the leader's snapshot has
+   * contradicted. Otherwise 0.
+   */
   readonly formerState: number;
 }
 

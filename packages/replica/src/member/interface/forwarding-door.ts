@@ -1,6 +1,7 @@
 /**
- * The base of the doors that wrap another door. It forwards only the calls that take no arguments and touch no keys. Every other call of
- * MemberDoor may need a check, a permission or a wait, so the compiler makes each wrapper write its own.
+ * The base of the doors that wrap another door. It forwards only the calls that take no arguments and touch no keys.
+ * Every other call of MemberDoor may need a check, a permission or a wait, so the compiler makes each wrapper write its
+ * own.
  */
 import type { MemberDoor } from './api.js';
 

@@ -1,6 +1,6 @@
 /**
- * The door of a member that is replaced within its process (reopening-member.ts). During the repair, requests wait and watches pause, as they
- * do while a cluster elects a leader.
+ * The door of a member that is replaced within its process (reopening-member.ts). During the repair, requests wait and
+ * watches pause, as they do while a cluster elects a leader.
  */
 
 import {
@@ -195,7 +195,10 @@ export class ReopeningDoor
     return () => this.#stopListeners?.delete(listener);
   }
 
-  /** A listener that is added during a repair is never called. If the new member is quarantined, it still holds its watch events back. */
+  /**
+   * A listener that is added during a repair is never called. If the new member is quarantined, it still holds its
+   * watch events back.
+   */
   onQuarantine(listener: () => void): () => void {
     return (this.#waiting === undefined ? this.#door.onQuarantine?.(listener) : undefined) ?? ((): void => {});
   }

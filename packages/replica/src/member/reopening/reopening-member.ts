@@ -1,6 +1,7 @@
 /**
- * Keeps a program's member object usable across a repair. When the member behind it halts because it differs from the majority, this object
- * opens the data directory again, which repairs it (repair/repair.ts), and switches to the new member.
+ * Keeps a program's member object usable across a repair. When the member behind it halts because it differs from the
+ * majority, this object opens the data directory again, which repairs it (repair/repair.ts), and switches to the new
+ * member.
  */
 
 import { CheckedCluster } from '../arguments/cluster.js';

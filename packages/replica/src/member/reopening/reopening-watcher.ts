@@ -53,13 +53,16 @@ export class ReopeningWatcher implements Watcher {
     this.#watcher = door.watch(this.#options, this.#sink);
   }
 
-  /** Leaves a member that has stopped. A watcher that is opened during a repair passes the last revision of that member. */
+  /**
+   * Leaves a member that has stopped. A watcher that is opened during a repair passes the last revision of that member.
+   */
   detach(revision: number = this.revision): void {
     const { startRevision, holdersMax = 0 } = this.#options;
     const isNew = this.#watcher === undefined;
     this.#watcher?.close();
     this.#watcher = undefined;
-    // For a watch that waits for a lock, `startRevision` identifies the waiter in the wait queue, and so must not advance.
+    // For a watch that waits for a lock, `startRevision` identifies the waiter in the wait queue, and so must not
+    // advance.
     if (holdersMax === 0 && (startRevision === 0 || (!isNew && startRevision <= revision))) {
       this.#options = { ...this.#options, startRevision: revision + 1 };
     }

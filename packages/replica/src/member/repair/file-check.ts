@@ -1,9 +1,10 @@
 /**
- * Checks a running member's files, and replaces damaged ones from memory. A member reads them only at a start otherwise, and damage would
- * show when the files are needed, perhaps at several members at once.
+ * Checks a running member's files, and replaces damaged ones from memory. A member reads them only at a start
+ * otherwise, and damage would show when the files are needed, perhaps at several members at once.
  *
- * A probe each second and at a clean stop finds the work of other programs, such as a cleanup of `*.log` files. A full verification, daily
- * by default, finds the faults of a disk. A bad sector shows only once the system has evicted the cached page.
+ * A probe each second and at a clean stop finds the work of other programs, such as a cleanup of `*.log` files. A full
+ * verification, daily by default, finds the faults of a disk. A bad sector shows only once the system has evicted the
+ * cached page.
  *
  * A replacement needs other members only if the log ends with writes that a majority has yet to confirm.
  */
@@ -27,7 +28,8 @@ const BYTES_PER_MS = (16 * 1024 * 1024) / 1000;
 const PROBE_MS = 1_000;
 const DAMAGE_REPORT_MS = 24 * 3_600_000;
 /**
- * Milliseconds between checks whether a file is replaced. The pause doubles every POLLS_PER_DOUBLING, because each may start a snapshot.
+ * Milliseconds between checks whether a file is replaced. The pause doubles every POLLS_PER_DOUBLING, because each may
+ * start a snapshot.
  */
 const POLL_MS = 50;
 const POLL_MS_MAX = 10_000;
@@ -79,16 +81,22 @@ export class FileCheck {
     return { ...this.#metrics, damaged: Math.min(1, this.#damaged.size), formerState: Number(hasFormerState) };
   }
 
-  /** The latest damage, until a day after it was found and replaced. Damage by a daily cleanup job thus stays visible. */
+  /**
+   * The latest damage, until a day after it was found and replaced. Damage by a daily cleanup job thus stays visible.
+   */
   get damage(): FileDamage | undefined {
     const last = this.#lastDamage;
     const isReplaced = this.#damaged.size === 0;
-    if (last === undefined || (isReplaced && systemWallClock.dateMs() - last.timeMs > DAMAGE_REPORT_MS))
+    if (last === undefined || (isReplaced && systemWallClock.dateMs() - last.timeMs > DAMAGE_REPORT_MS)) {
       return undefined;
+    }
     return { ...last, isReplaced };
   }
 
-  /** The operator deletes the file to end the alert. A scrape must not wait for the disk, so the next one gets the result. */
+  /**
+   * The operator deletes the file to end the alert. A scrape must not wait for the disk, so the next one gets the
+   * result.
+   */
   #checkFormerState(): void {
     if (this.#isCheckingFormerState) return;
     this.#isCheckingFormerState = true;
@@ -114,7 +122,8 @@ export class FileCheck {
   async probe(): Promise<void> {
     for (const needed of this.#files.list()) {
       await this.#check(needed, needed.probe).catch((error: unknown) => {
-        // A lack of file descriptors, for example, says nothing about the file. The full verification reports such errors.
+        // A lack of file descriptors, for example, says nothing about the file. The full verification reports such
+        // errors.
         if (!(error instanceof DiskError)) throw error;
       });
     }
@@ -158,7 +167,8 @@ export class FileCheck {
     const needsCheck = (): boolean => !this.#isClosed && !this.#damaged.has(file) && needed.isNeeded();
     const reason = needsCheck() ? await damageOf(file, read) : undefined;
     if (reason === undefined) return;
-    // The files differ as well if another process has taken the directory. This member then stops, and must write nothing.
+    // The files differ as well if another process has taken the directory. This member then stops, and must write
+    // nothing.
     await awaitDiskOperation((next) => this.#ownership.confirm(next));
     // The member may be removing the file, and learns only afterwards that the removal is over.
     while (this.#replica.wal.isReleasing) await this.#pause(POLL_MS);
@@ -175,7 +185,8 @@ export class FileCheck {
       if (!this.#isClosed) await this.#attempt(() => needed.replace());
       await this.#pause(backoffMs(Math.floor(polls / POLLS_PER_DOUBLING), POLL_MS, POLL_MS_MAX));
     }
-    // A cleanup may have removed another file just after its probe. The member must not count as intact without that file.
+    // A cleanup may have removed another file just after its probe. The member must not count as intact without that
+    // file.
     await this.probe();
     this.#damaged.delete(needed.file);
     this.#options.trace.event('file-replaced', { file: needed.file });
@@ -194,7 +205,10 @@ export class FileCheck {
   }
 }
 
-/** Describes the damage that `read` finds. The member has written these files itself, so another version or other ids are damage too. */
+/**
+ * Describes the damage that `read` finds. The member has written these files itself, so another version or other ids
+ * are damage too.
+ */
 async function damageOf(file: string, read: () => Promise<void>): Promise<string | undefined> {
   try {
     await read();

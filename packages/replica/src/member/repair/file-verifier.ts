@@ -1,6 +1,6 @@
 /**
- * Verifies the checksums of a running member's snapshot and log. The files are read in the thread pool and at a limited rate, so that
- * neither the main thread nor the writes of the log have to wait.
+ * Verifies the checksums of a running member's snapshot and log. The files are read in the thread pool and at a limited
+ * rate, so that neither the main thread nor the writes of the log have to wait.
  */
 import { open } from 'node:fs/promises';
 import { nodePlatform, toDiskError } from '@quorate/io/node';
@@ -41,7 +41,10 @@ class NotLoaded extends Error {
   }
 }
 
-/** Serves a synchronous reader from the part of a file that has been loaded. `bytes` is shorter than `length` at the end of the file. */
+/**
+ * Serves a synchronous reader from the part of a file that has been loaded. `bytes` is shorter than `length` at the end
+ * of the file.
+ */
 class LoadedWindow {
   loaded: { readonly offset: number; readonly length: number; readonly bytes: Uint8Array } | undefined;
   readonly #sizeBytes: number;
@@ -73,7 +76,10 @@ export class FileVerifier {
     this.#options = options;
   }
 
-  /** Resolves once no file is open, because Windows cannot remove the directory before that. A check that needs more reads never ends. */
+  /**
+   * Resolves once no file is open, because Windows cannot remove the directory before that. A check that needs more
+   * reads never ends.
+   */
   async close(): Promise<void> {
     this.#isClosed = true;
     await Promise.allSettled(this.#reads);
@@ -92,8 +98,9 @@ export class FileVerifier {
   }
 
   /**
-   * Checks a segment's header and size, and that a frame ends at each of the offsets. An older copy of the file has zeros there, whereas a
-   * frame's last byte is never zero. Inode numbers would not do: `cp` keeps them, and some network file systems change them.
+   * Checks a segment's header and size, and that a frame ends at each of the offsets. An older copy of the file has
+   * zeros there, whereas a frame's last byte is never zero. Inode numbers would not do: `cp` keeps them, and some
+   * network file systems change them.
    */
   async segmentEnds({ path, sequence }: WrittenSegment, ends: Iterable<number>): Promise<void> {
     this.#headerOf(path, sequence, await this.#readNow(path, 0, SEGMENT_HEADER_BYTES));
@@ -117,8 +124,8 @@ export class FileVerifier {
   }
 
   /**
-   * Follows the chain of checksums from the segment's header to the last frame that the member has written. `isLast` returns whether that
-   * frame is still the last one.
+   * Follows the chain of checksums from the segment's header to the last frame that the member has written. `isLast`
+   * returns whether that frame is still the last one.
    */
   async segment({ path, sequence, endBytes, chain: lastChain }: WrittenSegment, isLast: () => boolean): Promise<void> {
     const first = await this.#read(path, 0, SEGMENT_HEADER_BYTES);
@@ -139,8 +146,9 @@ export class FileVerifier {
       }
       const damage = reading.kind === 'damaged' ? reading.detail : undefined;
       if (offset >= endBytes) {
-        if (chain !== lastChain)
+        if (chain !== lastChain) {
           throw new WalError('corrupt', path, offset, 'these are not the frames that were written');
+        }
         // A start would take stray bits after the last frame for a damaged frame.
         if (damage !== undefined && isLast()) throw new WalError('corrupt', path, offset, damage);
         return;

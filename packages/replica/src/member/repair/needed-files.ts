@@ -1,8 +1,9 @@
 /**
  * Lists the files that a running member would need at its next start, with the ways to check and to replace each.
  *
- * The state is still in memory, so the member needs no other to repair its files: it moves on to a new segment if the current one is
- * damaged, and takes a snapshot. That snapshot replaces the old one, and lets the log drop the damaged segments.
+ * The state is still in memory, so the member needs no other to repair its files: it moves on to a new segment if the
+ * current one is damaged, and takes a snapshot. That snapshot replaces the old one, and lets the log drop the damaged
+ * segments.
  */
 
 import type { Replica } from '@quorate/core';
@@ -40,7 +41,10 @@ export class NeededFiles {
     this.#verifier = verifier;
   }
 
-  /** Lists the files in the order for replacing them. The snapshot that replaces the newest segment also replaces all files after it. */
+  /**
+   * Lists the files in the order for replacing them. The snapshot that replaces the newest segment also replaces all
+   * files after it.
+   */
   list(): readonly NeededFile[] {
     const segments = this.#replica.wal.writtenSegments
       .toReversed()
@@ -76,7 +80,8 @@ export class NeededFiles {
   #segment(segment: WrittenSegment, probed: WrittenSegment | undefined): NeededFile {
     const { wal, snapshots } = this.#replica;
     const { path, sequence, endBytes } = segment;
-    // If an older copy is written over the file, the member's next write lands in it after a gap. The earlier end lies in that gap.
+    // If an older copy is written over the file, the member's next write lands in it after a gap. The earlier end lies
+    // in that gap.
     const ends = new Set([probed?.sequence === sequence ? probed.endBytes : endBytes, endBytes]);
     return {
       file: path,

@@ -1,6 +1,7 @@
 /**
- * Asks the other members for a new id (core/src/members/replacement.ts). The request goes to their peer ports, with this member's certificate
- * or join token, because that is the one way that every member has: many have no join address, and embedded ones have no HTTP.
+ * Asks the other members for a new id (core/src/members/replacement.ts). The request goes to their peer ports, with
+ * this member's certificate or join token, because that is the one way that every member has: many have no join
+ * address, and embedded ones have no HTTP.
  */
 import { backoffMs, messageOf } from '@quorate/api/common';
 import {
@@ -42,7 +43,10 @@ export interface NewIdOptions extends Pick<MemberSettings, 'name' | 'cluster' | 
   readonly addresses: readonly string[];
   /** Milliseconds to wait for a healthy majority. */
   readonly retryForMs: number;
-  /** Records the pending repair on disk. Called before the first request, so a member that reaches nobody writes nothing. */
+  /**
+   * Records the pending repair on disk. Called before the first request, so a member that reaches nobody writes
+   * nothing.
+   */
   readonly beforeRequest: () => Promise<void>;
 }
 

@@ -1,4 +1,7 @@
-/** The two small JSON files that a repair needs, because it cannot rely on the log or the snapshot (docs/internals/disk-format.md). */
+/**
+ * The two small JSON files that a repair needs, because it cannot rely on the log or the snapshot
+ * (docs/internals/disk-format.md).
+ */
 import { hasShape, isInteger, isText, type JsonShape, parseWithShape } from '@quorate/core';
 import type { Disk, DiskDone, Network, PeerAddress, Tracer } from '@quorate/io';
 import { type Identity, inOrder } from '@quorate/wal';

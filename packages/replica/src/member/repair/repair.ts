@@ -8,9 +8,10 @@
  *   5. write an empty log and the new identity
  *   6. record that the repair is over                    repair.json
  *
- * The files stay untouched until step 2 has shown that a majority works without them. Every step may be repeated, and a start after a crash
- * resumes where the record and the identity say. The boot never sees an empty directory, so it cannot bootstrap a cluster or restore a
- * backup. The old id never runs without its files, and the new id never runs before step 6.
+ * The files stay untouched until step 2 has shown that a majority works without them. Every step may be repeated, and a
+ * start after a crash resumes where the record and the identity say. The boot never sees an empty directory, so it
+ * cannot bootstrap a cluster or restore a backup. The old id never runs without its files, and the new id never runs
+ * before step 6.
  */
 import { randomBytes } from 'node:crypto';
 import { rm } from 'node:fs/promises';
@@ -43,7 +44,10 @@ import {
   writeRepairs,
 } from './records.js';
 
-/** The files go into the data directory itself, which may be a mount point. Each repair replaces those of the one before. */
+/**
+ * The files go into the data directory itself, which may be a mount point. Each repair replaces those of the one
+ * before.
+ */
 export const FORMER_DATA = 'former-data';
 /** Minimum time between two repairs of one member. A machine that goes on corrupting data needs an operator. */
 const REPAIR_PAUSE_MS = 24 * 3_600_000;
@@ -127,8 +131,9 @@ class Repair {
     if (!repair || peer === undefined || this.#isForced || owner?.name !== name || owner.memberId === 0) throw damage;
     const refusal = await this.#run(pendingOf(this.#record, owner, 'damaged', damage.message), requestTimeoutMs);
     if (refusal === NO_OTHER_MEMBER.message) throw damage;
-    if (refusal !== undefined)
+    if (refusal !== undefined) {
       throw unusableDirectoryError(damage, `${DAMAGE_ADVICE}. No automatic repair, because ${refusal}`);
+    }
   }
 
   /** Returns the reason why the member is not repaired, if any. */
@@ -217,7 +222,10 @@ class Repair {
     }
   }
 
-  /** True if this start makes the member the only one of its cluster. The operator then wants this data, whatever its state. */
+  /**
+   * True if this start makes the member the only one of its cluster. The operator then wants this data, whatever its
+   * state.
+   */
   get #isForced(): boolean {
     return this.#options.forceNewCluster === true && !this.#has(FORCED_FILE);
   }

@@ -4,11 +4,16 @@ import type { JournalEvent, Leadership } from './report.js';
 
 export const EVENTS_MAX = 100;
 export const LEADERSHIPS_MAX = 32;
-/** Minimum milliseconds between two recorded slow turns. An overloaded member would otherwise push all other events out. */
+/**
+ * Minimum milliseconds between two recorded slow turns. An overloaded member would otherwise push all other events out.
+ */
 const SLOW_TURN_PAUSE_MS = 60_000;
 const SLOW_TURN_MS_MIN = 200;
 
-/** The events that are kept, and their fields. Every user may see these, so none holds a path, a key or a client's address. */
+/**
+ * The events that are kept, and their fields. Every user may see these, so none holds a path, a key or a client's
+ * address.
+ */
 const RECORDED_FIELDS = {
   recovered: [],
   'forced-new-cluster': [],
@@ -99,7 +104,8 @@ export class Journal implements Tracer {
 
   #record(name: JournalName, fields: Fields): void {
     const data = Object.fromEntries(RECORDED_FIELDS[name].map((field) => [field, fields[field]]));
-    // Only the latest snapshot is kept. A busy member may take one every few seconds, which would push all other events out.
+    // Only the latest snapshot is kept. A busy member may take one every few seconds, which would push all other events
+    // out.
     if (name === 'snapshot-end') this.#events = this.#events.filter((event) => event.name !== name);
     this.#count += 1;
     this.#events.push({ number: this.#count, name, data, atMs: this.#clock.nowMs() });

@@ -1,17 +1,21 @@
 /**
- * Remembers when this member's log advanced, so that a slow request can be divided into phases after it has ended. Requests therefore
- * carry no timestamps, and a fast one costs nothing here.
+ * Remembers when this member's log advanced, so that a slow request can be divided into phases after it has ended.
+ * Requests therefore carry no timestamps, and a fast one costs nothing here.
  *
  *     request arrives -> entry appended -> entry durable -> entry committed -> result known -> response sent
  *                    wait            disk         replication           apply          response
  *
- * A write gets its result in the turn that applies it. Its entry is taken to be the first one of that turn which was appended after the
- * request arrived. Entries that are committed together have waited for the same thing, so the choice matters little.
+ * A write gets its result in the turn that applies it. Its entry is taken to be the first one of that turn which was
+ * appended after the request arrived. Entries that are committed together have waited for the same thing, so the choice
+ * matters little.
  */
 import type { Clock } from '@quorate/io';
 import type { Phases } from './traffic-report.js';
 
-/** Turns of the main loop that begin within this many milliseconds share a sample, so the samples of a busy member cover 20 s. */
+/**
+ * Turns of the main loop that begin within this many milliseconds share a sample, so the samples of a busy member cover
+ * 20 s.
+ */
 const SAMPLE_MS = 5;
 const SAMPLES = 4096;
 
@@ -23,7 +27,9 @@ const COMMITTED = 3;
 const HAS_LEADER = 4;
 const FIELDS = 5;
 
-/** A write needs a log entry, and a read needs the leader's confirmation. All time of other requests counts as waiting. */
+/**
+ * A write needs a log entry, and a read needs the leader's confirmation. All time of other requests counts as waiting.
+ */
 export type RequestKind = 'write' | 'read' | 'other';
 
 export interface ProgressSource {
@@ -123,7 +129,8 @@ export class LogProgress {
     const servedMs = turns.isRunning ? turns.startedMs : this.#readsMs;
     if (kind === 'other') return splitIntoPhases(startedMs, nowMs, nowMs, nowMs, nowMs);
     if (hasResult && servedMs < startedMs) {
-      // No turn has served this read, so it is serializable. It has run without interruption since the last turn at the earliest.
+      // No turn has served this read, so it is serializable. It has run without interruption since the last turn at the
+      // earliest.
       const runMs = Math.max(startedMs, turns.startedMs);
       return splitIntoPhases(startedMs, runMs, runMs, runMs, nowMs);
     }
@@ -133,7 +140,10 @@ export class LogProgress {
   }
 }
 
-/** The other members may commit an entry before this member's disk has it. The request has then not waited for the rest of that write. */
+/**
+ * The other members may commit an entry before this member's disk has it. The request has then not waited for the rest
+ * of that write.
+ */
 function splitIntoPhases(
   startedMs: number,
   appendedMs: number,

@@ -1,6 +1,6 @@
 /**
- * A member's report on itself, for the web page. Times are ages in milliseconds, because the members' clocks may differ. Counters and
- * histograms count from the member's start.
+ * A member's report on itself, for the web page. Times are ages in milliseconds, because the members' clocks may
+ * differ. Counters and histograms count from the member's start.
  */
 import {
   CHECK_STATUS,

@@ -1,6 +1,6 @@
 /**
- * Makes this member's report, and exchanges reports with the other members over their own connections. That needs no leader, no log entry
- * and no client's credentials. Nothing is computed until somebody asks.
+ * Makes this member's report, and exchanges reports with the other members over their own connections. That needs no
+ * leader, no log entry and no client's credentials. Nothing is computed until somebody asks.
  */
 
 import type { Clock, Network } from '@quorate/io';
@@ -108,7 +108,10 @@ export class Reports {
     return this.#sources.network?.versionWith(id);
   }
 
-  /** Asks a member for its report, which goes to the listeners. Returns false if that member is not connected or gives no reports. */
+  /**
+   * Asks a member for its report, which goes to the listeners. Returns false if that member is not connected or gives
+   * no reports.
+   */
   ask(id: number, request: ReportRequest): boolean {
     return this.#send(id, 'report-request', () => request);
   }
@@ -119,7 +122,10 @@ export class Reports {
     return () => this.#listeners.delete(listener);
   }
 
-  /** Takes a frame from another member. Content that this release cannot read is ignored, because the connection also carries Raft. */
+  /**
+   * Takes a frame from another member. Content that this release cannot read is ignored, because the connection also
+   * carries Raft.
+   */
   receive(from: number, kind: ReportFrameKind, frame: Uint8Array): void {
     const json = frame.subarray(1);
     if (kind === 'report-request') {

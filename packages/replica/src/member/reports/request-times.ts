@@ -1,6 +1,6 @@
 /**
- * Counts the requests of one kind, and times a sample of them while somebody asks for reports. At all other times a request costs one
- * addition and one comparison.
+ * Counts the requests of one kind, and times a sample of them while somebody asks for reports. At all other times a
+ * request costs one addition and one comparison.
  */
 import type { Clock } from '@quorate/io';
 import { exponentialBuckets, Histogram } from '../histogram.js';

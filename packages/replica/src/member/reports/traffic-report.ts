@@ -1,4 +1,7 @@
-/** The parts of a report that describe clients' requests. They hold keys and addresses, so showing them needs the permission `monitor`. */
+/**
+ * The parts of a report that describe clients' requests. They hold keys and addresses, so showing them needs the
+ * permission `monitor`.
+ */
 import { hasShape, isInteger, isText, type JsonCheck, type JsonShape } from '@quorate/core';
 
 /** The milliseconds of a request's phases. They add up to the request's duration. */

@@ -11,7 +11,9 @@ import { QuorateError } from '../interface/api.js';
 
 /** Holds the original's address. Without this file, a supervisor would restart the copy until the original is down. */
 const COPY_FILE = 'copy-of';
-/** Milliseconds to wait for the original. A member that has kept its address is rarely a copy, and must start quickly. */
+/**
+ * Milliseconds to wait for the original. A member that has kept its address is rarely a copy, and must start quickly.
+ */
 const TIMEOUT_MS = { moved: 6_000, unmoved: 250 };
 /** Milliseconds to wait for a connection. A stalled original accepts one, and a machine that is gone does not. */
 const CONNECT_MS = 1_000;

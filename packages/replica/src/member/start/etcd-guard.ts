@@ -1,6 +1,6 @@
 /**
- * Keeps etcd out of a data directory. etcd looks only at the subdirectory `member`, and without one it would serve an empty store. A plain
- * file of that name makes etcd refuse to start. Earlier releases of Quorate ignore the file.
+ * Keeps etcd out of a data directory. etcd looks only at the subdirectory `member`, and without one it would serve an
+ * empty store. A plain file of that name makes etcd refuse to start. Earlier releases of Quorate ignore the file.
  */
 import { statSync, writeFileSync } from 'node:fs';
 
@@ -8,7 +8,10 @@ export const ETCD_GUARD_FILE = 'member';
 
 const TEXT = 'This is a data directory of Quorate. This file stops etcd from starting on it with an empty store.\n';
 
-/** Writes the file, unless the name is taken. It needs no sync, because its content does not matter and every start writes a missing one. */
+/**
+ * Writes the file, unless the name is taken. It needs no sync, because its content does not matter and every start
+ * writes a missing one.
+ */
 export function guardFromEtcd(dir: string): void {
   try {
     writeFileSync(`${dir}/${ETCD_GUARD_FILE}`, TEXT, { flag: 'wx', mode: 0o600 });

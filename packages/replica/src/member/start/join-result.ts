@@ -1,4 +1,7 @@
-/** Validates the result of the user's `join` callback, which could be anything: an unrelated reply, an error page or undefined. */
+/**
+ * Validates the result of the user's `join` callback, which could be anything: an unrelated reply, an error page or
+ * undefined.
+ */
 
 import { isObject } from '@quorate/api/arguments';
 import type { BootstrapList, JoinStepResult } from '@quorate/core';

@@ -39,7 +39,10 @@ export class OpenDirectory {
     return this.#lock;
   }
 
-  /** Creates the directory if necessary, and locks it. Rejects with a QuorateError if the directory is unusable or already in use. */
+  /**
+   * Creates the directory if necessary, and locks it. Rejects with a QuorateError if the directory is unusable or
+   * already in use.
+   */
   static async lock(dir: string, mayAttach: boolean): Promise<OpenDirectory> {
     try {
       const root = absolutePath(dir);
@@ -67,8 +70,8 @@ export class OpenDirectory {
   }
 
   /**
-   * Waits for all disk operations to finish, and then unlocks the directory. This order keeps a write from landing after another process
-   * has taken over the directory.
+   * Waits for all disk operations to finish, and then unlocks the directory. This order keeps a write from landing
+   * after another process has taken over the directory.
    */
   unlock(): Promise<void> {
     return new Promise((resolve) => {
@@ -82,8 +85,8 @@ export class OpenDirectory {
 }
 
 /**
- * Makes the path absolute, in case the working directory changes later. Does not resolve `..`, because `link/..` and `.` can be different
- * directories if `link` is a symbolic link.
+ * Makes the path absolute, in case the working directory changes later. Does not resolve `..`, because `link/..` and
+ * `.` can be different directories if `link` is a symbolic link.
  */
 export function absolutePath(dir: string): string {
   if (isAbsolute(dir)) return dir;

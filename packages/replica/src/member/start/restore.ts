@@ -65,7 +65,10 @@ export interface RestoreResult {
   readonly revision: number;
   readonly compactRevision: number;
   readonly keys: number;
-  /** Present if the backup was saved during the alarm CORRUPT, so its data may be wrong. The restored member has no such alarm. */
+  /**
+   * Present if the backup was saved during the alarm CORRUPT, so its data may be wrong. The restored member has no such
+   * alarm.
+   */
   readonly hadCorruptAlarm?: true;
 }
 
@@ -91,8 +94,8 @@ export async function inspectSnapshot(source: SavedState): Promise<SnapshotSumma
 }
 
 /**
- * Restores a backup, or a snapshot of etcd, into a new data directory. If the restore is interrupted, the directory's files are safe to delete, because no member
- * owns the directory yet.
+ * Restores a backup, or a snapshot of etcd, into a new data directory. If the restore is interrupted, the directory's
+ * files are safe to delete, because no member owns the directory yet.
  */
 export async function restore(options: RestoreOptions): Promise<RestoreResult> {
   return await copyState(planRestore(options), (sink) => new SavedStateReader(sink));
@@ -125,8 +128,8 @@ async function copyState(plan: CheckedRestore, readerFor: (sink: StateCopy) => S
 }
 
 /**
- * Like restore(), for a state that is in memory. The state is written as a member writes its snapshots, and so is not parsed and hashed as
- * a foreign file is. `progress` receives the size of each written slice.
+ * Like restore(), for a state that is in memory. The state is written as a member writes its snapshots, and so is not
+ * parsed and hashed as a foreign file is. `progress` receives the size of each written slice.
  */
 export async function restoreState(
   options: Omit<RestoreOptions, 'source' | 'bumpRevision' | 'requireDigest'>,
@@ -149,7 +152,8 @@ export async function restoreState(
         output.add(slice);
         progress(slice.length);
         if (output.full.length > 0) await target.write(output);
-        // The disk begins its next operation only in an iteration of the event loop, and should work while this loop does.
+        // The disk begins its next operation only in an iteration of the event loop, and should work while this loop
+        // does.
         await setImmediate();
       }
     });
@@ -159,7 +163,10 @@ export async function restoreState(
   return { clusterId: plan.clusterId, memberId: plan.memberId };
 }
 
-/** Throws what restore() would for its options or its directory. A caller that needs long to produce the source checks first. */
+/**
+ * Throws what restore() would for its options or its directory. A caller that needs long to produce the source checks
+ * first.
+ */
 export function checkRestore(options: RestoreOptions): void {
   const { dir } = planRestore(options);
   try {
@@ -169,7 +176,10 @@ export function checkRestore(options: RestoreOptions): void {
   }
 }
 
-/** A StateCopy that also validates the restore options against the snapshot, as soon as the snapshot's header has been read. */
+/**
+ * A StateCopy that also validates the restore options against the snapshot, as soon as the snapshot's header has been
+ * read.
+ */
 class RestoredCopy extends StateCopy {
   readonly #plan: CheckedRestore;
   readonly #source: () => SourceReader;
@@ -236,7 +246,10 @@ interface OpenTarget {
   readonly folder: RestoredDirectory;
 }
 
-/** The data directory being restored. It is created on the first write, and deleted if the backup turns out to be corrupt. */
+/**
+ * The data directory being restored. It is created on the first write, and deleted if the backup turns out to be
+ * corrupt.
+ */
 class RestoreTarget {
   readonly #plan: CheckedRestore;
   readonly #source: () => SnapshotHeader | undefined;
@@ -278,8 +291,8 @@ class RestoreTarget {
       });
       this.#writing.push(writing);
     }
-    // Wait until the unfinished snapshot exists. If the restore is killed, that file stops a member from bootstrapping an empty cluster
-    // here.
+    // Wait until the unfinished snapshot exists. If the restore is killed, that file stops a member from bootstrapping
+    // an empty cluster here.
     if (isFirst) await this.#writing[0];
   }
 
@@ -335,7 +348,10 @@ class RestoreTarget {
   }
 }
 
-/** Gives the files that root has restored to the owner of the directory, or of a new directory's parent, so that the member can open them. */
+/**
+ * Gives the files that root has restored to the owner of the directory, or of a new directory's parent, so that the
+ * member can open them.
+ */
 async function chownToOwner(dir: string, isNew: boolean): Promise<void> {
   if (process.geteuid?.() !== 0) return;
   const { uid, gid } = statSync(isNew ? dirname(dir) : dir);
@@ -347,7 +363,10 @@ async function chownToOwner(dir: string, isNew: boolean): Promise<void> {
   for (const name of [...names, '.']) await lchown(join(dir, name), uid, gid).catch(() => {});
 }
 
-/** Names the restored state. Backups that different members took at the same log position hold the same state, and get the same name. */
+/**
+ * Names the restored state. Backups that different members took at the same log position hold the same state, and get
+ * the same name.
+ */
 function digestOf(saved: SnapshotHeader | undefined, { bumpRevision }: CheckedRestore): string {
   assert(saved !== undefined, 'the header precedes the state');
   const position = [saved.ids.clusterId, saved.metadata.index, saved.metadata.term, bumpRevision];
@@ -364,7 +383,10 @@ async function lockEmptyDirectory(dir: string): Promise<DirectoryLock> {
   }
 }
 
-/** Throws unless the directory is empty. Ignores the system's own files, the guard against etcd, and the leftovers of an interrupted restore. */
+/**
+ * Throws unless the directory is empty. Ignores the system's own files, the guard against etcd, and the leftovers of an
+ * interrupted restore.
+ */
 function requireEmpty(dir: string): void {
   const [first, ...others] = readdirSync(dir).filter(
     (name) =>
@@ -381,8 +403,8 @@ function requireEmpty(dir: string): void {
 }
 
 /**
- * Returns true if `name` is a snapshot directory that holds only temporary files from an interrupted restore. Such files are harmless,
- * because the next restore overwrites them.
+ * Returns true if `name` is a snapshot directory that holds only temporary files from an interrupted restore. Such
+ * files are harmless, because the next restore overwrites them.
  */
 function isUnfinished(dir: string, name: string): boolean {
   if (name !== SNAPSHOT_DIRECTORY || !statSync(join(dir, name)).isDirectory()) return false;

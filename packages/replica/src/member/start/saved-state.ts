@@ -1,6 +1,6 @@
 /**
- * Parses a backup and streams the store's data to a sink. Accepts the trailing zero padding and SHA-256 digest found in files from `etcdctl
- * snapshot save`.
+ * Parses a backup and streams the store's data to a sink. Accepts the trailing zero padding and SHA-256 digest found in
+ * files from `etcdctl snapshot save`.
  */
 import { createHash } from 'node:crypto';
 import type { EtcdBackup } from '@quorate/backup/etcd';
@@ -43,7 +43,8 @@ export class SavedStateReader {
     const end = Math.max(0, chunk.length - DIGEST_BYTES);
     const last = Buffer.concat([this.#tail, chunk.subarray(end)]);
     const keep = Math.min(last.length, DIGEST_BYTES);
-    // Hash everything except the last bytes, which may be the digest. The parts are hashed separately to avoid copying the whole chunk.
+    // Hash everything except the last bytes, which may be the digest. The parts are hashed separately to avoid copying
+    // the whole chunk.
     if (end > 0) this.#digest.update(this.#tail).update(chunk.subarray(0, end));
     else this.#digest.update(last.subarray(0, last.length - keep));
     this.#tail = last.subarray(last.length - keep);
@@ -64,7 +65,10 @@ export class SavedStateReader {
 /** The facts about a snapshot of etcd that its converted state lacks. */
 export type Conversion = Pick<EtcdBackup, 'header' | 'isWhole'>;
 
-/** Like SavedStateReader, for the state that this process converts from etcd's file. The converter has checked that file's SHA-256. */
+/**
+ * Like SavedStateReader, for the state that this process converts from etcd's file. The converter has checked that
+ * file's SHA-256.
+ */
 export class ConvertedStateReader {
   readonly header: SnapshotHeader;
   readonly #isWhole: boolean;
@@ -93,7 +97,10 @@ export class ConvertedStateReader {
   }
 }
 
-/** Returns true if the trailer is zero padding followed by a digest, as in etcdctl's files. The padding must be shorter than SECTOR_BYTES. */
+/**
+ * Returns true if the trailer is zero padding followed by a digest, as in etcdctl's files. The padding must be shorter
+ * than SECTOR_BYTES.
+ */
 function isPaddedDigest(trailer: Uint8Array): boolean {
   const paddingBytes = trailer.length - DIGEST_BYTES;
   return (

@@ -1,4 +1,7 @@
-/** Performs the I/O for a member's boot steps (core/src/boot/boot.ts): disk operations, the `join` callback, peer queries and the backup. */
+/**
+ * Performs the I/O for a member's boot steps (core/src/boot/boot.ts): disk operations, the `join` callback, peer
+ * queries and the backup.
+ */
 import { messageOf } from '@quorate/api/common';
 import {
   AWAIT_PEER_CONNECTION_MS,
@@ -30,7 +33,10 @@ export interface StartOptions extends Pick<OpenOptions, 'join' | 'beforeBootstra
   readonly transport: Transport;
   /** Addresses at which this member listens for others. */
   readonly listen: readonly string[];
-  /** False without a peer port, or if the system chose the port. No cluster can then know this member from an earlier start. */
+  /**
+   * False without a peer port, or if the system chose the port. No cluster can then know this member from an earlier
+   * start.
+   */
   readonly hasFixedPort: boolean;
   /** Performs the step `read-backup`. Absent unless the member restores. */
   readonly readBackup?: ((isWhole: boolean) => Promise<ReadBackupResult>) | undefined;
@@ -50,7 +56,10 @@ export async function start(booting: BootSequence<BootResult>, options: StartOpt
   }
 }
 
-/** Runs a boot step. Rejects immediately if the data directory fails or is lost, even while the step is waiting for something else. */
+/**
+ * Runs a boot step. Rejects immediately if the data directory fails or is lost, even while the step is waiting for
+ * something else.
+ */
 function runStepUnlessDiskFails(
   step: BootStep,
   options: StartOptions,
@@ -68,8 +77,8 @@ async function runStep(step: BootStep, options: StartOptions, listener: StartLis
     case 'join':
       return await abortable(signal, 'rejected', async () => checkJoinResult(await join?.(step.request)));
     case 'before-bootstrap': {
-      // A cluster's first member often knows no other member. If it loses its disk after the cluster has grown, only the dials of the
-      // others show that the cluster exists.
+      // A cluster's first member often knows no other member. If it loses its disk after the cluster has grown, only
+      // the dials of the others show that the cluster exists.
       const findCaller = async (): Promise<ConnectingPeer | undefined> =>
         step.isAlone && options.hasFixedPort && !listener.sawNoPeer
           ? await listener.waitForPeer(AWAIT_PEER_CONNECTION_MS)
@@ -146,7 +155,10 @@ class StartListener {
     await this.#listen();
   }
 
-  /** Waits for a peer to attempt a handshake, and resolves with that peer. Resolves with undefined if none does within `forMs`. */
+  /**
+   * Waits for a peer to attempt a handshake, and resolves with that peer. Resolves with undefined if none does within
+   * `forMs`.
+   */
   async waitForPeer(forMs: number): Promise<ConnectingPeer | undefined> {
     const called = new Promise<ConnectingPeer>((resolve) => {
       this.#onPeer = resolve;

@@ -1,4 +1,6 @@
-/** Tests the start of a member whose files are damaged: when it is repaired, when it refuses, and crashes in between. */
+/**
+ * Tests the start of a member whose files are damaged: when it is repaired, when it refuses, and crashes in between.
+ */
 import assert from 'node:assert/strict';
 import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -189,7 +191,10 @@ describe('a member with damaged files', () => {
     damaged.delete('peers.json');
     const settings = memberSettings(members.optionsOf(2));
     const { transport } = await peerTransport(settings, noTrace);
-    /** Boots with a disk that stops after a number of writes. Resolves with the member's id, or with undefined after the crash. */
+    /**
+     * Boots with a disk that stops after a number of writes. Resolves with the member's id, or with undefined after the
+     * crash.
+     */
     const run = async (at: string, writesMax: number): Promise<number | undefined> => {
       const disk = new CrashingDisk(at, writesMax);
       const seams = { disk, platform: nodePlatform, clock: systemClock, random: systemRandom, trace: noTrace };
@@ -208,7 +213,8 @@ describe('a member with damaged files', () => {
         await new Promise<void>((resolve) => disk.close(resolve));
       }
     };
-    // Crashes during the first record come before any request. The copies below share that record, and so its instance id.
+    // Crashes during the first record come before any request. The copies below share that record, and so its instance
+    // id.
     for (let writes = 0; !existsSync(path.join(dir, 'repair.json')); writes += 1) await run(dir, writes);
     const ids = new Set<number | undefined>();
     for (let writes = 0, isOver = false; !isOver; writes += 1) {
