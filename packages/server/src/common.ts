@@ -1,4 +1,7 @@
-/** Internal entry point: the helpers for ids, printable text, problem reports, bulk writes and the socket of a shared data directory. */
+/**
+ * Internal entry point: the helpers for ids, printable text, problem reports, bulk writes and the socket of a shared
+ * data directory.
+ */
 
 export { backupProblems, backupSummary, isFirstStart } from './common/backup-problems.js';
 export { checkProblems } from './common/check-problems.js';

@@ -12,8 +12,8 @@ import type { Log } from '../src/startup/log.js';
 import { ForeignClusterTracker, SplitBrainDetector } from '../src/startup/split-brain-detector.js';
 
 /**
- * Watches a second cluster of three voters, which reports the next of `leaders` in each round, or no status for undefined. Resolves with
- * whether the member gave way before each round and after the last.
+ * Watches a second cluster of three voters, which reports the next of `leaders` in each round, or no status for
+ * undefined. Resolves with whether the member gave way before each round and after the last.
  */
 async function gaveWay(
   t: TestContext,

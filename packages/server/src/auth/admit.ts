@@ -1,6 +1,6 @@
 /**
- * Admits a client's request. etcd's API, the HTTP API and the web page all take these steps, and differ only in how they report the
- * outcome:
+ * Admits a client's request. etcd's API, the HTTP API and the web page all take these steps, and differ only in how
+ * they report the outcome:
  *
  *     rate limits -> audit trail -> ClientGate -> identity -> permission -> the caller's handlers
  *
@@ -55,13 +55,18 @@ export interface IncomingRequest<Handlers, Response> {
   readonly rule: AdmissionRule;
   /** The argument for `rule.refusalOf()`. */
   readonly request?: unknown;
-  /** Access to the member, or a function that builds a response that is the same for every user, as for a health probe. */
+  /**
+   * Access to the member, or a function that builds a response that is the same for every user, as for a health probe.
+   */
   readonly access: MemberAccess<Handlers> | (() => MaybePromise<Response>);
   /** The category of the request, by which ClientGate decides whether it may run. Undefined skips that check. */
   readonly purpose: CallPurpose | undefined;
   /** Starts recording the request in the audit log. */
   audit(log: Audit): void;
-  /** Whether the member catches up before it denies the request, because the member may lack a recent user, grant or password. */
+  /**
+   * Whether the member catches up before it denies the request, because the member may lack a recent user, grant or
+   * password.
+   */
   catchesUp?(): boolean;
   serve(handlers: Handlers): MaybePromise<Response>;
   refuse(refusal: AdmissionRefusal): MaybePromise<Response>;
@@ -81,7 +86,10 @@ export function admit<Handlers, Response>(
   return authorizeAndServe(incoming);
 }
 
-/** Runs admit() from the ClientGate step on. A request that is already rate-limited and audited starts here to be authorized again. */
+/**
+ * Runs admit() from the ClientGate step on. A request that is already rate-limited and audited starts here to be
+ * authorized again.
+ */
 export function authorizeAndServe<Handlers, Response>(
   incoming: IncomingRequest<Handlers, Response>,
 ): MaybePromise<Response> {
@@ -100,9 +108,9 @@ export function authorizeAndServe<Handlers, Response>(
 }
 
 /**
- * Authorizes the request against the member's current state, and returns the caller's handlers or a denial. A new guard belongs before the
- * last line, where the fast paths run it too. A request may be authorized several times. `isChecked` says that its password has just been
- * verified.
+ * Authorizes the request against the member's current state, and returns the caller's handlers or a denial. A new guard
+ * belongs before the last line, where the fast paths run it too. A request may be authorized several times. `isChecked`
+ * says that its password has just been verified.
  */
 function authorize<Handlers>(
   access: MemberAccess<Handlers>,
@@ -121,7 +129,10 @@ function authorize<Handlers>(
   return rule.refusalOf(handlers.door, request) ?? handlers;
 }
 
-/** Serves or refuses the request. A denial may first be overturned by catching up with the leader, or by verifying a password. */
+/**
+ * Serves or refuses the request. A denial may first be overturned by catching up with the leader, or by verifying a
+ * password.
+ */
 async function recheckAndServe<Handlers, Response>(
   access: MemberAccess<Handlers>,
   incoming: IncomingRequest<Handlers, Response>,
@@ -145,7 +156,8 @@ async function recheckAndServe<Handlers, Response>(
 }
 
 /**
- * The fast path, which needs no IncomingRequest. Returns the caller's handlers if admit() would only authorize the request and serve it.
+ * The fast path, which needs no IncomingRequest. Returns the caller's handlers if admit() would only authorize the
+ * request and serve it.
  */
 export function tryAdmitFast<Handlers>(
   { requestLimits, audit }: ServerGuards,

@@ -1,9 +1,10 @@
 /**
- * The field `about` of an audit line. It is built from decoded operations, never from a request's text, so it names what was executed.
+ * The field `about` of an audit line. It is built from decoded operations, never from a request's text, so it names
+ * what was executed.
  *
- * Only the fields in LOGGABLE_FIELDS are taken, so a value, a password or a token never gets into the log. A call that may have changed
- * something is described in full, which the limit of a request's size bounds. Any other call gets at most BRIEF_MAX characters, because
- * anyone can send one.
+ * Only the fields in LOGGABLE_FIELDS are taken, so a value, a password or a token never gets into the log. A call that
+ * may have changed something is described in full, which the limit of a request's size bounds. Any other call gets at
+ * most BRIEF_MAX characters, because anyone can send one.
  */
 import { isUtf8 } from 'node:buffer';
 import { createHash } from 'node:crypto';
@@ -57,7 +58,10 @@ const CONTROL_CHARS_MAX = 16;
 /** The loggable fields of a request, copied from its buffers. Lists keep a gap for each item without such fields. */
 export type AuditFields = Readonly<Record<string, unknown>>;
 
-/** Returns the request's fields that are safe to log, or undefined if there are none. The decoders limit how deeply a request is nested. */
+/**
+ * Returns the request's fields that are safe to log, or undefined if there are none. The decoders limit how deeply a
+ * request is nested.
+ */
 export function fieldsOf(request: unknown): AuditFields | undefined {
   return loggablePartOf(request) as AuditFields | undefined;
 }
@@ -82,13 +86,17 @@ export function describeBriefly(fields: AuditFields | undefined): object | undef
   return text.length <= BRIEF_MAX ? about : { truncated: truncateText(text, BRIEF_MAX) };
 }
 
-/** Returns the first BRIEF_ITEMS_MAX items of the lists in a request, because describing thousands of operations takes milliseconds. */
+/**
+ * Returns the first BRIEF_ITEMS_MAX items of the lists in a request, because describing thousands of operations takes
+ * milliseconds.
+ */
 export function truncateLists(request: unknown, left: { items: number } = { items: BRIEF_ITEMS_MAX }): unknown {
   if (typeof request !== 'object' || request === null || request instanceof Uint8Array) return request;
-  if (!Array.isArray(request))
+  if (!Array.isArray(request)) {
     return Object.fromEntries(
       Object.entries(request).map(([name, value]) => [name, name === 'compare' ? [] : truncateLists(value, left)]),
     );
+  }
   const items: unknown[] = [];
   for (const item of request) {
     if (item !== undefined && --left.items < 0) break;
@@ -111,7 +119,8 @@ function loggablePartOf(request: unknown): unknown {
   return objectOf(
     Object.entries(request)
       .filter(([name]) => LOGGABLE_FIELDS.has(name))
-      // Omit put fields that have no effect: `lease` if ignore_lease is set, and `change` if it has its default value, SET.
+      // Omit put fields that have no effect: `lease` if ignore_lease is set, and `change` if it has its default value,
+      // SET.
       .filter(([name, value]) => !(name === 'lease' && ignoreLease === true) && !(name === 'change' && value === 'SET'))
       .map(([name, value]) => [name, loggablePartOf(value)]),
   );

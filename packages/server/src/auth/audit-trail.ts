@@ -26,8 +26,9 @@ export function auditTrail(
 }
 
 /**
- * Identifies a caller before the call runs, because the call may invalidate the caller's credentials. The returned function gives the audit
- * fields. It identifies an unknown caller again, whose password may have been verified meanwhile, and remembers the first user it finds.
+ * Identifies a caller before the call runs, because the call may invalidate the caller's credentials. The returned
+ * function gives the audit fields. It identifies an unknown caller again, whose password may have been verified
+ * meanwhile, and remembers the first user it finds.
  */
 export function auditIdentityOf(callers: Callers | undefined, sender: Requester): () => AuditIdentity {
   let caller = callers?.identify(sender);

@@ -14,20 +14,28 @@ import { RefusalBudget } from './refusal-budget.js';
 export interface AuditEntry {
   /** Undefined for an anonymous caller. */
   readonly user: string | undefined;
-  /** The user name from a Basic header whose password was wrong or never checked. Set only if a user of that name exists. */
+  /**
+   * The user name from a Basic header whose password was wrong or never checked. Set only if a user of that name
+   * exists.
+   */
   readonly claimedUser?: string | undefined;
   /** host:port of the client. */
   readonly address: string;
   readonly call: string;
   /** The keys, leases, users or members that the call concerned. A Txn that ran has only the branches that ran. */
   readonly about?: object | undefined;
-  /** `ok`, `begun` for a backup, `waiting` for a Lock or Campaign in its queue, or the reason why the request was denied or failed. */
+  /**
+   * `ok`, `begun` for a backup, `waiting` for a Lock or Campaign in its queue, or the reason why the request was denied
+   * or failed.
+   */
   readonly outcome: string;
   /** The store's revision after a Put, DeleteRange or Txn. */
   readonly revision?: number | undefined;
   /** The branch of a Txn that ran: true for `success`, false for `failure`. */
   readonly succeeded?: boolean;
-  /** The branch that each nested transaction took (true for `success`), in the order in which the transactions began. */
+  /**
+   * The branch that each nested transaction took (true for `success`), in the order in which the transactions began.
+   */
   readonly nestedSucceeded?: readonly boolean[];
 }
 
@@ -37,11 +45,15 @@ export type Release = () => void;
 export interface Audit {
   /** True while nothing is recorded, so that requests can take their fast paths. */
   readonly isOff?: boolean;
-  /** Never throws. `isRefusal` marks a call that changed nothing, whose line is subject to the budget in refusal-budget.ts. */
+  /**
+   * Never throws. `isRefusal` marks a call that changed nothing, whose line is subject to the budget in
+   * refusal-budget.ts.
+   */
   record(entry: AuditEntry, isRefusal?: boolean): void;
   /**
-   * Reserves capacity for the line of a write that has not run yet. Returns a promise if the write must wait. Undefined means that there is
-   * no capacity. The write must not run then, because long lines could otherwise push its own and other lines out of the log.
+   * Reserves capacity for the line of a write that has not run yet. Returns a promise if the write must wait. Undefined
+   * means that there is no capacity. The write must not run then, because long lines could otherwise push its own and
+   * other lines out of the log.
    */
   reserve?(about: object, requestBytes: number): Release | Promise<Release | undefined> | undefined;
 }
@@ -51,7 +63,10 @@ const FILE_MODE = 0o600;
 
 /** Maximum bytes buffered for a slow disk. Further lines are dropped and counted. */
 const BUFFERED_BYTES_MAX = 16 * 1024 * 1024;
-/** Writes with a long line wait while about this many bytes are buffered or reserved. One more such line fits below BUFFERED_BYTES_MAX. */
+/**
+ * Writes with a long line wait while about this many bytes are buffered or reserved. One more such line fits below
+ * BUFFERED_BYTES_MAX.
+ */
 const RESERVED_MAX = 4 * 1024 * 1024;
 /** A write with a description of up to this length never waits. */
 const SHORT_LINE_MAX = 1024;
@@ -68,7 +83,10 @@ function lineOf(fields: object): string {
   return `${JSON.stringify({ time: new Date().toISOString(), ...fields })}\n`;
 }
 
-/** Unlike appendFile(), which takes an event loop iteration for each 512 KiB, this function keeps up when the member is busy. */
+/**
+ * Unlike appendFile(), which takes an event loop iteration for each 512 KiB, this function keeps up when the member is
+ * busy.
+ */
 async function append(path: string, bytes: Buffer): Promise<void> {
   const file = await open(path, 'a', FILE_MODE);
   try {
@@ -82,8 +100,8 @@ async function append(path: string, bytes: Buffer): Promise<void> {
 type Append = (bytes: Buffer) => Promise<void>;
 
 /**
- * Reopens the file for each batch of lines. This allows log rotation at any time, and lets logging resume once a full disk has space
- * again.
+ * Reopens the file for each batch of lines. This allows log rotation at any time, and lets logging resume once a full
+ * disk has space again.
  */
 export class AuditLog implements Audit {
   /** Number of lines lost since startup because they could not be written. */

@@ -1,4 +1,6 @@
-/** Keeps one set of handlers for each active caller. The handlers reach the member only through that caller's UserDoor. */
+/**
+ * Keeps one set of handlers for each active caller. The handlers reach the member only through that caller's UserDoor.
+ */
 import { type Caller, type ServedDoor, UserDoor } from '@quorate/replica';
 
 interface CallerHandlers<Handlers> {
@@ -11,8 +13,8 @@ export class HandlersByCaller<Handlers> {
   readonly #door: ServedDoor;
   readonly #createHandlers: (door: UserDoor) => Handlers;
   /**
-   * Each caller's UserDoor, for as long as calls still use it. The budget charges a caller once, so no caller may get a second set of
-   * handlers while its first is in use.
+   * Each caller's UserDoor, for as long as calls still use it. The budget charges a caller once, so no caller may get a
+   * second set of handlers while its first is in use.
    */
   readonly #doors = new Map<string, WeakRef<UserDoor>>();
   readonly #entries = new WeakMap<UserDoor, CallerHandlers<Handlers>>();

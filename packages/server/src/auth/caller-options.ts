@@ -61,7 +61,8 @@ async function jwtOptions(text: string): Promise<JwtOptions> {
 function pemOf(bytes: Buffer, file: string): Buffer {
   const text = decodeTextFile(bytes);
   if (!text.includes('-----BEGIN ')) throw new Error(`${file} is not in PEM format: it has no line -----BEGIN`);
-  if (/BEGIN ENCRYPTED|4,ENCRYPTED/.test(text))
+  if (/BEGIN ENCRYPTED|4,ENCRYPTED/.test(text)) {
     throw new Error(`${file} has a passphrase: remove it with openssl pkey`);
+  }
   return Buffer.from(text);
 }

@@ -31,7 +31,9 @@ export const EMPTY_PERMISSIONS: StoreRights = { auth: NO_AUTH, refusalOf: () => 
 
 /** The credentials that a client presented. */
 export interface PresentedCredentials {
-  /** The `Authorization` header. It holds a bare token, a `Bearer` token, or `Basic` credentials (name and password). */
+  /**
+   * The `Authorization` header. It holds a bare token, a `Bearer` token, or `Basic` credentials (name and password).
+   */
   readonly authorization?: string | undefined;
   /** Common name of the client certificate, if certificate authentication is enabled. */
   readonly certificateName?: string | undefined;
@@ -43,7 +45,10 @@ export interface Requester extends PresentedCredentials {
   readonly isCancelled?: boolean;
 }
 
-/** The verdict on a request's password. `limited` means that the password is right, and its user has sent too many requests. */
+/**
+ * The verdict on a request's password. `limited` means that the password is right, and its user has sent too many
+ * requests.
+ */
 export type PasswordCheckResult = PasswordVerdict | { readonly outcome: 'limited'; readonly waitMs: number };
 
 export type Login = { readonly outcome: 'ok'; readonly token: string | undefined } | RefusedLogin;
@@ -103,7 +108,8 @@ export class Callers {
   }
 
   /**
-   * Creates the ClientGate, which delays or refuses requests before authorization if the member cannot serve them. Every protocol uses it.
+   * Creates the ClientGate, which delays or refuses requests before authorization if the member cannot serve them.
+   * Every protocol uses it.
    */
   gateOf(door: ServedDoor): ClientGate {
     return new ClientGate(door, { ...this.#options, isYielding: () => this.isYielding() });
@@ -119,7 +125,8 @@ export class Callers {
    * - `invalid`: the token is bad.
    * - `unchecked`: the password is not verified yet. Call check() with the same header, and then call identify() again.
    *
-   * Pass the client's `address` whenever the client can learn the result, so that the throttle applies. Leave it out after check().
+   * Pass the client's `address` whenever the client can learn the result, so that the throttle applies. Leave it out
+   * after check().
    */
   identify(
     { authorization, certificateName }: PresentedCredentials,
@@ -151,8 +158,8 @@ export class Callers {
   }
 
   /**
-   * Returns the user that the header authenticates without a password hash. Unlike identify(), this is safe for a request that never gets
-   * to check().
+   * Returns the user that the header authenticates without a password hash. Unlike identify(), this is safe for a
+   * request that never gets to check().
    */
   peek(authorization: string, host: string): string | undefined {
     if (!BASIC.test(authorization)) {
@@ -179,8 +186,8 @@ export class Callers {
   }
 
   /**
-   * Verifies a Basic header for which identify() returned `unchecked`. May reject with a PasswordsBusyError. The rate limit did not know
-   * the request's user before, so the request counts now, if `isLimited`.
+   * Verifies a Basic header for which identify() returned `unchecked`. May reject with a PasswordsBusyError. The rate
+   * limit did not know the request's user before, so the request counts now, if `isLimited`.
    */
   async check(
     authorization: string,
@@ -197,8 +204,9 @@ export class Callers {
   }
 
   /**
-   * Verifies a password and issues a token. No token is issued if this member has no signing key. May reject with a PasswordsBusyError.
-   * The `address` argument is the client's host:port. The `isWanted` callback reports whether the client is still waiting.
+   * Verifies a password and issues a token. No token is issued if this member has no signing key. May reject with a
+   * PasswordsBusyError. The `address` argument is the client's host:port. The `isWanted` callback reports whether the
+   * client is still waiting.
    */
   async login(name: string, password: string, address: string, isWanted?: () => boolean): Promise<Login> {
     const user = toStoredName(name);

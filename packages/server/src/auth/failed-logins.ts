@@ -1,9 +1,9 @@
 /**
- * Throttles failed logins. After repeated failures for one user from one address, that user must wait before trying again from that
- * address. The wait doubles with each further failure, up to WAIT_MS_MAX.
+ * Throttles failed logins. After repeated failures for one user from one address, that user must wait before trying
+ * again from that address. The wait doubles with each further failure, up to WAIT_MS_MAX.
  *
- * After many failures from one address, every login from that address is delayed. Such logins are only delayed and not rejected, because
- * other users may share the address.
+ * After many failures from one address, every login from that address is delayed. Such logins are only delayed and not
+ * rejected, because other users may share the address.
  *
  * Failures never lock a user out from all addresses. If they did, an attacker could lock out the administrator.
  */

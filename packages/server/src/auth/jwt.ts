@@ -1,12 +1,12 @@
 /**
- * Issues and verifies JSON Web Tokens like those of etcd's `--auth-token jwt,…`. A token has the claims `username`, `revision` and `exp`.
- * Any change to users or roles invalidates all earlier tokens.
+ * Issues and verifies JSON Web Tokens like those of etcd's `--auth-token jwt,…`. A token has the claims `username`,
+ * `revision` and `exp`. Any change to users or roles invalidates all earlier tokens.
  *
- * Only the configured signing method is accepted, even if a token's header names another one. A token for another audience (`aud`), or
- * with header fields that a verifier must understand (`crit`), is refused.
+ * Only the configured signing method is accepted, even if a token's header names another one. A token for another
+ * audience (`aud`), or with header fields that a verifier must understand (`crit`), is refused.
  *
- * A token issued here also names its cluster, because a restored copy often runs with the same key. Tokens of other issuers need no such
- * claim.
+ * A token issued here also names its cluster, because a restored copy often runs with the same key. Tokens of other
+ * issuers need no such claim.
  */
 import {
   constants,
@@ -26,8 +26,8 @@ export interface JwtOptions {
   /** The public key in PEM format. For HMAC methods (such as HS256), the shared secret instead. */
   readonly publicKey: Uint8Array | undefined;
   /**
-   * The private key in PEM format. A member without it can verify tokens but not issue them. HMAC methods (such as HS256) need no private
-   * key.
+   * The private key in PEM format. A member without it can verify tokens but not issue them. HMAC methods (such as
+   * HS256) need no private key.
    */
   readonly privateKey: Uint8Array | undefined;
   readonly ttlMs: number;
@@ -43,8 +43,8 @@ export interface JwtClaims {
 }
 
 /**
- * The elliptic curve that each ECDSA method (such as ES256) requires. Other JWT implementations reject tokens signed with a different
- * curve.
+ * The elliptic curve that each ECDSA method (such as ES256) requires. Other JWT implementations reject tokens signed
+ * with a different curve.
  */
 const CURVES: Readonly<Record<string, string>> = { ES256: 'prime256v1', ES384: 'secp384r1', ES512: 'secp521r1' };
 const METHOD = /^(?:(?:RS|PS|ES|HS)(?:256|384|512)|EdDSA)$/;
@@ -65,8 +65,8 @@ export class Jwt {
   readonly #signer: Signer;
   readonly #verifiedTokens = new TokenMap<JwtClaims>();
   /**
-   * Cached signature checks, because one can take milliseconds and a client repeats a refused token with every call. The cache is separate
-   * so that refused tokens cannot evict valid ones.
+   * Cached signature checks, because one can take milliseconds and a client repeats a refused token with every call.
+   * The cache is separate so that refused tokens cannot evict valid ones.
    */
   readonly #signatures = new TokenMap<boolean>();
 
@@ -137,8 +137,9 @@ export class Jwt {
     if (!this.#isMeantForUs(given)) return undefined;
     const { username, revision, exp, nbf = 0 } = given;
     const isWhole = Number.isSafeInteger(revision) && (revision as number) >= 0;
-    if (typeof username !== 'string' || !isWhole || typeof exp !== 'number' || typeof nbf !== 'number')
+    if (typeof username !== 'string' || !isWhole || typeof exp !== 'number' || typeof nbf !== 'number') {
       return undefined;
+    }
     if (nbf * 1000 > Date.now() || exp * 1000 <= Date.now()) return undefined;
     const claims = { username, revision: revision as number, exp };
     this.#verifiedTokens.set(token, claims, username);
@@ -161,8 +162,9 @@ function sharedSecret(method: string, secret: Uint8Array | undefined): Signer {
     throw new Error(`${method} needs a secret of at least ${SECRET_BYTES_MIN} bytes, and ${found}`);
   }
   const pem = Buffer.from(secret).toString('latin1');
-  if (/(?:PUBLIC KEY|CERTIFICATE)-----/.test(pem) && !pem.includes('PRIVATE KEY-----'))
+  if (/(?:PUBLIC KEY|CERTIFICATE)-----/.test(pem) && !pem.includes('PRIVATE KEY-----')) {
     throw new Error(`${method} needs a secret, and anybody could sign with a public key: take that key's own method`);
+  }
   const signed = (text: string): Buffer =>
     createHmac(`sha${method.slice(2)}`, secret)
       .update(text)

@@ -1,11 +1,11 @@
 /**
  * Verifies passwords for every protocol: the throttle first, then the cache of right passwords, and last the hash.
  *
- * The cache must not let a guess avoid the throttle. So the passwords of one user from one address are checked one at a time, and a cached
- * password queues like any other. Requests with equal credentials share a queue entry and a hash.
+ * The cache must not let a guess avoid the throttle. So the passwords of one user from one address are checked one at a
+ * time, and a cached password queues like any other. Requests with equal credentials share a queue entry and a hash.
  *
- * The same wrong password counts once, because its repetition is no guess. A program that still has an old password would otherwise lock
- * out the programs with the new one at its address.
+ * The same wrong password counts once, because its repetition is no guess. A program that still has an old password
+ * would otherwise lock out the programs with the new one at its address.
  */
 import { createHmac, randomBytes } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -34,7 +34,10 @@ export interface LoginAttempt {
 class AttemptGroup {
   readonly digest: string;
   attempts = 0;
-  /** Resolves when the previous group in the queue ends. Each group thus wakes only its successor, however long the queue is. */
+  /**
+   * Resolves when the previous group in the queue ends. Each group thus wakes only its successor, however long the
+   * queue is.
+   */
   previousEnded: Promise<void> | undefined;
   end: () => void = () => {};
   readonly #ended = new Promise<void>((resolve) => {
@@ -55,8 +58,8 @@ interface PendingHash {
 
 const SALT_BYTES = 32;
 /**
- * Memory limit for all login attempts in progress. Above it, only hosts below SMALL_HOST_BYTES_MAX are accepted. An attempt keeps its
- * memory even after its client disconnects.
+ * Memory limit for all login attempts in progress. Above it, only hosts below SMALL_HOST_BYTES_MAX are accepted. An
+ * attempt keeps its memory even after its client disconnects.
  */
 const HELD_BYTES_MAX = 8 * 1024 * 1024;
 const SMALL_HOST_BYTES_MAX = 64 * 1024;
@@ -87,7 +90,10 @@ export class PasswordChecks {
     this.#auth = auth;
   }
 
-  /** Whether the password is cached. With an `address`, the result is false whenever a wrong password from there would have to wait. */
+  /**
+   * Whether the password is cached. With an `address`, the result is false whenever a wrong password from there would
+   * have to wait.
+   */
   isCached(user: string, password: string, address: string | undefined): boolean {
     if (address === undefined) return this.#cachedDigest(user) === this.#digest(user, password);
     const host = hostOf(address);
@@ -98,24 +104,26 @@ export class PasswordChecks {
   }
 
   /**
-   * Whether the password is cached, for a request that may never reach verify(). The client can learn the result, so a few wrong passwords
-   * make it false for every password of that user from that host.
+   * Whether the password is cached, for a request that may never reach verify(). The client can learn the result, so a
+   * few wrong passwords make it false for every password of that user from that host.
    */
   peek(user: string, password: string, host: string): boolean {
     const right = this.#cachedDigest(user);
-    if (right === undefined || this.#peekFailures.waitMs(user, host) + this.#failures.waitMs(user, host) > 0)
+    if (right === undefined || this.#peekFailures.waitMs(user, host) + this.#failures.waitMs(user, host) > 0) {
       return false;
+    }
     const digest = this.#digest(user, password);
     if (digest === right) return true;
-    if (digest !== this.#lastPeekedDigest && !this.#wrongGuesses.get(this.#guessKey(user, host, digest)))
+    if (digest !== this.#lastPeekedDigest && !this.#wrongGuesses.get(this.#guessKey(user, host, digest))) {
       this.#peekFailures.recordFailure(user, host);
+    }
     this.#lastPeekedDigest = digest;
     return false;
   }
 
   /**
-   * Forgets the failures of a user at an address. Use of a cached password does not, or a busy client would keep resetting the throttle for
-   * an attacker at the same address.
+   * Forgets the failures of a user at an address. Use of a cached password does not, or a busy client would keep
+   * resetting the throttle for an attacker at the same address.
    */
   resetFailures(user: string, address: string): void {
     this.#failures.recordSuccess(user, hostOf(address));
@@ -126,8 +134,9 @@ export class PasswordChecks {
   async verify(attempt: LoginAttempt): Promise<PasswordVerdict> {
     const host = hostOf(attempt.address);
     const bytes = ATTEMPT_BYTES + 2 * (attempt.user.length + attempt.password.length);
-    if (this.#heldBytes + bytes > HELD_BYTES_MAX && (this.#heldByHost.get(host) ?? 0) + bytes > SMALL_HOST_BYTES_MAX)
+    if (this.#heldBytes + bytes > HELD_BYTES_MAX && (this.#heldByHost.get(host) ?? 0) + bytes > SMALL_HOST_BYTES_MAX) {
       throw new PasswordsBusyError('too many passwords wait to be checked, try again in a few seconds');
+    }
     this.#chargeMemory(host, bytes);
     try {
       return await this.#verifyInOrder(attempt, `${host} ${attempt.user}`);
@@ -168,8 +177,9 @@ export class PasswordChecks {
       return waitMs > 0;
     };
     if (isThrottled()) return { outcome: 'wait', waitMs };
-    if (this.#auth().isEnabled && this.#wrongGuesses.get(this.#guessKey(user, host, digest)))
+    if (this.#auth().isEnabled && this.#wrongGuesses.get(this.#guessKey(user, host, digest))) {
       return { outcome: 'refused' };
+    }
     const pauseMs = this.#cachedDigest(user) === digest ? 0 : this.#failures.pauseMs(host);
     // Attempts of disconnected clients must not delay the queue.
     if (pauseMs > 0 && isWanted?.() === false) throw new PasswordsBusyError('the caller has given up');
@@ -183,8 +193,8 @@ export class PasswordChecks {
       const shouldHash = (): boolean => !isThrottled() && isWanted?.() !== false;
       const isRight = await this.#hash(password, digest, hash, host, shouldHash).catch((error: unknown) => {
         if (isThrottled()) return false;
-        // Count a failure although the hash did not run. The correct password is cached and needs no hash, so the error reveals a wrong
-        // guess.
+        // Count a failure although the hash did not run. The correct password is cached and needs no hash, so the error
+        // reveals a wrong guess.
         if ((this.#cachedDigest(user) ?? digest) !== digest) this.#failures.recordFailure(user, host);
         throw error;
       });
@@ -205,7 +215,10 @@ export class PasswordChecks {
     this.#wrongGuesses.set(guess, true);
   }
 
-  /** Returns the cache key of a wrong password. It includes the stored hash, because a password change can make the guess correct. */
+  /**
+   * Returns the cache key of a wrong password. It includes the stored hash, because a password change can make the
+   * guess correct.
+   */
   #guessKey(user: string, host: string, digest: string): string {
     return `${host} ${digest} ${this.#auth().users.get(user)?.passwordHash}`;
   }

@@ -1,6 +1,7 @@
 /**
- * Limits how much of the audit log one source can fill with calls that changed nothing. Anyone can send such calls, and no request limit
- * applies to the messages of a stream. Lines beyond the budget are counted, and the count is reported when the period ends.
+ * Limits how much of the audit log one source can fill with calls that changed nothing. Anyone can send such calls, and
+ * no request limit applies to the messages of a stream. Lines beyond the budget are counted, and the count is reported
+ * when the period ends.
  */
 
 const PERIOD_MS = 60_000;

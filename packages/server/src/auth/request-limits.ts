@@ -1,8 +1,8 @@
 /**
  * Limits the request rate per user and per address. A caller may send a burst of up to one second's worth of requests.
  *
- * The limiter keeps one timestamp per caller, and moves it forward by 1/rate seconds for every accepted request. It rejects a request that
- * would move the timestamp more than a second ahead of the clock.
+ * The limiter keeps one timestamp per caller, and moves it forward by 1/rate seconds for every accepted request. It
+ * rejects a request that would move the timestamp more than a second ahead of the clock.
  */
 import type { AuthConfig } from '../config/auth-settings.js';
 import type { Callers, PresentedCredentials } from './callers.js';
@@ -75,8 +75,8 @@ export class RequestLimits {
   }
 
   /**
-   * If the rate limits allow the request, counts it and returns undefined. Otherwise returns the milliseconds until the caller may try
-   * again. Pass the client's address as host:port.
+   * If the rate limits allow the request, counts it and returns undefined. Otherwise returns the milliseconds until the
+   * caller may try again. Pass the client's address as host:port.
    */
   refuseFor(credentials: PresentedCredentials, address: string): number | undefined {
     if (this.isOff) return undefined;
@@ -84,7 +84,8 @@ export class RequestLimits {
     const host = hostOf(address);
     const caller =
       this.#users && this.#callers.isAuthEnabled ? this.#callers.identify(credentials, address) : undefined;
-    // Count a request against a user only after the password is verified. Otherwise anyone could exhaust that user's limit.
+    // Count a request against a user only after the password is verified. Otherwise anyone could exhaust that user's
+    // limit.
     const user = typeof caller === 'object' ? caller.user : undefined;
     const ofAddressMs = this.#addresses?.waitMs(host, nowMs) ?? 0;
     const ofUserMs = user === undefined ? 0 : (this.#users?.waitMs(user, nowMs) ?? 0);

@@ -1,14 +1,14 @@
 /**
- * Auth tokens signed with a key from the cluster's replicated state. Any member can verify a token, even after a restart, so a login needs
- * no log entry.
+ * Auth tokens signed with a key from the cluster's replicated state. Any member can verify a token, even after a
+ * restart, so a login needs no log entry.
  *
  *     TOKEN = CLAIMS.SIGNATURE, both in base64url; opaque to clients
  *
- * Deleting the user, changing the password, rotating the key or disabling authentication invalidates a token. A token names its cluster,
- * because clusters that are restored from the same backup have the same key.
+ * Deleting the user, changing the password, rotating the key or disabling authentication invalidates a token. A token
+ * names its cluster, because clusters that are restored from the same backup have the same key.
  *
- * A token also expires after `ttlMs` without use. Each member tracks use separately, so a request extends the token's life only on the
- * member that served the request.
+ * A token also expires after `ttlMs` without use. Each member tracks use separately, so a request extends the token's
+ * life only on the member that served the request.
  */
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { AuthState } from '@quorate/store';
@@ -17,7 +17,10 @@ import { TokenMap } from './token-map.js';
 const NONCE_BYTES = 9;
 const KEY_BYTES = 32;
 
-/** Release 0.3.0 neither writes nor reads `clusterId`. Its tokens stay valid, so that its members can be upgraded one by one. */
+/**
+ * Release 0.3.0 neither writes nor reads `clusterId`. Its tokens stay valid, so that its members can be upgraded one by
+ * one.
+ */
 type TokenClaims = readonly [
   user: string,
   passwordRevision: number,
@@ -64,11 +67,14 @@ export class SignedTokens {
     return `${text}.${signature(auth.tokenKey, text).toString('base64url')}`;
   }
 
-  /** Returns the token's user, or undefined if the token is invalid or expired. A check with `isUse` extends the token's life. */
+  /**
+   * Returns the token's user, or undefined if the token is invalid or expired. A check with `isUse` extends the token's
+   * life.
+   */
   userOf(auth: AuthState, token: string, isUse = true): string | undefined {
     if (auth.tokenKey !== this.#key) {
-      // Clear the token cache only if the signing key's bytes have changed. Loading a snapshot creates a new key object with the same
-      // bytes.
+      // Clear the token cache only if the signing key's bytes have changed. Loading a snapshot creates a new key object
+      // with the same bytes.
       if (this.#key === undefined || Buffer.compare(auth.tokenKey, this.#key) !== 0) this.#verifiedTokens.clear();
       this.#key = auth.tokenKey;
     }
@@ -90,8 +96,9 @@ export class SignedTokens {
     if (rest !== undefined) return undefined;
     const expected = signature(tokenKey, text);
     const given = Buffer.from(signed, 'base64url');
-    if (hasExtraCharacters(signed, given) || given.length !== expected.length || !timingSafeEqual(given, expected))
+    if (hasExtraCharacters(signed, given) || given.length !== expected.length || !timingSafeEqual(given, expected)) {
       return undefined;
+    }
     const [user, passwordRevision, usedMs, , clusterId] = JSON.parse(
       Buffer.from(text, 'base64url').toString(),
     ) as TokenClaims;
@@ -103,8 +110,8 @@ export class SignedTokens {
 }
 
 /**
- * Whether `text` is longer than the base64 of `decoded`. Decoding skips invalid characters, so without this check a valid token, and thus a
- * cache key, could have any length.
+ * Whether `text` is longer than the base64 of `decoded`. Decoding skips invalid characters, so without this check a
+ * valid token, and thus a cache key, could have any length.
  */
 export function hasExtraCharacters(text: string, decoded: Uint8Array): boolean {
   return text.length > 4 * Math.ceil(decoded.length / 3);

@@ -1,4 +1,7 @@
-/** A bounded cache keyed by auth token, which stays small however long the tokens are. The memory budget does not count it. */
+/**
+ * A bounded cache keyed by auth token, which stays small however long the tokens are. The memory budget does not count
+ * it.
+ */
 import { createHash } from 'node:crypto';
 import { machineMemory } from '@quorate/replica/starting';
 

@@ -1,4 +1,7 @@
-/** Accounts for and limits the memory, requests and connections that clients use, over all protocols (docs/internals/decisions/0038). */
+/**
+ * Accounts for and limits the memory, requests and connections that clients use, over all protocols
+ * (docs/internals/decisions/0038).
+ */
 import { machineMemory } from '@quorate/replica/starting';
 import { ConnectionSlot, type OverflowQueue } from './connection-slot.js';
 import { type CallerIdentity, Pool } from './pool.js';
@@ -18,7 +21,9 @@ export interface BudgetOptions {
   readonly connectionsMax: number;
   /** Milliseconds for which a message that has begun may make no progress. */
   readonly receiveTimeoutMs: number;
-  /** Returns the user that the credentials authenticate, `null` if there is none, or undefined if no login is needed. */
+  /**
+   * Returns the user that the credentials authenticate, `null` if there is none, or undefined if no login is needed.
+   */
   readonly userOf?: ((sender: RequestSender) => string | null | undefined) | undefined;
   /** Limit for requests, streams and watches. Default: by the heap's size. */
   readonly bytesMax?: number | undefined;
@@ -60,7 +65,10 @@ export const COSTS: Readonly<Record<ResourceKind, number>> = {
 /** Longest credentials that a connection may remember. */
 const CREDENTIALS_KEPT_MAX = KIB;
 const PROBE_BYTES_MAX = 4 * MIB;
-/** Minimum budget for unauthenticated callers. The largest request must fit, because it may carry a password that is not verified yet. */
+/**
+ * Minimum budget for unauthenticated callers. The largest request must fit, because it may carry a password that is not
+ * verified yet.
+ */
 const UNAUTHENTICATED_BYTES_MIN = 5 * MIB;
 const UNAUTHENTICATED_SHARE = 1 / 8;
 const TIMEOUT_CHECK_MS = 500;
@@ -70,7 +78,10 @@ const CONNECTIONS_FACTOR = 2;
 
 const MEMBERS_IDENTITY: CallerIdentity = { name: 'members', isUnauthenticated: false };
 
-/** Returns the default budget: a quarter of the heap beyond its first 64 MiB. The store may take the rest (memory-quota.ts). */
+/**
+ * Returns the default budget: a quarter of the heap beyond its first 64 MiB. The store may take the rest
+ * (memory-quota.ts).
+ */
 export function budgetForHeap(heapBytes: number): number {
   return Math.floor(Math.min(4096 * MIB, Math.max(16 * MIB, (heapBytes - 64 * MIB) / 4)));
 }
@@ -135,7 +146,8 @@ export class Budget implements BudgetPools {
   }
 
   /**
-   * Decides which caller a request is charged to. A user name counts only once it is authenticated, so nobody can spend another's share.
+   * Decides which caller a request is charged to. A user name counts only once it is authenticated, so nobody can spend
+   * another's share.
    */
   reservationOptionsOf(sender: RequestSender): ReservationOptions {
     const identity = this.#identify(sender);

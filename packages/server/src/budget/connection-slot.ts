@@ -1,6 +1,7 @@
 /**
- * One connection's slot under the member's connection limit. The caller is unknown until the first request. So a connection that finds no
- * free slot enters a small overflow queue for a few seconds, where it can send a health probe, log in, or identify its caller.
+ * One connection's slot under the member's connection limit. The caller is unknown until the first request. So a
+ * connection that finds no free slot enters a small overflow queue for a few seconds, where it can send a health probe,
+ * log in, or identify its caller.
  */
 
 import type { Allocation, AllocationHolder, CallerIdentity, Pool } from './pool.js';

@@ -1,8 +1,10 @@
 /**
- * Shares a limited quantity, such as bytes or connections, between callers. Anybody may take what is free. Once the pool is full, it evicts
- * allocations of callers that hold more than the requester, or else refuses (docs/internals/budget.md).
+ * Shares a limited quantity, such as bytes or connections, between callers. Anybody may take what is free. Once the
+ * pool is full, it evicts allocations of callers that hold more than the requester, or else refuses
+ * (docs/internals/budget.md).
  *
- * The watches of a caller have an account of their own, because they outlive its requests. Only other watches evict them.
+ * The watches of a caller have an account of their own, because they outlive its requests. Only other watches evict
+ * them.
  */
 import { assert, assertionFailed } from '@quorate/common/assert';
 
@@ -16,13 +18,17 @@ export interface CallerIdentity {
 
 /**
  * - `waiting`: the member waits for the client. Such allocations are evicted first, beginning with the oldest.
- * - `standing`: lasts as long as the client likes, as a watch does. Such allocations are evicted last, beginning with the newest.
+ * - `standing`: lasts as long as the client likes, as a watch does. Such allocations are evicted last, beginning with
+ *   the newest.
  * - `working`: the member is at work, and will finish by itself. An eviction would free nothing.
  */
 export type AllocationState = 'waiting' | 'standing' | 'working';
 
 export interface AllocationHolder {
-  /** Whether evicting this allocation would end others too, like the watches of a stream. If so, it is evicted only when stalled. */
+  /**
+   * Whether evicting this allocation would end others too, like the watches of a stream. If so, it is evicted only when
+   * stalled.
+   */
   readonly isShared: boolean;
   /** Identifies an unauthenticated caller again, because its password may have been verified meanwhile. */
   identify(): CallerIdentity;
@@ -31,7 +37,10 @@ export interface AllocationHolder {
 }
 
 export interface PoolRules {
-  /** Fraction of the limit that small callers may add to it, so that a large caller seldom loses anything. Watches get only half of it. */
+  /**
+   * Fraction of the limit that small callers may add to it, so that a large caller seldom loses anything. Watches get
+   * only half of it.
+   */
   readonly headroom: number;
   /** Amount that a user's account takes while it holds anything. */
   readonly userCost?: number;
@@ -139,8 +148,9 @@ export class Pool {
   /** Moves the allocation to another account. */
   move(allocation: Allocation, identity: CallerIdentity, isForWatches = false): void {
     const { amount, account } = allocation;
-    if (account === undefined || (account.identity.name === identity.name && account.isForWatches === isForWatches))
+    if (account === undefined || (account.identity.name === identity.name && account.isForWatches === isForWatches)) {
       return;
+    }
     this.#add(allocation, -amount);
     account.removeAllocation();
     allocation.account = this.#accountOf(identity, isForWatches);
@@ -149,10 +159,14 @@ export class Pool {
     allocation.enter(allocation.state);
   }
 
-  /** Moves the allocation to its caller's account for watches. An unauthenticated caller's is not moved, so that a login can evict it. */
+  /**
+   * Moves the allocation to its caller's account for watches. An unauthenticated caller's is not moved, so that a login
+   * can evict it.
+   */
   markForWatch(allocation: Allocation): void {
-    if (allocation.account?.identity.isUnauthenticated === false)
+    if (allocation.account?.identity.isUnauthenticated === false) {
       this.move(allocation, allocation.account.identity, true);
+    }
   }
 
   /** Grows the allocation if `more` is free, without evictions or limits per caller. */
@@ -175,7 +189,10 @@ export class Pool {
     return undefined;
   }
 
-  /** Moves an unauthenticated caller's allocation to its user, if the login has been verified by now. Returns whether it has. */
+  /**
+   * Moves an unauthenticated caller's allocation to its user, if the login has been verified by now. Returns whether it
+   * has.
+   */
   reidentify(allocation: Allocation): boolean {
     if (allocation.account?.identity.isUnauthenticated !== true) return false;
     const identity = allocation.holder.identify();
@@ -191,8 +208,9 @@ export class Pool {
         let allocation = waiting.newer;
         allocation instanceof Allocation && allocation.sinceMs <= timeMs;
         allocation = allocation.newer
-      )
+      ) {
         found.push(allocation);
+      }
     }
     return found;
   }
@@ -222,12 +240,14 @@ export class Pool {
     if (
       allocation.amount + more >
       (account.identity.isUnauthenticated ? this.#rules.unauthenticatedMax(this.limit) : this.limit)
-    )
+    ) {
       return false;
+    }
     const stalledMs = performance.now() - STALLED_MS;
     let pendingRelease = 0;
     while (!this.#fits(allocation, more)) {
-      // Evicted requests may free their memory only later. Count it as free now, so that no more are evicted than necessary.
+      // Evicted requests may free their memory only later. Count it as free now, so that no more are evicted than
+      // necessary.
       if (this.#fits(allocation, more - pendingRelease)) return this.#fitsHeadroom(account, more);
       const isCapped = this.#exceedsUnauthenticatedMax(allocation, more);
       const candidates = this.#evictionCandidates(account, more, isCapped);
@@ -242,11 +262,13 @@ export class Pool {
       victim ??= firstOf(candidates, (candidate) =>
         candidate.isForWatches && !mayEndWatch ? undefined : evictableOf(candidate, allocation),
       );
-      // Unauthenticated callers at one address are indistinguishable. Evict the oldest request, so that a login is always accepted.
+      // Unauthenticated callers at one address are indistinguishable. Evict the oldest request, so that a login is
+      // always accepted.
       victim ??= account.identity.isUnauthenticated
         ? evictableOf(account, allocation)
         : stalledOf(account, stalledMs, allocation);
-      // Requests that wait for a password cannot be evicted. A flood of them must not keep out the login from another address.
+      // Requests that wait for a password cannot be evicted. A flood of them must not keep out the login from another
+      // address.
       if (victim === undefined) return mayExceed;
       if (this.reidentify(victim)) continue;
       assertMayEvict(account, victim, stalledMs);

@@ -1,14 +1,18 @@
 /**
- * The memory that one request, stream or watch reserves in the budget. The transport reports the usage, and ends the request on eviction.
+ * The memory that one request, stream or watch reserves in the budget. The transport reports the usage, and ends the
+ * request on eviction.
  *
- * The transport pins the reservation until the handler has settled, so a handler need not know what it waits for. A unary call settles with
- * its response, a stream with the handler's end(), and an HTTP route or page call with its promise.
+ * The transport pins the reservation until the handler has settled, so a handler need not know what it waits for. A
+ * unary call settles with its response, a stream with the handler's end(), and an HTTP route or page call with its
+ * promise.
  */
 import { assert } from '@quorate/common/assert';
 import type { Allocation, AllocationHolder, AllocationState, CallerIdentity, Pool } from './pool.js';
 import type { ResponseKind, ResponseReader, UnreadResponses } from './unread.js';
 
-/** Why a reservation ends early: the budget is full, its request has not arrived in time, or its response stays unread. */
+/**
+ * Why a reservation ends early: the budget is full, its request has not arrived in time, or its response stays unread.
+ */
 export type EvictionCause = 'full' | 'late' | 'unread';
 
 export interface Evictable {
@@ -42,7 +46,9 @@ const BYTES_PER_MS_MIN = 1;
 export class Reservation implements AllocationHolder, ResponseReader {
   /** Returns whether the response would be small, if it were built now. */
   isSmall: (() => boolean) | undefined = undefined;
-  /** Whether a watch of this stream has been up to date. Until then its events come from the history, and may be many. */
+  /**
+   * Whether a watch of this stream has been up to date. Until then its events come from the history, and may be many.
+   */
   isLive = false;
   readonly #evictable: Evictable;
   readonly #options: ReservationOptions;
@@ -115,22 +121,28 @@ export class Reservation implements AllocationHolder, ResponseReader {
   }
 
   /**
-   * Whether a stream should reserve memory that merely makes it faster: its caller stays within half of the pool, or a quarter stays free.
-   * Other callers' usage alone must not decide, because leases expire if renewals are slow.
+   * Whether a stream should reserve memory that merely makes it faster: its caller stays within half of the pool, or a
+   * quarter stays free. Other callers' usage alone must not decide, because leases expire if renewals are slow.
    */
   hasSpareCapacity(bytes: number): boolean {
     const { used, limit } = this.#options.pool;
     return 2 * ((this.#memory.account?.used ?? 0) + bytes) <= limit || 4 * (used + bytes) <= 3 * limit;
   }
 
-  /** Reserves bytes that a handler allocates for its requests, or releases them if negative. Returns the reason if they do not fit. */
+  /**
+   * Reserves bytes that a handler allocates for its requests, or releases them if negative. Returns the reason if they
+   * do not fit.
+   */
   add(bytes: number): string | undefined {
     const refusal = this.#options.pool.resize(this.#memory, this.#memory.amount + bytes);
     if (refusal === undefined) this.#baseBytes += bytes;
     return refusal;
   }
 
-  /** Moves the reservation to its caller's account for watches, which must leave capacity for that caller's other requests. */
+  /**
+   * Moves the reservation to its caller's account for watches, which must leave capacity for that caller's other
+   * requests.
+   */
   markForWatch(): void {
     this.#options.pool.reidentify(this.#memory);
     this.#options.pool.markForWatch(this.#memory);
@@ -144,7 +156,10 @@ export class Reservation implements AllocationHolder, ResponseReader {
     if (state === 'waiting') this.#options.budget.scheduleTimeoutCheck();
   }
 
-  /** Reports bytes of an unfinished message. They extend its deadline, but a slow message is still the first to be evicted. */
+  /**
+   * Reports bytes of an unfinished message. They extend its deadline, but a slow message is still the first to be
+   * evicted.
+   */
   progress(bytes: number): void {
     this.#extensionMs = Math.min(
       this.#extensionMs + bytes / BYTES_PER_MS_MIN,
@@ -158,8 +173,8 @@ export class Reservation implements AllocationHolder, ResponseReader {
   }
 
   /**
-   * Keeps the bytes charged until the returned function is called, even if the client leaves. Each transport pins a call until its handler
-   * has settled, because whatever the handler waits for still holds the request.
+   * Keeps the bytes charged until the returned function is called, even if the client leaves. Each transport pins a
+   * call until its handler has settled, because whatever the handler waits for still holds the request.
    */
   pin(): () => void {
     let isPinned = true;
@@ -225,7 +240,10 @@ export class Reservation implements AllocationHolder, ResponseReader {
     return this.isLive && this.#unreadBytes === 0 ? 'events' : 'any';
   }
 
-  /** Calls `then` once when a response may be built, unless the reservation is released first. Replaces an earlier callback. */
+  /**
+   * Calls `then` once when a response may be built, unless the reservation is released first. Replaces an earlier
+   * callback.
+   */
   whenRoom(then: () => void): void {
     this.#awaitsCapacity = true;
     this.#options.budget.unread.wait(this.#beginReading(), this, () => {

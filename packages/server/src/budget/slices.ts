@@ -1,11 +1,14 @@
-/** Writes a long response in slices. A socket reports only the end of a write, so a slow reader of one write would look stalled. */
+/**
+ * Writes a long response in slices. A socket reports only the end of a write, so a slow reader of one write would look
+ * stalled.
+ */
 import type { Writable } from 'node:stream';
 
 export const SLICE_BYTES: number = 64 * 1024;
 
 /**
- * Calls `onProgress` at first and whenever the client has taken a slice, and leaves the last slice to `finish`. All of `bytes` stays in
- * memory until then. Stops silently if the connection closes.
+ * Calls `onProgress` at first and whenever the client has taken a slice, and leaves the last slice to `finish`. All of
+ * `bytes` stays in memory until then. Stops silently if the connection closes.
  */
 export function writeInSlices(
   target: Writable,

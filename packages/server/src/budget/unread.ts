@@ -1,13 +1,17 @@
 /**
- * Shares the memory for responses that clients have not read yet. A response cannot be refused as a request can, so a caller above its
- * share waits before its next response is built, and loses the responses that it has stopped reading.
+ * Shares the memory for responses that clients have not read yet. A response cannot be refused as a request can, so a
+ * caller above its share waits before its next response is built, and loses the responses that it has stopped reading.
  *
- * Responses that are likely to be sent at once may exceed the share, so that slow connections do not hold up the caller's other ones.
+ * Responses that are likely to be sent at once may exceed the share, so that slow connections do not hold up the
+ * caller's other ones.
  */
 import { assertionFailed } from '@quorate/common/assert';
 import { STALLED_MS } from './pool.js';
 
-/** What a reader would send next: a `small` response, the `events` of a live stream without a backlog, or `any` response. */
+/**
+ * What a reader would send next: a `small` response, the `events` of a live stream without a backlog, or `any`
+ * response.
+ */
 export type ResponseKind = 'small' | 'events' | 'any';
 
 /** A caller may send each kind of response while its unread bytes are within this multiple of its share. */
@@ -36,12 +40,16 @@ interface Account {
   readonly waiting: Map<ResponseKind, Map<ResponseReader, () => void>>;
 }
 
-/** A response below this size is never dropped on arrival. Its request is charged about as much, which bounds their number. */
+/**
+ * A response below this size is never dropped on arrival. Its request is charged about as much, which bounds their
+ * number.
+ */
 const TINY_BYTES = 2 * 1024;
 /**
- * Responses below this size are counted apart from larger ones. Suppose that a caller reads one huge list slowly, and writes a key
- * meanwhile. The list alone puts the caller above its share, but dropping the write's response would hide the outcome and free almost
- * nothing. A small response is therefore dropped on arrival only if the caller's small responses alone exceed twice its share.
+ * Responses below this size are counted apart from larger ones. Suppose that a caller reads one huge list slowly, and
+ * writes a key meanwhile. The list alone puts the caller above its share, but dropping the write's response would hide
+ * the outcome and free almost nothing. A small response is therefore dropped on arrival only if the caller's small
+ * responses alone exceed twice its share.
  */
 const LARGE_BYTES = 64 * 1024;
 

@@ -27,7 +27,10 @@ export function isFirstStart({ remedy }: Problem): boolean {
   return remedy.startsWith('nothing was restored');
 }
 
-/** Describes the backup in one line, as the leader knows it if possible. Returns undefined if no member has backup settings. */
+/**
+ * Describes the backup in one line, as the leader knows it if possible. Returns undefined if no member has backup
+ * settings.
+ */
 export function backupSummary(views: readonly MemberBackupStatus[]): string | undefined {
   const backup = views.find(({ role }) => role === 'leader')?.backup ?? views.find((view) => view.backup)?.backup;
   if (backup === undefined) return undefined;

@@ -1,4 +1,7 @@
-/** Escapes a long text for JSON in pieces. JSON.stringify() would build it whole on the heap, where a control byte can take twelve bytes. */
+/**
+ * Escapes a long text for JSON in pieces. JSON.stringify() would build it whole on the heap, where a control byte can
+ * take twelve bytes.
+ */
 
 /** Number of characters that are escaped, and moved off the heap, at a time. */
 export const PIECE_CHARS: number = 32 * 1024;

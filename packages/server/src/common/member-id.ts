@@ -5,7 +5,9 @@ import type { MemberInfo } from '@quorate/replica';
 
 export { memberIdText };
 
-/** Finds a member by hexadecimal id, decimal id or name. Returns undefined if there is no match or the id is ambiguous. */
+/**
+ * Finds a member by hexadecimal id, decimal id or name. Returns undefined if there is no match or the id is ambiguous.
+ */
 export function findMember(members: readonly MemberInfo[], idOrName: string): MemberInfo | undefined {
   const wanted = idOrName.toLowerCase().replace(/^0x/, '');
   const found = members.filter(({ id }) => memberIdText(id) === wanted || String(id) === wanted);

@@ -3,7 +3,10 @@
 /** Control characters, line separators, and marks that change the direction of text. */
 const UNPRINTABLE = /[\p{Cc}\p{Cs}\u061c\u200e\u200f\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu;
 
-/** Escapes characters that could move the cursor, change colours or break the line, for example as `\n`, `\x1b` or `\u202e`. */
+/**
+ * Escapes characters that could move the cursor, change colours or break the line, for example as `\n`, `\x1b` or
+ * `\u202e`.
+ */
 export function printable(text: string): string {
   return text.replace(UNPRINTABLE, escaped);
 }

@@ -1,4 +1,6 @@
-/** The problems that members' statuses reveal, with their remedies. `quorate status` and the web page both report these. */
+/**
+ * The problems that members' statuses reveal, with their remedies. `quorate status` and the web page both report these.
+ */
 import type { MemberStatus } from '@quorate/replica';
 
 export interface Problem {
@@ -37,7 +39,10 @@ export function alarmProblems(
   );
 }
 
-/** Reports the members that refuse clients because of a second cluster. `givesWay` is the reason from the member's `/readyz`. */
+/**
+ * Reports the members that refuse clients because of a second cluster. `givesWay` is the reason from the member's
+ * `/readyz`.
+ */
 export function splitBrainProblems(
   views: readonly { readonly name: string; readonly givesWay?: string | undefined }[],
 ): readonly Problem[] {
@@ -92,8 +97,9 @@ export function lagOf(appliedIndex: number, views: readonly Pick<MemberStatus, '
 export type MemberLogEnd = Pick<MemberStatus, 'name' | 'lastTerm' | 'lastIndex' | 'appliedIndex'>;
 
 /**
- * Returns the member whose log has every acknowledged write that any of them has, or undefined if that cannot be determined. Terms come
- * first, as in an election: a deposed leader may have the longest log, full of entries that were never committed.
+ * Returns the member whose log has every acknowledged write that any of them has, or undefined if that cannot be
+ * determined. Terms come first, as in an election: a deposed leader may have the longest log, full of entries that were
+ * never committed.
  */
 export function bestSurvivor<View extends MemberLogEnd>(views: readonly View[]): View | undefined {
   if (views.length > 1 && views.some(({ lastTerm }) => lastTerm === undefined)) return undefined;
@@ -105,7 +111,9 @@ export function bestSurvivor<View extends MemberLogEnd>(views: readonly View[]):
   )[0];
 }
 
-/** Returns advice on which member to keep after a lost majority. `refusing` names a member that responded with an error. */
+/**
+ * Returns advice on which member to keep after a lost majority. `refusing` names a member that responded with an error.
+ */
 export function survivorAdvice(best: MemberLogEnd | undefined, refusing: string | undefined): string {
   if (refusing !== undefined) {
     return `the member to keep cannot be named, because ${refusing} runs but does not report its log, which may be the newest (docs/operating/emergencies/lost-majority.md)`;

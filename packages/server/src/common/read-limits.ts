@@ -1,11 +1,19 @@
-/** Limits the size of a read of a recipe's keys, such as a queue's, before anything is copied. Any client can write under that prefix. */
+/**
+ * Limits the size of a read of a recipe's keys, such as a queue's, before anything is copied. Any client can write
+ * under that prefix.
+ */
 import { StoreError } from '@quorate/api';
 import type { ServedDoor } from '@quorate/replica';
 import { nextSlice, type Operation } from '@quorate/store';
 
-/** Most keys in one read. The largest read of a healthy queue has three keys for each of 2,000 jobs, and its workers. */
+/**
+ * Most keys in one read. The largest read of a healthy queue has three keys for each of 2,000 jobs, and its workers.
+ */
 const KEYS_MAX = 20_000;
-/** Maximum average key size in one read. The total may exceed it by LONG_KEYS_BYTES_MAX. A key is copied several times, also as text. */
+/**
+ * Maximum average key size in one read. The total may exceed it by LONG_KEYS_BYTES_MAX. A key is copied several times,
+ * also as text.
+ */
 const KEY_BYTES_MAX = 1024;
 const LONG_KEYS_BYTES_MAX = 64 * 1024;
 

@@ -4,7 +4,10 @@
 export const HOST_FOLDER: string = '/host';
 export const HOST_SOCKET: string = `${HOST_FOLDER}/socket`;
 
-/** The property of a shared store that gives its socket as an endpoint, or undefined after close(). Every copy of the package knows it. */
+/**
+ * The property of a shared store that gives its socket as an endpoint, or undefined after close(). Every copy of the
+ * package knows it.
+ */
 export const SOCKET_ENDPOINT: unique symbol = Symbol.for('quorate.socketEndpoint');
 
 const SCHEME = 'unix://';

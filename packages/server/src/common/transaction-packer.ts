@@ -32,7 +32,10 @@ export class TransactionPacker<Write> {
     return !this.isFull && !isTooLarge && !this.#wouldReorder(write);
   }
 
-  /** Whether a job could overtake another of its group. Positions come from the producers' clocks, so a later one may be lower. */
+  /**
+   * Whether a job could overtake another of its group. Positions come from the producers' clocks, so a later one may be
+   * lower.
+   */
   #wouldReorder(write: Write): boolean {
     const put = this.#options.putOf(write);
     if (put === undefined || sequenceOf(put) === 0) return false;

@@ -1,4 +1,7 @@
-/** Decides which keys `quorate undo` and the web page's "Put back" action skip. Jobs' delays have their own rule: see dueMsOf(). */
+/**
+ * Decides which keys `quorate undo` and the web page's "Put back" action skip. Jobs' delays have their own rule: see
+ * dueMsOf().
+ */
 
 /** The prefix of the records of schedules, rate limits and `once`. */
 const RECIPE_PREFIX = 'quorate/';

@@ -1,4 +1,7 @@
-/** Handles host:port addresses in Go's notation: `localhost:8888`, `10.0.0.1:8888`, `[::1]:8888`, or `:8888` for all interfaces. */
+/**
+ * Handles host:port addresses in Go's notation: `localhost:8888`, `10.0.0.1:8888`, `[::1]:8888`, or `:8888` for all
+ * interfaces.
+ */
 
 export interface Address {
   /** An empty host means every interface. IPv6 addresses have no brackets here. */

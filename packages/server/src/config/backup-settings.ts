@@ -39,7 +39,9 @@ const retention: Kind<number> = {
 };
 
 const word = text('a value without spaces or quotes', /^[^\s"']+$/);
-/** Rejects a value that looks like the encryption key itself, because the settings are printed before any file is read. */
+/**
+ * Rejects a value that looks like the encryption key itself, because the settings are printed before any file is read.
+ */
 const file = text('the path of a file, not its content', /^(?!["'\s]|(?:[\da-fA-F]{64}|[\w+/-]{43}=)\s*$)\P{Cc}+$/u);
 
 export const backupSettings: { readonly [K in keyof BackupConfig]: Setting<NonNullable<BackupConfig[K]>> } = {
@@ -132,8 +134,9 @@ export function checkBackupRelations(
 ): void {
   const { backupUrl, backupKeyFile, backupS3AccessKeyId: id, backupS3SecretAccessKey: secret } = config;
   if (backupUrl === undefined) {
-    if ((config.restore ?? 'never') !== 'never' && 'backupUrl' in config)
+    if ((config.restore ?? 'never') !== 'never' && 'backupUrl' in config) {
       errors.push(`QUORATE_RESTORE ${config.restore} needs QUORATE_BACKUP_URL`);
+    }
     if ((backupKeyFile ?? config.backupS3Endpoint ?? id ?? config.backupS3CredentialsFile) !== undefined) {
       warnings.push('no backup is taken, because QUORATE_BACKUP_URL is not set');
     }

@@ -1,6 +1,6 @@
 /**
- * Parses and formats durations in Go's notation (`500ms`, `5s`, `1m`, `1h30m`, `1.5s`, `250µs`). As in Go's time.ParseDuration, every
- * number except 0 needs a unit. Unlike Go, the parser also takes days of 24 hours (`7d`).
+ * Parses and formats durations in Go's notation (`500ms`, `5s`, `1m`, `1h30m`, `1.5s`, `250µs`). As in Go's
+ * time.ParseDuration, every number except 0 needs a unit. Unlike Go, the parser also takes days of 24 hours (`7d`).
  */
 
 const NANOSECONDS_PER_UNIT: ReadonlyMap<string, number> = new Map([

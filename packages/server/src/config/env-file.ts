@@ -1,8 +1,9 @@
 /**
  * Parses env files: one NAME=value per line, like Node's `--env-file`.
  *
- * Unlike Node.js, this parser rejects malformed lines. Otherwise a typo could silently leave a setting at its default or swallow the next
- * line. A message gives the line's number and names from the table of settings, but nothing of the line's text, which may be a secret.
+ * Unlike Node.js, this parser rejects malformed lines. Otherwise a typo could silently leave a setting at its default
+ * or swallow the next line. A message gives the line's number and names from the table of settings, but nothing of the
+ * line's text, which may be a secret.
  */
 import { interpretQuoted, interpretUnquoted, startsWithHashWord } from './readings.js';
 import { isDecoded } from './text-file.js';
@@ -33,7 +34,9 @@ const ALLOWED = 'NAME=value, NAME="value", a comment that begins with #, or noth
 const ASSIGNMENT = /^\s*(?:export\s+)?([A-Za-z_][\w.-]*)\s*=\s*(.*)$/;
 /** Matches a quoted value, which may span lines, and an optional trailing comment. */
 const QUOTED = /^(["'`])((?:(?!\1)[^])*)\1[^\S\n]*(#.*)?(?:\n|$)/;
-/** Matches the rest of a line after a character that some editors show as a line end, or that reveals another encoding. */
+/**
+ * Matches the rest of a line after a character that some editors show as a line end, or that reveals another encoding.
+ */
 const AFTER_UNUSUAL_LINE_END = /[\0\v\f\x85\u2028\u2029][^]*/;
 const SETTING_PREFIX = /^(?:SERVER|ROUTER|SERVICE|QUORATE)_/i;
 
@@ -123,7 +126,8 @@ function problemOf({ name, value: { readings }, isQuoted, lineCount }: Assignmen
 }
 
 /**
- * Whether an unquoted value seems to contain another program's NAME=. That could be part of a path or password, so it is only a warning.
+ * Whether an unquoted value seems to contain another program's NAME=. That could be part of a path or password, so it
+ * is only a warning.
  */
 function mayContainAssignment({ name, value, isQuoted }: Assignment): boolean {
   return !isQuoted && settingOf(name) !== undefined && /[\s;][A-Z][A-Z\d_]+=/.test(value.readings.at(-1) ?? '');

@@ -1,9 +1,9 @@
 /**
- * Parses the settings and reports all errors together. Precedence, highest first: flags, QUORATE_SETTINGS_FILE, environment variables, env
- * file, defaults. File access is injected, so tests need no real files.
+ * Parses the settings and reports all errors together. Precedence, highest first: flags, QUORATE_SETTINGS_FILE,
+ * environment variables, env file, defaults. File access is injected, so tests need no real files.
  *
- * A message names the setting and its source, but never the text, because a mistake can put a secret into any setting. Only readValue()
- * sees a text before it is known to be valid, and it returns fixed messages.
+ * A message names the setting and its source, but never the text, because a mistake can put a secret into any setting.
+ * Only readValue() sees a text before it is known to be valid, and it returns fixed messages.
  */
 
 import { messageOf } from '@quorate/api/common';
@@ -58,7 +58,10 @@ export interface ConfigSources {
   readonly envFile?: string | undefined;
   /** Returns the file's text, or undefined if there is no such file. Throws if the file cannot be read. */
   readonly readFile: (path: string) => string | undefined;
-  /** Returns the member name stored in a data directory, or undefined if there is none. By default, every directory counts as empty. */
+  /**
+   * Returns the member name stored in a data directory, or undefined if there is none. By default, every directory
+   * counts as empty.
+   */
   readonly memberIn?: (dir: string) => string | undefined;
   /** Whether logs go to a terminal. If so, the default log format is text. */
   readonly isTerminal?: boolean;
@@ -72,7 +75,10 @@ export interface ConfigEntry {
   readonly variable?: string;
   /** The value as text, or undefined if it is not set. */
   readonly value: string | undefined;
-  /** Where the value came from: `flag --x`, `environment`, `default`, or the env file's path. A derived value names its source setting. */
+  /**
+   * Where the value came from: `flag --x`, `environment`, `default`, or the env file's path. A derived value names its
+   * source setting.
+   */
   readonly origin: string;
   readonly secret: boolean;
 }
@@ -117,8 +123,9 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
     const setting = settings[key] as Setting<unknown>;
     const raw = findValue(key, setting, applied, file, { errors, warnings });
     const found = isStrayBootstrap(raw, given, warnings) ? undefined : raw;
-    if (setting.secret && found && isUnexpanded(setting.name, found, { errors, warnings }))
+    if (setting.secret && found && isUnexpanded(setting.name, found, { errors, warnings })) {
       unexpanded.push(setting.name);
+    }
     const used = found && interpretationMatchingDisk(key, found, values, sources);
     const isTerminalLog = key === 'logFormat' && found === undefined && sources.isTerminal === true;
     const unset = isTerminalLog ? 'text' : setting.default;
@@ -134,7 +141,8 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
       secret: setting.secret,
     });
   }
-  // Report missing settings only if the env file had no errors, because a setting that seems missing may be on a malformed line.
+  // Report missing settings only if the env file had no errors, because a setting that seems missing may be on a
+  // malformed line.
   if (isFileWhole) errors.push(...missingSettings(values));
   const derived = derive(values, entries, errors, warnings);
   checkRelations(derived, errors, warnings);
@@ -153,7 +161,8 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
 }
 
 /**
- * Drops the Docker image's default peer address unless another setting asks for a cluster, so that a member can run alone in the image too.
+ * Drops the Docker image's default peer address unless another setting asks for a cluster, so that a member can run
+ * alone in the image too.
  */
 function withoutUnusedPeerDefault(sources: ConfigSources, file: Files): ConfigSources {
   const { variable } = settings.raftAddress;
@@ -169,17 +178,21 @@ function withoutUnusedPeerDefault(sources: ConfigSources, file: Files): ConfigSo
 function isUnexpanded(name: string, found: RawValue, { errors, warnings }: Problems): boolean {
   const matches = (pattern: RegExp): boolean => found.readings.some((text) => pattern.test(text));
   const location = `${name} (${locationOf(found)})`;
-  if (matches(ANGLE_PLACEHOLDER))
+  if (matches(ANGLE_PLACEHOLDER)) {
     warnings.push(`${location}: the value looks like a placeholder in angle brackets, and that text is the secret`);
+  }
   if (!matches(VARIABLE_REFERENCE) && !matches(PLACEHOLDER)) return false;
   if (matches(VARIABLE_REFERENCE)) errors.push(`${location}: ${UNEXPANDED_MESSAGE}`);
-  else if (found.isWholeFile === true)
+  else if (found.isWholeFile === true) {
     warnings.push(`${location}: the file holds what looks like a placeholder, and that text is the secret`);
-  else warnings.push(`${location}: ${unexpandedMessage(name)}. If that text is in use, change the secret`);
+  } else warnings.push(`${location}: ${unexpandedMessage(name)}. If that text is in use, change the secret`);
   return found.isWholeFile !== true;
 }
 
-/** Parses only the settings in `keys`, for a command that reads a member's settings but runs no member. None of them is required. */
+/**
+ * Parses only the settings in `keys`, for a command that reads a member's settings but runs no member. None of them is
+ * required.
+ */
 export function parseSettings(
   sources: ConfigSources,
   keys: readonly SettingKey[],
@@ -191,7 +204,10 @@ export function parseSettings(
   return { ...problems, config: { ...config, ...awsVariablesIn(file) } };
 }
 
-/** Parses the variables that `quorate-etcd` reads. Like etcd's own, they are taken as written, and an empty one is not set. */
+/**
+ * Parses the variables that `quorate-etcd` reads. Like etcd's own, they are taken as written, and an empty one is not
+ * set.
+ */
 export function parseEtcdSettings(
   { env, readFile }: Pick<ConfigSources, 'env' | 'readFile'>,
   problems: Problems,
@@ -219,8 +235,8 @@ function valuesOf(
 }
 
 /**
- * Returns `config` with the values of its settings file, for a server that has etcd's flags instead of settings. Only the settings that
- * can change while a server runs are taken.
+ * Returns `config` with the values of its settings file, for a server that has etcd's flags instead of settings. Only
+ * the settings that can change while a server runs are taken.
  */
 export function withSettingsFile(config: Config, readFile: ConfigSources['readFile']): ConfigResult {
   const errors: string[] = [];
@@ -268,7 +284,8 @@ function readFiles(sources: ConfigSources, problems: Problems): Files {
   problems.warnings.push(...aliasConflictWarnings('environment', typed));
   const joined = mergedVariableErrors(sources.env);
   problems.errors.push(...joined);
-  // Stop here: the settings file's path may have swallowed a secret's assignment, and an error about the file would print it.
+  // Stop here: the settings file's path may have swallowed a secret's assignment, and an error about the file would
+  // print it.
   if (joined.length > 0) return file;
   const { name } = settings.settingsFile;
   const found = find(name, sources.flags.settingsFile, sources, file);
@@ -280,8 +297,8 @@ function readFiles(sources: ConfigSources, problems: Problems): Files {
 }
 
 /**
- * Returns an error for each of the variables `names` whose value holds another one. Docker and systemd pass on a line with two settings
- * as one variable.
+ * Returns an error for each of the variables `names` whose value holds another one. Docker and systemd pass on a line
+ * with two settings as one variable.
  */
 export function mergedVariableErrors(
   env: ConfigSources['env'],
@@ -311,13 +328,16 @@ function readEnvFile(
     return { path, values: new Map() };
   }
   const { values: written, errors: wrongLines, warnings: oddLines } = parseEnvFile(content);
-  // Warn of an empty file, which a failed `command > file` leaves. A file with only comments is fine: the Helm chart ships one.
-  if (content.trim() === '' && sources.envFile !== undefined && path !== '/dev/null')
+  // Warn of an empty file, which a failed `command > file` leaves. A file with only comments is fine: the Helm chart
+  // ships one.
+  if (content.trim() === '' && sources.envFile !== undefined && path !== '/dev/null') {
     warnings.push(`${label} ${path} holds no setting, so it turns on neither users nor TLS`);
+  }
   for (const problem of wrongLines) errors.push(`${path} ${problem}`);
   for (const problem of oddLines) warnings.push(`${path} ${problem}`);
   const values = new Map(Object.entries(written));
-  // Also accept lower-case variable names. Only Quorate reads this env file, so such a name cannot be meant for another program.
+  // Also accept lower-case variable names. Only Quorate reads this env file, so such a name cannot be meant for another
+  // program.
   for (const [name, value] of Object.entries(written)) {
     const capital = name.toUpperCase();
     if (!values.has(capital)) values.set(capital, value);
@@ -342,7 +362,8 @@ function namesIn(values: Readonly<Record<string, string | undefined>>, pattern: 
 }
 
 /**
- * False for a variable that Kubernetes injects, such as QUORATE_PORT_8888_TCP_ADDR. Any other variable is assumed to be set by the user.
+ * False for a variable that Kubernetes injects, such as QUORATE_PORT_8888_TCP_ADDR. Any other variable is assumed to be
+ * set by the user.
  */
 function isSetByUser(name: string): boolean {
   return !/_SERVICE_(?:HOST|PORT(?:_\w+)?)$|_PORT(?:_\d+_(?:TCP|UDP|SCTP)(?:_(?:PROTO|PORT|ADDR))?)?$/.test(name);
@@ -377,13 +398,15 @@ function reportMistypedSecuritySettings(sources: ConfigSources, file: Files, { e
     (isSetByUser(variable) ? intendedSecuritySetting(variable, value, textOf) : undefined);
   for (const [variable, value = ''] of Object.entries(env)) {
     const meant = value === '' ? undefined : unset.find((name) => lettersOf(name) === lettersOf(variable));
-    if (meant !== undefined)
+    if (meant !== undefined) {
       errors.push(
         `environment: ${meant} is not set, but a variable whose name differs in case or punctuation is: correct that name`,
       );
+    }
     const misspelt = value === '' || meant !== undefined ? undefined : meantBy(variable, value);
-    if (misspelt !== undefined)
+    if (misspelt !== undefined) {
       errors.push(`environment: ${misspelledMessage(misspelt)} ${/^\w*/.exec(variable)?.[0]}`);
+    }
     // The variable may hold the text on purpose, as a package manager's list of scripts does.
     const held = VARIABLES.includes(variable) ? undefined : findAssignedName(value, unset);
     if (held !== undefined) warnings.push(`environment: ${held}= is part of another variable's value, and is not set`);
@@ -403,15 +426,16 @@ interface Problems {
 }
 
 /**
- * Whether a variable is taken as written. A secret is never a comment. Quotes belong to a password, but not to the join token, which must
- * mean the same to a member that reads it from an env file.
+ * Whether a variable is taken as written. A secret is never a comment. Quotes belong to a password, but not to the join
+ * token, which must mean the same to a member that reads it from an env file.
  */
 function isVerbatim(key: SettingKey, { secret, kind }: Setting<unknown>, text: string): boolean {
   return secret && ((key === 'rootPassword' && kind.parse(text) !== undefined) || startsWithHashWord(text.trimStart()));
 }
 
 /**
- * Reports a security setting that is written but has no value, because the member would then lack the protection that its operator expects.
+ * Reports a security setting that is written but has no value, because the member would then lack the protection that
+ * its operator expects.
  */
 function reportEmpty(
   setting: Setting<unknown>,
@@ -441,8 +465,8 @@ function findValue(
   const given = find(name, sources.flags[key], sources, file, (text) => isVerbatim(key, setting, text));
   const older = given?.origin === 'environment' && given.variable !== name ? findIn(file, name) : undefined;
   if (given !== undefined && older?.variable === name && older.readings.at(-1) !== given.readings.at(-1)) {
-    // A script may export a QUORATE_DATA_DIR of its own, which releases up to 0.10.0 ignored. The env file's older variable then wins, so
-    // that its member keeps its own directory.
+    // A script may export a QUORATE_DATA_DIR of its own, which releases up to 0.10.0 ignored. The env file's older
+    // variable then wins, so that its member keeps its own directory.
     const isMeant = given.readings[0] === IMAGE_DEFAULTS[setting.variable];
     const [used, unused] = isMeant ? [given, older] : [older, given];
     problems.warnings.push(
@@ -466,7 +490,10 @@ function findValue(
   }
 }
 
-/** An empty value counts as not set: `QUORATE_JOIN=` in an env file means "no address". In the settings file, it restores the default. */
+/**
+ * An empty value counts as not set: `QUORATE_JOIN=` in an env file means "no address". In the settings file, it
+ * restores the default.
+ */
 function find(
   name: string,
   flag: string | undefined,
@@ -477,7 +504,8 @@ function find(
   if (flag !== undefined) return { readings: [flag], origin: `flag --${FLAGS.get(name)}` };
   const plain = VARIABLE_ALIASES.get(name) ?? name;
   if (file.overriding?.values.has(name) || file.overriding?.values.has(plain)) return findIn(file.overriding, name);
-  // The older variable wins even if it is empty, because `docker run -e SERVICE_RAFT_STORE_DIR=` clears the image's default.
+  // The older variable wins even if it is empty, because `docker run -e SERVICE_RAFT_STORE_DIR=` clears the image's
+  // default.
   const variable = sources.env[name] === undefined ? plain : name;
   const text = sources.env[variable] ?? '';
   const line = stripBomAndLineEnd(text);
@@ -495,8 +523,9 @@ function findIn(file: LoadedEnvFile, name: string): RawValue | undefined {
 }
 
 /**
- * Resolves an ambiguous value for the data directory or the member name (see readings.ts). Picks the interpretation that matches the data
- * on disk, because a wrong guess would start a new, empty member. Returns undefined for all other settings.
+ * Resolves an ambiguous value for the data directory or the member name (see readings.ts). Picks the interpretation
+ * that matches the data on disk, because a wrong guess would start a new, empty member. Returns undefined for all other
+ * settings.
  */
 function interpretationMatchingDisk(
   key: SettingKey,
@@ -593,7 +622,10 @@ function derive(
   return config;
 }
 
-/** Returns the host of the peer address, if other machines can reach a listener at `wildcard` by that host. 0.0.0.0 takes only IPv4. */
+/**
+ * Returns the host of the peer address, if other machines can reach a listener at `wildcard` by that host. 0.0.0.0
+ * takes only IPv4.
+ */
 function reachableHost(config: Partial<Config>, wildcard: string): string | undefined {
   const { raftAddress = '', raftAdvertiseAddress: peerAddress = raftAddress, raftJoinAddresses: joined = [] } = config;
   // Members that join through loopback share a machine, so localhost reaches them all.

@@ -5,7 +5,10 @@ import { checkRootRelations } from './root-relations.js';
 import { type Config, JSON_BYTES_PER_BYTE_MAX } from './settings.js';
 import { checkTlsRelations } from './tls-relations.js';
 
-/** Minimum number of heartbeat intervals per election timeout, so that a few late or lost heartbeats do not cause an election. */
+/**
+ * Minimum number of heartbeat intervals per election timeout, so that a few late or lost heartbeats do not cause an
+ * election.
+ */
 const HEARTBEATS_PER_ELECTION_MIN = 5;
 /** Bytes that a JSON body needs in addition to the key and value, for braces, quotes, field names and spaces. */
 const BODY_OVERHEAD_BYTES = 64;
@@ -39,8 +42,9 @@ export function checkRelations(config: Partial<Config>, errors: string[], warnin
       );
     }
   }
-  if (config.quotaBytes !== undefined && config.quotaBytes < LIKELY_QUOTA_BYTES_MIN)
+  if (config.quotaBytes !== undefined && config.quotaBytes < LIKELY_QUOTA_BYTES_MIN) {
     warnings.push(`QUORATE_QUOTA is only ${config.quotaBytes} bytes: add a unit if you mean more, as in 64MiB`);
+  }
   checkTlsRelations(config, errors, warnings);
   checkRootRelations(config, errors, warnings);
   checkBackupRelations(config, errors, warnings);

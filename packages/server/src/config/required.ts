@@ -1,12 +1,15 @@
 /**
- * Decides which settings a member must have. A member without a peer address, join addresses and a bootstrap setting runs alone, like an
- * embedded store. Any other member needs a peer address, and a bootstrap or join setting.
+ * Decides which settings a member must have. A member without a peer address, join addresses and a bootstrap setting
+ * runs alone, like an embedded store. Any other member needs a peer address, and a bootstrap or join setting.
  */
 import { isUnspecified, parseAddress } from './address.js';
 import { type Config, type SettingKey, settingKeys, settings } from './settings.js';
 import { VARIABLES } from './variables.js';
 
-/** The parsed settings. A setting that failed to parse has no key here, and one that is not set has its default or undefined. */
+/**
+ * The parsed settings. A setting that failed to parse has no key here, and one that is not set has its default or
+ * undefined.
+ */
 type Values = Readonly<Partial<Record<SettingKey, unknown>>>;
 
 const NO_BOOTSTRAP_OR_JOIN =
@@ -33,8 +36,9 @@ export function missingSettings(values: Values): readonly string[] {
 const MEMBER_LIST = /^(?:QUORATE|SERVICE_RAFT|ETCD)_(?:\w+_)?(?:(?:JOIN|PEERS)(?:_ADDR\w*|_URLS?)?|INITIAL_CLUSTER)$/;
 
 /**
- * Reports each ignored variable that lists several members. That is an error, because each listed member would create its own store. A
- * variable of etcd without this member's name or client address only causes a warning: it may belong to an etcd on the same machine.
+ * Reports each ignored variable that lists several members. That is an error, because each listed member would create
+ * its own store. A variable of etcd without this member's name or client address only causes a warning: it may belong
+ * to an etcd on the same machine.
  */
 export function checkIgnoredMemberLists(
   variables: readonly (readonly [string, string | undefined])[],

@@ -3,11 +3,20 @@ import type { OpenOptions } from '@quorate/replica';
 import type { Kind } from './kinds.js';
 
 export interface Setting<T> {
-  /** Environment variable. If the setting has two, this is the older one, which is also its key in JSON and in log fields. */
+  /**
+   * Environment variable. If the setting has two, this is the older one, which is also its key in JSON and in log
+   * fields.
+   */
   readonly name: string;
-  /** The variable that is named after the flag, which the manual and messages use. For most settings it equals `name`. @internal */
+  /**
+   * The variable that is named after the flag, which the manual and messages use. For most settings it equals
+   * `name`. @internal
+   */
   readonly variable: string;
-  /** Flag of `quorate serve`, without its dashes. By default, the variable in lower case with dashes, and without `QUORATE_`. @internal */
+  /**
+   * Flag of `quorate serve`, without its dashes. By default, the variable in lower case with dashes, and without
+   * `QUORATE_`. @internal
+   */
   readonly flag: string;
   readonly kind: Kind<T>;
   /** The default value, if any. See also `required`. */
@@ -20,7 +29,10 @@ export interface Setting<T> {
   readonly required: 'always' | 'raft' | 'founder' | 'no';
   /** One-line description, shown in `--help` and in the documentation. */
   readonly doc: string;
-  /** Whether the value is a secret, which must never be printed. The variable NAME_FILE can name a file that holds the secret. */
+  /**
+   * Whether the value is a secret, which must never be printed. The variable NAME_FILE can name a file that holds the
+   * secret.
+   */
   readonly secret: boolean;
   /** Whether an empty secret counts as not set, with a warning. Otherwise it is an error. */
   readonly mayBeEmpty?: boolean | undefined;
@@ -28,7 +40,10 @@ export interface Setting<T> {
   readonly option?: keyof OpenOptions | undefined;
   /** Whether a running server can change the setting. @internal */
   readonly live?: boolean;
-  /** `quorate-etcd` takes this flag instead of the variable, or ignores or refuses the variable. By default it reads the variable. @internal */
+  /**
+   * `quorate-etcd` takes this flag instead of the variable, or ignores or refuses the variable. By default it reads the
+   * variable. @internal
+   */
   readonly etcd?: `--${string}` | 'ignored' | 'refused';
 }
 

@@ -1,6 +1,6 @@
 /**
- * Defines every setting of `quorate serve` and `quorate-etcd`. Flags, `--help`, `--print-config`, error messages and the manual's lists are
- * generated from these entries. To regenerate the lists, run `make reference`.
+ * Defines every setting of `quorate serve` and `quorate-etcd`. Flags, `--help`, `--print-config`, error messages and
+ * the manual's lists are generated from these entries. To regenerate the lists, run `make reference`.
  */
 import type { OpenOptions } from '@quorate/replica';
 import { type AuthConfig, authSettings } from './auth-settings.js';
@@ -19,14 +19,15 @@ const HOUR_MS = 60 * MINUTE_MS;
 const MEBIBYTE = 1024 * 1024;
 
 /**
- * Patterns for directory paths and member names. They reject the quotes and trailing comments that some env file parsers leave in a value.
+ * Patterns for directory paths and member names. They reject the quotes and trailing comments that some env file
+ * parsers leave in a value.
  */
 const FOLDER = /^(?!(["'`]).*\1$)(?!\s|.*\s(?:#|$))\P{Cc}+$/u;
 const NAME = /^(?!(["'`]).*\1$)[^\s,\p{Cc}]{1,128}$/u;
 
 /**
- * Highest allowed values of the settings that limit key size and value size. Such a key and value still fit into one request if
- * QUORATE_HTTP_BODY_MAX_BYTES is set to its maximum.
+ * Highest allowed values of the settings that limit key size and value size. Such a key and value still fit into one
+ * request if QUORATE_HTTP_BODY_MAX_BYTES is set to its maximum.
  */
 export const KEY_BYTES_CEILING: number = 64 * 1024;
 export const VALUE_BYTES_CEILING: number = 8 * MEBIBYTE;
@@ -34,8 +35,9 @@ export const VALUE_BYTES_CEILING: number = 8 * MEBIBYTE;
 export const JSON_BYTES_PER_BYTE_MAX = 6;
 
 /**
- * The validated settings. If QUORATE_LISTEN has port 0, `advertiseAddress` is '' because the port is not known yet. parseConfig() fills in
- * every default. A program that builds this object may leave out the optional fields, so a new setting must be optional.
+ * The validated settings. If QUORATE_LISTEN has port 0, `advertiseAddress` is '' because the port is not known yet.
+ * parseConfig() fills in every default. A program that builds this object may leave out the optional fields, so a new
+ * setting must be optional.
  */
 export interface Config
   extends AwsVariables,
@@ -56,8 +58,8 @@ export interface Config
   readonly valueBytesMax: number;
   readonly keysMax: number;
   /**
-   * This field and the next four may be undefined if SERVICE_DEBUG is on. In addition, `raftLeader` may be undefined if `expect` or join
-   * addresses are set, and a member that runs alone has neither `raftLeader` nor a peer address.
+   * This field and the next four may be undefined if SERVICE_DEBUG is on. In addition, `raftLeader` may be undefined if
+   * `expect` or join addresses are set, and a member that runs alone has neither `raftLeader` nor a peer address.
    */
   readonly raftLeader: boolean | undefined;
   readonly raftStoreDir: string | undefined;
@@ -65,11 +67,17 @@ export interface Config
   readonly raftNodeId: string | undefined;
   readonly raftAdvertiseAddress: string | undefined;
   readonly raftJoinAddresses: readonly string[];
-  /** Number of members that bootstrap the cluster together. If undefined, the member with `raftLeader` set creates the cluster. */
+  /**
+   * Number of members that bootstrap the cluster together. If undefined, the member with `raftLeader` set creates the
+   * cluster.
+   */
   readonly expect: number | undefined;
   /** Whether a removed member joins again when it starts. */
   readonly rejoin: boolean;
-  /** How long a member may be unreachable before the cluster removes it. If undefined, members are never removed automatically. */
+  /**
+   * How long a member may be unreachable before the cluster removes it. If undefined, members are never removed
+   * automatically.
+   */
   readonly removeAbsentAfterMs: number | undefined;
   readonly raftTimeoutMs: number;
   readonly debug: boolean;

@@ -3,7 +3,10 @@
 const BINARY_UNITS = ['KiB', 'MiB', 'GiB', 'TiB'];
 const PREFIXES = 'kmgt';
 
-/** Takes Kubernetes' `4Gi` too. A bare `4G` is refused, because Docker counts it in powers of 1024, and Kubernetes in powers of 1000. */
+/**
+ * Takes Kubernetes' `4Gi` too. A bare `4G` is refused, because Docker counts it in powers of 1024, and Kubernetes in
+ * powers of 1000.
+ */
 const SIZE = /^(?:(\d{1,15}) ?b?|(\d{1,15}(?:\.\d{1,6})?) ?([kmgt])(b|ib?))$/;
 
 /** Returns the size in whole bytes, or undefined if the text is invalid. */

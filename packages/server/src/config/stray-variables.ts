@@ -1,6 +1,7 @@
 /**
- * Keeps a stray variable from creating a new store. Releases up to 0.10.0 ignored QUORATE_BOOTSTRAP and QUORATE_DATA_DIR, so a setup that
- * uses flags or older variables may hold them as a start script's own, or as a forgotten guess.
+ * Keeps a stray variable from creating a new store. Releases up to 0.10.0 ignored QUORATE_BOOTSTRAP and
+ * QUORATE_DATA_DIR, so a setup that uses flags or older variables may hold them as a start script's own, or as a
+ * forgotten guess.
  */
 import { type Config, type SettingKey, settings } from './settings.js';
 import { IMAGE_DEFAULTS } from './variables.js';
@@ -26,7 +27,10 @@ export function isStrayBootstrap(given: Given, find: Find, warnings: string[]): 
   return true;
 }
 
-/** Returns an error if QUORATE_DATA_DIR would start a member empty, although the image's default directory holds its store. */
+/**
+ * Returns an error if QUORATE_DATA_DIR would start a member empty, although the image's default directory holds its
+ * store.
+ */
 export function strayDirectoryErrors(
   { raftStoreDir: dir, raftNodeId: name }: Partial<Config>,
   env: Readonly<Record<string, string | undefined>>,

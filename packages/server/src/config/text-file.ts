@@ -1,15 +1,18 @@
 /**
  * Decodes the text files that people make: settings, secrets and lists of keys.
  *
- * UTF-8 and UTF-16, which Windows programs often write, are read with or without a byte order mark. A legacy code page is never guessed,
- * because its bytes do not say which one it is.
+ * UTF-8 and UTF-16, which Windows programs often write, are read with or without a byte order mark. A legacy code page
+ * is never guessed, because its bytes do not say which one it is.
  */
 import { isUtf8 } from 'node:buffer';
 import { decodeTextFile, encodingOf } from '@quorate/api/common';
 
 export { decodeTextFile };
 
-/** A file that cannot be read as text. The message continues a sentence that begins with the file's name, and never quotes the file. */
+/**
+ * A file that cannot be read as text. The message continues a sentence that begins with the file's name, and never
+ * quotes the file.
+ */
 export class TextFileError extends Error {
   constructor(message: string, options?: ErrorOptions) {
     super(message, options);
@@ -65,8 +68,8 @@ export function isDecoded(text: string): boolean {
 }
 
 /**
- * Returns the password or token in a file, without the white space around it. Throws a TextFileError unless the file is one line of text,
- * because nobody could type any other secret again.
+ * Returns the password or token in a file, without the white space around it. Throws a TextFileError unless the file is
+ * one line of text, because nobody could type any other secret again.
  */
 export function decodeSecret(bytes: Buffer): string {
   assertText(bytes);
@@ -79,8 +82,8 @@ export function decodeSecret(bytes: Buffer): string {
 }
 
 /**
- * Yields the lines of a file of any size, and throws a TextFileError at the first line that is not text. Only a line feed ends a line:
- * node:readline also breaks at U+2028 and U+2029, which JSON allows in strings.
+ * Yields the lines of a file of any size, and throws a TextFileError at the first line that is not text. Only a line
+ * feed ends a line: node:readline also breaks at U+2028 and U+2029, which JSON allows in strings.
  */
 export async function* decodeLines(source: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
   let begun: Buffer[] = [];
@@ -103,8 +106,9 @@ export async function* decodeLines(source: AsyncIterable<Uint8Array>): AsyncGene
     }
     if (from < piece.length) begun.push(piece.subarray(from));
     begunBytes += piece.length - from;
-    if (begunBytes > LINE_BYTES_MAX)
+    if (begunBytes > LINE_BYTES_MAX) {
       throw new TextFileError(`has more than ${LINE_BYTES_MAX} bytes in line ${number + 1}`);
+    }
   }
   if (begun.length > 0) yield lineOf(Buffer.alloc(0));
 }

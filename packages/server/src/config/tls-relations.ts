@@ -49,10 +49,11 @@ function warnOfAuthorities(config: Partial<TlsConfig>, warnings: string[]): void
   const { tlsCaFile, peerTlsCaFile, tlsDir } = config;
   if (tlsCaFile !== undefined && tlsCaFile === peerTlsCaFile) {
     const isLimited = [config.peerTlsAllowedNames, config.peerTlsAllowedHosts].some((list = []) => list.length > 0);
-    if (!isLimited)
+    if (!isLimited) {
       warnings.push(
         'clients and members share a CA, so a client may pass for a member: use two CAs, or set QUORATE_PEER_TLS_ALLOWED_NAMES',
       );
+    }
   }
   if (tlsDir !== undefined) return;
   if (config.tlsClientCertAuth === true && tlsCaFile === undefined) {

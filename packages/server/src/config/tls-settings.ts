@@ -26,7 +26,9 @@ export interface TlsConfig {
   readonly joinTokenProof: 'required' | 'optional';
 }
 
-/** Matches a path, but not PEM content (plain or base64), because the error about a missing file would print the key. */
+/**
+ * Matches a path, but not PEM content (plain or base64), because the error about a missing file would print the key.
+ */
 const PATH = /^(?!(["'`]).*\1$|.*-----BEGIN |LS0tLS1CRUdJT)\P{Cc}+$/u;
 const file = text('the path of a file, without quotes around it', PATH);
 const TOKEN = /^[!-~]{16,256}$/;

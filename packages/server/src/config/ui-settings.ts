@@ -4,7 +4,10 @@ import { choice, type Kind, text } from './kinds.js';
 import { type Setting, setting } from './setting.js';
 
 export interface UiConfig {
-  /** Undefined means `on` if the server listens only on loopback or authentication is enabled, and otherwise `read-only`. */
+  /**
+   * Undefined means `on` if the server listens only on loopback or authentication is enabled, and otherwise
+   * `read-only`.
+   */
   readonly ui: 'on' | 'read-only' | 'off' | undefined;
   readonly uiName: string | undefined;
   readonly uiColor: NameColor;

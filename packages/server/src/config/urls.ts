@@ -23,14 +23,18 @@ export function parseUrls(list: string): readonly Url[] | string {
 function parseUrl(text: string): Url | string {
   const [, scheme = '', rest = ''] = /^([a-z]+):\/\/(.*)$/i.exec(text) ?? [];
   if (scheme === 'unix' || scheme === 'unixs') return `${text}: unix sockets are not supported: use http://host:port`;
-  if (scheme !== 'http' && scheme !== 'https')
+  if (scheme !== 'http' && scheme !== 'https') {
     return `${JSON.stringify(text)} is not a URL of the form http://host:port`;
+  }
   const address = parseAddress(rest);
   if (address === undefined || address.host === '') return `URL address does not have the form "host:port": ${text}`;
   return { text, address: formatAddress(address), isSecure: scheme === 'https' };
 }
 
-/** Returns an error message unless the host is an IP address or localhost. etcd refuses to listen on any other host name. */
+/**
+ * Returns an error message unless the host is an IP address or localhost. etcd refuses to listen on any other host
+ * name.
+ */
 export function bindProblem({ text, address }: Url): string | undefined {
   const { host } = parseAddress(address) as Address;
   const isIp = /^\d{1,3}(\.\d{1,3}){3}$/.test(host) || host.includes(':');
@@ -42,7 +46,10 @@ export interface InitialClusterEntry {
   readonly peerUrls: readonly string[];
 }
 
-/** Parses a list of `name=URL` pairs. A name with several URLs is repeated. Example: `a=http://x:1,b=http://y:1,b=http://z:1`. */
+/**
+ * Parses a list of `name=URL` pairs. A name with several URLs is repeated. Example:
+ * `a=http://x:1,b=http://y:1,b=http://z:1`.
+ */
 export function parseInitialCluster(list: string): readonly InitialClusterEntry[] | string {
   const byName = new Map<string, string[]>();
   for (const part of list.replace(/(?<=[^,\s]),\s*$/, '').split(',')) {

@@ -1,6 +1,6 @@
 /**
- * Lists the settings' environment variables, and detects typos such as a missing line break or `=`. Every name that these functions return
- * comes from the table of settings, so a message may show it.
+ * Lists the settings' environment variables, and detects typos such as a missing line break or `=`. Every name that
+ * these functions return comes from the table of settings, so a message may show it.
  */
 import { editDistance, nearest } from '@quorate/api/common';
 import { OTHER_VARIABLES, type Setting, settingKeys, settings } from './settings.js';
@@ -36,18 +36,21 @@ export const SECURITY_VARIABLES: readonly string[] = VARIABLES.filter((name) =>
 
 const SECRETS = settingKeys.filter((key) => settings[key].secret).map((key) => settings[key].name);
 /**
- * Minimum characters after a secret's variable name that count as its value with a missing `=`. Fewer may be a variant such as
- * QUORATE_ROOT_PASSWORD2.
+ * Minimum characters after a secret's variable name that count as its value with a missing `=`. Fewer may be a variant
+ * such as QUORATE_ROOT_PASSWORD2.
  */
 const APPENDED_SECRET_CHARS_MIN = 8;
-/** Number of letters from which a name may have two typos. Two letters turn QUORATE_TLS_DIR into a script's own QUORATE_TMP_DIR. */
+/**
+ * Number of letters from which a name may have two typos. Two letters turn QUORATE_TLS_DIR into a script's own
+ * QUORATE_TMP_DIR.
+ */
 const LONG_NAME_LETTERS = 16;
 
 const OFF = /^(?:false|f|no|none|off|disabled?|0)?$/i;
 const TLS_SWITCHES = ['QUORATE_TLS_CERT_FILE', 'QUORATE_TLS_DIR', 'QUORATE_TLS_AUTO'];
 /**
- * Wrong names that users may guess for each security feature, and the real settings that turn it on. A script's own QUORATE_ROOT_DIR or
- * QUORATE_JOIN_ADDR must not match.
+ * Wrong names that users may guess for each security feature, and the real settings that turn it on. A script's own
+ * QUORATE_ROOT_DIR or QUORATE_JOIN_ADDR must not match.
  */
 const GUESSED_NAMES: readonly (readonly [RegExp, readonly string[]])[] = [
   [/^QUORATE_(?:TLS|SSL)(?:_|$)/, TLS_SWITCHES],
@@ -68,7 +71,10 @@ export function embeddedAssignmentMessage(name: string): string {
   return `holds ${name}=, so a line end or a closing quote seems to be missing: give each setting a line of its own`;
 }
 
-/** Returns the secret whose value follows its name without `=`. Such a line passes for an assignment if the value has a `=` of its own. */
+/**
+ * Returns the secret whose value follows its name without `=`. Such a line passes for an assignment if the value has a
+ * `=` of its own.
+ */
 export function secretMissingEquals(variable: string): string | undefined {
   const capitals = variable.toUpperCase();
   return SECRETS.find(
@@ -100,7 +106,10 @@ export function misspeltAs(variable: string, names: readonly string[]): string |
   return names.find((name) => name === meant);
 }
 
-/** If an unknown variable seems meant to turn on a security feature that is off, returns the setting that would turn it on. */
+/**
+ * If an unknown variable seems meant to turn on a security feature that is off, returns the setting that would turn it
+ * on.
+ */
 export function intendedSecuritySetting(
   variable: string,
   value: string,

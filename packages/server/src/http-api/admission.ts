@@ -1,6 +1,6 @@
 /**
- * Decides who may join the cluster over HTTP. A new member authenticates with either a member certificate or the shared join token
- * (QUORATE_JOIN_TOKEN).
+ * Decides who may join the cluster over HTTP. A new member authenticates with either a member certificate or the shared
+ * join token (QUORATE_JOIN_TOKEN).
  */
 import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
 import * as responses from '../http/responses.js';
@@ -9,8 +9,8 @@ import type { HttpRequest, HttpResponse } from '../http/types.js';
 export const JOIN_TOKEN_HEADER = 'quorate-join-token';
 
 /**
- * Derives a token that is valid only for `GET /cluster/status`. Status requests must not carry the join token itself: a member's old
- * address may now belong to an untrusted machine, which would learn the token.
+ * Derives a token that is valid only for `GET /cluster/status`. Status requests must not carry the join token itself: a
+ * member's old address may now belong to an untrusted machine, which would learn the token.
  */
 export function statusTokenOf(joinToken: string): string {
   return createHmac('sha256', joinToken).update('GET /cluster/status').digest('base64url');
@@ -18,14 +18,17 @@ export function statusTokenOf(joinToken: string): string {
 
 export interface AdmissionOptions {
   readonly token?: string | undefined;
-  /** Whether the peer port requires certificates. If so, a joining member must present its certificate or the join token. */
+  /**
+   * Whether the peer port requires certificates. If so, a joining member must present its certificate or the join
+   * token.
+   */
   readonly haveCertificates?: boolean;
 }
 
 export class Admission {
   /**
-   * Returns true while user authentication is enabled. Joining then requires credentials, even if no join token or certificates are
-   * configured.
+   * Returns true while user authentication is enabled. Joining then requires credentials, even if no join token or
+   * certificates are configured.
    */
   demands: () => boolean = () => false;
   readonly #token: Buffer | undefined;
@@ -44,8 +47,8 @@ export class Admission {
   }
 
   /**
-   * Whether the request carries a member's certificate or the join token. A status request may instead carry the token from
-   * statusTokenOf().
+   * Whether the request carries a member's certificate or the join token. A status request may instead carry the token
+   * from statusTokenOf().
    */
   isProven(request: HttpRequest): boolean {
     const { peer, headers } = request;

@@ -1,6 +1,7 @@
 /**
- * Routes HTTP API requests to their handlers, without depending on sockets. Key requests are the hot path, so the router matches them
- * first. Routing such a request takes a single await, and needs neither a URL object nor a table lookup.
+ * Routes HTTP API requests to their handlers, without depending on sockets. Key requests are the hot path, so the
+ * router matches them first. Routing such a request takes a single await, and needs neither a URL object nor a table
+ * lookup.
  */
 
 import { COSTLY_BYTES, turns } from '@quorate/grpc';
@@ -62,14 +63,20 @@ function pathOf(target: string): string {
   return queryStart === -1 ? target : target.slice(0, queryStart);
 }
 
-/** The server's state until its member is open. 'no-cluster' means that the data directory does not belong to a cluster yet. */
+/**
+ * The server's state until its member is open. 'no-cluster' means that the data directory does not belong to a cluster
+ * yet.
+ */
 export type StartPhase = 'starting' | 'no-cluster';
 
 /** The identity that a member reports to others before it belongs to a cluster. */
 export interface Newcomer {
   readonly name: string;
   readonly peerAddress: string;
-  /** Random id stored in the data directory. If a joining member finds its own id in a response, it knows that it has contacted itself. */
+  /**
+   * Random id stored in the data directory. If a joining member finds its own id in a response, it knows that it has
+   * contacted itself.
+   */
   readonly instance?: string;
   /** Whether the member may bootstrap a cluster alone. @internal */
   readonly isCandidate?: boolean;
@@ -105,8 +112,9 @@ export class HttpApi implements RequestHandler {
   /**
    * Connects the API to an open member. From now on, that member handles key and cluster requests.
    *
-   * `initialMembers` lists the members that created the cluster. `GET /cluster/status` includes this list while there is no leader. A bootstrap
-   * member that was interrupted while creating the cluster needs the list to complete its startup.
+   * `initialMembers` lists the members that created the cluster. `GET /cluster/status` includes this list while there
+   * is no leader. A bootstrap member that was interrupted while creating the cluster needs the list to complete its
+   * startup.
    */
   attach(member: Member, initialMembers?: readonly unknown[]): void {
     this.#member = member;
@@ -114,12 +122,13 @@ export class HttpApi implements RequestHandler {
     const door = servedDoor(member.door);
     const { reports } = door;
     this.#reports = reports;
-    if (reports)
+    if (reports) {
       reports.server = (request) => ({
         release: QUORATE_VERSION,
         givesWay: this.health.misplaced,
         ...traffic?.report(request),
       });
+    }
     if (traffic) traffic.progress = reports?.progress;
     this.health.diskHang = () => reports?.diskHang;
     const handlersOver = (kv: Kv, cluster: Cluster, callerDoor: ServedDoor, noted?: ChangeRecorder): Handlers => ({
@@ -144,12 +153,18 @@ export class HttpApi implements RequestHandler {
     this.#joiningIdentity = newcomer;
   }
 
-  /** Marks this server as about to bootstrap a cluster alone. Other empty members then wait to join it, and bootstrap none of their own. */
+  /**
+   * Marks this server as about to bootstrap a cluster alone. Other empty members then wait to join it, and bootstrap
+   * none of their own.
+   */
   leaveNoCluster(): void {
     this.#phase = 'starting';
   }
 
-  /** Begins the shutdown: `/readyz` starts to fail, so that load balancers send no new requests. Other requests are still served. */
+  /**
+   * Begins the shutdown: `/readyz` starts to fail, so that load balancers send no new requests. Other requests are
+   * still served.
+   */
   beginStop(): void {
     this.#stopping = true;
   }
@@ -158,7 +173,10 @@ export class HttpApi implements RequestHandler {
     return this.#stopping;
   }
 
-  /** Whether the API needs the request's body in order to respond. If not, the server responds without waiting for the body. */
+  /**
+   * Whether the API needs the request's body in order to respond. If not, the server responds without waiting for the
+   * body.
+   */
   readsBody(method: string, target: string): boolean {
     const path = pathOf(target);
     if (method === 'POST') return POSTS_WITH_BODY.has(path);
@@ -273,8 +291,8 @@ export class HttpApi implements RequestHandler {
   }
 
   /**
-   * Returns an error response if no member may be added. That includes a split brain, because a refusing cluster would serve clients
-   * again once it has grown.
+   * Returns an error response if no member may be added. That includes a split brain, because a refusing cluster would
+   * serve clients again once it has grown.
    */
   #refuseNewMember(): HttpResponse | undefined {
     if (this.#options.runsAlone === true) return responses.jsonError(400, 'invalid-argument', NO_PEER_PORT_MESSAGE);
@@ -350,7 +368,10 @@ function withDecodedSegment(
   return act(text);
 }
 
-/** Whether the caller has the permission `monitor`. Requests from other members use a door without permission checks, and always pass. */
+/**
+ * Whether the caller has the permission `monitor`. Requests from other members use a door without permission checks,
+ * and always pass.
+ */
 function mayMonitor(door: ServedDoor & Partial<Pick<UserDoor, 'refusalOf'>>): boolean {
   return door.refusalOf?.({ kind: 'monitor' }) === undefined;
 }

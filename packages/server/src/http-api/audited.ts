@@ -1,8 +1,8 @@
 /**
  * Adds an audit log entry for each HTTP API request that asks the member for a change or is denied.
  *
- * The entry never comes from the request's body, which a second parser might read differently. It has the arguments with which the
- * handler called the member.
+ * The entry never comes from the request's body, which a second parser might read differently. It has the arguments
+ * with which the handler called the member.
  */
 
 import { LogRateLimiter } from '@quorate/io/node';
@@ -120,8 +120,9 @@ export function beginAudit(
 }
 
 /**
- * Writes an audit log entry for requests whose `Origin` or `Host` header is not allowed. Any web page could flood the log with such
- * requests. Entries are therefore limited to one per minute for each pair of client address and header name.
+ * Writes an audit log entry for requests whose `Origin` or `Host` header is not allowed. Any web page could flood the
+ * log with such requests. Entries are therefore limited to one per minute for each pair of client address and header
+ * name.
  */
 export function auditForbiddenOrigins(audit: Audit): ForeignListener {
   const reports = new LogRateLimiter(() => performance.now());

@@ -1,4 +1,7 @@
-/** Passes HTTP API requests through admit(): rate limits, audit log, authentication and permissions (listed in docs/operating/users.md). */
+/**
+ * Passes HTTP API requests through admit(): rate limits, audit log, authentication and permissions (listed in
+ * docs/operating/users.md).
+ */
 import { setTimeout as delay } from 'node:timers/promises';
 import { PasswordsBusyError } from '@quorate/io/passwords';
 import type { ServedDoor, UserDoor } from '@quorate/replica';
@@ -22,8 +25,8 @@ import type { KeyCalls } from './key-calls.js';
 
 type MaybeAsyncResponse = Promise<HttpResponse> | HttpResponse;
 /**
- * Access level that a route requires: no login ('open'), permission for the requested key ('keys'), any logged-in user ('user'), the
- * permission `monitor`, or root permissions ('root').
+ * Access level that a route requires: no login ('open'), permission for the requested key ('keys'), any logged-in user
+ * ('user'), the permission `monitor`, or root permissions ('root').
  */
 type AccessLevel = 'open' | 'keys' | 'user' | 'monitor' | 'root';
 
@@ -64,7 +67,9 @@ export class CallerGate {
   readonly #admission: Admission;
   /** The handlers without permission checks. Undefined until the member is open. */
   #unrestrictedHandlers: Handlers | undefined;
-  /** Undefined until the member is open, and without the option `callers`, in which case requests have all permissions. */
+  /**
+   * Undefined until the member is open, and without the option `callers`, in which case requests have all permissions.
+   */
   #access: MemberAccess<Handlers> | undefined;
 
   constructor(options: Options, admission: Admission) {
@@ -83,8 +88,9 @@ export class CallerGate {
   }
 
   /**
-   * Calls `route` for every scrape, with handlers only if the caller may monitor. A scraper with wrong credentials keeps its other metrics,
-   * but its password is throttled and audited like any other, because the response reveals whether it was right.
+   * Calls `route` for every scrape, with handlers only if the caller may monitor. A scraper with wrong credentials
+   * keeps its other metrics, but its password is throttled and audited like any other, because the response reveals
+   * whether it was right.
    */
   async admitScrape(
     request: HttpRequest,
@@ -92,7 +98,8 @@ export class CallerGate {
   ): Promise<HttpResponse> {
     const access = this.#access;
     if (access === undefined) return await route(this.#unrestrictedHandlers);
-    // A member that has not caught up may have missed `auth enable`. If no client has called it yet, the scrape makes it catch up.
+    // A member that has not caught up may have missed `auth enable`. If no client has called it yet, the scrape makes
+    // it catch up.
     if (access.door.behind !== undefined && access.door.hasLeader()) {
       const passed = new Promise((resolve) => access.gate.pass('data', resolve));
       await Promise.race([passed, delay(CATCH_UP_MS_MAX, undefined, { ref: false })]);
@@ -134,7 +141,8 @@ export class CallerGate {
     // The join token or a member certificate grants access to the routes needed for joining.
     const isJoin = method === 'POST' && (path === REGISTER || path === '/cluster/members');
     const isUnrestricted = access === undefined || (isMember && (need === 'user' || isJoin));
-    // Members without a token or certificates ask anonymously. They must find each other before any of them can catch up.
+    // Members without a token or certificates ask anonymously. They must find each other before any of them can catch
+    // up.
     const mayBeMember = path === '/cluster/status' && !this.#admission.hasProof && access?.door.hasLeader() === false;
     // Probes and other members have no limit, because an overloaded server must still respond to them.
     const isLimited = !isMember && (need !== 'open' || path.startsWith(REGISTER));
@@ -150,15 +158,16 @@ export class CallerGate {
         isUnrestricted || need === 'open'
           ? () => run(isUnrestricted ? this.#unrestrictedHandlers : access.handlersOf(undefined))
           : access,
-      // `/cluster/top` counts as `data`: it shows keys and users of other members, so a member with stale permissions must not serve it.
+      // `/cluster/top` counts as `data`: it shows keys and users of other members, so a member with stale permissions
+      // must not serve it.
       purpose: mayBeMember ? undefined : need === 'user' ? 'status' : 'data',
       audit: (log) => {
         auditedRequest = beginAudit(log, this.#options.callers, sender, method, path);
       },
       serve: (handlers) => {
         if (!(authorization || sender.certificateName) || access?.callers.isAuthEnabled) return run(handlers);
-        // The credentials were ignored, but this member may be about to learn that authentication is enabled. A refused call had no effect,
-        // so it can be authorized again under the caller's name.
+        // The credentials were ignored, but this member may be about to learn that authentication is enabled. A refused
+        // call had no effect, so it can be authorized again under the caller's name.
         return Promise.resolve(run(handlers)).then((response) =>
           response.status === 403 && access?.callers.isAuthEnabled ? authorizeAndServe(incoming) : response,
         );

@@ -151,8 +151,9 @@ const TLS_REASONS: ReadonlyMap<string, string> = new Map([
 ]);
 
 /**
- * Explains a connection reset, which may mean that the server rejected the client's certificate. In TLS 1.3 the client finishes its
- * handshake before the server verifies the certificate, so the rejection may not show up as a handshake error.
+ * Explains a connection reset, which may mean that the server rejected the client's certificate. In TLS 1.3 the client
+ * finishes its handshake before the server verifies the certificate, so the rejection may not show up as a handshake
+ * error.
  */
 const TLS_RESET_MESSAGE = 'it closed the connection: it may need a certificate, or another one';
 const PLAINTEXT_RESET_MESSAGE =
@@ -170,7 +171,8 @@ function failureOf(address: string, error: Error, connected: boolean, isSecure: 
     code === 'EPROTO' && /wrong version number/.test(error.message) ? 'ERR_SSL_WRONG_VERSION_NUMBER' : code;
   const known = isReset ? (isSecure ? TLS_RESET_MESSAGE : PLAINTEXT_RESET_MESSAGE) : TLS_REASONS.get(tlsCode);
   const reason = isLate ? 'no response in time' : (known ?? messageOf(error));
-  // System errors such as ECONNRESET may come from a load balancer without members. The codes of TLS and of certificates have underscores.
+  // System errors such as ECONNRESET may come from a load balancer without members. The codes of TLS and of
+  // certificates have underscores.
   const isTlsMismatch = isSecure && !isLate && (code === 'EPROTO' || (code.includes('_') && !('syscall' in error)));
   return new RequestFailure(connected ? 'lost' : 'unreachable', `${address}: ${reason}`, {
     cause: error,

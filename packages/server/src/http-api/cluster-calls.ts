@@ -1,9 +1,10 @@
 /**
- * Handlers for cluster management. Routes under `/cluster` return JSON, with errors as `{"error": code, "message": text}`.
+ * Handlers for cluster management. Routes under `/cluster` return JSON, with errors as
+ * `{"error": code, "message": text}`.
  *
- * `POST /register-follower` returns JSON only if the request has `Accept: application/json`, which Quorate members send. Otherwise this
- * route responds in plain text, like the HTTP API at /key. The status is then 400 for a body that cannot be decoded, and 500 for other
- * rejections.
+ * `POST /register-follower` returns JSON only if the request has `Accept: application/json`, which Quorate members
+ * send. Otherwise this route responds in plain text, like the HTTP API at /key. The status is then 400 for a body that
+ * cannot be decoded, and 500 for other rejections.
  */
 import { isUtf8 } from 'node:buffer';
 import { excessOf } from '@quorate/proto';
@@ -35,7 +36,10 @@ export class ClusterRoutes {
   readonly #onFault: (error: unknown) => void;
   readonly #initialMembers: readonly unknown[] | undefined;
 
-  /** `founders` lists the members that created the cluster. Status responses include this list while the cluster has no leader. */
+  /**
+   * `founders` lists the members that created the cluster. Status responses include this list while the cluster has no
+   * leader.
+   */
   constructor(
     { cluster, kv, mayMonitor }: Caller,
     onFault: (error: unknown) => void,
@@ -80,7 +84,10 @@ export class ClusterRoutes {
     return this.#cluster.status().forces;
   }
 
-  /** Serves `GET /cluster/status`. `givesWay` is the reason why this member refuses clients because of a second cluster, if it does. */
+  /**
+   * Serves `GET /cluster/status`. `givesWay` is the reason why this member refuses clients because of a second cluster,
+   * if it does.
+   */
   status(givesWay?: string, lacksJoinAddress = false, peers?: ServedDoor['reports']): HttpResponse {
     const ids = peers?.status().members.map(({ id }) => id);
     const connectedTo = ids?.filter((id) => peers?.versionWith(id) !== undefined);
@@ -194,8 +201,8 @@ export class ClusterRoutes {
   }
 
   /**
-   * Raises the store's revision, so that clients that move here from another cluster never see the revision go backwards. See
-   * RaiseRevisionOperation.
+   * Raises the store's revision, so that clients that move here from another cluster never see the revision go
+   * backwards. See RaiseRevisionOperation.
    */
   async raiseRevision(body: Uint8Array | undefined): Promise<HttpResponse> {
     const above = decodeObject(body)?.['above'];
@@ -223,7 +230,9 @@ export class ClusterRoutes {
     }
   }
 
-  /** Finds a member by its id or name. If the text matches both one member's id and another member's name, the id wins. */
+  /**
+   * Finds a member by its id or name. If the text matches both one member's id and another member's name, the id wins.
+   */
   async #resolve(idOrName: string): Promise<MemberLookup> {
     const members = await this.#cluster.members();
     const member = findMember(members, idOrName);

@@ -1,5 +1,6 @@
 /**
- * Serves `/health`, `/livez` and `/readyz` with the same responses as etcd [E46], so that probes and dashboards made for etcd work.
+ * Serves `/health`, `/livez` and `/readyz` with the same responses as etcd [E46], so that probes and dashboards made
+ * for etcd work.
  *
  *     /livez?verbose     [+]serializable_read ok
  *                        ok
@@ -33,7 +34,10 @@ function readCheck(options: ReadOptions): Check {
 }
 
 const localRead = readCheck({ consistency: 'serializable' });
-/** A member that differs from the majority refuses reads. It still counts as alive, because the quorum may need its vote. */
+/**
+ * A member that differs from the majority refuses reads. It still counts as alive, because the quorum may need its
+ * vote.
+ */
 const serializableRead: Check = async (member) => {
   const reason = await localRead(member);
   if (reason === undefined) return undefined;
@@ -47,7 +51,8 @@ const WAITING_PROBES_MAX = 512;
 const waitingProbes = new Set<(reason: string) => void>();
 
 /**
- * Reads through the leader. The memory budget evicts the oldest probe for a new one, so the oldest wait ends too, which frees its request.
+ * Reads through the leader. The memory budget evicts the oldest probe for a new one, so the oldest wait ends too, which
+ * frees its request.
  */
 const linearizableRead: Check = (member) =>
   new Promise((resolve) => {
@@ -56,15 +61,16 @@ const linearizableRead: Check = (member) =>
       resolve(reason);
     };
     const [oldest] = waitingProbes;
-    if (waitingProbes.size >= WAITING_PROBES_MAX)
+    if (waitingProbes.size >= WAITING_PROBES_MAX) {
       oldest?.(`too many probes: at most ${WAITING_PROBES_MAX} may wait for the leader`);
+    }
     waitingProbes.add(end);
     void leaderRead(member).then(end);
   });
 
 /**
- * Checks only whether the CORRUPT alarm is raised. The member's own data is not scanned, because a member that finds corruption stops
- * itself.
+ * Checks only whether the CORRUPT alarm is raised. The member's own data is not scanned, because a member that finds
+ * corruption stops itself.
  */
 const dataCorruption: Check = (member) => {
   const isRaised = alarmsOf(member).includes('CORRUPT');
@@ -118,8 +124,8 @@ export class HealthChecks {
   #successes = 0;
   #failures = 0;
   /**
-   * The reason why this member refuses clients because of a second cluster (split brain), for example because it runs alone while its
-   * former cluster still lists it. Normally undefined.
+   * The reason why this member refuses clients because of a second cluster (split brain), for example because it runs
+   * alone while its former cluster still lists it. Normally undefined.
    */
   misplaced: string | undefined;
   /** Whether the member would bootstrap after the loss of its disk, without asking another member. */
@@ -140,8 +146,8 @@ export class HealthChecks {
   }
 
   /**
-   * Responds to `/health` with the cluster's health as this member sees it. With `?serializable=true`, reports only this member's health.
-   * Each `exclude` parameter names an alarm to ignore, as in `?exclude=NOSPACE`.
+   * Responds to `/health` with the cluster's health as this member sees it. With `?serializable=true`, reports only
+   * this member's health. Each `exclude` parameter names an alarm to ignore, as in `?exclude=NOSPACE`.
    */
   async health(serverState: ServerCondition, query: string): Promise<HttpResponse> {
     const parameters = new URLSearchParams(query);
@@ -189,8 +195,8 @@ export class HealthChecks {
   }
 
   /**
-   * Describes a hanging disk, without the file path, because probes need no login. `/livez` ignores the disk, because a restart does not
-   * help.
+   * Describes a hanging disk, without the file path, because probes need no login. `/livez` ignores the disk, because a
+   * restart does not help.
    */
   #diskFailure(query: string): string | undefined {
     const hang = this.diskHang();
@@ -228,7 +234,8 @@ async function healthReason(
   if (before !== undefined) return before;
   if (!serializable && serverState.member.cluster.status().leaderId === 0) return 'RAFT NO LEADER';
   const failure = await (serializable ? serializableRead : linearizableRead)(serverState.member);
-  // Check the alarms again: after a linearizable read, this member knows about every alarm that was raised before the request.
+  // Check the alarms again: after a linearizable read, this member knows about every alarm that was raised before the
+  // request.
   return alarmReason(serverState.member, excluded) ?? (failure === undefined ? '' : `RANGE ERROR:${failure}`);
 }
 

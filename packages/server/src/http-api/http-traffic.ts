@@ -1,4 +1,7 @@
-/** Describes the ended requests of the HTTP API for the log of slow requests and for `quorate top`. Probes and metrics are left out. */
+/**
+ * Describes the ended requests of the HTTP API for the log of slow requests and for `quorate top`. Probes and metrics
+ * are left out.
+ */
 import type { ExchangeListener } from '../http/server.js';
 import type { HttpRequest } from '../http/types.js';
 import { NAME_BYTES_MAX, type Traffic } from '../traffic/traffic.js';

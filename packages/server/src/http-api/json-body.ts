@@ -18,7 +18,10 @@ export const BODY_LIMITS: DecodeLimits = { messagesMax: 20_000, fieldsMax: 20_00
 
 export type StringFields<Name extends string> = Partial<Record<Name, string>>;
 
-/** Returns the named string fields of a JSON body, or undefined if the body cannot be decoded. `names` must be in lower case. */
+/**
+ * Returns the named string fields of a JSON body, or undefined if the body cannot be decoded. `names` must be in lower
+ * case.
+ */
 export function decodeStringFields<Name extends string>(
   body: Uint8Array | undefined,
   names: readonly Name[],

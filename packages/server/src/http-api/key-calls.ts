@@ -1,7 +1,8 @@
 /**
  * The HTTP API at /key: `POST /key`, and `GET`, `PUT` and `DELETE` of `/key/{key}`.
  *
- * Checks run in this order: body, key length, value length, then the store's own checks (store full, key exists, key missing).
+ * Checks run in this order: body, key length, value length, then the store's own checks (store full, key exists, key
+ * missing).
  *
  * Special cases:
  * - An empty key is rejected, because no URL could address it.
@@ -35,8 +36,8 @@ const LINEARIZABLE: ReadOptions = { consistency: 'linearizable' };
 const SERIALIZABLE: ReadOptions = { consistency: 'serializable' };
 
 /**
- * Longest value whose response is built without waiting for the memory budget. As JSON, a value can take twelve times its bytes of the
- * heap.
+ * Longest value whose response is built without waiting for the memory budget. As JSON, a value can take twelve times
+ * its bytes of the heap.
  */
 const SMALL_VALUE_BYTES_MAX = 1024;
 /** Maximum number of changes in a key history response. Older changes are omitted. */
@@ -56,7 +57,10 @@ export class KeyCalls {
   /** Called with unexpected errors (bugs). */
   readonly #onFault: (error: unknown) => void;
 
-  /** Takes the member's high-level interface (`kv`) and its low-level interface (`door`). Both must act on behalf of the same caller. */
+  /**
+   * Takes the member's high-level interface (`kv`) and its low-level interface (`door`). Both must act on behalf of the
+   * same caller.
+   */
   constructor(kv: Kv, door: ServedDoor, limits: Limits, onFault: (error: unknown) => void) {
     this.#kv = kv;
     this.#door = door;
@@ -95,7 +99,10 @@ export class KeyCalls {
     }
   }
 
-  /** Checks the conditions against the key's revision, and writes only if that revision is unchanged. Otherwise it retries. */
+  /**
+   * Checks the conditions against the key's revision, and writes only if that revision is unchanged. Otherwise it
+   * retries.
+   */
   async #putIf(key: string | Uint8Array, value: string, conditions: Preconditions): Promise<HttpResponse> {
     for (;;) {
       const modRevision = await this.#modRevisionOf(key);
@@ -158,14 +165,15 @@ export class KeyCalls {
     try {
       return (this.#stored(key)?.value.length ?? 0) > SMALL_VALUE_BYTES_MAX;
     } catch {
-      // Ignore a denial: this member may not have applied a recent grant yet. The actual read checks the permission again.
+      // Ignore a denial: this member may not have applied a recent grant yet. The actual read checks the permission
+      // again.
       return false;
     }
   }
 
   /**
-   * Builds the response once the memory budget allows. The store may be newer by then, which is still consistent unless the member has been
-   * quarantined meanwhile.
+   * Builds the response once the memory budget allows. The store may be newer by then, which is still consistent unless
+   * the member has been quarantined meanwhile.
    */
   #deferredResponse(build: () => HttpResponse): HttpResponse {
     return responses.deferred(() => {
@@ -212,8 +220,9 @@ export class KeyCalls {
   /** `GET /cluster/revision?at=MS`. The response names no key, so any user may ask. */
   async revisionAt(query: string, forces: () => MemberStatus['forces']): Promise<HttpResponse> {
     const at = queryParameter(query, 'at') ?? '';
-    if (!/^\d{1,15}$/.test(at))
+    if (!/^\d{1,15}$/.test(at)) {
       return responses.jsonError(400, 'invalid-argument', 'at must be milliseconds since 1970');
+    }
     try {
       await waitUntilReadable(this.#door, 'linearizable');
     } catch (error) {
@@ -224,7 +233,9 @@ export class KeyCalls {
     return responses.json('revision' in moment ? 200 : moment.error === 'compacted' ? 410 : 409, moment);
   }
 
-  /** Deletes a key without checking its length, because another API may have written keys that exceed this API's limit. */
+  /**
+   * Deletes a key without checking its length, because another API may have written keys that exceed this API's limit.
+   */
   async delete(segment: string, conditions?: Preconditions): Promise<HttpResponse> {
     const key = decodeKeySegment(segment);
     if (key === undefined) return responses.BAD_KEY_ENCODING;

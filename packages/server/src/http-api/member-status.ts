@@ -5,8 +5,8 @@ import { type ClientRequest, send } from './client.js';
 
 export interface RemoteMemberStatus extends MemberStatus {
   /**
-   * The cluster's bootstrap members, as raw JSON that the caller must validate. Present only while the cluster has no leader (see
-   * startup/bootstrap-list.ts).
+   * The cluster's bootstrap members, as raw JSON that the caller must validate. Present only while the cluster has no
+   * leader (see startup/bootstrap-list.ts).
    */
   readonly founders?: unknown;
 }
@@ -14,7 +14,8 @@ export interface RemoteMemberStatus extends MemberStatus {
 /** Credentials for calling other members over HTTP. */
 export interface MemberCredentials extends Pick<ClientRequest, 'security'> {
   /**
-   * The cluster's join token. A status request is authenticated with a token derived from the join token, and needs no user credentials.
+   * The cluster's join token. A status request is authenticated with a token derived from the join token, and needs no
+   * user credentials.
    */
   readonly token?: string | undefined;
 }

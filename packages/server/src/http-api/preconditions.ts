@@ -1,4 +1,7 @@
-/** The headers If-Match and If-None-Match at /key (RFC 9110, section 13). A key's entity tag is the revision of its last change. */
+/**
+ * The headers If-Match and If-None-Match at /key (RFC 9110, section 13). A key's entity tag is the revision of its last
+ * change.
+ */
 import { textError } from '../http/responses.js';
 import { type HttpRequest, type HttpResponse, JSON_TYPE } from '../http/types.js';
 

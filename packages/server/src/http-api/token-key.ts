@@ -1,4 +1,7 @@
-/** Serves `POST /cluster/rotate-token-key`, which ends all tokens that the cluster has signed. Authentication stays enabled throughout. */
+/**
+ * Serves `POST /cluster/rotate-token-key`, which ends all tokens that the cluster has signed. Authentication stays
+ * enabled throughout.
+ */
 import type { Result, ServedDoor, StoreResponse } from '@quorate/replica';
 import { QuorateError } from '@quorate/replica';
 import { newTokenKey } from '../auth/signed-tokens.js';
@@ -11,10 +14,11 @@ export async function rotateTokenKey(door: ServedDoor): Promise<HttpResponse> {
   const result = await new Promise<Result<StoreResponse>>((resolve) =>
     door.execute({ operation, limits: undefined }, resolve),
   );
-  if (!result.ok)
+  if (!result.ok) {
     return (
       responses.jsonOfError(new QuorateError(result.code, result.outcome, result.message)) ?? responses.INTERNAL_ERROR
     );
+  }
   if (result.value.kind !== 'error') return responses.json(200, { rotated: true });
   if (result.value.code !== 'auth-invalid') return responses.jsonError(403, 'permission-denied', 'permission denied');
   return responses.jsonError(

@@ -7,7 +7,10 @@ import { MEASUREMENT_MS_MAX, MEASUREMENTS_MAX } from '../traffic/measurements.js
 const SECONDS_MIN = 0.1;
 const DEPTH_MAX = 16;
 
-/** Number of measurements that each member is coordinating. Each one makes all members write two reports, even if its client has left. */
+/**
+ * Number of measurements that each member is coordinating. Each one makes all members write two reports, even if its
+ * client has left.
+ */
 const activeMeasurements = new WeakMap<LoadSource, number>();
 
 export async function top(reports: LoadSource | undefined, query: string): Promise<HttpResponse> {

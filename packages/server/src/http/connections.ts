@@ -1,6 +1,7 @@
 /**
- * Detects each connection's protocol from its first bytes and dispatches it. HTTP/1.1 starts on a fast parser for simple requests
- * (plain-connection.ts), and falls back to node:http at the first request that this parser cannot handle. See docs/internals/decisions/0004.
+ * Detects each connection's protocol from its first bytes and dispatches it. HTTP/1.1 starts on a fast parser for
+ * simple requests (plain-connection.ts), and falls back to node:http at the first request that this parser cannot
+ * handle. See docs/internals/decisions/0004.
  */
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
@@ -22,7 +23,9 @@ export interface ConnectionsDependencies extends PlainConnectionDependencies {
   onOverflow(incoming: IncomingMessage, outgoing: ServerResponse): void;
 }
 
-/** Serves an HTTP/2 connection. `head` is the data read so far. Over TLS, `onHttp` takes the requests that are not gRPC. */
+/**
+ * Serves an HTTP/2 connection. `head` is the data read so far. Over TLS, `onHttp` takes the requests that are not gRPC.
+ */
 export type Http2Listener = (socket: Socket, head: Buffer, onHttp: HttpHandler | undefined) => void;
 
 const HEADER_BYTES_MAX = 16 * 1024;
@@ -39,7 +42,10 @@ export class HttpConnections {
   /** node:http's original `connection` listener. */
   readonly #serveByNode: (socket: Socket) => void;
   readonly #fastConnections: Set<PlainConnection> = new Set();
-  /** Connections that have not sent a request yet. Tracked here because node:http does not close them as idle at shutdown. */
+  /**
+   * Connections that have not sent a request yet. Tracked here because node:http does not close them as idle at
+   * shutdown.
+   */
   readonly #unusedSockets: Set<Socket> = new Set();
   readonly #pipelines: Pipelines;
   readonly #tlsThrottle = new TlsRecordThrottle();
@@ -51,10 +57,11 @@ export class HttpConnections {
     this.server = onDemand.http().createServer({
       maxHeaderSize: HEADER_BYTES_MAX,
       headersTimeout: HEADERS_TIMEOUT_MS,
-      // Disable node:http's timeout: gateway streams must stay open, and exchange.ts enforces a deadline on all other requests.
+      // Disable node:http's timeout: gateway streams must stay open, and exchange.ts enforces a deadline on all other
+      // requests.
       requestTimeout: 0,
-      // `idleMs` is the advertised keep-alive timeout plus a margin of less than a second (KEEP_ALIVE_MARGIN_MS). The margin does not
-      // appear in the Keep-Alive header, because node:http rounds that header down to whole seconds.
+      // `idleMs` is the advertised keep-alive timeout plus a margin of less than a second (KEEP_ALIVE_MARGIN_MS). The
+      // margin does not appear in the Keep-Alive header, because node:http rounds that header down to whole seconds.
       keepAliveTimeout: deps.idleMs,
       noDelay: true,
       // #enter() checks the Host header instead, within the pipelining limit. node:http would queue its own 400 responses without a bound.
@@ -80,8 +87,8 @@ export class HttpConnections {
   }
 
   /**
-   * Serves a new connection. Set `isNodeOnly` to serve it with node:http only, without the fast parser or HTTP/2. If the client starts a
-   * TLS handshake, the socket is passed to `tls`.
+   * Serves a new connection. Set `isNodeOnly` to serve it with node:http only, without the fast parser or HTTP/2. If
+   * the client starts a TLS handshake, the socket is passed to `tls`.
    */
   serve(socket: Socket, isNodeOnly: boolean, tls?: TlsAcceptor): void {
     this.count += 1;
@@ -93,7 +100,10 @@ export class HttpConnections {
     this.#read(socket, isNodeOnly, tls);
   }
 
-  /** Serves a TLS socket. Does not increase the connection count, because serve() has already counted the underlying TCP connection. */
+  /**
+   * Serves a TLS socket. Does not increase the connection count, because serve() has already counted the underlying TCP
+   * connection.
+   */
   serveSecure(socket: Socket, isNodeOnly: boolean): void {
     this.#unusedSockets.add(socket);
     socket.once('close', () => this.#unusedSockets.delete(socket));
@@ -122,7 +132,9 @@ export class HttpConnections {
     });
   }
 
-  /** Without TLS, HTTP/2 serves only gRPC, as in etcd: no protocol is negotiated there, so other clients speak HTTP/1.1. */
+  /**
+   * Without TLS, HTTP/2 serves only gRPC, as in etcd: no protocol is negotiated there, so other clients speak HTTP/1.1.
+   */
   #httpHandler(socket: Socket): HttpHandler | undefined {
     return 'encrypted' in socket ? (stream) => this.#http2Requests.accept(stream, socket) : undefined;
   }
@@ -164,7 +176,10 @@ export class HttpConnections {
   }
 }
 
-/** Sets the undocumented `httpAllowHalfOpen`, so that a client that half-closes after sending its request still gets the response. */
+/**
+ * Sets the undocumented `httpAllowHalfOpen`, so that a client that half-closes after sending its request still gets the
+ * response.
+ */
 function allowHalfOpen(server: Server): void {
   (server as Server & { httpAllowHalfOpen: boolean }).httpAllowHalfOpen = true;
 }

@@ -1,9 +1,10 @@
 /**
- * Tracks deadlines that all have the same timeout. They form a linked list in order of expiry, and a single timer waits for the earliest
- * one. Adding or removing a deadline allocates nothing, which makes this cheaper than one timer per deadline.
+ * Tracks deadlines that all have the same timeout. They form a linked list in order of expiry, and a single timer waits
+ * for the earliest one. Adding or removing a deadline allocates nothing, which makes this cheaper than one timer per
+ * deadline.
  *
- * gRPC's DeadlineWheel allows any timeout, but rounds up by some milliseconds. This list is exact, because a write's deadline competes
- * with the member's own timeout of the same length, which can give another status.
+ * gRPC's DeadlineWheel allows any timeout, but rounds up by some milliseconds. This list is exact, because a write's
+ * deadline competes with the member's own timeout of the same length, which can give another status.
  */
 
 export interface ListedDeadline {
@@ -51,7 +52,9 @@ export class Deadlines {
     this.#timer = undefined;
   }
 
-  /** Starts the timer. The timer is not cancelled when the list becomes empty, so that the next request can reuse it. */
+  /**
+   * Starts the timer. The timer is not cancelled when the list becomes empty, so that the next request can reuse it.
+   */
   #arm(delayMs: number): NodeJS.Timeout {
     return setTimeout(() => this.#run(), delayMs).unref();
   }
@@ -64,8 +67,8 @@ export class Deadlines {
       this.remove(expired);
       expired.expire();
     }
-    // Restart the timer for the earliest remaining deadline. Wait at least 1 ms, because a timer may fire a fraction of a millisecond
-    // early.
+    // Restart the timer for the earliest remaining deadline. Wait at least 1 ms, because a timer may fire a fraction of
+    // a millisecond early.
     if (this.#first !== undefined) this.#timer ??= this.#arm(Math.max(1, Math.ceil(this.#first.expiresAtMs - nowMs)));
   }
 }

@@ -8,7 +8,10 @@ const TLS_HANDSHAKE = 0x16;
 
 export type Protocol = 'http1' | 'http2' | 'tls';
 
-/** Calls `onDetected` with the protocol and the bytes read so far. Closes the socket if the protocol is still unknown after `timeoutMs`. */
+/**
+ * Calls `onDetected` with the protocol and the bytes read so far. Closes the socket if the protocol is still unknown
+ * after `timeoutMs`.
+ */
 export function detectProtocol(
   socket: Socket,
   timeoutMs: number,

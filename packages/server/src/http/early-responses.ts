@@ -1,9 +1,10 @@
 /**
- * Responses that the server sends before routing a request. The server rejects cross-origin requests, replies to OPTIONS, and redirects to
- * a normalized path as Go's HTTP servers do.
+ * Responses that the server sends before routing a request. The server rejects cross-origin requests, replies to
+ * OPTIONS, and redirects to a normalized path as Go's HTTP servers do.
  *
  * The rejection blocks two attacks:
- * - A web page can send requests to any server that the browser can reach. Some of these requests need no CORS preflight.
+ * - A web page can send requests to any server that the browser can reach. Some of these requests need no CORS
+ *   preflight.
  * - The page's owner can point the page's host name at this server (DNS rebinding).
  *
  * The server accepts only two kinds of `Origin` header:
@@ -35,8 +36,8 @@ export class EarlyResponses {
   }
 
   /**
-   * Returns the response for a request that must not reach the API, such as a forbidden cross-origin request. Returns undefined for any
-   * other request.
+   * Returns the response for a request that must not reach the API, such as a forbidden cross-origin request. Returns
+   * undefined for any other request.
    *
    * As a side effect, sets the CORS headers on `outgoing` if the request's origin is allowed.
    */
@@ -88,7 +89,9 @@ export function originForm(target: string): string {
   return slash === -1 ? '/' : target.slice(slash);
 }
 
-/** Removes empty and dot segments, as Go's servers do. Skips paths under /key, where such segments are part of the key. */
+/**
+ * Removes empty and dot segments, as Go's servers do. Skips paths under /key, where such segments are part of the key.
+ */
 function cleanedTarget(target: string): string {
   if (!/\/[/.]/.test(target) || target.startsWith('/key')) return target;
   const queryStart = target.indexOf('?');

@@ -1,4 +1,7 @@
-/** Handles one HTTP request: reads the body up to the size limit, calls the API and responds exactly once, no later than the deadline. */
+/**
+ * Handles one HTTP request: reads the body up to the size limit, calls the API and responds exactly once, no later than
+ * the deadline.
+ */
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { turns } from '@quorate/grpc';
@@ -23,7 +26,10 @@ export interface ExchangeDependencies {
   readsBody(method: string, path: string): boolean;
   handle(request: HttpRequest): Promise<HttpResponse> | HttpResponse;
   onFault(error: unknown): void;
-  /** Called once per HTTP request, when the request is over. The status is 0 if the client disconnected before the response. */
+  /**
+   * Called once per HTTP request, when the request is over. The status is 0 if the client disconnected before the
+   * response.
+   */
   onEnd(exchange: Exchange, status: number, response?: HttpResponse): void;
 }
 
@@ -77,7 +83,10 @@ export class NodeExchange implements Exchange {
     else this.#dispatch(undefined);
   }
 
-  /** Rejects the request. If its Content-Length exceeds the size limit, the connection is closed. Otherwise node:http discards the body. */
+  /**
+   * Rejects the request. If its Content-Length exceeds the size limit, the connection is closed. Otherwise node:http
+   * discards the body.
+   */
   refuse(response: HttpResponse): void {
     this.#send(response, declaredBytesOf(this.#incoming) > this.#deps.bodyBytesMax);
   }
@@ -88,7 +97,8 @@ export class NodeExchange implements Exchange {
   }
 
   expire(): void {
-    // A write that was already passed to the member may still be applied after this timeout, so report its outcome as unknown.
+    // A write that was already passed to the member may still be applied after this timeout, so report its outcome as
+    // unknown.
     const unknown = this.request !== undefined && this.isWrite;
     this.#send(unknown ? responses.OUTCOME_UNKNOWN : responses.TIMED_OUT, !this.#incoming.complete);
   }
@@ -120,14 +130,17 @@ export class NodeExchange implements Exchange {
     callHandler(this.#deps, this.request, this.reservation, (response) => this.#send(response, false));
   }
 
-  /** Sends the response. Pass `isCutOff` as true if the rest of the request will not be read; the connection then closes afterwards. */
+  /**
+   * Sends the response. Pass `isCutOff` as true if the rest of the request will not be read; the connection then closes
+   * afterwards.
+   */
   #send(response: HttpResponse, isCutOff: boolean): void {
     if (this.#hasResponded) return;
     this.#hasResponded = true;
     this.#stopReading?.();
     const outgoing = this.#outgoing;
-    // Also close the connection if the client is still waiting for `100 Continue`. That client might still send its body, and the server
-    // could not tell the body from a new request.
+    // Also close the connection if the client is still waiting for `100 Continue`. That client might still send its
+    // body, and the server could not tell the body from a new request.
     const cutOff = isCutOff || this.#awaitsContinue;
     const body = responses.bodyOf(response);
     const headers: Record<string, string | number> = {
@@ -191,9 +204,13 @@ export function callHandler(
   }
 }
 
-/** Builds, sends and charges a large response in one step, so that the next one sees how much of the memory budget is left. */
+/**
+ * Builds, sends and charges a large response in one step, so that the next one sees how much of the memory budget is
+ * left.
+ */
 function sendWhenCapacity(reservation: Reservation | undefined, send: () => void): void {
-  // Keep the request charged while it waits for CPU time, because that queue retains it after a disconnect. The queue for memory does not.
+  // Keep the request charged while it waits for CPU time, because that queue retains it after a disconnect. The queue
+  // for memory does not.
   const unpin = reservation?.pin();
   turns.run(() => {
     unpin?.();

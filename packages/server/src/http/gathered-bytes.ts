@@ -1,6 +1,7 @@
 /**
- * Collects the chunks of a body in one buffer, which doubles in size when it is full. Keeping a list of chunks instead would waste memory:
- * each chunk costs about 100 bytes, and a client could send one byte at a time. A body that arrives as a single chunk is not copied.
+ * Collects the chunks of a body in one buffer, which doubles in size when it is full. Keeping a list of chunks instead
+ * would waste memory: each chunk costs about 100 bytes, and a client could send one byte at a time. A body that arrives
+ * as a single chunk is not copied.
  */
 export class GatheredBytes {
   #singleChunk: Uint8Array | undefined;

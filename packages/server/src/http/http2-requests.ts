@@ -1,9 +1,11 @@
 /**
- * Serves the requests of an HTTP/2 connection that are not gRPC. Each becomes an HTTP/1.1 request on an in-memory connection of its own to
- * the node:http server. Every route, check, limit and timeout therefore exists once, and applies to both protocols.
+ * Serves the requests of an HTTP/2 connection that are not gRPC. Each becomes an HTTP/1.1 request on an in-memory
+ * connection of its own to the node:http server. Every route, check, limit and timeout therefore exists once, and
+ * applies to both protocols.
  *
- * A request for which the budget has no capacity gets status 503, and a response that is cut off resets its stream. A whole response that
- * the client has not read no longer counts as an open request. It waits in the gRPC server's queues, under their limits on memory and time.
+ * A request for which the budget has no capacity gets status 503, and a response that is cut off resets its stream. A
+ * whole response that the client has not read no longer counts as an open request. It waits in the gRPC server's
+ * queues, under their limits on memory and time.
  */
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
@@ -25,7 +27,10 @@ const STARTS_PER_ITERATION = 32;
 const WAITING_BYTES_MAX = 16 * 1024;
 /** Headers that HTTP/2 forbids (RFC 9113 8.2.2). */
 const CONNECTION_HEADERS: ReadonlySet<string> = new Set(['connection', 'keep-alive', 'transfer-encoding']);
-/** node:http's client would turn `delete` into DELETE and an empty method into GET, past a proxy's rules for those methods. */
+/**
+ * node:http's client would turn `delete` into DELETE and an empty method into GET, past a proxy's rules for those
+ * methods.
+ */
 const METHOD = /^[A-Z-]+$/;
 
 export class Http2Requests {
@@ -113,7 +118,10 @@ function headOf({ fields, hasBody }: HttpStream, bytesMax: number): Head | undef
   return { method: pseudo.get(':method') ?? '', path: pseudo.get(':path') ?? '', headers };
 }
 
-/** Keeps one write under way, and merges the frames that arrive meanwhile, because each write costs several objects whatever its size. */
+/**
+ * Keeps one write under way, and merges the frames that arrive meanwhile, because each write costs several objects
+ * whatever its size.
+ */
 function relayBody(stream: HttpStream, request: ClientRequest): void {
   const waiting = new GatheredBytes();
   let isWriting = false;
@@ -145,7 +153,8 @@ function relayResponse(response: IncomingMessage, stream: HttpStream, serverSide
   }
   stream.respond(statusCode, fields);
   stream.onDrain(() => response.resume());
-  // Once the server has written everything, the stream takes the rest, so that its timeout for unread responses applies.
+  // Once the server has written everything, the stream takes the rest, so that its timeout for unread responses
+  // applies.
   serverSide.once('close', () => response.resume());
   response.on('data', (bytes: Buffer) => void (stream.write(bytes) || serverSide.destroyed || response.pause()));
   response.on('end', () => stream.end());
@@ -153,8 +162,8 @@ function relayResponse(response: IncomingMessage, stream: HttpStream, serverSide
 }
 
 /**
- * node:http destroys the connection of a request that it cannot parse, which loses its error response. Send that status on the stream
- * instead.
+ * node:http destroys the connection of a request that it cannot parse, which loses its error response. Send that status
+ * on the stream instead.
  */
 function relayFailure(stream: HttpStream, serverSide: StreamSocket): void {
   const error: NodeJS.ErrnoException | null = serverSide.errored;

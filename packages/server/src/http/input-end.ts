@@ -2,8 +2,8 @@
 import type { Socket } from 'node:net';
 
 /**
- * Calls `listener` asynchronously, even if the input has ended already: a pipelined request may begin long after that event. Returns a
- * function that removes the listener.
+ * Calls `listener` asynchronously, even if the input has ended already: a pipelined request may begin long after that
+ * event. Returns a function that removes the listener.
  */
 export function onInputEnd(socket: Socket, listener: () => void): () => void {
   if (socket.readableEnded) {

@@ -8,8 +8,8 @@ import { GatheredBytes } from './gathered-bytes.js';
 const parseBudget = new Turns();
 
 /**
- * Spreads parsing over iterations of the event loop. One read can hold ten thousand chunks, and node:http would parse the reads of all
- * connections in one iteration. Call this once node:http serves the socket.
+ * Spreads parsing over iterations of the event loop. One read can hold ten thousand chunks, and node:http would parse
+ * the reads of all connections in one iteration. Call this once node:http serves the socket.
  */
 export function throttleParsing(socket: Socket): void {
   const parse = socket.listeners('data').at(-1) as (bytes: Buffer) => void;
@@ -49,13 +49,17 @@ function handleOf(socket: Socket): ReadHandle | undefined {
 }
 
 /**
- * Spreads the decryption of TLS records over iterations of the event loop. One read can hold thousands of them, and Node.js decrypts them
- * all, even for a paused socket. So once an iteration reaches its limit, all sockets stop reading before another one can add more.
+ * Spreads the decryption of TLS records over iterations of the event loop. One read can hold thousands of them, and
+ * Node.js decrypts them all, even for a paused socket. So once an iteration reaches its limit, all sockets stop reading
+ * before another one can add more.
  */
 export class TlsRecordThrottle {
   /** The sockets that read again in the next event loop iteration. */
   readonly #sockets = new Set<Socket>();
-  /** The sockets that exceeded an iteration's limit. Only one resumes in each iteration, so that other sockets overtake a flood. */
+  /**
+   * The sockets that exceeded an iteration's limit. Only one resumes in each iteration, so that other sockets overtake
+   * a flood.
+   */
   readonly #waitQueue = new Set<Socket>();
   #records = 0;
   #isScheduled = false;
@@ -99,8 +103,9 @@ export class TlsRecordThrottle {
 }
 
 /**
- * Makes a stream of bytes merge the pieces that arrive while it has unread ones. A stream bounds its buffer in bytes, but keeps an object
- * of about 200 bytes for each piece, and a client chooses their size. Pausing does not help, because a parser finishes its current read.
+ * Makes a stream of bytes merge the pieces that arrive while it has unread ones. A stream bounds its buffer in bytes,
+ * but keeps an object of about 200 bytes for each piece, and a client chooses their size. Pausing does not help,
+ * because a parser finishes its current read.
  *
  * Pieces wait here only while the stream's own buffer is not empty, so a later read is sure to fetch them.
  */

@@ -1,9 +1,9 @@
 /**
  * Checks whether a host name belongs to this server, as a defence against DNS rebinding.
  *
- * In that attack, the owner of a web page points the page's host name at a server that the victim's machine can reach. The browser then
- * treats the server as same-origin, and only the `Host` header reveals the attack. TLS connections need no check, because the certificate
- * would not match the page's host name.
+ * In that attack, the owner of a web page points the page's host name at a server that the victim's machine can reach.
+ * The browser then treats the server as same-origin, and only the `Host` header reveals the attack. TLS connections
+ * need no check, because the certificate would not match the page's host name.
  */
 import type { IncomingHttpHeaders } from 'node:http';
 import { isIP } from 'node:net';
@@ -13,15 +13,18 @@ export class OwnHosts {
   readonly #listed: ReadonlySet<string> | undefined;
   readonly #advertised: () => readonly string[];
 
-  /** Takes a list of extra host names to allow (`*` allows any), and a function that returns the addresses and URLs of all members. */
+  /**
+   * Takes a list of extra host names to allow (`*` allows any), and a function that returns the addresses and URLs of
+   * all members.
+   */
   constructor(listed: readonly string[] | undefined, advertised: () => readonly string[]) {
     this.#listed = listed && new Set(listed);
     this.#advertised = advertised;
   }
 
   /**
-   * Whether the server accepts a plaintext request with this `Host` header. If the operator has configured no host names, only requests
-   * from browsers are checked.
+   * Whether the server accepts a plaintext request with this `Host` header. If the operator has configured no host
+   * names, only requests from browsers are checked.
    */
   isServed(host: string, isFromBrowser: () => boolean): boolean {
     if (this.has(hostOf(host.toLowerCase()))) return true;
@@ -48,10 +51,11 @@ export function hostOf(authority: string): string {
 }
 
 /**
- * Whether the request comes from a browser, judging by headers that a web page cannot remove, such as `Accept-Encoding`.
+ * Whether the request comes from a browser, judging by headers that a web page cannot remove, such as
+ * `Accept-Encoding`.
  *
- * Node.js's fetch() sends similar headers but does not count as a browser. It is recognized by sending `Sec-Fetch-Mode` without
- * `Sec-Fetch-Site`.
+ * Node.js's fetch() sends similar headers but does not count as a browser. It is recognized by sending `Sec-Fetch-Mode`
+ * without `Sec-Fetch-Site`.
  */
 export function isBrowser(headers: IncomingHttpHeaders): boolean {
   if (headers['sec-fetch-site'] !== undefined) return true;

@@ -1,9 +1,9 @@
 /**
- * Charges incomplete HTTP headers to the memory budget while node:http parses them. No request exists yet, and a thousand short headers
- * take 60 KiB of the heap.
+ * Charges incomplete HTTP headers to the memory budget while node:http parses them. No request exists yet, and a
+ * thousand short headers take 60 KiB of the heap.
  *
- * node:http has no event for this. Its parser keeps up to 31 headers outside the heap, and passes each full batch to a callback, which this
- * file wraps. An ordinary request therefore costs nothing here.
+ * node:http has no event for this. Its parser keeps up to 31 headers outside the heap, and passes each full batch to a
+ * callback, which this file wraps. An ordinary request therefore costs nothing here.
  */
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
@@ -46,7 +46,10 @@ export function releasePartialHeaders(socket: Socket): void {
   partialHeaders.get(socket)?.release();
 }
 
-/** Makes node:http forget the connection's further requests. It parses the rest of a read even if the socket has been destroyed. */
+/**
+ * Makes node:http forget the connection's further requests. It parses the rest of a read even if the socket has been
+ * destroyed.
+ */
 export function dropLaterRequests(socket: Socket): void {
   const onIncoming = (incoming: IncomingMessage): number => {
     releasePartialHeaders(socket);
@@ -97,8 +100,8 @@ class PartialHeaders {
 
   evict(reason: string): void {
     const socket = this.#socket;
-    // Free the headers now. The socket closes only at the end of this event loop iteration, in which thousands of other requests may
-    // arrive.
+    // Free the headers now. The socket closes only at the end of this event loop iteration, in which thousands of other
+    // requests may arrive.
     Object.assign(parserOf(socket) ?? {}, { _headers: [], _url: '' });
     if (socket.writable && !this.#isBusy()) {
       const { contentType, body } = busy(reason);

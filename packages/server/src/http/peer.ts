@@ -28,7 +28,10 @@ export class Peer {
   }
 }
 
-/** Makes Node.js cache the client's address, which a closed socket cannot look up. A slow request often ends after its client has left. */
+/**
+ * Makes Node.js cache the client's address, which a closed socket cannot look up. A slow request often ends after its
+ * client has left.
+ */
 export function cacheRemoteAddress(socket: Socket): void {
   void socket.remoteAddress;
 }
@@ -38,7 +41,10 @@ export function shareCertificate(real: Socket, standIn: Socket): void {
   tlsIdentities.set(standIn, tlsIdentities.get(real) ?? NO_CERTIFICATE);
 }
 
-/** Stores the client's identity from the TLS handshake. Every Peer that is later created for this socket reports that identity. */
+/**
+ * Stores the client's identity from the TLS handshake. Every Peer that is later created for this socket reports that
+ * identity.
+ */
 export function keepCertificate(socket: Socket, who: CertificateIdentity): void {
   tlsIdentities.set(socket, who);
 }

@@ -1,6 +1,7 @@
 /**
- * Serializes the requests on a connection. node:http dispatches pipelined requests concurrently and orders only the responses, so a delete
- * could overtake an earlier write. RFC 9112 9.3.2 allows concurrent processing only for safe methods.
+ * Serializes the requests on a connection. node:http dispatches pipelined requests concurrently and orders only the
+ * responses, so a delete could overtake an earlier write. RFC 9112 9.3.2 allows concurrent processing only for safe
+ * methods.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
@@ -9,7 +10,10 @@ import { dropLaterRequests } from './partial-headers.js';
 import { LINGER_MS } from './request-body.js';
 import { type HttpReservations, headBytesOf, unreadBodyBytesMax } from './reservations.js';
 
-/** Maximum number of queued requests per connection. Beyond this limit, the server rejects the request and closes the connection. */
+/**
+ * Maximum number of queued requests per connection. Beyond this limit, the server rejects the request and closes the
+ * connection.
+ */
 export const PIPELINED_MAX = 128;
 
 interface QueuedRequest {
@@ -23,7 +27,10 @@ interface Pipeline {
   readonly waiting: QueuedRequest[];
   /** The memory reservation for the headers and bodies of the requests that wait, which node:http keeps too. */
   reservation: Reservation | undefined;
-  /** Releases the reserved memory. An eviction does not, because node:http keeps the requests until the socket has closed. */
+  /**
+   * Releases the reserved memory. An eviction does not, because node:http keeps the requests until the socket has
+   * closed.
+   */
   release: () => void;
   bytes: number;
 }
@@ -37,7 +44,8 @@ export class Pipelines {
   }
 
   /**
-   * Calls `begin` once all earlier requests on the connection have their responses. Calls `refuse` instead if too many requests are queued.
+   * Calls `begin` once all earlier requests on the connection have their responses. Calls `refuse` instead if too many
+   * requests are queued.
    */
   enter(incoming: IncomingMessage, outgoing: ServerResponse, begin: () => void, refuse: () => void): void {
     const { socket } = incoming;
@@ -65,8 +73,8 @@ export class Pipelines {
   }
 
   /**
-   * Reserves memory for a queued request. If that fails, closes the connection, because an error response cannot overtake earlier
-   * responses.
+   * Reserves memory for a queued request. If that fails, closes the connection, because an error response cannot
+   * overtake earlier responses.
    */
   #charge(incoming: IncomingMessage, pipeline: Pipeline, bytes: number): boolean {
     const { socket } = incoming;
@@ -114,8 +122,8 @@ export class Pipelines {
 }
 
 /**
- * Replaces the way in which node:http closes after its last response. A client that pipelines may still be sending, which would reset a
- * closed socket and lose the responses that are on their way.
+ * Replaces the way in which node:http closes after its last response. A client that pipelines may still be sending,
+ * which would reset a closed socket and lose the responses that are on their way.
  */
 function lingeringClose(this: Socket): void {
   this.end(() => setTimeout(() => this.destroy(), LINGER_MS).unref());

@@ -1,5 +1,6 @@
 /**
- * Fast path for simple HTTP requests (plain-request.ts). Sends the same responses as node:http, but uses less CPU (docs/internals/decisions/0004).
+ * Fast path for simple HTTP requests (plain-request.ts). Sends the same responses as node:http, but uses less CPU
+ * (docs/internals/decisions/0004).
  *
  * At the first request that is not simple, node:http permanently takes over the connection and its unprocessed bytes.
  */
@@ -45,8 +46,8 @@ export class PlainConnection {
   #isSending = false;
 
   /**
-   * The callback runs once, when this class is done with the socket. Its argument is true if node:http must take over the socket, and
-   * false if the socket has closed.
+   * The callback runs once, when this class is done with the socket. Its argument is true if node:http must take over
+   * the socket, and false if the socket has closed.
    */
   constructor(deps: PlainConnectionDependencies, socket: Socket, onDetach: (isOpen: boolean) => void) {
     this.#deps = deps;
@@ -76,8 +77,8 @@ export class PlainConnection {
 
   readonly #onData = (bytes: Buffer): void => {
     if (this.#currentExchange !== undefined) {
-      // Pause the socket until the current response is sent. While paused, the socket emits no events, even if the client closes the
-      // connection.
+      // Pause the socket until the current response is sent. While paused, the socket emits no events, even if the
+      // client closes the connection.
       this.#isPipelined = true;
       this.#putBack(bytes);
       return;
@@ -111,7 +112,10 @@ export class PlainConnection {
     this.#socket.destroy();
   }
 
-  /** Whether the `Host` header is allowed. Skips the check on a TLS connection, or if the previous request had the same headers. */
+  /**
+   * Whether the `Host` header is allowed. Skips the check on a TLS connection, or if the previous request had the same
+   * headers.
+   */
   #isHostAllowed({ fields }: PlainRequest): boolean {
     return fields === this.#fields || 'encrypted' in this.#socket || this.#deps.isServedHost(fields);
   }

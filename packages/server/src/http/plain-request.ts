@@ -5,7 +5,8 @@
  * - its path begins with `/key`;
  * - all its header fields match the FIELD pattern, and `connection` is absent or `keep-alive`.
  *
- * node:http parses all other requests, including malformed ones. A test checks that both parsers lead to the same responses.
+ * node:http parses all other requests, including malformed ones. A test checks that both parsers lead to the same
+ * responses.
  */
 import type { Peer } from './peer.js';
 import type { HttpRequest } from './types.js';
@@ -16,8 +17,8 @@ const HEAD_BYTES_MAX = 4096;
 const HEAD_END = Buffer.from('\r\n\r\n', 'latin1');
 const REQUEST_LINE = /^(GET|POST|PUT|DELETE) (\/key[!-~]*) HTTP\/1\.1\r\n/;
 /**
- * Matches a header that the fast parser accepts. The fast parser passes no headers to the /key handler, so the pattern must list only
- * headers that the handler does not need.
+ * Matches a header that the fast parser accepts. The fast parser passes no headers to the /key handler, so the pattern
+ * must list only headers that the handler does not need.
  *
  * The pattern skips at most one space before the value. Skipping more could cause quadratic backtracking.
  */
@@ -37,7 +38,10 @@ export interface PlainRequest extends HttpRequest {
 
 const NO_HEADERS = {};
 
-/** Returns undefined if the request needs node:http. Pass the headers of the connection's previous request, so that they can be reused. */
+/**
+ * Returns undefined if the request needs node:http. Pass the headers of the connection's previous request, so that they
+ * can be reused.
+ */
 export function parsePlainRequest(
   bytes: Buffer,
   former: PlainFields | undefined,

@@ -3,7 +3,10 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { GatheredBytes } from './gathered-bytes.js';
 import { reservationOf } from './reservations.js';
 
-/** Time limit for discarding the body of a rejected request. Closing at once would reset the connection, and lose the response. */
+/**
+ * Time limit for discarding the body of a rejected request. Closing at once would reset the connection, and lose the
+ * response.
+ */
 export const LINGER_MS = 1000;
 
 export type Body = Buffer | 'too-large' | 'too-slow';
@@ -13,8 +16,9 @@ export function declaredBytesOf({ headers }: IncomingMessage): number {
 }
 
 /**
- * Reads a body within the limits and the memory budget. Calls `done` once, unless the request is evicted, the response closes or the
- * returned function is called first. The request's reservation stays `waiting`, and so evictable, until the caller changes its state.
+ * Reads a body within the limits and the memory budget. Calls `done` once, unless the request is evicted, the response
+ * closes or the returned function is called first. The request's reservation stays `waiting`, and so evictable, until
+ * the caller changes its state.
  */
 export function readBody(
   incoming: IncomingMessage,
@@ -53,8 +57,8 @@ export function readBody(
 }
 
 /**
- * Discards the rest of a body before its connection closes. Calls `close` once: at the body's end, after `bytesMax` or LINGER_MS, or when
- * the returned function is called.
+ * Discards the rest of a body before its connection closes. Calls `close` once: at the body's end, after `bytesMax` or
+ * LINGER_MS, or when the returned function is called.
  */
 export function discardBody(incoming: IncomingMessage, bytesMax: number, close: () => void): () => void {
   let bytes = 0;
@@ -74,7 +78,10 @@ export function discardBody(incoming: IncomingMessage, bytesMax: number, close: 
   return finish;
 }
 
-/** Closes the connection if a body that nobody reads is still arriving after `timeoutMs`. node:http would discard it for ever. */
+/**
+ * Closes the connection if a body that nobody reads is still arriving after `timeoutMs`. node:http would discard it for
+ * ever.
+ */
 export function limitUnreadBody(incoming: IncomingMessage, timeoutMs: number): void {
   if (incoming.complete) return;
   const timer = setTimeout(() => void (incoming.complete || incoming.socket.destroy()), timeoutMs).unref();

@@ -1,4 +1,7 @@
-/** Connects sockets and HTTP requests to the memory budget. Every request gets its reservation here, before any route sees it. */
+/**
+ * Connects sockets and HTTP requests to the memory budget. Every request gets its reservation here, before any route
+ * sees it.
+ */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { type Budget, COSTS } from '../budget/budget.js';
@@ -26,7 +29,10 @@ export function connectionSlotOf(socket: Socket): ConnectionSlot | undefined {
   return connectionSlots.get(socket);
 }
 
-/** Returns the request's memory reservation, or undefined where there is no budget, as for the web page mounted in an application. */
+/**
+ * Returns the request's memory reservation, or undefined where there is no budget, as for the web page mounted in an
+ * application.
+ */
 export function reservationOf(incoming: IncomingMessage): Reservation | undefined {
   return reservations.get(incoming)?.reservation;
 }
@@ -37,13 +43,17 @@ export function onEviction(incoming: IncomingMessage, listener: Evictable['evict
   if (known !== undefined) known.listener = listener;
 }
 
-/** Charges the response's unsent bytes to the memory budget, plus `queuedBytes` that are not written to the socket yet. */
+/**
+ * Charges the response's unsent bytes to the memory budget, plus `queuedBytes` that are not written to the socket yet.
+ */
 export function chargeUnread(outgoing: ServerResponse, queuedBytes = 0): void {
   const bytes = queuedBytes + outgoing.writableLength;
   reservationOf(outgoing.req)?.setUnread(bytes < BACKLOG_BYTES_MIN ? 0 : bytes);
 }
 
-/** Ends a response with its body, and charges it until the client has read it. Calls `onProgress` as the client reads. */
+/**
+ * Ends a response with its body, and charges it until the client has read it. Calls `onProgress` as the client reads.
+ */
 export function endAndChargeUnread(outgoing: ServerResponse, body: string | Uint8Array, onProgress?: () => void): void {
   const finish = (last: string | Uint8Array): void => {
     outgoing.end(last);
@@ -69,7 +79,10 @@ export function headBytesOf({ rawHeaders, url = '' }: IncomingMessage): number {
   return COSTS.httpRequest + url.length + fieldBytesOf(rawHeaders);
 }
 
-/** Most bytes of a body that node:http takes while nobody reads it: a full buffer, and the rest of one read from the socket. */
+/**
+ * Most bytes of a body that node:http takes while nobody reads it: a full buffer, and the rest of one read from the
+ * socket.
+ */
 export function unreadBodyBytesMax({ headers, readableHighWaterMark }: IncomingMessage): number {
   const bytesMax = readableHighWaterMark + SOCKET_READ_BYTES;
   if (headers['transfer-encoding'] !== undefined) return bytesMax;
@@ -140,7 +153,10 @@ export class HttpReservations {
     return undefined;
   }
 
-  /** node:http keeps a request that got an early response, with all its headers, until the rest of its body has been read. */
+  /**
+   * node:http keeps a request that got an early response, with all its headers, until the rest of its body has been
+   * read.
+   */
   #reserveUntilBodyEnds(socket: Socket, incoming: IncomingMessage): void {
     const reservation = Reservation.empty(this.reservationOptionsOf(socket, incoming), {
       evict: () => socket.destroy(),

@@ -1,6 +1,6 @@
 /**
- * Builds HTTP API responses and maps member errors to them. Routes under /key return errors as newline-terminated text, like Go's
- * http.Error. All other routes return `{"error": code, "message": text}`.
+ * Builds HTTP API responses and maps member errors to them. Routes under /key return errors as newline-terminated text,
+ * like Go's http.Error. All other routes return `{"error": code, "message": text}`.
  */
 
 import { isAscii } from 'node:buffer';
@@ -30,7 +30,10 @@ export function jsonTypeOf(body: string | Buffer): string {
   return isPlain ? JSON_TYPE : `${JSON_TYPE}; charset=utf-8`;
 }
 
-/** Returns the body to send. A long text becomes bytes, or it would stay on the heap for as long as its client takes to read it. */
+/**
+ * Returns the body to send. A long text becomes bytes, or it would stay on the heap for as long as its client takes to
+ * read it.
+ */
 export function bodyOf({ body, bytes }: HttpResponse): string | Buffer {
   return bytes ?? (body.length > SMALL_BYTES ? Buffer.from(body) : body);
 }
@@ -40,7 +43,10 @@ export function deferred(build: () => HttpResponse): HttpResponse {
   return { ...text(200, ''), later: build };
 }
 
-/** Responds with state that the member keeps in memory anyway, such as the member list. A large response waits for the memory budget. */
+/**
+ * Responds with state that the member keeps in memory anyway, such as the member list. A large response waits for the
+ * memory budget.
+ */
 export function jsonOfState(value: unknown): HttpResponse {
   const response = json(200, value);
   return response.body.length <= SMALL_BYTES ? response : deferred(() => json(200, value));
@@ -62,7 +68,10 @@ export const KEY_EXISTS: HttpResponse = textError(409, 'key already exists');
 export const KEY_EMPTY: HttpResponse = textError(400, 'key is empty');
 export const BAD_BODY: HttpResponse = textError(400, 'Unable to decode body');
 export const BODY_NOT_UTF8: HttpResponse = textError(400, 'Unable to decode body: it is not UTF-8');
-/** This message starts with a lower-case letter, unlike BAD_BODY. Do not change that, because clients match the exact text. */
+/**
+ * This message starts with a lower-case letter, unlike BAD_BODY. Do not change that, because clients match the exact
+ * text.
+ */
 export const BAD_REGISTRATION_BODY: HttpResponse = textError(400, 'unable to decode body');
 export const REGISTRATION_FAILED: HttpResponse = textError(500, 'Registration of Follower failed');
 export const KEY_NOT_FOUND: HttpResponse = textError(404, 'key not found');
@@ -74,7 +83,10 @@ export const PAGE_NOT_FOUND: HttpResponse = textError(404, '404 page not found')
 export const HTTPS_ONLY: HttpResponse = textError(400, HTTPS_ONLY_TEXT, {
   connection: 'close',
 });
-/** A proxy that connected while the member was starting got HTTP/1.1. The status makes its client retry, and the proxy reconnects. */
+/**
+ * A proxy that connected while the member was starting got HTTP/1.1. The status makes its client retry, and the proxy
+ * reconnects.
+ */
 export const GRPC_NEEDS_HTTP2: HttpResponse = textError(503, 'gRPC needs HTTP/2, but this connection has HTTP/1.1', {
   connection: 'close',
 });
@@ -173,7 +185,8 @@ const STATUS_BY_CODE = {
   'no-space': 507,
   corrupt: 500,
   'configuration-refused': 409,
-  // This error never occurs over HTTP. Only a call with an AbortSignal can be cancelled, and HTTP handlers pass no signal.
+  // This error never occurs over HTTP. Only a call with an AbortSignal can be cancelled, and HTTP handlers pass no
+  // signal.
   cancelled: 503,
   'not-leader': 503,
   'data-folder': 500,

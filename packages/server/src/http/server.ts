@@ -1,6 +1,6 @@
 /**
- * The HTTP server. It enforces timeouts, limits the bodies, requests and connections, and shuts down gracefully. The code that reads
- * from the sockets is in connections.ts.
+ * The HTTP server. It enforces timeouts, limits the bodies, requests and connections, and shuts down gracefully. The
+ * code that reads from the sockets is in connections.ts.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { type AddressInfo, Server as NetServer, type Socket } from 'node:net';
@@ -50,13 +50,15 @@ export interface HttpServerOptions {
   /** Maximum number of concurrent key requests. */
   readonly requestsMax: number;
   readonly connectionsMax: number;
-  /** The budget that the server shares with other protocols. It replaces `requestsMax` and `connectionsMax`. @internal */
+  /**
+   * The budget that the server shares with other protocols. It replaces `requestsMax` and `connectionsMax`. @internal
+   */
   readonly budget?: Budget | undefined;
   /** Whether a request proves that it comes from another member. @internal */
   readonly isMember?: ((request: HttpRequest) => boolean) | undefined;
   /**
-   * Milliseconds until an idle connection is closed. Default: 75 s. That is longer than the usual 60 s of a proxy, so that the proxy closes
-   * the connection first.
+   * Milliseconds until an idle connection is closed. Default: 75 s. That is longer than the usual 60 s of a proxy, so
+   * that the proxy closes the connection first.
    */
   readonly keepAliveMs?: number;
   /** If this option is unset, HTTP/2 is rejected as a malformed request. */
@@ -64,8 +66,8 @@ export interface HttpServerOptions {
   /** Whether `http2` takes connections now. Only then does a TLS client that also offers HTTP/1.1 get HTTP/2. */
   readonly isHttp2Ready?: () => boolean;
   /**
-   * Called before the API handler. If this function returns true, it has taken over the request. It must then also handle
-   * `Expect: 100-continue` itself.
+   * Called before the API handler. If this function returns true, it has taken over the request. It must then also
+   * handle `Expect: 100-continue` itself.
    */
   readonly gateway?: (incoming: IncomingMessage, outgoing: ServerResponse) => boolean;
   /** Like `gateway`, but called before the checks of `Origin` and `Host`, because the web page has stricter ones. */
@@ -78,7 +80,10 @@ export interface HttpServerOptions {
   readonly onFault?: (error: unknown) => void;
   /** The TLS configuration. If it is unset, TLS connections are rejected. */
   readonly tls?: HttpTlsOptions | undefined;
-  /** Extra names allowed in the `Host` header, or `*` for any. If unset, the header is checked only for browser requests. */
+  /**
+   * Extra names allowed in the `Host` header, or `*` for any. If unset, the header is checked only for browser
+   * requests.
+   */
   readonly hosts?: readonly string[] | undefined;
   /** Allowed CORS origins besides the server's own, or `*` for any. Default: none. */
   readonly origins?: readonly string[];
@@ -86,10 +91,11 @@ export interface HttpServerOptions {
 
 const KEEP_ALIVE_MS = 75_000;
 /**
- * An idle connection stays open this much longer than the Keep-Alive header announces, so that a last-moment request is still served.
+ * An idle connection stays open this much longer than the Keep-Alive header announces, so that a last-moment request is
+ * still served.
  *
- * Keep the margin under one second. node:http computes the header from the timeout plus this margin, rounded down to whole seconds. A
- * larger margin would therefore show up in the header.
+ * Keep the margin under one second. node:http computes the header from the timeout plus this margin, rounded down to
+ * whole seconds. A larger margin would therefore show up in the header.
  */
 const KEEP_ALIVE_MARGIN_MS = 900;
 const CHECK_TARGET = /^\/cluster\/check(?:\?|$)/;
@@ -98,7 +104,10 @@ const TCP_KEEP_ALIVE_MS = 30_000;
 /** TLS handshake timeout, as in etcd. */
 const HANDSHAKE_TIMEOUT_MS = 10_000;
 
-/** The paths and protocols that a connection may use. They come from the options of the listener that accepted it (see ListenerOptions). */
+/**
+ * The paths and protocols that a connection may use. They come from the options of the listener that accepted it (see
+ * ListenerOptions).
+ */
 interface ListenerRules {
   readonly serves: ((path: string) => boolean) | undefined;
   /** The response to send for a path that `serves` rejects. */
@@ -156,7 +165,10 @@ export class HttpServer implements ConnectionsDependencies {
     this.claims.budget.requests.limit = limit;
   }
 
-  /** Adds a listener and resolves with the bound address; port 0 picks a free port. Passing a function is shorthand for `{ serves }`. */
+  /**
+   * Adds a listener and resolves with the bound address; port 0 picks a free port. Passing a function is shorthand for
+   * `{ serves }`.
+   */
   async listen(address: string, offer: ListenerOptions | ((path: string) => boolean) = {}): Promise<Address> {
     const { host, port } = parseAddress(address) ?? { host: address, port: 0 };
     const { server } = this.#connections;
@@ -205,8 +217,8 @@ export class HttpServer implements ConnectionsDependencies {
   }
 
   /**
-   * Prefers HTTP/2, as etcd does, because a proxy offers both protocols and gRPC needs HTTP/2. Prefers HTTP/1.1 where and when no gRPC is
-   * served, so that probes reach a member that is still starting.
+   * Prefers HTTP/2, as etcd does, because a proxy offers both protocols and gRPC needs HTTP/2. Prefers HTTP/1.1 where
+   * and when no gRPC is served, so that probes reach a member that is still starting.
    */
   #protocolOf(offered: readonly string[], servesAll: boolean): string | undefined {
     const isReady = servesAll && this.#options.isHttp2Ready?.() === true;
@@ -239,8 +251,8 @@ export class HttpServer implements ConnectionsDependencies {
   /**
    * Stops listening, and resolves when every request has its response and every connection is closed.
    *
-   * The server lets clients close first: responses carry `connection: close`, and idle connections stay open for up to `lingerMs`. If the
-   * server closed first, a client that was just sending a request would never learn the outcome.
+   * The server lets clients close first: responses carry `connection: close`, and idle connections stay open for up to
+   * `lingerMs`. If the server closed first, a client that was just sending a request would never learn the outcome.
    */
   async drain(lingerMs = 0): Promise<void> {
     this.closing = true;
@@ -282,7 +294,8 @@ export class HttpServer implements ConnectionsDependencies {
     }
     const rules = this.#rulesBySocket.get(incoming.socket);
     const isServed = rules?.serves?.(incoming.url) ?? true;
-    // A port for metrics is often open to more machines than the client port, so it must not let them guess passwords, or lock users out.
+    // A port for metrics is often open to more machines than the client port, so it must not let them guess passwords,
+    // or lock users out.
     if (rules !== undefined) incoming.headers.authorization = undefined;
     if (isServed && this.#options.page?.(incoming, outgoing) === true) return;
     const response = isServed ? this.#earlyResponses.find(incoming, outgoing) : rules?.refusal;
@@ -307,8 +320,8 @@ export class HttpServer implements ConnectionsDependencies {
       exchange.refuse(responses.busy(refusal));
       return;
     }
-    // `POST /cluster/check` gets no deadline, because it lasts until all members have hashed their state. It has its own timeouts for a
-    // lost leader and for silent members.
+    // `POST /cluster/check` gets no deadline, because it lasts until all members have hashed their state. It has its
+    // own timeouts for a lost leader and for silent members.
     const isCheck = exchange.method === 'POST' && CHECK_TARGET.test(exchange.path);
     if (!isCheck) (exchange.isWrite ? this.#writeDeadlines : this.#readDeadlines).add(exchange);
     exchange.start();

@@ -186,8 +186,8 @@ export const CALL_ROWS: readonly MetricRow<CallStats>[] = [
 ];
 
 /**
- * Exports both the success and the failure series, even if they are still zero. Without an earlier sample of zero, Prometheus' rate()
- * would miss the first failure.
+ * Exports both the success and the failure series, even if they are still zero. Without an earlier sample of zero,
+ * Prometheus' rate() would miss the first failure.
  */
 function bySuccess(count: CallCount, bounds: readonly number[], labels: Labels): readonly Sample[] {
   return [
@@ -218,8 +218,8 @@ function callLabels(count: CallCount): CallLabels {
 }
 
 /**
- * Returns the call count for each gRPC code, including counts of zero, as etcd does. Without an earlier sample of zero, an alert could miss
- * the first occurrence of a code.
+ * Returns the call count for each gRPC code, including counts of zero, as etcd does. Without an earlier sample of zero,
+ * an alert could miss the first occurrence of a code.
  */
 function samplesByCode(count: CallCount): readonly Sample[] {
   const { byCode } = callLabels(count);

@@ -3,7 +3,10 @@ import type { CheckStatus } from '@quorate/replica';
 import type { MemberReading } from './member.js';
 import type { MetricRow, Sample } from './scraped.js';
 
-/** Reads a value from the latest check. A single-member cluster exports none, because its last check would age and keep an alert firing. */
+/**
+ * Reads a value from the latest check. A single-member cluster exports none, because its last check would age and keep
+ * an alert firing.
+ */
 function fromLatestCheck(read: (check: CheckStatus) => number): (reading: MemberReading) => number | readonly Sample[] {
   return ({ status: { check, members } }) => (check === undefined || members.length < 2 ? [] : read(check));
 }

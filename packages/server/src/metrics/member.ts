@@ -1,6 +1,6 @@
 /**
- * Metrics of a member under etcd's names and types, so that dashboards and alerts for etcd work [E47]. Where etcd has no such metric, the
- * name begins with `quorate_`.
+ * Metrics of a member under etcd's names and types, so that dashboards and alerts for etcd work [E47]. Where etcd has
+ * no such metric, the name begins with `quorate_`.
  */
 import type { MemberMetrics, MemberStatus } from '@quorate/replica';
 import type { HealthChecks } from '../http-api/health.js';
@@ -12,8 +12,8 @@ export interface MemberReading {
 }
 
 /**
- * The table of member metrics. Each metric has the type that etcd gives it. This holds even for values that only count up but that etcd
- * declares as gauges.
+ * The table of member metrics. Each metric has the type that etcd gives it. This holds even for values that only count
+ * up but that etcd declares as gauges.
  */
 export const MEMBER_ROWS: readonly MetricRow<MemberReading>[] = [
   ['etcd_server_has_leader', 'gauge', 'Whether a leader is known.', ({ status: s }) => Number(s.leaderId !== 0)],

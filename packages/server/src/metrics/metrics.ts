@@ -1,4 +1,7 @@
-/** The page `/metrics`, in Prometheus' text format. A new metric is a row in one of the tables of this directory, then `make reference`. */
+/**
+ * The page `/metrics`, in Prometheus' text format. A new metric is a row in one of the tables of this directory, then
+ * `make reference`.
+ */
 
 import type { Member } from '@quorate/replica';
 import type { Registry } from 'prom-client';
@@ -181,7 +184,10 @@ export class Metrics {
     this.#metrics.push(...metricsOf(CALL_ROWS, () => source));
   }
 
-  /** Starts collecting process metrics. Deferred to the first scrape, because sampling event loop lag causes 100 wakeups per second. */
+  /**
+   * Starts collecting process metrics. Deferred to the first scrape, because sampling event loop lag causes 100 wakeups
+   * per second.
+   */
   async #startProcessMetrics(): Promise<void> {
     onDemand.promClient().collectDefaultMetrics({ register: this.#registry });
     // Wait for the first lag sample. An empty histogram reports a huge value as its minimum.

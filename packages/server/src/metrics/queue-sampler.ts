@@ -1,6 +1,6 @@
 /**
- * Samples the job counts of each registered queue for `/metrics`. The reads use this member's own state, so they need no worker and no
- * quorum.
+ * Samples the job counts of each registered queue for `/metrics`. The reads use this member's own state, so they need
+ * no worker and no quorum.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type CallOptions, type QueueCounts, Store, StoreError, systemClock, type TxnResult } from '@quorate/api';
@@ -20,7 +20,8 @@ const READ_BYTES_MAX = 4 * 1024 * 1024;
 /** Maximum milliseconds that a scrape waits for a new sample before it uses the previous one. */
 const WAIT_MS_MAX = 1_000;
 /**
- * The pause after a sampling round, as a multiple of its duration, up to PAUSE_MS_MAX. Anybody may scrape, so the pause bounds the load.
+ * The pause after a sampling round, as a multiple of its duration, up to PAUSE_MS_MAX. Anybody may scrape, so the pause
+ * bounds the load.
  */
 const PAUSE_FACTOR = 10;
 const PAUSE_MS_MAX = 60_000;
@@ -56,7 +57,10 @@ export class QueueSampler {
     this.#onFault = onFault;
   }
 
-  /** Returns undefined for a store without queues, and at a member without a leader, whose queues may look stuck although they are not. */
+  /**
+   * Returns undefined for a store without queues, and at a member without a leader, whose queues may look stuck
+   * although they are not.
+   */
   async sample(): Promise<QueueSample | undefined> {
     const door = this.#door();
     if (door?.hasLeader() !== true) return undefined;
@@ -84,8 +88,8 @@ export class QueueSampler {
 }
 
 /**
- * Returns the names of the oldest registered queues, and the total count. Oldest first, so that one tenant's new queues cannot displace
- * others. Skips long names without copying them, because a key can be a megabyte.
+ * Returns the names of the oldest registered queues, and the total count. Oldest first, so that one tenant's new queues
+ * cannot displace others. Skips long names without copying them, because a key can be a megabyte.
  */
 async function listQueues(door: ServedDoor): Promise<{ readonly names: readonly string[]; readonly count: number }> {
   const { key, rangeEnd } = keyRangeOf(prefixInterval(QUEUES_PREFIX));
@@ -123,8 +127,9 @@ async function countAll(door: ServedDoor, names: readonly string[]): Promise<Rea
         counts.set(name, await store.queue(name).counts());
       } catch (error) {
         // One queue's bad name or records must not hide the other queues.
-        if (!(error instanceof StoreError) || (error.kind !== 'invalid' && error.code !== 'answer-too-large'))
+        if (!(error instanceof StoreError) || (error.kind !== 'invalid' && error.code !== 'answer-too-large')) {
           throw error;
+        }
       }
     }
     return counts;

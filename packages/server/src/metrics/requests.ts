@@ -1,4 +1,7 @@
-/** Counts HTTP requests and their durations by route, method and status. Observing a request costs two array look-ups and a few additions. */
+/**
+ * Counts HTTP requests and their durations by route, method and status. Observing a request costs two array look-ups
+ * and a few additions.
+ */
 import type { HistogramSnapshot } from '@quorate/replica';
 import type { Labels, MetricRow } from './scraped.js';
 
@@ -18,7 +21,10 @@ const ROUTES = [
 ] as const;
 const METHODS = ['GET', 'POST', 'PUT', 'DELETE', 'other'] as const;
 
-/** Histogram bucket bounds in seconds. They range from 0.1 ms (a local read) to 30 s (the default of ROUTER_REQUEST_TIMEOUT). */
+/**
+ * Histogram bucket bounds in seconds. They range from 0.1 ms (a local read) to 30 s (the default of
+ * ROUTER_REQUEST_TIMEOUT).
+ */
 const BOUNDS: readonly number[] = [
   0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30,
 ];
@@ -94,7 +100,9 @@ const OTHER_ROUTE = ROUTES.length - 1;
 const KEY_ROUTE = 0;
 const ONE_KEY_ROUTE = 1;
 
-/** Maps a raw path to its route. All unknown paths share one route, so that clients cannot inflate label cardinality. */
+/**
+ * Maps a raw path to its route. All unknown paths share one route, so that clients cannot inflate label cardinality.
+ */
 function routeIndex(path: string): number {
   if (path.startsWith('/key/')) return ONE_KEY_ROUTE;
   if (path === '/key') return KEY_ROUTE;

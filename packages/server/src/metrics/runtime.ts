@@ -1,6 +1,7 @@
 /**
- * Exports process metrics under the names that Go's runtime uses, for etcd dashboards. Each metric reports V8's closest equivalent, or 0
- * if there is none. Metrics are also 0 for etcd features that Quorate lacks: the proxy, the v2 store and the phases of a database commit.
+ * Exports process metrics under the names that Go's runtime uses, for etcd dashboards. Each metric reports V8's closest
+ * equivalent, or 0 if there is none. Metrics are also 0 for etcd features that Quorate lacks: the proxy, the v2 store
+ * and the phases of a database commit.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
@@ -211,7 +212,10 @@ function virtualMemoryMax(): number {
   return limit === undefined ? 2 ** 64 : Number(limit);
 }
 
-/** Reads a counter from Linux's netstat file. The file has two `IpExt:` lines: one with the counters' names and one with their values. */
+/**
+ * Reads a counter from Linux's netstat file. The file has two `IpExt:` lines: one with the counters' names and one with
+ * their values.
+ */
 function octets(name: string): number {
   const [names = [], values = []] = contentOf('/proc/self/net/netstat')
     .split('\n')

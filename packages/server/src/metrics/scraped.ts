@@ -1,8 +1,9 @@
 /**
- * Metrics computed at scrape time from existing counters, so they cost nothing between scrapes. Each metric is defined by a row in a table.
+ * Metrics computed at scrape time from existing counters, so they cost nothing between scrapes. Each metric is defined
+ * by a row in a table.
  *
- * A scrape has thousands of lines, so the formatted text of each label object is cached. The cache is keyed by object identity. To benefit
- * from the cache, a row should return the same label objects on every scrape.
+ * A scrape has thousands of lines, so the formatted text of each label object is cached. The cache is keyed by object
+ * identity. To benefit from the cache, a row should return the same label objects on every scrape.
  */
 import type { HistogramSnapshot } from '@quorate/replica';
 
@@ -22,7 +23,10 @@ export type MetricRow<Source> = readonly [
   type: MetricType,
   help: string,
   read: (source: Source) => Sample['value'] | readonly Sample[],
-  /** Names of the samples' labels, for docs/reference/metrics.md. A histogram's `le` and a summary's `quantile` are left out. */
+  /**
+   * Names of the samples' labels, for docs/reference/metrics.md. A histogram's `le` and a summary's `quantile` are left
+   * out.
+   */
   labels?: readonly string[],
 ];
 

@@ -1,12 +1,16 @@
 /**
- * Counts and durations of a member's internal work, under etcd's metric names. etcd's "commit" metrics describe its backend database, which
- * Quorate does not have. Here, a commit is the batch of entries applied in one iteration of the member's main loop.
+ * Counts and durations of a member's internal work, under etcd's metric names. etcd's "commit" metrics describe its
+ * backend database, which Quorate does not have. Here, a commit is the batch of entries applied in one iteration of the
+ * member's main loop.
  */
 import type { HistogramSnapshot, PeerMetrics, WorkMetrics } from '@quorate/replica';
 import { hexId, type MemberReading } from './member.js';
 import type { MetricRow, Sample } from './scraped.js';
 
-/** Maps each log command to etcd's name for the request. `LeaseRenew` exists only in Quorate, because etcd does not replicate renewals. */
+/**
+ * Maps each log command to etcd's name for the request. `LeaseRenew` exists only in Quorate, because etcd does not
+ * replicate renewals.
+ */
 const OPERATIONS: Readonly<Record<string, string>> = {
   put: 'Put',
   delete: 'DeleteRange',

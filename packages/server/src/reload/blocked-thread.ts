@@ -1,6 +1,7 @@
 /**
- * Logs a disk that hangs under a write of the main thread (QUORATE_AWAIT_DISK=brief). That thread can log nothing until the write ends, so
- * a small worker thread writes the line. The worker runs only while such writes are frequent, and so never on a slow disk.
+ * Logs a disk that hangs under a write of the main thread (QUORATE_AWAIT_DISK=brief). That thread can log nothing until
+ * the write ends, so a small worker thread writes the line. The worker runs only while such writes are frequent, and so
+ * never on a slow disk.
  */
 import { Worker } from 'node:worker_threads';
 import { observeBlockingWrites } from '@quorate/io/node';

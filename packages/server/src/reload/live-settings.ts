@@ -1,6 +1,6 @@
 /**
- * Reads the settings again while a server runs, and applies those that need no restart. A reload is all or nothing: one wrong value
- * leaves every setting as it is.
+ * Reads the settings again while a server runs, and applies those that need no restart. A reload is all or nothing: one
+ * wrong value leaves every setting as it is.
  */
 import { messageOf } from '@quorate/api/common';
 import type { Logger } from 'pino';
@@ -47,8 +47,8 @@ export class LiveSettings {
   }
 
   /**
-   * Makes `server` the receiver of changes, and passes on those since it read `config`. One process may run several servers one after
-   * another.
+   * Makes `server` the receiver of changes, and passes on those since it read `config`. One process may run several
+   * servers one after another.
    */
   attach(server: Reconfigurable, config: Config): void {
     this.#server = server;
@@ -76,9 +76,11 @@ export class LiveSettings {
     this.restartNeeded = changed.filter((key) => !live.includes(key)).map((key) => settings[key].name);
     if (!this.#haveProblemsChanged([...result.warnings, ...this.restartNeeded]) && !isExplicit && !hasFailed) return;
     for (const warning of result.warnings) this.#log.warn(warning);
-    if (this.restartNeeded.length > 0)
+    if (this.restartNeeded.length > 0) {
       this.#log.warn({ settings: this.restartNeeded }, 'changed settings need a restart');
-    else if (live.length === 0 && (isExplicit || hasFailed)) this.#log.info('settings read again: nothing has changed');
+    } else if (live.length === 0 && (isExplicit || hasFailed)) {
+      this.#log.info('settings read again: nothing has changed');
+    }
   }
 
   #apply(config: Config): void {
@@ -93,8 +95,9 @@ export class LiveSettings {
 
   #refuse(errors: readonly string[], isExplicit: boolean): void {
     this.hasFailed = true;
-    if (this.#haveProblemsChanged(errors) || isExplicit)
+    if (this.#haveProblemsChanged(errors) || isExplicit) {
       this.#log.error({ errors }, 'the settings are wrong: nothing has changed');
+    }
   }
 
   #haveProblemsChanged(problems: readonly string[]): boolean {

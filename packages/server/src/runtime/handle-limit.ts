@@ -1,4 +1,6 @@
-/** Keeps connections from using up all file descriptors, because a member that cannot open a new log file has to stop. */
+/**
+ * Keeps connections from using up all file descriptors, because a member that cannot open a new log file has to stop.
+ */
 import { readFileSync } from 'node:fs';
 import { operatingSystem } from '@quorate/io/node';
 
@@ -6,14 +8,17 @@ import { operatingSystem } from '@quorate/io/node';
 const RESERVED_DESCRIPTORS = 256;
 
 /**
- * Returns the connection limit: `wanted`, lowered if necessary to keep a reserve of file descriptors free. The reserve is
- * RESERVED_DESCRIPTORS or half of `handlesMax`, whichever is smaller.
+ * Returns the connection limit: `wanted`, lowered if necessary to keep a reserve of file descriptors free. The reserve
+ * is RESERVED_DESCRIPTORS or half of `handlesMax`, whichever is smaller.
  */
 export function connectionsWithin(wanted: number, handlesMax: number): number {
   return Math.min(wanted, Math.max(Math.floor(handlesMax / 2), handlesMax - RESERVED_DESCRIPTORS));
 }
 
-/** The limit from a process report. It is read once, because a report blocks while it looks up the host name of every open socket. */
+/**
+ * The limit from a process report. It is read once, because a report blocks while it looks up the host name of every
+ * open socket.
+ */
 let cachedLimit: number | undefined;
 
 /** Returns this process's limit on open files, or Infinity if there is no limit. */

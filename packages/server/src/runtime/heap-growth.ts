@@ -1,18 +1,21 @@
 /**
  * Lets a small heap grow further before V8 collects its old generation.
  *
- * V8 sets the next collection threshold in proportion to the live heap. With few keys the live heap is tiny, because values, versions and
- * the log are stored off-heap. A few megabytes of writes then trigger a useless full collection. This happens several times a second and
- * delays requests. So this module lets a small heap grow by GROWTH_BYTES between collections. Large heaps keep V8's default. See
- * docs/internals/decisions/0011-garbage-collector.md.
+ * V8 sets the next collection threshold in proportion to the live heap. With few keys the live heap is tiny, because
+ * values, versions and the log are stored off-heap. A few megabytes of writes then trigger a useless full collection.
+ * This happens several times a second and delays requests. So this module lets a small heap grow by GROWTH_BYTES
+ * between collections. Large heaps keep V8's default. See docs/internals/decisions/0011-garbage-collector.md.
  *
  * These alternatives were measured on 2 cores and rejected:
- * - A young generation of 4 MiB, an initial one of 16 MiB, or single-threaded collection: no gain for puts or startup time.
+ * - A young generation of 4 MiB, an initial one of 16 MiB, or single-threaded collection: no gain for puts or startup
+ *   time.
  * - Other sizes of the young generation, tried in the simulator: no gain.
- * - --v8-pool-size=1 (one helper thread instead of four): better latency for a minute, but pauses of up to 295 ms in a ten-minute run.
+ * - --v8-pool-size=1 (one helper thread instead of four): better latency for a minute, but pauses of up to 295 ms in a
+ *   ten-minute run.
  * - Switching parallel or concurrent marking off at run time: crashes, or twice the p99.9 latency.
  * - A lower priority for the collector's threads: pauses of 50 to 80 ms.
- * - SharedArrayBuffer for values: V8 does not count these buffers, so unreachable ones fill the memory before they are collected.
+ * - SharedArrayBuffer for values: V8 does not count these buffers, so unreachable ones fill the memory before they are
+ *   collected.
  */
 import { getHeapStatistics } from 'node:v8';
 import { machineMemory } from '@quorate/replica/starting';
@@ -45,7 +48,10 @@ export class HeapGrowth {
     this.#growthBytes = Math.min(GROWTH_BYTES, GROWTH_SHARE * memoryBytes);
   }
 
-  /** Sets --heap-growing-percent for the current heap size. V8 reads the flag after each collection, so call this regularly. */
+  /**
+   * Sets --heap-growing-percent for the current heap size. V8 reads the flag after each collection, so call this
+   * regularly.
+   */
   adjust(): void {
     const { flags } = this.#engine;
     if (isFlagGiven(FLAG, flags)) return;

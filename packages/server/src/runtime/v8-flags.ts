@@ -6,7 +6,10 @@ const NEWEST_TESTED = { major: 14, minor: 6 } as const;
 
 let listedFlags: readonly string[] | undefined;
 
-/** Sets a flag. V8 would print an error for a flag that it no longer has, so an untested version is first asked for its list. */
+/**
+ * Sets a flag. V8 would print an error for a flag that it no longer has, so an untested version is first asked for its
+ * list.
+ */
 export function setFlag(flag: string, v8Version: string = process.versions.v8): void {
   // Deno ignores flags at run time, so its list is not worth a child process.
   if ('deno' in process.versions) return;
@@ -31,7 +34,10 @@ export function isFlagGiven(flag: string, given: readonly string[]): boolean {
   return given.some((argument) => nameOf(argument) === nameOf(flag));
 }
 
-/** Normalizes a flag to `--name`, without its value or `no` prefix. V8 treats `_` as `-`, and also accepts `-name` and `--noname`. */
+/**
+ * Normalizes a flag to `--name`, without its value or `no` prefix. V8 treats `_` as `-`, and also accepts `-name` and
+ * `--noname`.
+ */
 function nameOf(flag: string): string {
   return flag
     .replaceAll('_', '-')

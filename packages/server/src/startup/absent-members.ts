@@ -1,6 +1,7 @@
 /**
- * Implements QUORATE_REMOVE_ABSENT_AFTER: the leader removes unresponsive members, one at a time, while the cluster is above its expected
- * size. Members that never return would otherwise still count towards the quorum size. A member that is removed in this way may rejoin.
+ * Implements QUORATE_REMOVE_ABSENT_AFTER: the leader removes unresponsive members, one at a time, while the cluster is
+ * above its expected size. Members that never return would otherwise still count towards the quorum size. A member that
+ * is removed in this way may rejoin.
  *
  *     expected 3, members node1 to node4, node4 is silent     remove node4
  *     expected 3, members node1 to node3, node3 is silent     wait for node3
@@ -11,7 +12,10 @@ import { memberIdText } from '../common/member-id.js';
 import type { Log } from './log.js';
 
 const CHECK_INTERVAL_MS = 1000;
-/** Never shrink below three voters: two need the same majority as three. The expected size may be 1 in a cluster that has since grown. */
+/**
+ * Never shrink below three voters: two need the same majority as three. The expected size may be 1 in a cluster that
+ * has since grown.
+ */
 const VOTERS_MIN = 3;
 
 export interface AbsenceOptions {
@@ -22,7 +26,10 @@ export interface AbsenceOptions {
 }
 
 interface LastActivity {
-  /** Number of the peer's acknowledgements since startup. A member that the leader cannot reach still sends other messages. */
+  /**
+   * Number of the peer's acknowledgements since startup. A member that the leader cannot reach still sends other
+   * messages.
+   */
   readonly count: number | undefined;
   readonly atMs: number;
 }

@@ -37,8 +37,8 @@ export function beforeBootstrap(config: Config, server: StartingServer): NonNull
     const caller = await findCaller();
     if (caller !== undefined) await waitForOperator(caller.clusterId, server);
 
-    // Advise a restore only after checking that no running cluster connects to this peer port, because a restore would create a second
-    // cluster.
+    // Advise a restore only after checking that no running cluster connects to this peer port, because a restore would
+    // create a second cluster.
     const refusal = await server.checkRescued();
     if (refusal !== undefined) throw new Error(refusal);
     if (runsAlone(config) && !mayRestore) server.log.warn(NEW_STORE_WARNING);
@@ -50,14 +50,16 @@ export async function checkRescuedFile(config: Config, log: Log, signal: AbortSi
   const waiting = (reason: string): void => log.warn({ reason }, 'waiting to compare a rescued backup with the bucket');
   const backup = config.restore === 'never' ? undefined : memberOptions(config).backup;
   const found = await findRescuedFile(config.raftStoreDir ?? '.', backup && { backup, signal, waiting });
-  if (found !== undefined)
+  if (found !== undefined) {
     log.warn({ file: found.file, advice: found.refusal ?? UNUSED_BACKUP_ADVICE }, RESCUED_BACKUP_WARNING);
+  }
   return found?.refusal;
 }
 
 /**
- * Logs advice until the server stops. The member does not join the cluster that connected to it, which is unauthenticated and would learn
- * the join token. Nor does it exit: a supervisor would restart it until the other members happen to be down.
+ * Logs advice until the server stops. The member does not join the cluster that connected to it, which is
+ * unauthenticated and would learn the join token. Nor does it exit: a supervisor would restart it until the other
+ * members happen to be down.
  */
 async function waitForOperator(clusterId: number, { log, signal, hasEtcdFlags }: StartingServer): Promise<never> {
   const advice = `To join that cluster, ${hasEtcdFlags ? ETCD_JOIN_ADVICE : JOIN_ADVICE}. To start a new cluster, stop that cluster and restart the member`;

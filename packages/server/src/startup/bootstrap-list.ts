@@ -1,7 +1,7 @@
 /**
- * The list of the members that bootstrapped a cluster together (QUORATE_BOOTSTRAP_EXPECT). Each bootstrap member stores the list next to its log
- * before it writes the first entry. A bootstrap member whose bootstrap was interrupted later fetches the list from another bootstrap
- * member.
+ * The list of the members that bootstrapped a cluster together (QUORATE_BOOTSTRAP_EXPECT). Each bootstrap member stores
+ * the list next to its log before it writes the first entry. A bootstrap member whose bootstrap was interrupted later
+ * fetches the list from another bootstrap member.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -10,7 +10,9 @@ import { type StaticCluster, staticIds } from '@quorate/replica';
 
 export const BOOTSTRAP_LIST_FILE = 'founders.json';
 
-/** Derives the initial cluster configuration from the bootstrap list. Every bootstrap member computes the same result. */
+/**
+ * Derives the initial cluster configuration from the bootstrap list. Every bootstrap member computes the same result.
+ */
 export function staticClusterOf(initialMembers: readonly BootstrapPeer[]): StaticCluster {
   const members = initialMembers.map(({ name, peerAddress }) => ({ name, peerUrls: [`http://${peerAddress}`] }));
   return { token: bootstrapToken(initialMembers), members, state: 'new' };
@@ -21,8 +23,9 @@ export function writeBootstrapList(dir: string, initialMembers: readonly Bootstr
 }
 
 /**
- * Reads the stored bootstrap members. Returns undefined if this member is not a bootstrap member, or if the file is left over from a failed
- * bootstrap. The check uses the member id, because a restored cluster does not have its list's cluster id.
+ * Reads the stored bootstrap members. Returns undefined if this member is not a bootstrap member, or if the file is
+ * left over from a failed bootstrap. The check uses the member id, because a restored cluster does not have its list's
+ * cluster id.
  */
 export function loadInitialMembers(dir: string, memberId: number): readonly BootstrapPeer[] | undefined {
   try {

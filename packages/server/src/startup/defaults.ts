@@ -20,7 +20,10 @@ export const MEMBER_MODULES: ServeModules = {
   openStandalone: (options) => Promise.resolve(openStandalone(options)),
 };
 
-/** The library's startServer(). Unlike the programs, it leaves V8's flags alone, because the process is the application's. */
+/**
+ * The library's startServer(). Unlike the programs, it leaves V8's flags alone, because the process is the
+ * application's.
+ */
 export async function startWithDefaults(
   config: Config,
   given: Partial<ServerModules> = {},
@@ -41,8 +44,8 @@ export async function startWithDefaults(
 /**
  * Wraps open() to keep a member from creating a cluster without permission.
  *
- * Given an empty data directory and no `join` callback, open() would create a cluster. So a member that may not create one gets a `join`
- * callback that always rejects.
+ * Given an empty data directory and no `join` callback, open() would create a cluster. So a member that may not create
+ * one gets a `join` callback that always rejects.
  */
 export function openWith(open: (options: OpenOptions) => Promise<Member>): OpenMember {
   return async ({ found, join: given, log, peer, place: _place, ...options }) => {
@@ -62,7 +65,10 @@ async function withHost(address: string): Promise<string> {
   return `${(await hasIpv6()) ? '[::]' : '0.0.0.0'}${address}`;
 }
 
-/** Tries to listen on IPv6's loopback address. Listing the interfaces would need a netlink socket, which the systemd unit forbids. */
+/**
+ * Tries to listen on IPv6's loopback address. Listing the interfaces would need a netlink socket, which the systemd
+ * unit forbids.
+ */
 function hasIpv6(): Promise<boolean> {
   return new Promise((resolve) => {
     const probe = createServer((socket) => socket.destroy());

@@ -1,6 +1,7 @@
 /**
- * Checks a running member every few seconds and logs problems that its operator must solve: a full store, a dead follower, no leader, a
- * second process on a copy of a data directory. Each line has the reason and advice. Another line follows when the problem is over.
+ * Checks a running member every few seconds and logs problems that its operator must solve: a full store, a dead
+ * follower, no leader, a second process on a copy of a data directory. Each line has the reason and advice. Another
+ * line follows when the problem is over.
  */
 
 import type { HistogramSnapshot, Member, MemberInfo, MemberStatus } from '@quorate/replica';
@@ -26,8 +27,8 @@ const MORE_MEMORY = 'raise QUORATE_QUOTA (--quota, or --quota-backend-bytes of q
 const MORE_HEAP =
   'give keys and leases more space in the JavaScript heap (NODE_OPTIONS=--max-old-space-size=MEGABYTES)';
 /**
- * Fraction of the quota used to guess why the no-space alarm fired. If the store uses less than this fraction, the cause must be a full
- * JavaScript heap and not the quota.
+ * Fraction of the quota used to guess why the no-space alarm fired. If the store uses less than this fraction, the
+ * cause must be a full JavaScript heap and not the quota.
  */
 const HEAP_FULL_QUOTA_FRACTION = 0.8;
 const UNREACHABLE_ADVICE =
@@ -118,8 +119,8 @@ export class HealthMonitor {
     const sizes = { storeBytes, quotaBytes };
     if (!isFull) this.#log.info(sizes, 'the store has free space again');
     else {
-      // If the store refuses writes although it is well below its quota, the JavaScript heap is full. The key tree and leases live on
-      // that heap, which has its own limit.
+      // If the store refuses writes although it is well below its quota, the JavaScript heap is full. The key tree and
+      // leases live on that heap, which has its own limit.
       const more = storeBytes < HEAP_FULL_QUOTA_FRACTION * quotaBytes ? MORE_HEAP : MORE_MEMORY;
       const advice = `${FREE_SPACE_REMEDY}, or ${more}`;
       this.#log.warn({ ...sizes, advice }, 'the store has reached its quota: writes that need more memory are refused');
@@ -157,8 +158,9 @@ export class HealthMonitor {
 
   #checkLeader(status: MemberStatus, sample: Sample): void {
     if (status.leaderId !== 0 || status.role === 'removed') {
-      if (this.#noLeaderWarnedAtMs > -Infinity)
+      if (this.#noLeaderWarnedAtMs > -Infinity) {
         this.#log.info({ leader: memberIdText(status.leaderId) }, 'there is a leader again');
+      }
       this.#leaderlessSince = undefined;
       this.#noLeaderWarnedAtMs = -Infinity;
       return;
@@ -185,7 +187,8 @@ export class HealthMonitor {
       this.#logIsolation(status, statusWithLeader);
       return;
     }
-    // Members send to each other at least once in two election timeouts, which can be longer than the time since the last check.
+    // Members send to each other at least once in two election timeouts, which can be longer than the time since the
+    // last check.
     const earlier = 2 * this.#options.electionMs > CHECK_INTERVAL_MS ? since.bytesReceived : previous;
     const running = status.members.filter(
       ({ id, voter }) => voter && (id === status.id || sample.connectedPeers.includes(id)),
@@ -200,8 +203,8 @@ export class HealthMonitor {
       this.#log.warn({ unheard, peerAddress, advice }, 'no leader has reached this member');
       return;
     }
-    // Count a member as reachable only if bytes have arrived from it since the last check. This test works without a leader, because every
-    // reachable member sends messages during an election.
+    // Count a member as reachable only if bytes have arrived from it since the last check. This test works without a
+    // leader, because every reachable member sends messages during an election.
     const answering = status.members.filter(({ id }) => sample.bytesReceived[id] !== previous?.[id]).map(displayName);
     const syncMs = meanMs(since.syncs, sample.syncs);
     const { electionMs } = this.#options;
@@ -235,7 +238,10 @@ export class HealthMonitor {
     }
   }
 
-  /** Logs changes to member addresses. A change can mean that someone started a second process on a copy of a member's data directory. */
+  /**
+   * Logs changes to member addresses. A change can mean that someone started a second process on a copy of a member's
+   * data directory.
+   */
   #checkAddresses({ members }: MemberStatus): void {
     for (const { id, name, peerAddress } of members) {
       const former = this.#addresses.get(id);

@@ -17,7 +17,9 @@ const LEADERLESS_ADVICE =
 
 const portOf = (address: string): number | undefined => parseAddress(address)?.port;
 
-/** The probe results are in the order of the join addresses. Returns undefined if the responses speak for themselves. */
+/**
+ * The probe results are in the order of the join addresses. Returns undefined if the responses speak for themselves.
+ */
 export function joinAdvice(
   { peerAddress, clientAddress }: JoinRequest,
   { addresses, found, expect }: JoinSettings,
@@ -28,12 +30,15 @@ export function joinAdvice(
     (_, at) => probeResults[at]?.kind === 'absent' || probeResults[at]?.kind === 'silent',
   );
   const peerPorts = unreached.filter((address) => portOf(address) === portOf(peerAddress));
-  if (peerPorts.length > 0)
+  if (peerPorts.length > 0) {
     return `--join takes client ports, such as ${clientAddress}, but ${peerPorts[0]} has the number of this member's peer port`;
-  if (probeResults.some(({ isTlsMismatch }) => isTlsMismatch))
+  }
+  if (probeResults.some(({ isTlsMismatch }) => isTlsMismatch)) {
     return 'give all members --tls-dir, with the files of one run of `quorate certificates`, and name each host of --join there with --host';
-  if (probeResults.some(({ kind, reason }) => kind === 'member' && reason.includes('no leader')))
+  }
+  if (probeResults.some(({ kind, reason }) => kind === 'member' && reason.includes('no leader'))) {
     return LEADERLESS_ADVICE;
+  }
   if (has('member')) return undefined;
   if (unreached.length > 0) {
     const own =
@@ -46,8 +51,9 @@ export function joinAdvice(
       : `start that member, or correct --join${listen}`;
     return `${own}no member responds at ${unreached.join(', ')}: ${cure}`;
   }
-  if (found || probeResults.some((probeResult) => probeResult.kind === 'empty' && probeResult.isCandidate))
+  if (found || probeResults.some((probeResult) => probeResult.kind === 'empty' && probeResult.isCandidate)) {
     return undefined;
+  }
   if (expect === undefined) return 'to start a new cluster, give every member --bootstrap-expect';
   return `give every member the same --bootstrap-expect, and in --join the client addresses of ${expect} different members`;
 }

@@ -1,9 +1,9 @@
 /**
- * Joins a new member to a cluster. Tries each join address in turn (`POST /register-follower`), with backoff, until a member accepts or the
- * timeout expires.
+ * Joins a new member to a cluster. Tries each join address in turn (`POST /register-follower`), with backoff, until a
+ * member accepts or the timeout expires.
  *
- * Even a member that may create a cluster tries to join first, because two clusters can never be merged. After each round, mayBootstrap()
- * of @quorate/replica decides whether to create the cluster.
+ * Even a member that may create a cluster tries to join first, because two clusters can never be merged. After each
+ * round, mayBootstrap() of @quorate/replica decides whether to create the cluster.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { backoffMs, jittered } from '@quorate/api/common';
@@ -43,8 +43,8 @@ export interface JoinOptions {
   /** Overall timeout for joining, in milliseconds. If `expect` is above 1, the member waits indefinitely instead. */
   readonly timeoutMs: number;
   /**
-   * Set if the members restore a backup at an empty start. That can take hours, so the timeout is suspended while a member may be
-   * restoring.
+   * Set if the members restore a backup at an empty start. That can take hours, so the timeout is suspended while a
+   * member may be restoring.
    */
   readonly readBackup?: ((isWhole: false) => Promise<ReadBackupResult>) | undefined;
   readonly log: Log;
@@ -58,18 +58,26 @@ export interface JoinOptions {
 const BACK_OFF_FIRST_MS = 50;
 const BACK_OFF_MAX_MS = 2000;
 const BACK_OFF_FACTOR = 1.5;
-/** Timeout for one request, so that an unresponsive address does not use up the time needed to try the other addresses. */
+/**
+ * Timeout for one request, so that an unresponsive address does not use up the time needed to try the other addresses.
+ */
 const ATTEMPT_TIMEOUT_MS = 5000;
 /**
- * Minimum timeout for one request, even if the overall deadline is closer. With a shorter timeout, the last attempt would fail with a
- * timeout error that hides the real error.
+ * Minimum timeout for one request, even if the overall deadline is closer. With a shorter timeout, the last attempt
+ * would fail with a timeout error that hides the real error.
  */
 const ATTEMPT_TIMEOUT_MIN_MS = 500;
 
-/** How long to wait for other members to start before creating a cluster. Those members may hold the data of an existing cluster. */
+/**
+ * How long to wait for other members to start before creating a cluster. Those members may hold the data of an existing
+ * cluster.
+ */
 const WAIT_FOR_OTHERS_MS = 5000;
 
-/** Interval of a waiting member's warnings. It exceeds ATTEMPT_TIMEOUT_MS, so that the first warning can name a silent address. */
+/**
+ * Interval of a waiting member's warnings. It exceeds ATTEMPT_TIMEOUT_MS, so that the first warning can name a silent
+ * address.
+ */
 const REMINDER_MS = 6000;
 
 const LONE_BOOTSTRAP_WARNING =
@@ -167,8 +175,9 @@ async function joinWithRetries(
     restore.warnIfStuck(responses, waitedMs);
     if (round === 1 && verdict.kind !== 'go') log.info({ addresses, reasons }, verdict.reason);
     else log.debug({ round, reasons }, 'still waiting to join a cluster');
-    if (mustWait || (options.readBackup !== undefined && responses.some(mayBeRestoring)))
+    if (mustWait || (options.readBackup !== undefined && responses.some(mayBeRestoring))) {
       deadlineMs = Math.max(deadlineMs, performance.now() + options.timeoutMs);
+    }
     const leftMs = deadlineMs - performance.now();
     if (leftMs <= 0) {
       const advice = options.advice ?? joinAdvice(request, options, responses);
@@ -194,7 +203,10 @@ class RestoreGuard {
     this.#options = options;
   }
 
-  /** Whether a member with --bootstrap must wait although it may bootstrap: it would restore while another member is down. */
+  /**
+   * Whether a member with --bootstrap must wait although it may bootstrap: it would restore while another member is
+   * down.
+   */
   async mustWait(responses: readonly ProbeResultWithReason[]): Promise<boolean> {
     const { readBackup, expect, log } = this.#options;
     const reasons = responses.filter(({ kind }) => kind === 'absent').map(({ reason }) => reason);
@@ -206,7 +218,9 @@ class RestoreGuard {
     return kind !== 'empty';
   }
 
-  /** Logs, once, recovery advice for bootstrap members that have joined a restored member and never received its state. */
+  /**
+   * Logs, once, recovery advice for bootstrap members that have joined a restored member and never received its state.
+   */
   warnIfStuck(responses: readonly ProbeResultWithReason[], waitedMs: number): void {
     const { readBackup, log, waitForOthersMs = WAIT_FOR_OTHERS_MS } = this.#options;
     if (readBackup === undefined || bootstrapSizeOf(this.#options) === undefined) return;
@@ -260,12 +274,12 @@ async function requestJoin(
   const { signal, security, token } = options;
   const common = { address, timeoutMs, security, ...(signal === undefined ? {} : { signal }) };
   const size = bootstrapSizeOf(options);
-  // After an unclear response, check `/livez`. A bootstrap ignores silent addresses that are listed after those of the initial
-  // members, so a slow member of an existing cluster must not count as silent.
+  // After an unclear response, check `/livez`. A bootstrap ignores silent addresses that are listed after those of the
+  // initial members, so a slow member of an existing cluster must not count as silent.
   const classifyUnclear = async (reason: string): Promise<Attempt> =>
     size !== undefined && (await isAlive(common)) ? await member(reason) : { kind: 'silent', reason };
-  // Fetch the bootstrap list from the member's status. A member without a leader may block the join request until it times out, while it
-  // waits for this very member.
+  // Fetch the bootstrap list from the member's status. A member without a leader may block the join request until it
+  // times out, while it waits for this very member.
   const member = async (reason: string): Promise<Attempt> => {
     const status = await fetchMemberStatus({ ...common, token });
     return { kind: 'member', reason, founders: readBootstrapList(status?.founders) };
@@ -303,14 +317,17 @@ function isAlive(at: Omit<ClientRequest, 'method' | 'path'>): Promise<boolean> {
   );
 }
 
-/** HTTP statuses with which a member or a proxy rejects a caller. They say nothing about the cluster behind the address. */
+/**
+ * HTTP statuses with which a member or a proxy rejects a caller. They say nothing about the cluster behind the address.
+ */
 const REJECTION_STATUSES: ReadonlySet<number> = new Set([401, 403, 429]);
 
 /**
  * Error codes after which the join is not retried.
  *
- * `member-exists` is left out because it can be temporary. A member that restarts with an empty data directory gets this error while the
- * cluster still considers the member's old process alive. That ends after one election timeout of silence.
+ * `member-exists` is left out because it can be temporary. A member that restarts with an empty data directory gets
+ * this error while the cluster still considers the member's old process alive. That ends after one election timeout of
+ * silence.
  */
 const FINAL_CODES: ReadonlySet<string> = new Set(['invalid-argument', 'join-refused']);
 

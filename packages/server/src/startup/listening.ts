@@ -1,4 +1,7 @@
-/** Opens the listeners for clients and operators. If one fails, the error names the setting and the address, and suggests a fix. */
+/**
+ * Opens the listeners for clients and operators. If one fails, the error names the setting and the address, and
+ * suggests a fix.
+ */
 import { lookup } from 'node:dns/promises';
 import { type Address, isLoopback, parseAddress } from '../config/address.js';
 import type { Config } from '../config/settings.js';
@@ -9,8 +12,8 @@ import type { Log } from './log.js';
 import type { PortSecurity } from './open-tls.js';
 
 /**
- * Resolves with the address that the main listener is bound to. If this fails, the caller must close the server, because some listeners
- * may already be open.
+ * Resolves with the address that the main listener is bound to. If this fails, the caller must close the server,
+ * because some listeners may already be open.
  */
 export async function listenForClients(
   http: HttpServer,
@@ -33,7 +36,10 @@ export async function listenForClients(
   return boundAddress;
 }
 
-/** Debian and Ubuntu give a machine's own name the address 127.0.1.1. A listener at that name works, but only for this machine. */
+/**
+ * Debian and Ubuntu give a machine's own name the address 127.0.1.1. A listener at that name works, but only for this
+ * machine.
+ */
 export async function warnOfLoopbackNames({ serverAddress, raftAddress = '' }: Config, log: Log): Promise<void> {
   for (const [prefix, address] of [
     ['--', serverAddress],

@@ -1,9 +1,9 @@
 /**
  * Writes log lines to standard error without blocking on a slow reader.
  *
- * Pipes, sockets and terminals use non-blocking writes, and unwritten lines are buffered in memory. Files are written on Node's thread
- * pool. Lines are dropped if the buffer would exceed BUFFERED_BYTES_MAX or a write fails (a full disk, a closed terminal). The number of
- * dropped lines is reported once writes succeed again.
+ * Pipes, sockets and terminals use non-blocking writes, and unwritten lines are buffered in memory. Files are written
+ * on Node's thread pool. Lines are dropped if the buffer would exceed BUFFERED_BYTES_MAX or a write fails (a full disk,
+ * a closed terminal). The number of dropped lines is reported once writes succeed again.
  */
 import { constants, fstatSync, openSync, write, writeSync } from 'node:fs';
 import { isatty } from 'node:tty';
@@ -44,7 +44,8 @@ export class LineOutput {
   #linesReported = 0;
 
   /**
-   * `onLost` is called when writing succeeds again after lines were dropped. It receives the number of lines dropped since its last call.
+   * `onLost` is called when writing succeeds again after lines were dropped. It receives the number of lines dropped
+   * since its last call.
    */
   constructor(target: LineTarget, onLost: (lines: number) => void) {
     this.#target = target;
@@ -68,7 +69,10 @@ export class LineOutput {
     if (!this.#isBusy) this.#writeWaiting();
   }
 
-  /** Queues whole lines of any length, and settles when they have been written. The caller must await that before its next call. */
+  /**
+   * Queues whole lines of any length, and settles when they have been written. The caller must await that before its
+   * next call.
+   */
   writeWhole(lines: Buffer): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#pendingWrites.push({ bytes: lines, done: (error) => (error === null ? resolve() : reject(error)) });
@@ -79,7 +83,8 @@ export class LineOutput {
   /** Writes the waiting lines before the process ends. Gives up after EXIT_FLUSH_TIMEOUT_MS. */
   flushAtExit(): void {
     const deadlineMs = performance.now() + EXIT_FLUSH_TIMEOUT_MS;
-    // If a write is still running on the thread pool, give it a moment to finish, so that the lines stay in order in the file.
+    // If a write is still running on the thread pool, give it a moment to finish, so that the lines stay in order in
+    // the file.
     if (this.#isBusy && this.#target.blocks) {
       blockThread();
       this.#takeResult(null, this.#next().length);
@@ -182,19 +187,23 @@ export function standardError(): LineTarget {
   if (!operatingSystem().hasNonBlockingOutput || !isStream) return { fd: STANDARD_ERROR, blocks: true };
   const own = openAgain(isTerminal);
   if (own !== undefined) return { fd: own, blocks: false };
-  // Accessing process.stderr makes Node.js switch a pipe or socket to non-blocking mode. A terminal stays in blocking mode.
+  // Accessing process.stderr makes Node.js switch a pipe or socket to non-blocking mode. A terminal stays in blocking
+  // mode.
   process.stderr.on('error', () => {});
   return { fd: STANDARD_ERROR, blocks: isTerminal };
 }
 
 function isPipeOrSocket(): boolean {
-  // Node.js stops resolving symbolic links in import() after a plain stat of a pipe or socket, and may then load a module twice. A stat
-  // with `bigint` has no such effect.
+  // Node.js stops resolving symbolic links in import() after a plain stat of a pipe or socket, and may then load a
+  // module twice. A stat with `bigint` has no such effect.
   const stats = fstatSync(STANDARD_ERROR, { bigint: true });
   return stats.isFIFO() || stats.isSocket();
 }
 
-/** Reopens standard error as non-blocking, without affecting other processes on the same terminal or pipe. Returns undefined on failure. */
+/**
+ * Reopens standard error as non-blocking, without affecting other processes on the same terminal or pipe. Returns
+ * undefined on failure.
+ */
 function openAgain(isTerminal: boolean): number | undefined {
   const path = operatingSystem().hasProc ? `/proc/self/fd/${STANDARD_ERROR}` : isTerminal ? '/dev/tty' : undefined;
   if (path === undefined) return undefined;

@@ -1,4 +1,7 @@
-/** Structured logging with pino. Each event is one line: JSON for machines, or short text for people. Requests are not logged. */
+/**
+ * Structured logging with pino. Each event is one line: JSON for machines, or short text for people. Requests are not
+ * logged.
+ */
 import type { Logger } from 'pino';
 import { memberIdText } from '../common/member-id.js';
 import onDemand from '../common/on-demand.cjs';

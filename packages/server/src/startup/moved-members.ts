@@ -1,5 +1,6 @@
 /**
- * Finds peers whose addresses changed while this member was down, by asking the members at the join addresses. peer-finder.ts in
+ * Finds peers whose addresses changed while this member was down, by asking the members at the join addresses.
+ * peer-finder.ts in
  * @quorate/replica decides when to ask.
  */
 import type { MemberAddress, MemberStatus } from '@quorate/replica';
@@ -7,7 +8,10 @@ import { fetchMemberStatus, type MemberCredentials } from '../http-api/member-st
 
 const ATTEMPT_TIMEOUT_MS = 1000;
 
-/** Asks each member for its own peer address and for the addresses of the peers that it can reach. Ignores other clusters. */
+/**
+ * Asks each member for its own peer address and for the addresses of the peers that it can reach. Ignores other
+ * clusters.
+ */
 export async function locateMembers(
   addresses: readonly string[],
   clusterId: number,

@@ -63,8 +63,9 @@ export async function openTls(
       audit?.record({ user: undefined, address: remote, call: 'TLS connection', outcome: reason });
     },
   }).catch((error: Error) => Promise.reject(withSettingName(error, plan, config, etcdOptions !== undefined)));
-  for (const reason of tls.clients?.keyUsageProblems('serverAuth') ?? [])
+  for (const reason of tls.clients?.keyUsageProblems('serverAuth') ?? []) {
     log.warn({ port: 'clients', reason }, 'certificate-unfit');
+  }
   return tls;
 }
 
@@ -81,8 +82,9 @@ function withSettingName(error: Error, plan: TlsPlan, config: Config, hasEtcdFla
     const port = [plan.members, plan.clients].find((one) => error.message.startsWith(`${one?.[field]} cannot be read`));
     if (port === undefined) continue;
     const key = `${port === plan.members ? 'peerTls' : 'tls'}${kind}File` as const;
-    if (hasEtcdFlags || config[key] !== undefined)
+    if (hasEtcdFlags || config[key] !== undefined) {
       return new Error(`${settings[key][hasEtcdFlags ? 'etcd' : 'name']}: ${error.message}`);
+    }
     const advice = `Copy the files that \`quorate certificates ${config.raftNodeId}\` makes there, or correct --name`;
     return new Error(`--tls-dir (QUORATE_TLS_DIR): ${error.message}. ${advice}`);
   }

@@ -1,4 +1,6 @@
-/** Warns if authentication protects the client port while anybody can take part in the cluster through the peer port. */
+/**
+ * Warns if authentication protects the client port while anybody can take part in the cluster through the peer port.
+ */
 import type { Member } from '@quorate/replica';
 import { SINCE } from '@quorate/store/model/features';
 import { type Config, runsAlone } from '../config/settings.js';

@@ -1,8 +1,9 @@
 /**
  * Implements QUORATE_REJOIN: when a removed member restarts, it sets its data aside and asks to join again.
  *
- * This helps orchestrators that are unaware of removals: after scaling down and up, Kubernetes restarts a pod on its old volume. The old
- * data is kept until the next rejoin. The old identity stays in the data directory, so the member never bootstraps another cluster.
+ * This helps orchestrators that are unaware of removals: after scaling down and up, Kubernetes restarts a pod on its
+ * old volume. The old data is kept until the next rejoin. The old identity stays in the data directory, so the member
+ * never bootstraps another cluster.
  *
  *     identity.json -> identity.leaving -> former-identity.json
  *                      the log and the snapshots move; a start after a crash completes the move

@@ -1,4 +1,7 @@
-/** Enables authentication at a cluster's first start, or warns if other machines can reach a port without authentication. */
+/**
+ * Enables authentication at a cluster's first start, or warns if other machines can reach a port without
+ * authentication.
+ */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { ClientGate } from '@quorate/core';
 import type { Member } from '@quorate/replica';
@@ -10,7 +13,10 @@ import { declaresRoot } from '../config/root-relations.js';
 import { type Config, type SettingKey, settings } from '../config/settings.js';
 import type { Log } from './log.js';
 
-/** Milliseconds between two attempts to enable authentication. The obstacle may be a member that an operator is about to upgrade. */
+/**
+ * Milliseconds between two attempts to enable authentication. The obstacle may be a member that an operator is about to
+ * upgrade.
+ */
 const RETRY_MS = 5_000;
 
 const STAYS_DISABLED =
@@ -25,7 +31,10 @@ export interface ClientPorts {
   readonly requireCertificates: boolean;
 }
 
-/** Resolves when the member is ready and as secure as its settings demand, or when the member has stopped. Never rejects. */
+/**
+ * Resolves when the member is ready and as secure as its settings demand, or when the member has stopped. Never
+ * rejects.
+ */
 export async function secureStart(member: Member, config: Config, ports: ClientPorts, log: Log): Promise<void> {
   const stopped = new AbortController();
   void member.stopped.then(() => stopped.abort());

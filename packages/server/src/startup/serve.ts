@@ -1,6 +1,6 @@
 /**
- * Starts a server: HTTP API, member, metrics. HTTP listens first, so that probes get responses (`/livez` succeeds, `/readyz`
- * fails) while the member reads its log or looks for its cluster.
+ * Starts a server: HTTP API, member, metrics. HTTP listens first, so that probes get responses (`/livez` succeeds,
+ * `/readyz` fails) while the member reads its log or looks for its cluster.
  */
 import type { Member, ServedDoor } from '@quorate/replica';
 import { type Address, formatAddress } from '../config/address.js';
@@ -23,7 +23,10 @@ import { ForeignClusterTracker, SplitBrainDetector } from './split-brain-detecto
 export type { OpenMember, OpenMemberOptions, OpenStandalone, ServerModules } from './server/open-member.js';
 export type { RunningServer } from './server/running-server.js';
 
-/** Each server's TLS settings and join token. They are stored here so that the public RunningServer does not expose the token. */
+/**
+ * Each server's TLS settings and join token. They are stored here so that the public RunningServer does not expose the
+ * token.
+ */
 const credentialsByServer = new WeakMap<RunningServer, MemberCredentials>();
 
 /** Returns the TLS settings and join token that the server uses for requests to other members. */

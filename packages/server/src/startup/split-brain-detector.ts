@@ -1,6 +1,6 @@
 /**
- * Detects a second cluster (split brain) while a member runs: asks the join addresses for their status, and notes when another cluster
- * dials the peer port. secondCluster() of @quorate/replica evaluates the evidence.
+ * Detects a second cluster (split brain) while a member runs: asks the join addresses for their status, and notes when
+ * another cluster dials the peer port. secondCluster() of @quorate/replica evaluates the evidence.
  */
 
 import { type SecondCluster, secondCluster } from '@quorate/core';
@@ -28,13 +28,20 @@ export interface SplitBrainDetectorOptions {
   readonly health: Pick<HealthChecks, 'misplaced'>;
 }
 
-/** Milliseconds between checks. A member that is alone is the likeliest to be a second cluster, so it checks more often. */
+/**
+ * Milliseconds between checks. A member that is alone is the likeliest to be a second cluster, so it checks more often.
+ */
 const FAST_CHECK_INTERVAL_MS = 2000;
 const CHECK_INTERVAL_MS = 10_000;
-/** Milliseconds until a conflict is checked again. A change of leader or members can look like a conflict for a moment. */
+/**
+ * Milliseconds until a conflict is checked again. A change of leader or members can look like a conflict for a moment.
+ */
 const CONFIRM_MS = 500;
 
-/** How long a connection attempt from another cluster counts as evidence. A refused member reconnects about once a second. */
+/**
+ * How long a connection attempt from another cluster counts as evidence. A refused member reconnects about once a
+ * second.
+ */
 const FOREIGN_CONNECTION_TTL_MS = 5000;
 const FOREIGN_CONNECTION_EVENT: TraceEventName = 'network.other-cluster';
 
@@ -121,7 +128,8 @@ export class SplitBrainDetector {
     if (isNew) return CONFIRM_MS;
     if (!isPause) {
       this.#report(second);
-      // A member that has not caught up may underestimate its own cluster, so its decision to refuse clients is not persisted.
+      // A member that has not caught up may underestimate its own cluster, so its decision to refuse clients is not
+      // persisted.
       if (!mustYield) this.#marker.record(undefined);
       else if (servedDoor(member.door).behind === undefined) this.#marker.record(second);
     }

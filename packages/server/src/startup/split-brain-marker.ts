@@ -1,6 +1,6 @@
 /**
- * Records in the data directory that a member refuses clients because of a second cluster (split brain). A restarted member would otherwise
- * acknowledge writes, and accept joins, until it has found that cluster again.
+ * Records in the data directory that a member refuses clients because of a second cluster (split brain). A restarted
+ * member would otherwise acknowledge writes, and accept joins, until it has found that cluster again.
  */
 import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -45,8 +45,9 @@ export class SplitBrainMarker {
       this.#isUnsaved = false;
     } catch (error) {
       const fields = { file: this.#file, reason: String(error) };
-      if (!this.#isUnsaved)
+      if (!this.#isUnsaved) {
         this.#log.warn(fields, 'could not record whether this member refuses clients because of a second cluster');
+      }
       this.#isUnsaved = true;
     }
   }

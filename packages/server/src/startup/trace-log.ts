@@ -1,6 +1,6 @@
 /**
- * Writes a member's trace events to the log. Most events are logged at the debug level. Events that matter to operators get a higher
- * level. Examples are leader changes, membership changes and refusals.
+ * Writes a member's trace events to the log. Most events are logged at the debug level. Events that matter to operators
+ * get a higher level. Examples are leader changes, membership changes and refusals.
  */
 import type { TraceEventName } from '@quorate/io';
 import { memberIdText } from '../common/member-id.js';

@@ -4,7 +4,10 @@ import type { TlsOptions } from '@quorate/replica';
 import type { Config } from '../config/settings.js';
 
 export interface ClientPort extends Omit<TlsOptions, 'plain'> {
-  /** Whether a client certificate's common name is used as the user name. With `by-ca`, only if all CAs are named USERS_CA. */
+  /**
+   * Whether a client certificate's common name is used as the user name. With `by-ca`, only if all CAs are named
+   * USERS_CA.
+   */
   readonly namesUsers: boolean | 'by-ca';
   /** Access level for clients without TLS: no access, access to health probes and metrics only, or full access. */
   readonly plain: 'refused' | 'probes' | 'allowed';
@@ -49,9 +52,9 @@ export const TLS_DIR_FILES = {
 } as const;
 
 /**
- * Common name of the CA that `quorate certificates` creates for clients. The name declares that the CA's certificates stand for users.
- * Certificates of other CAs may stand for nobody: release 0.3.0 made a client.crt named root that programs could share, because each
- * program also needed a password.
+ * Common name of the CA that `quorate certificates` creates for clients. The name declares that the CA's certificates
+ * stand for users. Certificates of other CAs may stand for nobody: release 0.3.0 made a client.crt named root that
+ * programs could share, because each program also needed a password.
  */
 export const USERS_CA = 'Quorate users CA';
 

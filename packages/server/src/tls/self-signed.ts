@@ -1,4 +1,7 @@
-/** Creates self-signed certificates for a server. They encrypt connections, but clients cannot use them to verify the server's identity. */
+/**
+ * Creates self-signed certificates for a server. They encrypt connections, but clients cannot use them to verify the
+ * server's identity.
+ */
 import { X509Certificate } from 'node:crypto';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
@@ -6,8 +9,8 @@ import type { TlsOptions } from '@quorate/io';
 import { makeCertificate } from '@quorate/io/tls';
 
 /**
- * Reuses the self-signed certificate in `folder`, or creates one if it is missing or expired. The files are stored where etcd would store
- * them.
+ * Reuses the self-signed certificate in `folder`, or creates one if it is missing or expired. The files are stored
+ * where etcd would store them.
  */
 export async function selfSigned(
   folder: string,

@@ -1,4 +1,7 @@
-/** Manages a running server's certificates for the client port, the peer port and outgoing HTTP requests to other members. */
+/**
+ * Manages a running server's certificates for the client port, the peer port and outgoing HTTP requests to other
+ * members.
+ */
 import path from 'node:path';
 import { trustAnchorOf } from '@quorate/api/tls-files';
 import type { TlsOptions } from '@quorate/io';
@@ -30,7 +33,10 @@ export interface ServerTlsOptions {
   readonly onRefused: TlsAcceptorOptions['onRefused'];
 }
 
-/** Maximum number of concurrent TLS handshakes with clients. Together, this many handshakes occupy the main thread for about 60 ms. */
+/**
+ * Maximum number of concurrent TLS handshakes with clients. Together, this many handshakes occupy the main thread for
+ * about 60 ms.
+ */
 const HANDSHAKES_MAX = 32;
 
 export class ServerTls {
@@ -91,7 +97,9 @@ export class ServerTls {
     };
   }
 
-  /** Returns the paths and protocols to serve on a client address. The optional `serves` predicate selects the paths. */
+  /**
+   * Returns the paths and protocols to serve on a client address. The optional `serves` predicate selects the paths.
+   */
   offerAt(address: string, serves?: (path: string) => boolean): ListenerOptions {
     const offer = this.#protocolsByAddress?.get(address);
     if (this.#port === undefined || offer?.tls === false) return { serves };
@@ -137,7 +145,10 @@ function optionsOf({ namesUsers: _namesUsers, plain: _plain, ...options }: Clien
   return options;
 }
 
-/** Returns the TLS options of the client port and the peer port. Adds a self-signed certificate for each port named in `selfSigned`. */
+/**
+ * Returns the TLS options of the client port and the peer port. Adds a self-signed certificate for each port named in
+ * `selfSigned`.
+ */
 async function withSelfSigned(
   { clients, members, selfSigned: own }: TlsPlan,
   { dir, hosts }: ServerTlsOptions,

@@ -1,4 +1,7 @@
-/** Measures the load of all members at the same time, and adds it up. The members exchange reports, so no leader is needed. */
+/**
+ * Measures the load of all members at the same time, and adds it up. The members exchange reports, so no leader is
+ * needed.
+ */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Load, LoadAmounts, LoadRequest, LoadRow, Reports } from '@quorate/replica/serving';
@@ -94,8 +97,9 @@ function collect(
 
 function problemOf(version: number | undefined): string {
   if (version === undefined) return 'is not connected';
-  if (version < SINCE.trafficReports)
+  if (version < SINCE.trafficReports) {
     return `needs cluster version ${SINCE.trafficReports}: upgrade it, and remove QUORATE_CLUSTER_VERSION_MAX`;
+  }
   return `gave no result: it hangs, is embedded in an application, or runs ${MEASUREMENTS_MAX} measurements already`;
 }
 

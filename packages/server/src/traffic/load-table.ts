@@ -25,7 +25,10 @@ export class LoadTable {
     return this.#rows.size;
   }
 
-  /** A full table forgets its small rows instead of refusing new names, so that a flood of names cannot hide a later heavy caller. */
+  /**
+   * A full table forgets its small rows instead of refusing new names, so that a flood of names cannot hide a later
+   * heavy caller.
+   */
   add(name: string, amounts: LoadAmounts): void {
     let row = this.#rows.get(name);
     if (row === undefined) {

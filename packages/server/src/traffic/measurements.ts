@@ -19,7 +19,10 @@ interface Measurement {
   readonly prefixes: LoadTable;
 }
 
-/** Cuts a key after its `depth`th `/` or `:`, or after its last one. A leading separator does not count, and a key without any stays whole. */
+/**
+ * Cuts a key after its `depth`th `/` or `:`, or after its last one. A leading separator does not count, and a key
+ * without any stays whole.
+ */
 export function prefixOf(key: string, depth: number): string {
   let end = key.length;
   for (let at = 1, found = 0; at < key.length && found < depth; at += 1) {
@@ -45,7 +48,9 @@ export class Measurements {
     }
   }
 
-  /** Begins or ends a measurement. Returns the result at the end, unless too many others were running at the beginning. */
+  /**
+   * Begins or ends a measurement. Returns the result at the end, unless too many others were running at the beginning.
+   */
   serve({ id, depth }: LoadRequest): Load | undefined {
     const ended = this.#end(id);
     if (depth === undefined || this.#running.size >= MEASUREMENTS_MAX) return ended;

@@ -22,7 +22,10 @@ export class SlowRequests {
     this.#log = log;
   }
 
-  /** Calls `describe` only for a request that is logged, because a stalled cluster ends thousands of slow requests at once. */
+  /**
+   * Calls `describe` only for a request that is logged, because a stalled cluster ends thousands of slow requests at
+   * once.
+   */
   add(describe: () => SlowEntry): void {
     if (this.#countInWindow === 0) setTimeout(() => this.#endSecond(), 1000).unref();
     this.total += 1;

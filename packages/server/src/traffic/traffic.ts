@@ -1,8 +1,8 @@
 /**
  * Collects the finished requests of every protocol, for the log of slow requests and for `quorate top`.
  *
- * A protocol asks wants() at the end of each request, and describes the request only if the result is true. A fast request thus costs two
- * comparisons while nobody measures.
+ * A protocol asks wants() at the end of each request, and describes the request only if the result is true. A fast
+ * request thus costs two comparisons while nobody measures.
  */
 import type { Phases, ReportRequest, Reports, RequestKind, ServerReport } from '@quorate/replica/serving';
 import { type Callers, fromStoredName, type PresentedCredentials } from '../auth/callers.js';
@@ -21,7 +21,10 @@ export interface TrafficSource extends PresentedCredentials {
 export interface EndedRequest {
   readonly protocol: 'grpc' | 'gateway' | 'http';
   readonly method: string;
-  /** Undefined for a call that waits by design, such as Lock. Such a call is never slow, and its time does not count as load. */
+  /**
+   * Undefined for a call that waits by design, such as Lock. Such a call is never slow, and its time does not count as
+   * load.
+   */
   readonly kind: RequestKind | undefined;
   readonly sender: TrafficSource;
   /** The start of the first key, with one char for each byte. */
@@ -68,7 +71,10 @@ export class Traffic {
     return milliseconds >= this.#leastMs || this.measurements.isRunning;
   }
 
-  /** Divides the time since `begunMs` into phases. Call this right when the member returns its result, or the phases are wrong. */
+  /**
+   * Divides the time since `begunMs` into phases. Call this right when the member returns its result, or the phases are
+   * wrong.
+   */
   phasesOf(kind: RequestKind, begunMs: number, hasResult: boolean): Phases {
     return this.progress?.phasesOf(kind, begunMs, hasResult) ?? { ...NO_PHASES, waitMs: performance.now() - begunMs };
   }
@@ -87,7 +93,10 @@ export class Traffic {
     }
   }
 
-  /** Returns the caller's name in a measurement. The name has no port, so that all connections of a client count together. */
+  /**
+   * Returns the caller's name in a measurement. The name has no port, so that all connections of a client count
+   * together.
+   */
   callerOf(sender: TrafficSource): string {
     const host = sender.address.slice(0, sender.address.lastIndexOf(':'));
     const user = this.#userOf(sender);

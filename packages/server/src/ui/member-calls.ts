@@ -1,6 +1,6 @@
 /**
- * Executes the page's calls on a member. Each call is authenticated and rate-limited like any other client's request, and then takes the
- * page's own steps:
+ * Executes the page's calls on a member. Each call is authenticated and rate-limited like any other client's request,
+ * and then takes the page's own steps:
  *
  *     admit() -> read-only? -> concurrency limit -> read body -> wait in queue -> run -> authorize again
  */
@@ -77,8 +77,9 @@ export class MemberCalls {
     const { callers } = this.#options;
     const access = await this.#options.access(exchange.incoming);
     const call = this.#calls.get(name);
-    if (call === undefined)
+    if (call === undefined) {
       throw new CallError(404, 'unknown-call', `there is no call ${JSON.stringify(name.slice(0, 100))}`);
+    }
     const pageCaller = new PageCaller(exchange.incoming, callers, access.isOwner === true);
     const active: ActiveCall = { call, exchange, pageCaller, access };
     await this.#admit(name, active).catch((error: unknown) => exchange.fail(error));
@@ -92,8 +93,9 @@ export class MemberCalls {
     const { call, pageCaller } = active;
     const { callers } = this.#options;
     const member = this.#options.member();
-    if (member === undefined)
+    if (member === undefined) {
       throw new CallError(503, 'starting', 'this member is starting, or looking for its cluster');
+    }
     const door = servedDoor(member.door);
     const gate = callers.gateOf(door);
     const serve = (): Promise<void> =>
@@ -147,7 +149,8 @@ export class MemberCalls {
     const { callers, environment } = this.#options;
     const { readOnlyReason } = access;
     const isReadOnly = readOnlyReason !== undefined;
-    // If the permission was denied because the login has ended, report that instead, so that the page shows its login form.
+    // If the permission was denied because the login has ended, report that instead, so that the page shows its login
+    // form.
     const fail = (error: unknown): void =>
       exchange.fail((callErrorOf(error)?.code === 'permission-denied' && pageCaller.recheckLogin()) || error);
     const rules: AccessRules = {

@@ -3,11 +3,11 @@
 /** The options of the web page in an application. `Request` is the framework's type of request. */
 export interface PageOptions<Request> {
   /**
-   * Authorizes each call. `true` gives the caller every permission. `'read-only'` lets the caller read everything. Any other result refuses
-   * the call.
+   * Authorizes each call. `true` gives the caller every permission. `'read-only'` lets the caller read everything. Any
+   * other result refuses the call.
    *
-   * Without this option, callers log in as the store's users. If the store has no users either, only a browser on this machine gets in,
-   * read-only, and only if NODE_ENV is not `production`.
+   * Without this option, callers log in as the store's users. If the store has no users either, only a browser on this
+   * machine gets in, read-only, and only if NODE_ENV is not `production`.
    */
   readonly authorize?: (request: Request) => PageAccess | PromiseLike<PageAccess>;
   /** Refuses every write, whatever the caller's permissions. Default: false. */
@@ -18,7 +18,9 @@ export interface PageOptions<Request> {
   readonly color?: 'red' | 'amber' | 'green' | 'blue' | 'purple';
   /** Origins that may show the page in a frame. Default: none. */
   readonly frameAncestors?: readonly string[];
-  /** Host names under which browsers reach the page without HTTPS, besides IP addresses and local names. `*` allows all. */
+  /**
+   * Host names under which browsers reach the page without HTTPS, besides IP addresses and local names. `*` allows all.
+   */
   readonly hosts?: readonly string[];
   /** Receives the errors that `authorize` throws, and internal errors. Default: process.emitWarning(). */
   readonly onError?: (error: unknown) => void;

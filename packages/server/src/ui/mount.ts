@@ -113,7 +113,8 @@ export function fastifyPage<Request extends FastifyRequest = FastifyRequest>(
   const page = mount('fastifyPage()', store, options);
   return async (instance) => {
     const app = instance as Fastify<Request>;
-    // The page reads its bodies itself, after it has authorized the caller. Fastify confines these parsers to the plugin.
+    // The page reads its bodies itself, after it has authorized the caller. Fastify confines these parsers to the
+    // plugin.
     app.removeAllContentTypeParsers();
     app.addContentTypeParser('*', (_request, _body, done) => done(null));
     app.addHook('preClose', async () => page.close());

@@ -1,5 +1,6 @@
 /**
- * Serves the web page inside an application. The application has full access to its member, so it must decide who else gets that access.
+ * Serves the web page inside an application. The application has full access to its member, so it must decide who else
+ * gets that access.
  */
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
@@ -98,8 +99,8 @@ function directResponder(
 }
 
 /**
- * Forwards calls to the process that hosts a shared data directory. Its socket grants every call full access, so the store's users cannot
- * protect the page.
+ * Forwards calls to the process that hosts a shared data directory. Its socket grants every call full access, so the
+ * store's users cannot protect the page.
  */
 function relayResponder(
   store: SharedDirectoryStore,
@@ -114,8 +115,8 @@ function relayResponder(
 }
 
 /**
- * Whether the request comes directly from this machine, outside production. A proxy on this machine makes every request look local. Most
- * proxies add a header, and nginx by default speaks HTTP/1.0.
+ * Whether the request comes directly from this machine, outside production. A proxy on this machine makes every request
+ * look local. Most proxies add a header, and nginx by default speaks HTTP/1.0.
  */
 function isFromDeveloper({ socket, headers, httpVersion }: IncomingMessage): boolean {
   const isDirect = httpVersion !== '1.0' && !Object.keys(headers).some((name) => PROXY_HEADER.test(name));

@@ -1,8 +1,9 @@
 /**
  * Serves the web page on loopback for a cluster elsewhere: `quorate ui` and the playground.
  *
- * Every user of the machine can connect to loopback, and the server may hold credentials. It therefore serves the page only below a
- * secret path. A cookie could not keep that secret, because a browser sends cookies to every port of a host.
+ * Every user of the machine can connect to loopback, and the server may hold credentials. It therefore serves the page
+ * only below a secret path. A cookie could not keep that secret, because a browser sends cookies to every port of a
+ * host.
  */
 import { randomBytes, timingSafeEqual } from 'node:crypto';
 import { once } from 'node:events';

@@ -1,5 +1,6 @@
 /**
- * Forwards the page's calls to the members of a remote cluster. The members authorize every call, so the relay adds only credentials.
+ * Forwards the page's calls to the members of a remote cluster. The members authorize every call, so the relay adds
+ * only credentials.
  *
  * A call goes to the next member if that is safe: always for a read, and for a write only if no member has executed it.
  */
@@ -16,7 +17,10 @@ import type { PageExchange } from './http/exchange.js';
 import { BODY_BYTES_MAX } from './http/handler.js';
 import { CALLS } from './tables.js';
 
-/** A member that has sent nothing for this long is probed. A paused process accepts connections, so only a probe reveals it. */
+/**
+ * A member that has sent nothing for this long is probed. A paused process accepts connections, so only a probe reveals
+ * it.
+ */
 const PROBE_AFTER_MS = 1_500;
 const PROBE_TIMEOUT_MS = 3_000;
 /** Milliseconds for which a failed member is tried only after the others. */
@@ -25,7 +29,10 @@ const LOGIN_TIMEOUT_MS = 30_000;
 const READ_ONLY = 'this page is read-only: quorate ui was started with --read-only';
 
 export interface RelayOptions {
-  /** Returns the members' client addresses as host:port, the best first, or the socket of a shared directory. It is called for each request. */
+  /**
+   * Returns the members' client addresses as host:port, the best first, or the socket of a shared directory. It is
+   * called for each request.
+   */
   readonly endpoints: () => readonly string[];
   readonly security?: CallSecurity | undefined;
   /** The user as whom every caller acts. Without it, callers log in themselves. */
@@ -144,8 +151,9 @@ export class Relay {
         if (!request.signal.aborted) this.#failedAtMs.set(address, performance.now());
         const reason = error instanceof CallError ? `${address}: ${error.message}` : (error as Error).message;
         const isLost = error instanceof CallError ? error.extras.outcome : (error as RequestFailure).kind === 'lost';
-        if (isLost && kindOf(request.name) === 'write')
+        if (isLost && kindOf(request.name) === 'write') {
           throw new CallError(504, 'outcome-unknown', reason, OUTCOME_UNKNOWN);
+        }
         reasons.push(reason);
         if (request.signal.aborted) break;
       }
@@ -209,8 +217,9 @@ function parseResponse(status: number, body: string): unknown {
     const { code, message, ...extras } = value.error;
     throw new CallError(status, code, message, extras);
   }
-  if (status !== 404)
+  if (status !== 404) {
     throw new CallError(503, 'unavailable', `HTTP ${status}: ${body.trim().slice(0, 200)}`, OUTCOME_UNKNOWN);
+  }
   throw new CallError(
     503,
     'unavailable',

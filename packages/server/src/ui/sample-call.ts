@@ -5,7 +5,10 @@ import type { SampleCalls } from '@quorate/ui/protocol/session';
 import { type PageCallTable, write } from './common/call.js';
 import { DoorStore } from './guards/context.js';
 
-/** The sample's workers outlive the call, so they use the member's unrestricted API until the member stops. Only root may start them. */
+/**
+ * The sample's workers outlive the call, so they use the member's unrestricted API until the member stops. Only root
+ * may start them.
+ */
 export function sampleCalls(member: () => Pick<Member, 'door'> | undefined): PageCallTable<SampleCalls> {
   const start = async (): Promise<Record<string, never>> => {
     const { startSample } = await import('./work/sample.js');

@@ -1,4 +1,6 @@
-/** Routes the requests for the web page on a server's client ports. The page's code is loaded at the first such request. */
+/**
+ * Routes the requests for the web page on a server's client ports. The page's code is loaded at the first such request.
+ */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { PageHandler } from './http/handler.js';
 import type { ServerPageDependencies } from './server-page.js';

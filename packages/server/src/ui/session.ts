@@ -64,7 +64,10 @@ export function catchUp(door: Pick<ServedDoor, 'read'>): Promise<undefined> {
   return new Promise((resolve, reject) => door.read('linearizable', promiseCallback(resolve, reject)));
 }
 
-/** Logs a user in. As in the Auth service, only an administrator can log in without a leader, against this member's local state. */
+/**
+ * Logs a user in. As in the Auth service, only an administrator can log in without a leader, against this member's
+ * local state.
+ */
 async function logIn(
   { name, password }: SessionCalls['login']['request'],
   { door, pageCaller, callers, auditor, signal }: SessionContext,
@@ -80,8 +83,9 @@ async function logIn(
   // An unknown name is not logged, because it may be a password in the wrong field.
   const about = callers.hasUser(name) ? { name } : undefined;
   if (login.outcome === 'ok') {
-    if (login.token === undefined)
+    if (login.token === undefined) {
       throw invalid('this member has no key to sign tokens: QUORATE_AUTH_TOKEN lacks priv-key');
+    }
     auditor?.record('ok', about);
     return { token: login.token };
   }

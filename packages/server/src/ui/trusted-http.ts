@@ -1,6 +1,6 @@
 /**
- * Serves the page's calls and the reading routes of the HTTP API to trusted local processes, which have every permission. The code that
- * accepts the sockets must keep everyone else out.
+ * Serves the page's calls and the reading routes of the HTTP API to trusted local processes, which have every
+ * permission. The code that accepts the sockets must keep everyone else out.
  */
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';

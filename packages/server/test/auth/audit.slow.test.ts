@@ -1,4 +1,7 @@
-/** Tests that logins, transactions and watches appear in the audit log, and that the log reports any lines it has dropped. */
+/**
+ * Tests that logins, transactions and watches appear in the audit log, and that the log reports any lines it has
+ * dropped.
+ */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -112,8 +112,9 @@ test('every protocol limits the rate of Basic requests, and throttles the right 
   for (const [name, read] of Object.entries(protocols)) {
     const burst = await Promise.all(Array.from({ length: 10 }, () => read(basic(name, PASSWORD))));
     assert.ok(burst.filter((text) => text.includes('too many requests')).length >= 7, name);
-    for (let guess = 0; guess < 20; guess += 1)
+    for (let guess = 0; guess < 20; guess += 1) {
       if ((await read(basic(name, `guess ${guess}`))).includes('failed logins')) break;
+    }
     const wrong = await read(basic(name, 'wrong'));
     assert.match(wrong, /too many failed logins/);
     assert.equal(await read(basic(name, PASSWORD)), wrong);

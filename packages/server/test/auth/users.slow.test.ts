@@ -136,7 +136,8 @@ describe('a token', () => {
       assert.equal(here.userOf(auth, token), 'anna');
     }
     assert.equal(there.userOf(auth, token), undefined);
-    // A member that installs a snapshot replaces its signing key with an equal copy. Existing tokens must still work afterwards.
+    // A member that installs a snapshot replaces its signing key with an equal copy. Existing tokens must still work
+    // afterwards.
     assert.equal(here.userOf({ ...auth, tokenKey: Uint8Array.from(auth.tokenKey) }, token), 'anna');
     nowMs += 1001;
     assert.equal(here.userOf(auth, token), undefined);
@@ -243,8 +244,8 @@ test('failed logins make the next ones wait, for one user at one address only', 
   failures.recordFailure('root', '10.0.0.1');
   assert.equal(failures.waitMs('root', '10.0.0.1'), 0);
   for (let attempt = 0; attempt < 30; attempt += 1) failures.recordFailure(`user ${attempt}`, '10.0.0.1');
-  // After many failed logins from one address, the server delays further logins from that address. It does not refuse them, because
-  // innocent users may share the address.
+  // After many failed logins from one address, the server delays further logins from that address. It does not refuse
+  // them, because innocent users may share the address.
   assert.deepEqual([failures.waitMs('root', '10.0.0.1'), failures.pauseMs('10.0.0.1')], [0, 1000]);
   assert.equal(failures.pauseMs('10.0.0.2'), 0);
 });

@@ -1,6 +1,7 @@
 /**
- * Compares the responses and audit lines of every way in, for each kind of caller and call, with the tables in ways-in/. Released clients
- * and readers of the audit log rely on them. REWRITE=1 writes the tables anew: read the diff before you commit it.
+ * Compares the responses and audit lines of every way in, for each kind of caller and call, with the tables in
+ * ways-in/. Released clients and readers of the audit log rely on them. REWRITE=1 writes the tables anew: read the diff
+ * before you commit it.
  */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,6 @@
-/** Tests whose share the requests, watches and connections of real clients spend, and what they see when it is used up. */
+/**
+ * Tests whose share the requests, watches and connections of real clients spend, and what they see when it is used up.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type ClientHttp2Stream, connect } from 'node:http2';
@@ -239,7 +241,8 @@ test('large unread responses hold up neither the small reads nor the events of t
   assert.equal((await watching.next()).events.length, 1);
   assert.equal((await call(server, KV.Range, { key: bytes('small') })).count, 1);
   assert.equal((await call(server, KV.Txn, { success: [{ requestRange: { key: bytes('small') } }] })).succeeded, true);
-  // An event that exceeds the stream's window leaves a backlog for a moment, and the next one must not wait because of it.
+  // An event that exceeds the stream's window leaves a backlog for a moment, and the next one must not wait because of
+  // it.
   await Promise.all([server.member.kv.put('small', Buffer.alloc(70 * KIB)), server.member.kv.put('small', '2')]);
   await watching.until(() => watching.received.flatMap(({ events }) => events).length === 2);
   const list = await postJson(server, '/v3/kv/range', { key: base64('s'), range_end: base64('t') });
@@ -356,8 +359,9 @@ test('the watches of a caller leave room for its other requests', async (t) => {
 test('a large value at /key is built only when its caller has room, and only for a user who may read it', async (t) => {
   const { server, tokens } = await scene(t, { bytesMax: 16_384 * KIB, unreadBytesMax: 100 * KIB });
   const value = Buffer.alloc(900 * KIB, 1);
-  for (const key of ['shared', 'secret'])
+  for (const key of ['shared', 'secret']) {
     await call(server, KV.Put, { key: bytes(key), value }, { token: tokens.root });
+  }
   const get = (key: string, authorization: string): Promise<Response> =>
     fetch(`http://${server.address}/key/${key}`, { headers: { authorization } });
   assert.deepEqual([(await get('secret', tokens.reader)).status, (await get('secret', '')).status], [403, 401]);

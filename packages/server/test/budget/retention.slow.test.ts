@@ -1,4 +1,7 @@
-/** Tests that the charge of a connection or stream covers the heap that it keeps. The clients are bare sockets, which keep little. */
+/**
+ * Tests that the charge of a connection or stream covers the heap that it keeps. The clients are bare sockets, which
+ * keep little.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
@@ -72,7 +75,10 @@ function head(number: number, path: string, more: Uint8Array = Buffer.of()): Buf
 const range = (number: number, more?: Uint8Array): Buffer =>
   join(head(number, RANGE, more), frame(DATA, END_STREAM, 2 * number + 1, message(0x0a, 1, 0x78)));
 
-/** Wraps frames in a connection whose streams may send no response data if `isDeaf`. The answer to the ping shows that all were read. */
+/**
+ * Wraps frames in a connection whose streams may send no response data if `isDeaf`. The answer to the ping shows that
+ * all were read.
+ */
 function http2(frames: Uint8Array, isDeaf = false): Buffer {
   const settings = frame(SETTINGS, 0, 0, isDeaf ? Buffer.of(0, 4, 0, 0, 0, 0) : Buffer.of());
   return join(Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'), settings, frames, frame(PING, 0, 0, MARK));
@@ -119,7 +125,10 @@ async function scene(t: TestContext, options: TestEtcdOptions = {}, isSecure = f
   return { server, send };
 }
 
-/** Asserts that the heap grows by no more than the charges. The first clients are not measured, because they cause code to be compiled. */
+/**
+ * Asserts that the heap grows by no more than the charges. The first clients are not measured, because they cause code
+ * to be compiled.
+ */
 async function assertCovered({ budget }: RunningEtcd, client: (at: number) => Promise<unknown>): Promise<void> {
   const charged = (): number => budget.connections.used * COSTS.connection + budget.memory.used + budget.unread.used;
   for (let at = 0; at < CLIENTS / 2; at += 1) await client(CLIENTS + at);

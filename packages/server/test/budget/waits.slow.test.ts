@@ -1,4 +1,7 @@
-/** Tests that a call stays charged for as long as the member holds it, whatever it waits for and even if its client has left. */
+/**
+ * Tests that a call stays charged for as long as the member holds it, whatever it waits for and even if its client has
+ * left.
+ */
 import assert from 'node:assert/strict';
 import { type ClientHttp2Stream, connect } from 'node:http2';
 import { type TestContext, test } from 'node:test';

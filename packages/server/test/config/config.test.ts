@@ -509,8 +509,8 @@ test('the nearest name is suggested only if it is near', () => {
 });
 
 /**
- * Functions that each add quotes, whitespace or a comment to a value. A shell would strip these additions, but `docker run --env-file`
- * keeps them.
+ * Functions that each add quotes, whitespace or a comment to a value. A shell would strip these additions, but
+ * `docker run --env-file` keeps them.
  */
 const KEPT: readonly ((value: string) => string)[] = [
   (value) => `"${value}"`,
@@ -636,10 +636,12 @@ test('a member runs alone only if no setting speaks of a cluster', () => {
   const flags = { raftNodeId: 'a', raftStoreDir: 'a', serverAddress: 'localhost:8888' };
   assert.equal(accepted({ file: '', flags }).raftAddress, undefined);
   const hints = [{ raftLeader: 'true' }, { raftLeader: 'false' }, { expect: '1' }, { raftJoinAddresses: 'b:1' }];
-  for (const hint of hints)
+  for (const hint of hints) {
     assert.match(refused({ file: '', flags: { ...flags, ...hint } }).join(), /^QUORATE_PEER_LISTEN is required: /);
-  for (const hint of [{ raftAddress: 'a:1' }, { raftAdvertiseAddress: 'a:1' }])
+  }
+  for (const hint of [{ raftAddress: 'a:1' }, { raftAdvertiseAddress: 'a:1' }]) {
     assert.match(refused({ file: '', flags: { ...flags, ...hint } }).join(), /^QUORATE_BOOTSTRAP is required /);
+  }
   const [wrong, ...others] = refused({ file: '', flags: { ...flags, raftAddress: 'a:1', raftJoinAddresses: 'b' } });
   assert.deepEqual([wrong?.startsWith('QUORATE_JOIN (flag --join): '), others], [true, []]);
 });
@@ -657,10 +659,12 @@ test('a size is a number of bytes, or has a unit', () => {
     '100B': 100,
     '1TiB': 2 ** 40,
   };
-  for (const [text, bytes] of Object.entries(sizes))
+  for (const [text, bytes] of Object.entries(sizes)) {
     assert.equal(accepted({ env: { QUORATE_QUOTA_BYTES: text } }).quotaBytes, bytes, text);
-  for (const text of ['4G', '4m', '1.5', '1,5GiB', '-1GiB', '0GiB', '2TiB', 'GiB', '4GiBs', '1e9'])
+  }
+  for (const text of ['4G', '4m', '1.5', '1,5GiB', '-1GiB', '0GiB', '2TiB', 'GiB', '4GiBs', '1e9']) {
     assert.match(refused({ flags: { quotaBytes: text } }).join(), /allowed: a size from 1 to 1TiB, in bytes or/, text);
+  }
   assert.match(parse({ flags: { quotaBytes: '64' } }).warnings.join(), /is only 64 bytes: add a unit/);
   const flags = { historyBytesMax: '8MiB', segmentBytes: '1MiB', snapshotLogBytesMin: '2MiB', bodyBytesMax: '8MiB' };
   const config = accepted({ flags: { ...flags, keyBytesMax: '1KiB', valueBytesMax: '1MiB' } });

@@ -106,8 +106,9 @@ test("a stray QUORATE_DATA_DIR does not take an existing member out of the image
     { memberIn: () => 'a' },
     { flags: { raftStoreDir: '/data' } },
     { flags: { raftNodeId: 'b' } },
-  ])
+  ]) {
     assert.equal(accepted({ env, memberIn, ...given }).config.raftStoreDir, '/data', JSON.stringify(given));
+  }
 });
 
 test('the table of settings keeps the older name, unless the newer one gave the value', () => {
@@ -154,8 +155,9 @@ test('a member runs alone in the image, unless its user has given a setting for 
     { env: { ...IMAGE, SERVICE_RAFT_ADDR: ':2380' } },
     { env: { QUORATE_PEER_LISTEN: ':2380' } },
     { file: { QUORATE_PEER_LISTEN: ':2380' } },
-  ])
+  ]) {
     assert.equal(parseConfig(sourcesOf({ env: IMAGE, flags: ALONE, ...given })).ok, false, JSON.stringify(given));
+  }
 });
 
 test('a member that listens on every interface advertises the host of its peer address', () => {

@@ -1,4 +1,7 @@
-/** Tests the browser client against an in-process member. A wrapper around fetch() counts requests and can make them fail. */
+/**
+ * Tests the browser client against an in-process member. A wrapper around fetch() counts requests and can make them
+ * fail.
+ */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { connect } from '@quorate/client/browser';

@@ -1,4 +1,7 @@
-/** Tests requests with integers too large for a JavaScript number to hold exactly. etcd treats them like any other integer. */
+/**
+ * Tests requests with integers too large for a JavaScript number to hold exactly. etcd treats them like any other
+ * integer.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { nodePlatform } from '@quorate/io/node';
@@ -52,7 +55,8 @@ test('ranges: a limit or bound beyond every revision, alone and in a transaction
   for (const revision of HUGE) {
     const range = { key: A, revision };
     const both = { success: [{ requestPut: { key: bytes('b') } }, { requestRange: range }] };
-    // As in etcd, a range with a negative revision reads the latest data. Inside a transaction, the same range fails as compacted.
+    // As in etcd, a range with a negative revision reads the latest data. Inside a transaction, the same range fails as
+    // compacted.
     if (revision < 0) assert.equal((await call(server, KV.Range, range)).kvs.length, 1);
     else await assertEtcdError(call(server, KV.Range, range), 'FutureRevision');
     await assertEtcdError(call(server, KV.Txn, both), revision < 0 ? 'Compacted' : 'FutureRevision');

@@ -124,8 +124,9 @@ test('KV: a request larger than gRPC takes is refused by gRPC', async (t) => {
 
 test('requests are not looked at after their bytes are gone', async (t) => {
   const server = await runEtcd(t, { door: answeringLater });
-  for (const key of ['a1', 'a2', 'b1'])
+  for (const key of ['a1', 'a2', 'b1']) {
     await call(server, KV.Put, { key: bytes(key), value: bytes(`value of ${key}`) });
+  }
   const answers = await Promise.all(
     Array.from({ length: 200 }, async (_, index) => {
       const key = ['a1', 'a2', 'b1'][index % 3] ?? '';
@@ -154,8 +155,9 @@ test('RangeStream: the joined parts equal the response of Range', async (t) => {
   const request = { key: bytes('k'), rangeEnd: bytes('l'), limit: 15 };
   const parts = (await collect(server, KV.RangeStream, request)).map(({ rangeResponse }) => rangeResponse);
   assert.ok(parts.length > 3);
-  for (const part of parts.slice(0, -1))
+  for (const part of parts.slice(0, -1)) {
     assert.deepEqual([part?.header, part?.more, part?.count], [undefined, false, 0]);
+  }
   const whole = await call(server, KV.Range, request);
   const merged = RangeResponse.decode(Buffer.concat(parts.map((part) => RangeResponse.encode(part ?? {}))));
   assert.deepEqual(merged, whole);

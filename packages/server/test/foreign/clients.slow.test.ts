@@ -1,6 +1,6 @@
 /**
- * Tests etcdctl and etcd's clients in other languages over TLS, logging in with a client certificate, a password, or both.
- * The clients must also share locks and elections with `quorate/client`.
+ * Tests etcdctl and etcd's clients in other languages over TLS, logging in with a client certificate, a password, or
+ * both. The clients must also share locks and elections with `quorate/client`.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -38,7 +38,10 @@ interface Refusals {
   readonly wrongPassword: string;
 }
 
-/** Installs and starts a client. Skips the test if the language is missing or the install fails; in CI, a failed install is an error. */
+/**
+ * Installs and starts a client. Skips the test if the language is missing or the install fails; in CI, a failed install
+ * is an error.
+ */
 async function program(t: TestContext, language: Language, caFile: string): Promise<ClientProgram | undefined> {
   for (const tool of language.tools) {
     if (findTool(tool) !== undefined) continue;

@@ -1,4 +1,7 @@
-/** Checks that docs/reference/etcd-compatibility.md lists every method once, and that the fields and tests it names exist. */
+/**
+ * Checks that docs/reference/etcd-compatibility.md lists every method once, and that the fields and tests it names
+ * exist.
+ */
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';

@@ -1,4 +1,6 @@
-/** Sends the same random requests to a real etcd and to Quorate, and checks that their responses match in every field. */
+/**
+ * Sends the same random requests to a real etcd and to Quorate, and checks that their responses match in every field.
+ */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { findTool, optionalTool } from '@quorate/testkit/common/tools';
@@ -10,8 +12,8 @@ import { ForeignSystem } from './support/systems.js';
 /** Number of requests in this test. Use differential/bin.ts for longer runs. */
 const REQUESTS = 800;
 /**
- * The seed is fixed, because the test checks how many requests are refused, and that number depends on the seed. To try other seeds, run
- * differential/bin.ts.
+ * The seed is fixed, because the test checks how many requests are refused, and that number depends on the seed. To try
+ * other seeds, run differential/bin.ts.
  */
 const SEED = 1;
 

@@ -11,7 +11,10 @@ const INCREMENTS = 4;
 /** The minimum lease TTL that etcd grants with the election timeout of STEADY_FLAGS. */
 const TTL_SECONDS_MIN = 5;
 
-/** Names of etcd3's isolation levels, indexed by number. They are listed here because etcd3 declares them as a const enum. */
+/**
+ * Names of etcd3's isolation levels, indexed by number. They are listed here because etcd3 declares them as a const
+ * enum.
+ */
 const ISOLATIONS = ['serializable snapshot', 'serializable', 'repeatable reads'] as const;
 
 describe('the npm package etcd3', () => {
@@ -157,8 +160,8 @@ describe('the npm package etcd3', () => {
     await first.proclaim('first again');
     await until('its new word', () => observer.leader() === 'first again');
     assert.equal(await election.leader(), 'first again');
-    // Start waiting for the second candidate's victory before the first one resigns. The victory may come before resign() returns, and a
-    // later wait() would miss it.
+    // Start waiting for the second candidate's victory before the first one resigns. The victory may come before
+    // resign() returns, and a later wait() would miss it.
     await Promise.all([second.wait(), first.resign()]);
     await until('the second leader', () => observer.leader() === 'second');
     assert.deepEqual(
@@ -214,7 +217,8 @@ describe('the npm package etcd3', () => {
       await writeSomewhere(system.members, value);
     };
     await write();
-    // The test cannot know which member serves the watch, so kill the members one by one until the watch is interrupted.
+    // The test cannot know which member serves the watch, so kill the members one by one until the watch is
+    // interrupted.
     for (const member of system.members) {
       await member.stop('SIGKILL');
       await system.leader();
@@ -233,8 +237,8 @@ describe('the npm package etcd3', () => {
 });
 
 /**
- * Writes the value through any running member. Retries are safe, because each value has its own key and is written only if that key is
- * missing.
+ * Writes the value through any running member. Retries are safe, because each value has its own key and is written only
+ * if that key is missing.
  */
 async function writeSomewhere(members: readonly ForeignMember[], value: string): Promise<void> {
   const hosts = members.filter(({ pid }) => pid !== undefined).map(({ endpoint }) => endpoint);

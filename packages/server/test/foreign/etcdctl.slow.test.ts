@@ -1,6 +1,6 @@
 /**
- * Runs Debian's etcdctl against three-member clusters of Quorate and etcd with the same flags. Output and exit codes must match, except
- * for ids, addresses, times and sizes.
+ * Runs Debian's etcdctl against three-member clusters of Quorate and etcd with the same flags. Output and exit codes
+ * must match, except for ids, addresses, times and sizes.
  */
 import assert from 'node:assert/strict';
 import { statSync } from 'node:fs';
@@ -81,7 +81,10 @@ describe('etcdctl', () => {
   });
   after(() => Promise.all(systems.map((system) => system.stop())));
 
-  /** Runs the steps in order against etcd and against Quorate, and asserts that the outputs match. Returns Quorate's output. */
+  /**
+   * Runs the steps in order against etcd and against Quorate, and asserts that the outputs match. Returns Quorate's
+   * output.
+   */
   async function same(...steps: readonly Step[]): Promise<string> {
     let last = '';
     for (const step of steps) {
@@ -234,8 +237,8 @@ describe('etcdctl', () => {
   it('grants, renews, shows and revokes leases', async (t) => {
     if (!tools(t)) return;
     const leases = new Map<ForeignSystem, string>();
-    // Send the commands to the leader, because an etcd 3.4 follower can give inconsistent responses. A follower lists leases from local
-    // state, but asks the leader for the attached keys.
+    // Send the commands to the leader, because an etcd 3.4 follower can give inconsistent responses. A follower lists
+    // leases from local state, but asks the leader for the attached keys.
     const leaders = new Map<ForeignSystem, string>();
     for (const system of systems) {
       const { endpoint } = await system.leader();

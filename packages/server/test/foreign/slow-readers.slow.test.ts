@@ -1,6 +1,6 @@
 /**
- * Tests that slow readers and mass timeouts cause no refused calls and no lost watches. slow-readers/bin.ts runs the same loads at full
- * size.
+ * Tests that slow readers and mass timeouts cause no refused calls and no lost watches. slow-readers/bin.ts runs the
+ * same loads at full size.
  */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';

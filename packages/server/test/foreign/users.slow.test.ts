@@ -1,9 +1,9 @@
 /**
  * Tests users and password logins with etcdctl and the npm package etcd3.
  *
- * To compare the responses with etcd's, run `ETCD=<path of etcd 3.7> node --test packages/server/dist/test/foreign/users.slow.test.js`. The
- * comparison covers every combination of caller and request in servers/permission-table.ts. Older etcd versions lack some permission checks, so CI
- * builds 3.7.
+ * To compare the responses with etcd's, run `ETCD=<path of etcd 3.7> node --test
+ * packages/server/dist/test/foreign/users.slow.test.js`. The comparison covers every combination of caller and request
+ * in servers/permission-table.ts. Older etcd versions lack some permission checks, so CI builds 3.7.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -35,11 +35,12 @@ describe('with passwords', () => {
 
   it('etcdctl manages users, and works as one', async (t) => {
     if (!optionalTool(t, 'etcdctl')) return;
-    for (const line of ['user add root:r', 'user add anna:a', 'role add worker', 'user grant-role anna worker'])
+    for (const line of ['user add root:r', 'user add anna:a', 'role add worker', 'user grant-role anna worker']) {
       etcdctl(address, line);
+    }
     etcdctl(address, 'role grant-permission worker readwrite jobs/ --prefix=true');
-    // This command relies on the exact text of an error message. The user root lacks the root role, so the first AuthEnable call fails.
-    // etcdctl must recognize the error text, grant the role and try again.
+    // This command relies on the exact text of an error message. The user root lacks the root role, so the first
+    // AuthEnable call fails. etcdctl must recognize the error text, grant the role and try again.
     assert.match(etcdctl(address, 'auth enable'), /Authentication Enabled/u);
     assert.equal(etcdctl(address, '--user anna:a put jobs/1 x'), 'OK\n');
     assert.equal(etcdctl(address, '--user anna:a get jobs/ --prefix'), 'jobs/1\nx\n');
@@ -100,8 +101,9 @@ function isKnownDifference({ method }: PermissionRow, ours: string, etcds: strin
   // etcd ends a refused Observe stream without an error.
   if (method.name === 'Observe') return etcds === 'no response' && ours.includes('etcdserver: ');
   // etcd's lock and election services report this error as UNKNOWN instead of UNAUTHENTICATED.
-  if (etcds === 'UNKNOWN etcdserver: invalid auth token')
+  if (etcds === 'UNKNOWN etcdserver: invalid auth token') {
     return ours === 'UNAUTHENTICATED etcdserver: invalid auth token';
+  }
   // etcd accepts an outdated JWT for lease, member list, status and alarm calls.
   return /^(?:Lease|MemberList|Status|Alarm)/u.test(method.name) && ours.endsWith('revision of auth store is old');
 }

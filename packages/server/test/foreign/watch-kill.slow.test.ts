@@ -82,7 +82,9 @@ describe('a watch across kill -9', () => {
     return system.members.filter(({ pid }) => pid !== undefined);
   }
 
-  /** Writes two keys in one transaction through any member, and retries on failure. The keys are written exactly once. */
+  /**
+   * Writes two keys in one transaction through any member, and retries on failure. The keys are written exactly once.
+   */
   async function write(i: number): Promise<void> {
     const keys = [TEXT.encode(`seq/${i}/a`), TEXT.encode(`seq/${i}/b`)];
     await until(`write ${i}`, async () => {

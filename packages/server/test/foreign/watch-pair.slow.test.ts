@@ -1,4 +1,7 @@
-/** Tests the helper that compares etcd's watch events with Quorate's. Uses fake servers whose responses a test can delay. */
+/**
+ * Tests the helper that compares etcd's watch events with Quorate's. Uses fake servers whose responses a test can
+ * delay.
+ */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type MessageInit, WatchRequest, WatchResponse } from '@quorate/proto';
@@ -7,7 +10,8 @@ import { type OpenWatchStream, WatchPair } from './differential/watch-pair.js';
 const MARK = new TextEncoder().encode('mark');
 
 /**
- * A fake etcd or Quorate server. It confirms watch creations and cancellations at once, and sends only the events that the test supplies.
+ * A fake etcd or Quorate server. It confirms watch creations and cancellations at once, and sends only the events that
+ * the test supplies.
  */
 class ScriptedSystem {
   readonly requests: WatchRequest[] = [];
@@ -50,7 +54,8 @@ describe('the comparison of watches', () => {
     }
     early.afterCreation = (watchId) => early.event(watchId, 6);
     const caughtUp = pair.caughtUp(MARK, 6);
-    // The fake servers answer synchronously. One event loop turn is therefore enough to reveal a watch that is cancelled too early.
+    // The fake servers answer synchronously. One event loop turn is therefore enough to reveal a watch that is
+    // cancelled too early.
     await new Promise((resolve) => setImmediate(resolve));
     assert.deepEqual(
       late.requests.filter((request) => request.cancelRequest !== undefined),

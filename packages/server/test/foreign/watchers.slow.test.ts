@@ -78,7 +78,8 @@ describe('watchers of one member', () => {
     const WATCHES = 100;
     const WRITES = 400;
     const VALUE_BYTES = 8192;
-    // Maximum allowed growth of the member's memory. Buffering all events for the stalled stream would take about twice this amount.
+    // Maximum allowed growth of the member's memory. Buffering all events for the stalled stream would take about twice
+    // this amount.
     const GROWTH_MAX_BYTES = 160 * MEBIBYTE;
     assert.ok(WATCHES * WRITES * VALUE_BYTES > 1.9 * GROWTH_MAX_BYTES);
     const [stuckClient, client] = [new GrpcClient(member.endpoint, 65_535), new GrpcClient(member.endpoint)];

@@ -35,8 +35,8 @@ async function call(
 const entry = (key: string, value = 'b'): string => JSON.stringify({ key, value });
 
 /**
- * Test cases: a request, and its expected status and response body. Each case starts from a store that holds the key `a` with the value
- * `b`. The size limits are those in LIMITS.
+ * Test cases: a request, and its expected status and response body. Each case starts from a store that holds the key
+ * `a` with the value `b`. The size limits are those in LIMITS.
  */
 const LETTER: readonly (readonly [
   method: string,
@@ -113,7 +113,10 @@ test('the map takes as many keys as its limit says, and no more', async () => {
   assert.equal((await call(api, 'PUT', '/key/a', '{"value":"c"}')).status, 200);
 });
 
-/** Request bodies for POST /key, each with the key and value it should store. An undefined key means that the body is refused. */
+/**
+ * Request bodies for POST /key, each with the key and value it should store. An undefined key means that the body is
+ * refused.
+ */
 const BODIES: readonly (readonly [body: string, key: string | undefined, value?: string])[] = [
   ['{"key":"x","value":"y"}', 'x', 'y'],
   [' \n{ "key" : "x" , "value" : "y" } \n', 'x', 'y'],
@@ -387,8 +390,9 @@ test("probes answer as etcd's", async () => {
   const { api, member } = setUp();
   assert.deepEqual((await call(api, 'GET', '/health')).body, '{"health":"true","reason":""}');
   assert.equal((await call(api, 'GET', '/version')).body, '{"etcdserver":"3.7.1"}');
-  for (const method of ['GET', 'HEAD', 'POST'])
+  for (const method of ['GET', 'HEAD', 'POST']) {
     assert.equal((await call(api, method, '/metrics')).body, 'x 1\n', method);
+  }
   assert.equal((await call(api, 'GET', '/livez')).body, 'ok\n');
   assert.equal((await call(api, 'GET', '/readyz/linearizable_read')).body, 'ok\n');
   assert.equal((await call(api, 'GET', '/readyz/nothing')).status, 404);

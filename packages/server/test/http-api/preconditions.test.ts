@@ -32,18 +32,21 @@ test('If-Match and If-None-Match decide reads, puts and deletions', async (t) =>
       [status, method !== 'GET' && status < 300],
       `${method} ${header}: ${value}`,
     );
-    if (status === 304)
+    if (status === 304) {
       assert.deepEqual(
         ['etag', 'content-length'].map((name) => response.headers.get(name)),
         [before, null],
       );
+    }
   }
   const headers = { 'if-match': await currentTag() };
   const racing = await Promise.all([1, 2, 3, 4].map(() => send('PUT', headers)));
   assert.equal(racing.filter(({ ok }) => ok).length, 1);
 
   const { reader, writer } = await setUpAuth(server);
-  for (const authorization of [reader, writer])
-    for (const method of ['PUT', 'DELETE'])
+  for (const authorization of [reader, writer]) {
+    for (const method of ['PUT', 'DELETE']) {
       assert.equal((await send(method, { authorization, 'if-match': '*' })).status, 403);
+    }
+  }
 });

@@ -46,8 +46,9 @@ test('a web page may write only if it came from this server by a name of its own
     // Simulate DNS rebinding, in which an attacker makes their own domain resolve to this machine.
     ['evil.example:8888', 'http://evil.example:8888', 403],
   ];
-  for (const [host, origin, status] of rows)
+  for (const [host, origin, status] of rows) {
     assert.equal(await put(address, host, origin), status, `${host} ${origin}`);
+  }
 });
 
 test('pages of listed origins may write, and read what is answered', async (t) => {
@@ -99,7 +100,8 @@ test('a page whose host name leads here reads nothing, and programs may use any 
   for (const [host, fields, status] of rows) {
     const headers = [`Host: ${host}`, ...fields];
     const expected = new RegExp(`^HTTP/1.1 ${status} `);
-    // Test both HTTP parsers. node:http handles requests with `Connection: close`, and the fast parser handles the others.
+    // Test both HTTP parsers. node:http handles requests with `Connection: close`, and the fast parser handles the
+    // others.
     assert.match(await statusOf(address, 'GET /key/a', headers), expected, headers.join());
     const connection = await RawConnection.open(address);
     connection.write(`GET /key/a HTTP/1.1\r\n${headers.join('\r\n')}\r\n\r\n`);

@@ -173,7 +173,8 @@ test('a write that takes too long is answered with 504 that says that the outcom
   pass(20);
   assert.match(await read.until(/timed out\n$/), /^HTTP\/1\.1 504 [^]*\r\n\r\nrequest timed out\n$/);
   assert.deepEqual(observed, ['POST /key 504']);
-  // Let the member answer the timed-out request now. The server must drop that late response and keep the connection usable.
+  // Let the member answer the timed-out request now. The server must drop that late response and keep the connection
+  // usable.
   other.release();
   read.write(get('/hello'));
   assert.match(await read.until(/world!/), /HTTP\/1\.1 200 OK/);
@@ -315,9 +316,11 @@ test('a request that is refused whatever its body says is refused before that is
 
 test('responses announce a little less than the time after which an idle connection is closed', async (t) => {
   const { address } = await run(t, { keepAliveMs: 1000 });
-  // Mock timers do not affect socket timeouts. So this test checks the socket's timeout setting and then emits the 'timeout' event itself.
+  // Mock timers do not affect socket timeouts. So this test checks the socket's timeout setting and then emits the
+  // 'timeout' event itself.
   const { mock } = t.mock.method(Socket.prototype, 'setTimeout');
-  // The server has two HTTP parsers, so send one request to each: the fast path answers /key/a, and node:http answers /hello.
+  // The server has two HTTP parsers, so send one request to each: the fast path answers /key/a, and node:http answers
+  // /hello.
   for (const request of [get('/key/a'), get('/hello')]) {
     const connection = await RawConnection.open(address);
     connection.write(request);

@@ -1,6 +1,6 @@
 /**
- * Tests the fast path, which answers simple key requests without node:http. Its responses must match those of node:http, which handles all
- * other requests.
+ * Tests the fast path, which answers simple key requests without node:http. Its responses must match those of
+ * node:http, which handles all other requests.
  */
 import assert from 'node:assert/strict';
 import { describe, it, mock } from 'node:test';
@@ -48,7 +48,8 @@ async function askedWithoutReading(address: string, member: FakeMember): Promise
   const value = Buffer.alloc(8 * 1024 * 1024, 'v');
   const big = { key: Buffer.from('big'), value, createRevision: 1, modRevision: 1, version: 1 };
   member.entries.set('big', big);
-  // A large value is read again from the door's store, which the fake member keeps apart. It has the value once after each read.
+  // A large value is read again from the door's store, which the fake member keeps apart. It has the value once after
+  // each read.
   const found: unknown[] = [];
   const read = member.kv.get.bind(member.kv);
   mock.method(member.kv, 'get', (...given: Parameters<typeof read>) => {
@@ -134,7 +135,8 @@ describe('plain requests', () => {
       const connection = await RawConnection.open(address);
       connection.socket.setNoDelay(true);
       connection.write(whole.slice(0, cut));
-      // Make a round trip on another connection. By the time that finishes, the server has read the first part of the split request.
+      // Make a round trip on another connection. By the time that finishes, the server has read the first part of the
+      // split request.
       await answerTo(await RawConnection.open(address), text(get('a')));
       assert.match(await answerTo(connection, whole.slice(cut)), / 201 /, `cut at ${cut}`);
     }

@@ -1,4 +1,6 @@
-/** Tests that `/metrics` uses the Prometheus text format and etcd's metric names, and that counting requests is cheap. */
+/**
+ * Tests that `/metrics` uses the Prometheus text format and etcd's metric names, and that counting requests is cheap.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Member } from '@quorate/replica';

@@ -77,8 +77,9 @@ test('with users, only a caller who may monitor sees names, and every other gets
   const seesNames = async (authorization?: string): Promise<boolean> =>
     (await scrape(address, authorization)).join().includes('secret');
   const stale = Array.from({ length: 10 }, () => basic('prometheus', 'an old password'));
-  for (const other of [undefined, basic('anna'), 'Bearer of-another-service', 'Basic ???', ...stale])
+  for (const other of [undefined, basic('anna'), 'Bearer of-another-service', 'Basic ???', ...stale]) {
     assert.equal(await seesNames(other), false, other);
+  }
   assert.deepEqual([await seesNames(basic('prometheus')), await seesNames(basic('root'))], [true, true]);
   await waitUntil(() => /GET \/metrics.*HTTP 401/.test(readFileSync(log, 'utf8')), 'the wrong password is audited');
 });

@@ -28,8 +28,8 @@ class Scene {
   }
 
   /**
-   * Advances the clock one second at a time, and runs the absence check after each second. Only the listed members acknowledge during that
-   * time. Returns the ids of the members that are still in the cluster.
+   * Advances the clock one second at a time, and runs the absence check after each second. Only the listed members
+   * acknowledge during that time. Returns the ids of the members that are still in the cluster.
    */
   async pass(seconds: number, ...heard: readonly number[]): Promise<readonly number[]> {
     for (let passed = 0; passed < seconds; passed += 1) {

@@ -1,6 +1,6 @@
 /**
- * Regression tests for etcd's past vulnerabilities, named by advisory id. The TLS, permission and user tests cover the remaining
- * advisories.
+ * Regression tests for etcd's past vulnerabilities, named by advisory id. The TLS, permission and user tests cover the
+ * remaining advisories.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

@@ -1,4 +1,7 @@
-/** Tests the data directories in which no cluster may begin: those of etcd, and those of a removed member that has set its data aside. */
+/**
+ * Tests the data directories in which no cluster may begin: those of etcd, and those of a removed member that has set
+ * its data aside.
+ */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { existsSync, lstatSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';

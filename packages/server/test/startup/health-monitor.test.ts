@@ -45,8 +45,8 @@ class Scene {
   }
 
   /**
-   * Advances time in steps of three seconds. Each step simulates one message from each listed member, and then runs the server's periodic
-   * check for problems.
+   * Advances time in steps of three seconds. Each step simulates one message from each listed member, and then runs the
+   * server's periodic check for problems.
    */
   pass(seconds: number, ...hears: readonly number[]): void {
     for (let passed = 0; passed < seconds; passed += 3) {
@@ -107,7 +107,10 @@ test('the leader reports a follower that does not answer, and its return', () =>
   assert.deepEqual(scene.said(), ['info: a member answers again']);
 });
 
-/** Lets time pass without a leader until the member logs the problem. Returns the log line's message and its advice to the operator. */
+/**
+ * Lets time pass without a leader until the member logs the problem. Returns the log line's message and its advice to
+ * the operator.
+ */
 async function adviceWithout(scene: Scene, ...hears: readonly number[]): Promise<string> {
   scene.member.failureMode = 'no-leader';
   scene.member.role = 'pre-candidate';

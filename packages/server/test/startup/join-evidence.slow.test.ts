@@ -1,4 +1,6 @@
-/** Tests which responses from a join address keep a new member from bootstrapping. The other addresses are fake servers. */
+/**
+ * Tests which responses from a join address keep a new member from bootstrapping. The other addresses are fake servers.
+ */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { createServer, type RequestListener } from 'node:http';
@@ -43,7 +45,10 @@ function serverOf(issuer: TestCa): (listener: RequestListener) => Server {
   return (listener) => createSecureServer({ cert: readFileSync(certFile), key: readFileSync(keyFile) }, listener);
 }
 
-/** Starts a member whose join addresses lead to an empty member and to `last`. Without `last`, that address refuses connections. */
+/**
+ * Starts a member whose join addresses lead to an empty member and to `last`. Without `last`, that address refuses
+ * connections.
+ */
 async function outcome(
   t: TestContext,
   last: Server | undefined,

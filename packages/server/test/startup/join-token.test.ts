@@ -44,7 +44,8 @@ test('a cluster without a join token refuses newcomers once authentication is en
   const server = await runEtcd(t);
   const join = async (headers: Readonly<Record<string, string>>): Promise<unknown> =>
     (await postJson(server, '/register-follower', {}, { accept: 'application/json', ...headers })).body.error;
-  // Authentication is still off, so the server does not deny the join request. The request fails only because its body is empty.
+  // Authentication is still off, so the server does not deny the join request. The request fails only because its body
+  // is empty.
   assert.equal(await join({}), 'invalid-argument');
   const { writer } = await setUpAuth(server);
   for (const headers of [

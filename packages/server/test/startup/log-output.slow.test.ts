@@ -1,4 +1,7 @@
-/** Tests logging to an output that is unread, full or closed. The program must keep running and report how many lines it dropped. */
+/**
+ * Tests logging to an output that is unread, full or closed. The program must keep running and report how many lines it
+ * dropped.
+ */
 import assert from 'node:assert/strict';
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -51,8 +54,8 @@ function fits(descriptor: number, bytes: Buffer): boolean {
 /**
  * Starts a child process that writes `lines` log lines, and one more line for each input that it receives.
  *
- * The child prints "goes on" to signal that logging has settled: at least `lostMin` lines have been dropped, and that count has stopped
- * growing.
+ * The child prints "goes on" to signal that logging has settled: at least `lostMin` lines have been dropped, and that
+ * count has stopped growing.
  */
 function logging(
   t: TestContext,

@@ -1,4 +1,7 @@
-/** Tests that the client port serves several protocols over TLS, admits the right clients, and maps each to the right user. */
+/**
+ * Tests that the client port serves several protocols over TLS, admits the right clients, and maps each to the right
+ * user.
+ */
 import assert from 'node:assert/strict';
 import { request } from 'node:https';
 import { connect as connectPlainly } from 'node:net';
@@ -119,7 +122,8 @@ for (const [rule, refusal] of RULES) {
       ...rule,
     });
     const fitting = ca.issue('n2', 'server', ['n2.test', '127.0.0.1', '::1']);
-    // This certificate lists no host name, because the server would look that name up in DNS when it checks the client's address.
+    // This certificate lists no host name, because the server would look that name up in DNS when it checks the
+    // client's address.
     const other = ca.issue('n22', 'server', ['127.0.0.2']);
     assert.equal(await get(address, '/a', presenting(fitting, ca)), 200);
     await assert.rejects(get(address, '/b', presenting(other, ca)));

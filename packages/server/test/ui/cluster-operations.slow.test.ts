@@ -1,4 +1,7 @@
-/** Tests how backups, checks, disks and slow requests enter the overview. The reports are a real member's, with single fields replaced. */
+/**
+ * Tests how backups, checks, disks and slow requests enter the overview. The reports are a real member's, with single
+ * fields replaced.
+ */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,7 @@
-/** The guards below the calls: a careless call can neither write, nor see more than its visitor, nor escape the audit log or a bound. */
+/**
+ * The guards below the calls: a careless call can neither write, nor see more than its visitor, nor escape the audit
+ * log or a bound.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect } from 'node:net';
@@ -175,8 +178,9 @@ test('a member that gives way to a second cluster, or still awaits authenticatio
   const yielding = await serveCalls(t, CALLS);
   yielding.callers.isYielding = () => true;
   const unprotected = await serveCalls(t, CALLS, { isAuthRequired: true });
-  for (const { page } of [yielding, unprotected])
+  for (const { page } of [yielding, unprotected]) {
     assert.equal(await page.outcome('test/put', { key: 'k' }), '503 no-leader');
+  }
 });
 
 test('the audit log has each change as it ran, each login and each refusal, and no secret', async (t) => {

@@ -1,4 +1,7 @@
-/** The calls of Keys and History: their permissions, conflicts and restores. The store's tests compare the lists with a model. */
+/**
+ * The calls of Keys and History: their permissions, conflicts and restores. The store's tests compare the lists with a
+ * model.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { MemberStore } from '@quorate/replica';
@@ -227,8 +230,9 @@ test('browsing lets writes pass between its slices, and frees its view once the 
   let [slices, writes] = [0, 0];
   const endless = browse({ door, signal: ending.signal } as unknown as PageCallContext, function* () {
     for (;;) {
-      if (++slices % 10 === 0)
+      if (++slices % 10 === 0) {
         void store.kv.put('a', 'b').then(() => ++writes === 3 && ending.abort(new Error('gone')));
+      }
       yield;
     }
   });

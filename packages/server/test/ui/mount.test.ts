@@ -48,8 +48,9 @@ for (const [name, start] of Object.entries(APPS)) {
     assert.equal((await page.fetch('GET', '/acme/store?a=b')).headers.location, './store/');
     const script = /src="([^"]+)"/.exec((await page.fetch('GET', './')).body)?.[1] ?? '';
     assert.match((await page.fetch('GET', script)).headers['content-type'] ?? '', /javascript/);
-    for (const role of ['', 'truthy'])
+    for (const role of ['', 'truthy']) {
       assert.equal(await page.with({ 'x-role': role }).outcome('session'), '403 permission-denied');
+    }
     assert.equal(await page.with({ 'x-role': 'support' }).outcome(...WRITE), '403 read-only');
     const admin = page.with({ 'x-role': 'admin' });
     assert.equal(await admin.with({ origin: 'http://127.0.0.1:1' }).outcome(...WRITE), '403 foreign-origin');

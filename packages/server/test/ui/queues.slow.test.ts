@@ -143,8 +143,9 @@ test('a long queue is listed by id, also where few of its jobs wait', async (t) 
 
 test('the largest groups come first, each with its first job, for a visitor who may read the queue', async (t) => {
   const { store, page } = await runPage(t, { users: { anna: { 'q/': 'read' }, bob: { 'r/': 'read' } } });
-  for (let size = 1; size <= 12; size++)
+  for (let size = 1; size <= 12; size++) {
     await store.queue('q').addMany(idsTo(size).map((id) => ({ value: 0, id: `${size}-${id}`, group: `é/%2F${size}` })));
+  }
   await store.kv.put('q/.queue/groups/no line', '');
   const { rows, total } = await (await page.logIn('anna')).call('queue/groups', { name: 'q' });
   assert.deepEqual([total, rows.map(({ jobs }: Row) => jobs)], [12, [12, 11, 10, 9, 8, 7, 6, 5, 4, 3]]);
@@ -165,8 +166,9 @@ test('a list has only the beginning of large values, and ends early', async (t) 
 test('keys that no recipe has written disturb no list', async (t) => {
   const { store, page } = await runPage(t);
   await store.kv.put('q/failed/deep', `{"failures":1,"error":{},"value":${'['.repeat(1e5)}${']'.repeat(1e5)}}`);
-  for (let byte = 0; byte < 40; byte += 1)
+  for (let byte = 0; byte < 40; byte += 1) {
     await store.kv.put(Buffer.from([...Buffer.from('q/failed/'), 0xff, 0x80 + byte]), '');
+  }
   const [job, other] = (await page.call('jobs', { queue: 'q', state: 'failed' })).rows;
   assert.deepEqual([job.id, job.error, other], ['deep', 'the stored error is not a string', undefined]);
   let after: string | undefined;
@@ -276,14 +278,16 @@ test('the problems are the failed jobs and missed runs that the user may read, a
   await putAll(store, 'a/q/failed/', idsTo(2), { value: 0, failures: 1 });
   await putAll(store, 'b/q/failed/', idsTo(3), { value: 0, failures: 1 });
   const settings = { process: 'gone', startedAt: 0, pattern: '0 0 29 2 *', timeZone: 'UTC' };
-  for (const name of ['a/restarted', 'b/deserted', 'b/paused'])
+  for (const name of ['a/restarted', 'b/deserted', 'b/paused']) {
     await store.kv.put(`quorate/schedules/${name}/.schedule/settings`, JSON.stringify(settings));
+  }
   await store.scheduled('b/paused').pause();
   const stopping = new AbortController();
   t.after(() => stopping.abort());
   const onError = t.mock.fn();
-  for (const name of ['a/new', 'a/restarted'])
+  for (const name of ['a/new', 'a/restarted']) {
     void store.schedule(name, settings.pattern, () => {}, { onError, signal: stopping.signal });
+  }
   await waitUntil(() => onError.mock.callCount() === 1, 'the miss is reported');
   const seenBy = async (user: string): Promise<Row> => await (await page.logIn(user)).call('work/problems');
   const others = { unattendedQueues: affected(), failedSchedules: affected() };

@@ -66,8 +66,9 @@ test('a key that is no name is left out of the queues, and bad workers and jobs 
   const { store, page } = await runPage(t);
   const queue = store.queue('q');
   await queue.add('sound', { id: 'sound' });
-  for (const key of ['quorate/queues/q/\u{1f600}', Buffer.from('quorate/queues/\xff/', 'latin1')])
+  for (const key of ['quorate/queues/q/\u{1f600}', Buffer.from('quorate/queues/\xff/', 'latin1')]) {
     await store.kv.put(key, '');
+  }
   assert.deepEqual(await store.queues(), ['q']);
   assert.deepEqual(
     (await page.call('queues')).rows.map(({ name }: Row) => name),

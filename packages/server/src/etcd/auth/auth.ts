@@ -1,4 +1,7 @@
-/** Implements etcd's Auth service: users, roles and logins [E39]. permissions.ts lists the permission that each method requires. */
+/**
+ * Implements etcd's Auth service: users, roles and logins [E39]. permissions.ts lists the permission that each method
+ * requires.
+ */
 
 import { LOCKED_HASH } from '@quorate/io/passwords';
 import { GRPC_CODES, type Permission as PermissionMessage, type PermissionType, SERVICES } from '@quorate/proto';
@@ -18,7 +21,9 @@ const PERMISSION_TYPES: Readonly<Record<PermissionType, Permission['type'] | und
   READWRITE: 'readwrite',
 };
 
-/** etcd's error for a login at a member that cannot sign JSON Web Tokens, because the member has only the public key. */
+/**
+ * etcd's error for a login at a member that cannot sign JSON Web Tokens, because the member has only the public key.
+ */
 const CANNOT_SIGN_TOKENS: RpcFailure = {
   code: GRPC_CODES.UNKNOWN,
   refusal: 'Failed',
@@ -71,10 +76,11 @@ export class AuthService {
         else {
           this.#readAsRoot(reply, ({ users }) => {
             if (users.has(user)) reply.fail(etcdFailure('UserAlreadyExists'));
-            else
+            else {
               this.#hash(password, reply, (hash) =>
                 this.#change({ change: 'add-user', user, passwordHash: hash }, reply),
               );
+            }
           });
         }
       }),
@@ -172,8 +178,8 @@ export class AuthService {
   #change(change: AuthChange, reply: Reply<{ header: Header }>): void {
     this.#deps.door.execute({ operation: { kind: 'auth', ...change }, limits: undefined }, (result) => {
       if (!result.ok && result.code === 'configuration-refused') {
-        // `configuration-refused` has two causes here: the users and roles take up too much space, or some member runs a release that does
-        // not support users.
+        // `configuration-refused` has two causes here: the users and roles take up too much space, or some member runs
+        // a release that does not support users.
         reply.fail({
           code: GRPC_CODES.FAILED_PRECONDITION,
           refusal: 'Rejected',
@@ -197,8 +203,8 @@ export class AuthService {
   }
 
   /**
-   * Logs a user in after a linearizable read. Without a leader, an administrator may log in against this member's local state, in order to
-   * save a backup. A member that knows a newer password refuses such a token.
+   * Logs a user in after a linearizable read. Without a leader, an administrator may log in against this member's local
+   * state, in order to save a backup. A member that knows a newer password refuses such a token.
    */
   #logIn(name: string, password: string, call: CallContext, reply: LoginReply): void {
     const { door } = this.#deps;
@@ -207,7 +213,8 @@ export class AuthService {
         this.#authenticate(name, password, call, reply);
         return;
       }
-      // A refused password may be newer than this member's state, so the client gets the read's error and tries another member.
+      // A refused password may be newer than this member's state, so the client gets the read's error and tries another
+      // member.
       const fail = (): void => reply.fail(memberFailure(result));
       const isAdministrator = door.rights().auth.users.get(toStoredName(name))?.roles.includes(ROOT) === true;
       if (result.code !== 'no-leader' || !isAdministrator) fail();

@@ -69,7 +69,8 @@ export class ClusterService {
     }
     cluster.add({ peerUrls: request.peerURLs, isLearner: request.isLearner, isStrict: this.#isStrict }).then(
       ({ memberId, members }) => {
-        // Report the requested role, because etcdctl prints it. MemberList shows the member as a learner until its promotion.
+        // Report the requested role, because etcdctl prints it. MemberList shows the member as a learner until its
+        // promotion.
         const messages = members.map((one) =>
           memberMessage(one.id === memberId ? { ...one, voter: !request.isLearner } : one),
         );

@@ -1,6 +1,6 @@
 /**
- * Records call durations for several etcd metrics that have different bucket bounds. One histogram with the union of all those bounds
- * serves every metric without loss of precision.
+ * Records call durations for several etcd metrics that have different bucket bounds. One histogram with the union of
+ * all those bounds serves every metric without loss of precision.
  */
 import type { HistogramSnapshot } from '@quorate/replica';
 
@@ -23,7 +23,10 @@ export const CALL_BOUNDS: Readonly<
 const EVERY_BOUND: readonly number[] = [...new Set(Object.values(CALL_BOUNDS).flat())].toSorted((a, b) => a - b);
 
 export class CallTimes {
-  /** Number of calls in each bucket, not cumulative. There is one bucket for each bound in EVERY_BOUND, and a last one for +Inf. */
+  /**
+   * Number of calls in each bucket, not cumulative. There is one bucket for each bound in EVERY_BOUND, and a last one
+   * for +Inf.
+   */
   readonly #counts = new Float64Array(EVERY_BOUND.length + 1);
   #sum = 0;
 

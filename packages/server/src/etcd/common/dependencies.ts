@@ -23,28 +23,29 @@ export interface EtcdDependencies {
   /** Cache of recent lease renewals, shared by all callers. Default: one per LeaseService. */
   readonly loggedRenewals?: LoggedRenewals | undefined;
   /**
-   * Checks a permission. Returns the error if it is denied, else undefined. With `call`, the call's credentials must still be valid too.
-   * Default: everything is allowed.
+   * Checks a permission. Returns the error if it is denied, else undefined. With `call`, the call's credentials must
+   * still be valid too. Default: everything is allowed.
    */
   readonly checkPermission?:
     | ((access: AccessRequest, call?: CallContext, ifCostly?: 'denied') => RpcFailure | undefined)
     | undefined;
   /**
-   * Returns the error that ends an open stream or watch whose caller has lost the permission. The check uses the current users and roles,
-   * which may have changed since the caller logged in.
+   * Returns the error that ends an open stream or watch whose caller has lost the permission. The check uses the
+   * current users and roles, which may have changed since the caller logged in.
    */
   readonly recheckPermission?: ((access: AccessRequest) => RpcFailure | undefined) | undefined;
   /**
-   * Returns true while the member refuses clients because it has detected a second cluster (split brain). Only waiting calls need to check:
-   * ClientGate refuses new ones.
+   * Returns true while the member refuses clients because it has detected a second cluster (split brain). Only waiting
+   * calls need to check: ClientGate refuses new ones.
    */
   readonly isYielding?: (() => boolean) | undefined;
   readonly headers: Headers;
   readonly settings: EtcdSettings;
   readonly watchTimes: WatchTimes;
   /**
-   * Calls `listener` once when the server or its member starts shutting down, or a consistency check finds that the member has diverged, so
-   * that streams can end. If that has already happened, calls `listener` immediately. Returns a function that removes the listener.
+   * Calls `listener` once when the server or its member starts shutting down, or a consistency check finds that the
+   * member has diverged, so that streams can end. If that has already happened, calls `listener` immediately. Returns a
+   * function that removes the listener.
    */
   onStop(listener: () => void): () => void;
 }

@@ -43,7 +43,8 @@ const STORE_ERRORS: Readonly<Record<Exclude<StoreErrorCode, ExtensionErrorCode>,
   'key-too-long': 'RequestTooLarge',
   'value-too-long': 'RequestTooLarge',
   'too-many-keys': 'NoSpace',
-  // This member does not recognize the log command. A member that runs a different version must have proposed the command.
+  // This member does not recognize the log command. A member that runs a different version must have proposed the
+  // command.
   'no-command': 'NotCapable',
   'user-empty': 'UserEmpty',
   'role-empty': 'RoleEmpty',
@@ -61,8 +62,8 @@ const STORE_ERRORS: Readonly<Record<Exclude<StoreErrorCode, ExtensionErrorCode>,
 };
 
 /**
- * Maps a store error to an etcd error. The errors of increments, merges and request ids have no etcd equivalent. `position` is as in
- * ErrorResponse.
+ * Maps a store error to an etcd error. The errors of increments, merges and request ids have no etcd equivalent.
+ * `position` is as in ErrorResponse.
  */
 export function storeFailure(code: StoreErrorCode, position: number = 0): RpcFailure {
   if (code === 'out-of-bounds') {
@@ -70,13 +71,15 @@ export function storeFailure(code: StoreErrorCode, position: number = 0): RpcFai
     return { code: GRPC_CODES.FAILED_PRECONDITION, refusal: 'OutOfBounds', message };
   }
   if (code === 'not-a-number' || code === 'not-json') return invalidArgument(UPDATE_REFUSALS[code]);
-  if (code === 'session-lost')
+  if (code === 'session-lost') {
     return { code: GRPC_CODES.FAILED_PRECONDITION, refusal: 'SessionLost', message: 'etcdserver: session lost' };
-  if (code === 'result-not-kept')
+  }
+  if (code === 'result-not-kept') {
     return memberFailure({
       code: 'answer-too-large',
       message: 'applied, but its answer has not been kept: it is too large',
     });
+  }
   return FAILURES[STORE_ERRORS[code]];
 }
 
@@ -85,7 +88,9 @@ export function invalidArgument(reason: string, refusal: RefusalCode = 'Invalid'
   return { code: GRPC_CODES.INVALID_ARGUMENT, refusal, message: `etcdserver: ${reason}` };
 }
 
-/** Maps member errors to etcd errors. `answer-too-large` has no entry, because etcd leaves that error to its gRPC layer. */
+/**
+ * Maps member errors to etcd errors. `answer-too-large` has no entry, because etcd leaves that error to its gRPC layer.
+ */
 const MEMBER_ERRORS: Readonly<Record<Exclude<ErrorCode, StoreErrorCode | 'answer-too-large'>, EtcdErrorName>> = {
   'no-leader': 'NoLeader',
   'not-leader': 'NotLeader',
@@ -107,11 +112,11 @@ const MEMBER_ERRORS: Readonly<Record<Exclude<ErrorCode, StoreErrorCode | 'answer
   'not-enough-started': 'MemberNotEnoughStarted',
   unhealthy: 'Unhealthy',
   'bad-transferee': 'BadLeaderTransferee',
-  // Example causes of `configuration-refused`: no running member can take over as leader, or a membership change conflicts with the current
-  // membership.
+  // Example causes of `configuration-refused`: no running member can take over as leader, or a membership change
+  // conflicts with the current membership.
   'configuration-refused': 'Unhealthy',
-  // Report an invalid argument as a bad member URL. That is accurate, because the calls that use this table can reject no argument other
-  // than a peer URL.
+  // Report an invalid argument as a bad member URL. That is accurate, because the calls that use this table can reject
+  // no argument other than a peer URL.
   'invalid-argument': 'MemberBadUrls',
 };
 
@@ -121,8 +126,8 @@ const ETCD_NAMES: Readonly<Record<Exclude<ErrorCode, 'answer-too-large' | 'out-o
 };
 
 /**
- * HTTP status for a response that is too large. The gateway would normally send 429, but HTTP clients retry on 429 and could repeat a write
- * that was already applied.
+ * HTTP status for a response that is too large. The gateway would normally send 429, but HTTP clients retry on 429 and
+ * could repeat a write that was already applied.
  */
 const CONTENT_TOO_LARGE = 413;
 
@@ -140,8 +145,8 @@ export function memberFailure({ code, message }: { readonly code: ErrorCode; rea
 }
 
 /**
- * Like memberFailure(), but for writes. If a write uses a Quorate extension that the cluster version does not support yet, the error is
- * InvalidArgument. That error lets the client fall back to emulating the extension.
+ * Like memberFailure(), but for writes. If a write uses a Quorate extension that the cluster version does not support
+ * yet, the error is InvalidArgument. That error lets the client fall back to emulating the extension.
  */
 export function writeFailure(failure: { readonly code: ErrorCode; readonly message: string }): RpcFailure {
   return failure.code === 'configuration-refused'
@@ -156,8 +161,8 @@ export function errorFailure(error: unknown): RpcFailure {
 }
 
 /**
- * Fails a call whose response could not be encoded. If the response was too large, the client gets the same error as from grpc-go. Any
- * other encoding error is a bug and is rethrown.
+ * Fails a call whose response could not be encoded. If the response was too large, the client gets the same error as
+ * from grpc-go. Any other encoding error is a bug and is rethrown.
  */
 export function encodingFailed(error: unknown, call: Pick<Reply<never>, 'fail'>): void {
   if (!(error instanceof MessageTooLargeError)) {

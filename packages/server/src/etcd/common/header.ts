@@ -29,8 +29,8 @@ export class Headers {
   }
 
   /**
-   * Encodes a response that contains only a header, which is the usual response to a put. The bytes are valid until this method is called
-   * again.
+   * Encodes a response that contains only a header, which is the usual response to a put. The bytes are valid until
+   * this method is called again.
    */
   encodeEmptyResponse(revision: number): Uint8Array {
     const { raftTerm } = this.#door.header;

@@ -4,7 +4,9 @@ import type { EtcdDependencies } from './dependencies.js';
 /** A stream that requires a leader is closed after this many election timeouts without one [E24]. */
 const LEADERLESS_ELECTIONS = 3;
 
-/** Calls `lost` after LEADERLESS_ELECTIONS election timeouts without a leader. Returns a function that cancels the wait. */
+/**
+ * Calls `lost` after LEADERLESS_ELECTIONS election timeouts without a leader. Returns a function that cancels the wait.
+ */
 export function whenLeaderless({ door, settings }: EtcdDependencies, lost: () => void): () => void {
   let timer: NodeJS.Timeout | undefined;
   const end = door.onLeaderChange((leaderId) => {

@@ -1,12 +1,12 @@
 /**
- * Caches the lease renewals that recently went through the Raft log (lease/renewals.ts). All callers share the cache, because an idle
- * caller's own cache would never be pruned.
+ * Caches the lease renewals that recently went through the Raft log (lease/renewals.ts). All callers share the cache,
+ * because an idle caller's own cache would never be pruned.
  */
 import { type LeaseId, RENEWAL_SLACK_MS_MAX, renewalSlackMs } from '@quorate/store';
 
 /**
- * A timestamp from two clocks, because neither is reliable alone. The monotonic clock may stop while the machine sleeps, and the wall
- * clock may jump.
+ * A timestamp from two clocks, because neither is reliable alone. The monotonic clock may stop while the machine
+ * sleeps, and the wall clock may jump.
  */
 export interface ClockReadings {
   readonly monotonicMs: number;
@@ -26,17 +26,21 @@ interface LoggedRenewal {
 
 export class LoggedRenewals {
   /**
-   * For each lease, the last renewal that went through the Raft log. The entries are kept in two maps, so that old entries can be dropped
-   * cheaply.
+   * For each lease, the last renewal that went through the Raft log. The entries are kept in two maps, so that old
+   * entries can be dropped cheaply.
    *
-   * New entries go into #latest. Periodically, #previous is dropped as a whole and #latest takes its place. By then, every renewal in
+   * New entries go into #latest. Periodically, #previous is dropped as a whole and #latest takes its place. By then,
+   * every renewal in
    * #previous is too old to let a later renewal skip the log.
    */
   #latest = new Map<LeaseId, LoggedRenewal>();
   #previous = new Map<LeaseId, LoggedRenewal>();
   #latestSince: ClockReadings | undefined;
 
-  /** Returns the lease's TTL if its last logged renewal is recent enough (renewalSlackMs()) for a new one to skip the log. */
+  /**
+   * Returns the lease's TTL if its last logged renewal is recent enough (renewalSlackMs()) for a new one to skip the
+   * log.
+   */
   ttlWithinSlack(lease: LeaseId, at: ClockReadings): number | undefined {
     const logged = this.#latest.get(lease) ?? this.#previous.get(lease);
     return logged && isWithin(renewalSlackMs(logged.ttlSeconds), logged.askedAt, at) ? logged.ttlSeconds : undefined;

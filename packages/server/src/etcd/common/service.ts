@@ -1,8 +1,9 @@
 /**
- * Defines the interfaces between the handlers of etcd's RPCs and the two transports that carry the calls: gRPC (grpc-binding.ts) and the
- * JSON gateway (gateway.ts).
+ * Defines the interfaces between the handlers of etcd's RPCs and the two transports that carry the calls: gRPC
+ * (grpc-binding.ts) and the JSON gateway (gateway.ts).
  *
- * The interfaces use callbacks instead of promises, so that a put request takes no additional iterations of the event loop.
+ * The interfaces use callbacks instead of promises, so that a put request takes no additional iterations of the event
+ * loop.
  */
 import type { Method, ResponseHeader } from '@quorate/proto';
 import { REFUSAL_TRAILER, type RefusalCode } from '@quorate/proto/refusals';
@@ -11,7 +12,10 @@ import type { LongResponse } from '@quorate/store';
 import type { Requester } from '../../auth/callers.js';
 import type { Reservation } from '../../budget/reservation.js';
 
-/** A gRPC status code and its message. The message must match etcd's exactly, because etcd's clients recognize errors by their text. */
+/**
+ * A gRPC status code and its message. The message must match etcd's exactly, because etcd's clients recognize errors by
+ * their text.
+ */
 export interface RpcFailure {
   readonly code: number;
   readonly message: string;
@@ -40,11 +44,13 @@ export interface CallContext extends Requester {
   /** Size of the received request, in bytes. */
   readonly requestBytes: number;
   /**
-   * The request id that deduplicates a retried write. Only gRPC carries it, and only to the methods of REQUEST_ID_PATHS, which must pass it to
-   * the store.
+   * The request id that deduplicates a retried write. Only gRPC carries it, and only to the methods of
+   * REQUEST_ID_PATHS, which must pass it to the store.
    */
   readonly ticket?: WireRequestId | undefined;
-  /** The call's reservation in the memory budget. Undefined for trusted local callers, which the budget does not limit. */
+  /**
+   * The call's reservation in the memory budget. Undefined for trusted local callers, which the budget does not limit.
+   */
   readonly reservation?: Reservation | undefined;
   /** Whether the client has stopped waiting for the response. */
   readonly isCancelled: boolean;
@@ -56,7 +62,10 @@ export function authorizationOf(call: Pick<CallContext, 'metadata'>): string | u
   return call.metadata('token') ?? call.metadata('authorization');
 }
 
-/** The response to a Range, DeleteRange or Txn call whose key-values are still to be read. A transport reads and sends them in slices. */
+/**
+ * The response to a Range, DeleteRange or Txn call whose key-values are still to be read. A transport reads and sends
+ * them in slices.
+ */
 export interface ListResponse extends LongResponse {
   readonly header: ResponseHeader;
   /** Call this before each slice. Returns the reason if the response cannot be completed. */
@@ -68,17 +77,19 @@ export interface ListResponse extends LongResponse {
 }
 
 /**
- * Responds to a unary call. Exactly one of ok(), list() and fail() is called, also after a cancellation: responding releases the call's
- * memory reservation.
+ * Responds to a unary call. Exactly one of ok(), list() and fail() is called, also after a cancellation: responding
+ * releases the call's memory reservation.
  */
 export interface Reply<Response> {
   ok(message: Response): void;
   fail(failure: RpcFailure): void;
-  /** Responds with many key-values. They are encoded one slice at a time, at the pace at which the client reads them. */
+  /**
+   * Responds with many key-values. They are encoded one slice at a time, at the pace at which the client reads them.
+   */
   list(list: ListResponse): void;
   /**
-   * Provides backpressure for large responses. The callback runs when the client has read enough of its earlier responses, which is
-   * usually immediately. The callback never runs if the call ends first.
+   * Provides backpressure for large responses. The callback runs when the client has read enough of its earlier
+   * responses, which is usually immediately. The callback never runs if the call ends first.
    */
   whenCapacity(then: () => void): void;
   /** Reports that a Lock or Campaign has written its key, which may be long before the response. */
@@ -89,26 +100,35 @@ export interface Reply<Response> {
 export interface DirectCall
   extends Pick<CallContext, 'metadata' | 'authorization' | 'certificateName' | 'address' | 'ticket'>,
     Omit<Reply<unknown>, 'list'> {
-  /** The key of a plain get, or the command of a plain put, which the handler has anyway. The log of slow requests reads the key from it. */
+  /**
+   * The key of a plain get, or the command of a plain put, which the handler has anyway. The log of slow requests reads
+   * the key from it.
+   */
   subject?: string | Uint8Array | undefined;
   /** Like Reply.ok(), but takes an encoded message. The caller may reuse the buffer once this method returns. */
   okEncoded(message: Uint8Array): void;
 }
 
 /**
- * Fast path that serves an encoded request, whose bytes are valid only during the call. Returns false, without side effects, to fall back
- * to the ordinary handler.
+ * Fast path that serves an encoded request, whose bytes are valid only during the call. Returns false, without side
+ * effects, to fall back to the ordinary handler.
  */
 export type DirectHandler = (request: Uint8Array, call: DirectCall) => boolean;
 
 /** Some items of a message's repeated field, encoded as a message of their own. */
 export type EncodedSlice = readonly Uint8Array[];
 
-/** Sends a very large message over a transport that must convert its encoding first, which takes too long to do without yielding. */
+/**
+ * Sends a very large message over a transport that must convert its encoding first, which takes too long to do without
+ * yielding.
+ */
 export interface SliceSender {
   /** Converts one more slice. Returns false if all are converted. */
   prepare(slices: readonly EncodedSlice[]): boolean;
-  /** Like Duplex.sendEncoded(). All slices must be prepared, and must hold the same field, which comes after the fields of `head`. */
+  /**
+   * Like Duplex.sendEncoded(). All slices must be prepared, and must hold the same field, which comes after the fields
+   * of `head`.
+   */
   send(slices: readonly EncodedSlice[], head: Uint8Array): void;
 }
 
@@ -120,21 +140,27 @@ export interface Duplex<Request, Response> {
   /** Queues the message. Returns false if the sender should wait for onDrain() before sending more. */
   send(message: Response): boolean;
   /**
-   * Like send(), but takes an already encoded message as a list of byte arrays. Never modify these arrays, because many streams may share
-   * them. The optional `head` is copied and sent first.
+   * Like send(), but takes an already encoded message as a list of byte arrays. Never modify these arrays, because many
+   * streams may share them. The optional `head` is copied and sent first.
    */
   sendEncoded(parts: readonly Uint8Array[], head?: Uint8Array): boolean;
   /** Undefined if the transport sends encoded messages as they are. */
   readonly slices?: SliceSender | undefined;
-  /** Whether the send buffer of this stream or its connection is full. Wait for onDrain() before creating a large message. */
+  /**
+   * Whether the send buffer of this stream or its connection is full. Wait for onDrain() before creating a large
+   * message.
+   */
   readonly isFull: boolean;
   onDrain(listener: () => void): void;
-  /** Pauses message delivery until resume() is called. Meanwhile, flow control throttles a client that keeps sending. */
+  /**
+   * Pauses message delivery until resume() is called. Meanwhile, flow control throttles a client that keeps sending.
+   */
   pause(): void;
   resume(): void;
   /**
-   * Ends the stream after the queued messages, as OK or with a failure. A handler also calls this after a cancellation, as soon as no
-   * pending operation references the call. That sends nothing, and releases the call's memory reservation.
+   * Ends the stream after the queued messages, as OK or with a failure. A handler also calls this after a cancellation,
+   * as soon as no pending operation references the call. That sends nothing, and releases the call's memory
+   * reservation.
    */
   end(failure?: RpcFailure): void;
 }

@@ -25,7 +25,7 @@ export const ETCD_DEFAULTS: EtcdSettings = {
 };
 
 /**
- * Upper limit for the `txnOperationsMax` setting. This is a copy of the store's TXN_OPERATIONS_MAX, so that parsing flags does not have to
- * load the store's code.
+ * Upper limit for the `txnOperationsMax` setting. This is a copy of the store's TXN_OPERATIONS_MAX, so that parsing
+ * flags does not have to load the store's code.
  */
 export const TXN_OPERATIONS_CEILING = 16_384;

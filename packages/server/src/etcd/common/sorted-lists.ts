@@ -1,10 +1,11 @@
 /**
- * Limits the memory used for sorting range results. Each sorted key occupies about 30 bytes until the client has read the response. A
- * request waits if the total number of sorted keys in memory would exceed KEYS_MAX. Requests for ascending key order need no sorting and
- * never wait.
+ * Limits the memory used for sorting range results. Each sorted key occupies about 30 bytes until the client has read
+ * the response. A request waits if the total number of sorted keys in memory would exceed KEYS_MAX. Requests for
+ * ascending key order need no sorting and never wait.
  *
- * A reservation is only an estimate: a range at an earlier revision may have more keys than now. The response of a write reserves nothing,
- * because an applied write must not wait. So every request also reports what it has really sorted, and fails if the memory runs out.
+ * A reservation is only an estimate: a range at an earlier revision may have more keys than now. The response of a
+ * write reserves nothing, because an applied write must not wait. So every request also reports what it has really
+ * sorted, and fails if the memory runs out.
  */
 
 import type { ServedStore } from '@quorate/replica';
@@ -15,18 +16,20 @@ import type { Operation } from '@quorate/store';
 /** A request that sorts at most this number of results bypasses the queue. */
 const SHORT_KEYS_MAX = 10_000;
 /**
- * Maximum number of sorted results in memory, summed over all large requests (those above SHORT_KEYS_MAX). A request that exceeds this
- * limit by itself waits until no other large request is running.
+ * Maximum number of sorted results in memory, summed over all large requests (those above SHORT_KEYS_MAX). A request
+ * that exceeds this limit by itself waits until no other large request is running.
  */
 const KEYS_MAX = 4_000_000;
 
 /**
- * One request may sort at most (JavaScript heap size / this number) results. A request for a single range stays below that limit, because
- * the heap quota admits fewer keys.
+ * One request may sort at most (JavaScript heap size / this number) results. A request for a single range stays below
+ * that limit, because the heap quota admits fewer keys.
  */
 const HEAP_BYTES_PER_KEY = 64;
 
-/** Requests that sort more than they have reserved may raise the total to this multiple of the limit for one request. */
+/**
+ * Requests that sort more than they have reserved may raise the total to this multiple of the limit for one request.
+ */
 const OVERCOMMIT_FACTOR = 1.5;
 
 /** Memory reserved for sorting one request's results. */
@@ -53,8 +56,8 @@ export class SortMemoryLimiter {
   }
 
   /**
-   * Runs the callback as soon as there is enough memory to sort the results, which is usually at once. If the results could never fit into
-   * the heap, returns false without running the callback.
+   * Runs the callback as soon as there is enough memory to sort the results, which is usually at once. If the results
+   * could never fit into the heap, returns false without running the callback.
    */
   whenCapacity(
     store: ServedStore,
@@ -90,14 +93,17 @@ export class SortMemoryLimiter {
         if (reserved === 0) return;
         this.#keys -= reserved;
         reserved = 0;
-        // Start the next request later, not from this callback. The request that has just ended may still be using the shared encoding
-        // buffers.
+        // Start the next request later, not from this callback. The request that has just ended may still be using the
+        // shared encoding buffers.
         if (this.#waiting.length > 0) slicedWork.add(this.#beginNext, this);
       },
     };
   }
 
-  /** Starts the first waiting request if there is enough memory to sort its results. Returns whether a request was started. */
+  /**
+   * Starts the first waiting request if there is enough memory to sort its results. Returns whether a request was
+   * started.
+   */
   readonly #beginNext = (): boolean => {
     const [next] = this.#waiting;
     if (next === undefined || !this.#hasCapacity(next.keys)) return false;

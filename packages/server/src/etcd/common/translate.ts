@@ -1,9 +1,10 @@
 /**
- * Validates etcd's requests, converts them with the translator that the embedded API also uses, and turns the store's responses into etcd's
- * messages.
+ * Validates etcd's requests, converts them with the translator that the embedded API also uses, and turns the store's
+ * responses into etcd's messages.
  *
- * This file rejects only requests that cannot be represented as an operation, such as a range with an unknown sort order. The checks run in
- * the same order as in etcd, so that a request with several errors gets the same error [E1] [E6] [E9] [E10].
+ * This file rejects only requests that cannot be represented as an operation, such as a range with an unknown sort
+ * order. The checks run in the same order as in etcd, so that a request with several errors gets the same error [E1]
+ * [E6] [E9] [E10].
  */
 
 import type {
@@ -43,7 +44,10 @@ import type { RpcFailure } from './service.js';
 
 export { keyOf, rangeEndOf, safeInteger } from '@quorate/replica/serving';
 
-/** An invalid request, rejected before execution. The translation functions throw this error, and their caller sends it to the client. */
+/**
+ * An invalid request, rejected before execution. The translation functions throw this error, and their caller sends it
+ * to the client.
+ */
 export class InvalidRequestError extends Error {
   readonly failure: RpcFailure;
 
@@ -59,8 +63,12 @@ export function keyBytes(key: Key): Uint8Array {
 
 export function rangeOperation(request: RangeRequest): RangeOperation {
   requireKey(request.key);
-  if (requests.SORT_ORDERS[request.sortOrder] === undefined || requests.SORT_TARGETS[request.sortTarget] === undefined)
+  if (
+    requests.SORT_ORDERS[request.sortOrder] === undefined ||
+    requests.SORT_TARGETS[request.sortTarget] === undefined
+  ) {
     throw new InvalidRequestError(etcdFailure('InvalidSortOption'));
+  }
   return requests.rangeOperation(request);
 }
 
@@ -71,8 +79,9 @@ export function standaloneRangeOperation(request: RangeRequest): RangeOperation 
 
 export function putOperation(request: PutRequest, leaseIds?: LeaseIdGenerator): PutOperation {
   requireKey(request.key);
-  if ((request.min !== '' || request.max !== '') && request.change !== 'BOUNDED_INCREMENT')
+  if ((request.min !== '' || request.max !== '') && request.change !== 'BOUNDED_INCREMENT') {
     throw new InvalidRequestError(invalidArgument('min and max need the change BOUNDED_INCREMENT'));
+  }
   if (request.change !== 'SET' || request.ttlMs !== 0) return extendedPutOperation(request, leaseIds);
   if (request.ignoreValue && request.value.length > 0) throw new InvalidRequestError(etcdFailure('ValueProvided'));
   if (request.ignoreLease && request.lease !== 0n) throw new InvalidRequestError(etcdFailure('LeaseProvided'));
@@ -83,22 +92,26 @@ export function putOperation(request: PutRequest, leaseIds?: LeaseIdGenerator): 
 function extendedPutOperation(request: PutRequest, leaseIds: LeaseIdGenerator | undefined): PutOperation {
   const { change, ttlMs, ignoreValue, lease, ignoreLease } = request;
   if (ignoreValue) throw new InvalidRequestError(invalidArgument('ignore_value excludes change and ttl_ms'));
-  // Allow `lease` together with `ignore_lease`, although etcd rejects that combination. Quorate's clients set both fields to provoke etcd's
-  // rejection. Without it, etcd would accept the put and silently ignore `change` and `ttl_ms`.
+  // Allow `lease` together with `ignore_lease`, although etcd rejects that combination. Quorate's clients set both
+  // fields to provoke etcd's rejection. Without it, etcd would accept the put and silently ignore `change` and
+  // `ttl_ms`.
   if (lease !== 0n && !ignoreLease) throw new InvalidRequestError(invalidArgument('lease excludes change and ttl_ms'));
   if (ttlMs < 0) throw new InvalidRequestError(invalidArgument(`ttl_ms is ${ttlMs}; allowed: milliseconds from 0`));
   const put = requests.putOperation({ ...request, ttlMs: requests.safeInteger(ttlMs) }, leaseIds);
   if (put.update !== undefined) return put;
-  if (change === 'BOUNDED_INCREMENT')
+  if (change === 'BOUNDED_INCREMENT') {
     throw new InvalidRequestError(
       invalidArgument('min and max are whole numbers between -2^53 and 2^53 as text, or empty'),
     );
-  if (change === 'TAKE_SLOT')
+  }
+  if (change === 'TAKE_SLOT') {
     throw new InvalidRequestError(invalidArgument('TAKE_SLOT needs ttl_ms, and a number of slots from 1 as its value'));
-  if (change === 'TAKE_TOKEN')
+  }
+  if (change === 'TAKE_TOKEN') {
     throw new InvalidRequestError(
       invalidArgument('TAKE_TOKEN needs ttl_ms, and a number of tokens from 1 as its value'),
     );
+  }
   throw new InvalidRequestError(
     invalidArgument(
       `change is ${change}; allowed: SET, INCREMENT, APPEND, MERGE, TAKE_SLOT, TAKE_TOKEN and BOUNDED_INCREMENT`,
@@ -113,8 +126,8 @@ export function deleteOperation(request: DeleteRangeRequest): DeleteOperation {
 }
 
 /**
- * Translates a TxnRequest that may have at most `operationsMax` operations. A nested transaction's limit is its parent's limit minus the
- * parent's own operations [E10].
+ * Translates a TxnRequest that may have at most `operationsMax` operations. A nested transaction's limit is its
+ * parent's limit minus the parent's own operations [E10].
  */
 export function txnOperation(
   request: TxnRequest,
@@ -152,18 +165,22 @@ function compareOf(message: CompareMessage): Compare {
 }
 
 /**
- * Translates a comparison whose operator is unknown. etcd evaluates the comparison as true, unless it compares the value of a missing key.
+ * Translates a comparison whose operator is unknown. etcd evaluates the comparison as true, unless it compares the
+ * value of a missing key.
  *
- * A version comparison gives the same result: `version > -1` is always true, and `version > 0` is true only if the key exists.
+ * A version comparison gives the same result: `version > -1` is always true, and `version > 0` is true only if the key
+ * exists.
  */
 function unknownResult({ key, rangeEnd }: Compare, comparesValue: boolean): Compare {
   return { key, rangeEnd, target: 'version', result: 'greater', operand: comparesValue ? 0 : -1 };
 }
 
 /**
- * Translates a comparison whose target field is unknown. etcd treats the two sides as equal, so only the operator `equal` yields true.
+ * Translates a comparison whose target field is unknown. etcd treats the two sides as equal, so only the operator
+ * `equal` yields true.
  *
- * The fixed result is expressed as a version comparison: `version > -1` is always true, and `version < -1` is always false.
+ * The fixed result is expressed as a version comparison: `version > -1` is always true, and `version < -1` is always
+ * false.
  */
 function unknownTarget({ key, result }: Compare): Compare {
   return { key, rangeEnd: undefined, target: 'version', result: result === 'equal' ? 'greater' : 'less', operand: -1 };

@@ -1,18 +1,21 @@
 /**
- * Runs one Lock or Campaign call. The call adds its session's key to the named queue, then waits until that key is first.
+ * Runs one Lock or Campaign call. The call adds its session's key to the named queue, then waits until that key is
+ * first.
  *
  *     get a session --> join queue --+--(no older key)-----------------------------> won
  *                                    +--(wait for older keys)--+--(own key exists)--> won
  *                                                              +--(own key is gone)-> lost
  *
- * All calls of a session share one key, `name/lease`, so a client that retries on another member keeps its position in the queue. But a
- * cancelled call normally deletes that key, which could take the lock away from another call of the same session.
+ * All calls of a session share one key, `name/lease`, so a client that retries on another member keeps its position in
+ * the queue. But a cancelled call normally deletes that key, which could take the lock away from another call of the
+ * same session.
  *
- * To prevent this, a cancelled call deletes the key only if that call was the last to write it. A call protects itself with two writes:
- * - Every call writes the key when it joins the queue. This protects a retry that wins before the original call is cancelled. The original
- *   call may have been stuck on a member that was paused or had no leader.
- * - A winning call writes the key again before it responds, if another call wrote the key meanwhile. This protects the original call when
- *   the retry is cancelled.
+ * To prevent this, a cancelled call deletes the key only if that call was the last to write it. A call protects itself
+ * with two writes:
+ * - Every call writes the key when it joins the queue. This protects a retry that wins before the original call is
+ *   cancelled. The original call may have been stuck on a member that was paused or had no leader.
+ * - A winning call writes the key again before it responds, if another call wrote the key meanwhile. This protects the
+ *   original call when the retry is cancelled.
  */
 import { type Key, type LeaseId, putOf, rangeOf, type TxnResponse } from '@quorate/store';
 import type { EtcdDependencies } from '../common/dependencies.js';
@@ -35,8 +38,8 @@ import {
 const RELEASE_ATTEMPTS_MAX = 30;
 const RELEASE_PAUSE_MS = 1_000;
 /**
- * Copies of the lock's name to reserve memory for: eight in the command that joins the queue, plus the keys that the call reads and
- * watches.
+ * Copies of the lock's name to reserve memory for: eight in the command that joins the queue, plus the keys that the
+ * call reads and watches.
  */
 const NAME_COPIES = 16;
 /** Copies of the value to reserve memory for: the call's own, and two in the command that joins the queue. */
@@ -83,8 +86,9 @@ export class Candidacy {
   static begin(deps: EtcdDependencies, options: CandidacyOptions, done: ResultCallback<CandidateKey>): void {
     const { call, name, value } = options;
     const message = call.reservation?.add(NAME_COPIES * name.length + VALUE_COPIES * value.length);
-    if (message !== undefined)
+    if (message !== undefined) {
       return done({ ok: false, failure: { ...etcdFailure('TooManyRequests'), refusal: 'NoRoom', message } });
+    }
     const candidacy = new Candidacy(deps, options, done);
     candidacy.#candidates.ensureLease(options.lease, (session) => {
       if (!session.ok) candidacy.#end(session.failure);
@@ -113,8 +117,8 @@ export class Candidacy {
     const { call, name, reply } = this.#options;
     reply.queued?.({ key: keyBytes(key), lease }, !isOldest);
     if (call.isCancelled) {
-      // If the key already existed and is first in the queue, an earlier call of the same session holds the lock: keep the key. Otherwise,
-      // this cancelled call gives up the key and leaves the queue.
+      // If the key already existed and is first in the queue, an earlier call of the same session holds the lock: keep
+      // the key. Otherwise, this cancelled call gives up the key and leaves the queue.
       if (isNew || !isOldest) this.#giveUp(candidate, etcdFailure('RequestCanceled'));
       else this.#end(etcdFailure('RequestCanceled'));
       return;
@@ -145,10 +149,11 @@ export class Candidacy {
   }
 
   /**
-   * Writes the key again, then reports that this call has won. Used if another call of the same session wrote the key during the wait.
+   * Writes the key again, then reports that this call has won. Used if another call of the same session wrote the key
+   * during the wait.
    *
-   * A cancelled call deletes the key if that call was the key's last writer. Without the new write, cancelling the other call would release
-   * the lock.
+   * A cancelled call deletes the key if that call was the key's last writer. Without the new write, cancelling the
+   * other call would release the lock.
    */
   #rewriteAndWin(candidate: CandidateKey): void {
     const { key, lease, createRevision } = candidate;
@@ -163,8 +168,8 @@ export class Candidacy {
 
   #win(candidate: CandidateKey): void {
     if (this.#isEnded) return;
-    // Grant no lock during a split brain. The holder may have lost it only because this member now refuses lease renewals, and the second
-    // cluster grants the same lock too.
+    // Grant no lock during a split brain. The holder may have lost it only because this member now refuses lease
+    // renewals, and the second cluster grants the same lock too.
     if (candidate.hasWaited && this.#deps.isYielding?.() === true) {
       this.#giveUp(candidate, etcdFailure('NoLeader'));
       return;
@@ -180,8 +185,8 @@ export class Candidacy {
   }
 
   /**
-   * Deletes this call's key from the queue, and fails the call with `failure` after the first attempt to delete. If that attempt fails, the
-   * deletion is retried in the background.
+   * Deletes this call's key from the queue, and fails the call with `failure` after the first attempt to delete. If
+   * that attempt fails, the deletion is retried in the background.
    */
   #giveUp(candidate: CandidateKey, failure: RpcFailure): void {
     if (this.#isEnded) return;

@@ -1,12 +1,13 @@
 /**
- * The wait queue for locks and elections. Follows the recipe in client/v3/concurrency, which etcd's own Lock and Election services use.
+ * The wait queue for locks and elections. Follows the recipe in client/v3/concurrency, which etcd's own Lock and
+ * Election services use.
  *
- * Each candidate creates the key `<name>/<lease id in hex>`, attached to its lease. Keys are ordered by creation revision, and the oldest
- * key wins. Every other candidate waits for its predecessor's key to be deleted, either explicitly or when the lease ends. So no candidate
- * is skipped, and one deletion wakes one candidate.
+ * Each candidate creates the key `<name>/<lease id in hex>`, attached to its lease. Keys are ordered by creation
+ * revision, and the oldest key wins. Every other candidate waits for its predecessor's key to be deleted, either
+ * explicitly or when the lease ends. So no candidate is skipped, and one deletion wakes one candidate.
  *
- * Store and cluster errors keep their message but get the gRPC code Unknown. This matches etcd, whose services call an internal client that
- * drops the original code [E44].
+ * Store and cluster errors keep their message but get the gRPC code Unknown. This matches etcd, whose services call an
+ * internal client that drops the original code [E44].
  */
 import { GRPC_CODES } from '@quorate/proto';
 import type { Watcher } from '@quorate/replica';
@@ -27,7 +28,10 @@ import { etcdFailure, memberFailure, storeFailure } from '../common/errors.js';
 import type { Reply, RpcFailure } from '../common/service.js';
 import { ttlSecondsMin } from '../lease/lease.js';
 
-/** Time to live of the lease that the server creates when a Lock or Campaign call names no lease. The server never renews that lease. */
+/**
+ * Time to live of the lease that the server creates when a Lock or Campaign call names no lease. The server never
+ * renews that lease.
+ */
 const SESSION_TTL_SECONDS = 60;
 
 export type CandidateResult<Value> =
@@ -61,7 +65,10 @@ export function oldestCandidateRange(name: Key): RangeOperation {
   });
 }
 
-/** Returns the exclusive end of the key range with the prefix `name/`. That end is `name0`, because '0' follows '/' in ASCII. */
+/**
+ * Returns the exclusive end of the key range with the prefix `name/`. That end is `name0`, because '0' follows '/' in
+ * ASCII.
+ */
 export function candidateRangeEnd(name: Key): Key {
   return `${name}0`;
 }
@@ -103,7 +110,9 @@ export class Candidates {
     });
   }
 
-  /** Runs a transaction: the `then` operations if the comparison holds, and the `otherwise` operations if it does not. */
+  /**
+   * Runs a transaction: the `then` operations if the comparison holds, and the `otherwise` operations if it does not.
+   */
   txn(
     compare: Compare,
     then: readonly Operation[],
@@ -192,7 +201,10 @@ export class CandidateWait {
     });
   }
 
-  /** Watches for the key's deletion. Must run synchronously after the read that found the key, or the deletion could be missed. */
+  /**
+   * Watches for the key's deletion. Must run synchronously after the read that found the key, or the deletion could be
+   * missed.
+   */
   #watch(key: Key): void {
     const { door } = this.#deps;
     if (!door.canWatch) {
@@ -207,7 +219,8 @@ export class CandidateWait {
           this.#findPredecessor();
           return true;
         },
-        // Compaction may have removed the delete event that this watch is waiting for. Read the queue again to see if the key is gone.
+        // Compaction may have removed the delete event that this watch is waiting for. Read the queue again to see if
+        // the key is gone.
         compacted: () => {
           this.#findPredecessor();
         },

@@ -42,8 +42,8 @@ export class ElectionService {
   }
 
   /**
-   * Handles a Campaign call. If the session expires while the candidate waits, the call fails with NOT_LEADER. etcd differs: it reports
-   * that the candidate has won, and then fails the candidate's first Proclaim call.
+   * Handles a Campaign call. If the session expires while the candidate waits, the call fails with NOT_LEADER. etcd
+   * differs: it reports that the candidate has won, and then fails the candidate's first Proclaim call.
    */
   #campaign(request: CampaignRequest, call: CallContext, reply: Reply<CampaignResponse>): void {
     const name = Uint8Array.from(request.name);
@@ -69,7 +69,8 @@ export class ElectionService {
       return;
     }
     const key = keyOf(leader.key);
-    // Copy the value: the request's bytes are valid only until this function returns, and creating a session is asynchronous.
+    // Copy the value: the request's bytes are valid only until this function returns, and creating a session is
+    // asynchronous.
     const copy = Uint8Array.from(value);
     this.#candidates.ensureLease(leader.lease, (session) => {
       if (!session.ok) {
@@ -113,7 +114,10 @@ export class ElectionService {
   }
 }
 
-/** An election candidate's key and its creation revision. The revision reveals whether the key has been deleted and recreated. */
+/**
+ * An election candidate's key and its creation revision. The revision reveals whether the key has been deleted and
+ * recreated.
+ */
 interface Candidate {
   readonly key: Key;
   readonly revision: number;

@@ -1,6 +1,7 @@
 /**
- * Implements Election.Observe, which streams the current leader of an election. The client gets a message when the leader changes or
- * proclaims a new value. While a slow client's send buffer is full, that client can miss a short-lived leader.
+ * Implements Election.Observe, which streams the current leader of an election. The client gets a message when the
+ * leader changes or proclaims a new value. While a slow client's send buffer is full, that client can miss a
+ * short-lived leader.
  */
 import type { LeaderRequest, LeaderResponse } from '@quorate/proto';
 import type { WatchEvent, Watcher, WatchOptions } from '@quorate/replica';
@@ -11,7 +12,10 @@ import type { CallContext, Duplex, RpcFailure } from '../common/service.js';
 import { keyOf, keyValueMessage } from '../common/translate.js';
 import { Candidates, candidatePrefix, candidateRangeEnd, oldestCandidateRange } from './candidates.js';
 
-/** Copies of the election's name to reserve memory for: the name itself, and the ends of the ranges that it reads and watches. */
+/**
+ * Copies of the election's name to reserve memory for: the name itself, and the ends of the ranges that it reads and
+ * watches.
+ */
 const NAME_COPIES = 5;
 
 export class Observation {
@@ -103,8 +107,8 @@ export class Observation {
   }
 
   /**
-   * If the send buffer is full, defers the leader lookup until it drains and returns true. One write reaches all observers at once, so
-   * other streams may have filled the buffer.
+   * If the send buffer is full, defers the leader lookup until it drains and returns true. One write reaches all
+   * observers at once, so other streams may have filled the buffer.
    */
   #deferIfFull(): boolean {
     if (!this.#stream.isFull) return false;

@@ -50,8 +50,8 @@ const KEY_WRITES: ReadonlySet<string> = new Set(['Put', 'DeleteRange', 'Txn']);
 const DENIED_CODES: ReadonlySet<number> = new Set([GRPC_CODES.PERMISSION_DENIED, GRPC_CODES.UNAUTHENTICATED]);
 
 /**
- * Errors with these messages also count as denied access. They are matched by message, because unrelated errors use the same gRPC codes,
- * and the services for locks and elections send every error as UNKNOWN.
+ * Errors with these messages also count as denied access. They are matched by message, because unrelated errors use the
+ * same gRPC codes, and the services for locks and elections send every error as UNKNOWN.
  */
 const DENIED_TEXTS: ReadonlySet<string> = new Set([
   'etcdserver: permission denied',
@@ -62,7 +62,10 @@ const DENIED_TEXTS: ReadonlySet<string> = new Set([
   'etcdserver: revision of auth store is old',
 ]);
 
-/** A write that fails with one of these codes was not applied. After any other code, such as a timeout, it may have been. */
+/**
+ * A write that fails with one of these codes was not applied. After any other code, such as a timeout, it may have
+ * been.
+ */
 const NOT_APPLIED_CODES: ReadonlySet<number> = new Set([
   GRPC_CODES.INVALID_ARGUMENT,
   GRPC_CODES.NOT_FOUND,
@@ -72,8 +75,9 @@ const NOT_APPLIED_CODES: ReadonlySet<number> = new Set([
 
 export interface AuditedReply extends Reply<unknown> {
   /**
-   * Reserves audit log capacity for an authorized call, so that no write is applied without its line. False means that the call has been
-   * refused. After a wait, the call must be authorized again, because the member's state may have changed.
+   * Reserves audit log capacity for an authorized call, so that no write is applied without its line. False means that
+   * the call has been refused. After a wait, the call must be authorized again, because the member's state may have
+   * changed.
    */
   reserve(request: unknown): boolean | Promise<boolean>;
   release(): void;
@@ -113,8 +117,9 @@ export function auditedReply(
   return {
     reserve: (admitted) => {
       if (!hasAllFields && isAuthenticated()) [fields, hasAllFields] = [fieldsOf(admitted), true];
-      // An unauthenticated caller gets no reservation, or it could block the large writes of all users. isAuthenticated() comes first,
-      // because it also caches the caller's identity before the call can change that caller's password.
+      // An unauthenticated caller gets no reservation, or it could block the large writes of all users.
+      // isAuthenticated() comes first, because it also caches the caller's identity before the call can change that
+      // caller's password.
       if (!isAuthenticated() || !KEY_WRITES.has(name) || release !== undefined) return true;
       const reservation = trail.reserve(fields, call.requestBytes);
       if (!(reservation instanceof Promise)) {
@@ -195,7 +200,9 @@ function nestedOutcomes({ responses }: TxnResponse): readonly boolean[] {
   );
 }
 
-/** Wraps a stream so that permission errors, rejected watches and the start of a backup are written to the audit log. */
+/**
+ * Wraps a stream so that permission errors, rejected watches and the start of a backup are written to the audit log.
+ */
 export function auditedStream(
   audit: Audit,
   callers: Callers,
@@ -204,8 +211,8 @@ export function auditedStream(
   duplex: Duplex<unknown, unknown>,
 ): Duplex<unknown, unknown> {
   const trail = auditTrail(audit, name, call, auditIdentityOf(callers, call));
-  // Fields of the stream's latest request, kept for the audit log. One variable is enough, because each watch request gets its response
-  // before the next request is read.
+  // Fields of the stream's latest request, kept for the audit log. One variable is enough, because each watch request
+  // gets its response before the next request is read.
   let about: object | undefined;
   // Audit fields by watch id. Stored off the heap, because the memory budget counts only a watch's keys.
   // Buffer.from() would make each watch keep a whole block of Node's pool.
@@ -229,14 +236,15 @@ export function auditedStream(
   return {
     onMessage: (listener) =>
       duplex.onMessage((request) => {
-        // Do not remember the request's fields for lease renewals. Several renewals can be in flight, so a permission error could be logged
-        // with the fields of the wrong request.
+        // Do not remember the request's fields for lease renewals. Several renewals can be in flight, so a permission
+        // error could be logged with the fields of the wrong request.
         // Only the first request of a worker's stream names its queue.
-        if (name !== 'LeaseKeepAlive' && (name !== 'Dispatch' || about === undefined))
+        if (name !== 'LeaseKeepAlive' && (name !== 'Dispatch' || about === undefined)) {
           about =
             audit.isOff === true
               ? undefined
               : describeBriefly(fieldsOf((request as WatchRequest).createRequest ?? request));
+        }
         listener(request);
       }),
     onHalfClose: (listener) => duplex.onHalfClose(listener),

@@ -1,6 +1,6 @@
 /**
- * Wraps a streaming call, because a stream can outlive the permission with which it was opened. Buffers the call's messages until the
- * caller is authorized, then authorizes the caller again for each message in either direction.
+ * Wraps a streaming call, because a stream can outlive the permission with which it was opened. Buffers the call's
+ * messages until the caller is authorized, then authorizes the caller again for each message in either direction.
  */
 import type { Codec } from '@quorate/proto';
 import type { CallContext, Duplex, RpcFailure, SliceSender, StreamMethodHandler } from '../common/service.js';
@@ -13,7 +13,10 @@ export interface StreamAuthorizer {
 
 function noop(): void {}
 
-/** The handler gets this object as its stream and as its call, so that a refusal looks like a cancellation and the handler cleans up. */
+/**
+ * The handler gets this object as its stream and as its call, so that a refusal looks like a cancellation and the
+ * handler cleans up.
+ */
 export class AuthorizedStream implements Duplex<unknown, unknown>, CallContext {
   readonly slices: SliceSender | undefined;
   readonly #stream: Duplex<unknown, unknown>;
@@ -24,7 +27,10 @@ export class AuthorizedStream implements Duplex<unknown, unknown>, CallContext {
   #isHalfClosed = false;
   #isRefused = false;
   #authorizer: StreamAuthorizer | undefined;
-  /** Releases the call's memory reservation at the handler's end(). refuse() may end the stream earlier, while the handler still waits. */
+  /**
+   * Releases the call's memory reservation at the handler's end(). refuse() may end the stream earlier, while the
+   * handler still waits.
+   */
   #unpin: (() => void) | undefined;
   #receive: (request: unknown) => void = noop;
   #onHalfClose: () => void = noop;

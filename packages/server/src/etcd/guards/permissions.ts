@@ -1,5 +1,6 @@
 /**
- * The permission that each method needs while authentication is enabled. The server fails to start if a method is missing here.
+ * The permission that each method needs while authentication is enabled. The server fails to start if a method is
+ * missing here.
  *
  * docs/operating/users.md documents the same permissions.
  */
@@ -19,15 +20,23 @@ import { toStoredName } from '../../auth/callers.js';
 import { keyOf, rangeEndOf } from '../common/translate.js';
 import { candidatePrefix, candidateRangeEnd } from '../concurrency/candidates.js';
 
-/** The checks that a method needs besides those of UserDoor (user-door.ts), which authorizes each operation on the store. */
+/**
+ * The checks that a method needs besides those of UserDoor (user-door.ts), which authorizes each operation on the
+ * store.
+ */
 export interface MethodPolicy {
   /** Set if the method ignores the call's credentials. */
   readonly isForAnyone?: true;
   /** The permission to check before the method runs. For a stream, `request` is undefined. */
   readonly before?: (request: never) => AccessRequest;
-  /** The permission to check against the current state when the response is built, and before each message of a stream. */
+  /**
+   * The permission to check against the current state when the response is built, and before each message of a stream.
+   */
   readonly onResponse?: (request: never) => AccessRequest | undefined;
-  /** The kind of call, which decides whether a member that refuses clients still serves it (ClientGate). Default: `data`. */
+  /**
+   * The kind of call, which decides whether a member that refuses clients still serves it (ClientGate). Default:
+   * `data`.
+   */
   readonly purpose?: CallPurpose;
   /** Whether a learner serves the request. By default, only voters do. */
   readonly isServedByLearner?: (request: never) => boolean;
@@ -39,7 +48,8 @@ const backup = (): AccessRequest => ({ kind: 'backup' });
 
 const CHECKED_PER_OPERATION: MethodPolicy = {};
 /**
- * A write is authorized again where it is executed. There is no check on its response, which must not report an applied write as denied.
+ * A write is authorized again where it is executed. There is no check on its response, which must not report an applied
+ * write as denied.
  */
 const ROOT_ONLY: MethodPolicy = { before: root };
 const ROOT_READS: MethodPolicy = { before: root, onResponse: root };

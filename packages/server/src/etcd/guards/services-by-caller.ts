@@ -1,8 +1,8 @@
 /**
  * Authenticates and rate-limits each etcd API call through admit(), then runs it on behalf of its caller.
  *
- * Each active caller gets its own instances of the etcd services, so no service state is shared between users. These instances access the
- * store through a UserDoor (user-door.ts), a wrapper that checks the caller's permissions.
+ * Each active caller gets its own instances of the etcd services, so no service state is shared between users. These
+ * instances access the store through a UserDoor (user-door.ts), a wrapper that checks the caller's permissions.
  */
 
 import type { CallPurpose } from '@quorate/core';
@@ -175,8 +175,8 @@ export class ServicesByCaller {
         },
         serve,
         refuse: (refusal) => {
-          // A watch reports an invalid token inside a watch response, which makes etcd clients log in again. They do not log in again if
-          // the stream simply ends with the error.
+          // A watch reports an invalid token inside a watch response, which makes etcd clients log in again. They do
+          // not log in again if the stream simply ends with the error.
           if (path === WATCH && 'code' in refusal && refusal.code === 'invalid') serve(this.#byCaller.anonymous);
           else fail(failureOf(refusal));
         },
@@ -186,7 +186,10 @@ export class ServicesByCaller {
     return { ...anonymous, handler };
   }
 
-  /** Requests need valid credentials. Responses need only the permission, so that a running stream survives the expiry of its token. */
+  /**
+   * Requests need valid credentials. Responses need only the permission, so that a running stream survives the expiry
+   * of its token.
+   */
   #authorizerOf({ onResponse }: MethodPolicy, door: UserDoor, call: CallContext): StreamAuthorizer | undefined {
     if (onResponse === undefined) return undefined;
     let access: AccessRequest | undefined;
@@ -199,7 +202,10 @@ export class ServicesByCaller {
     };
   }
 
-  /** Returns whether admit() went asynchronous. If so, handles its rejection here, because the transport can no longer catch it. */
+  /**
+   * Returns whether admit() went asynchronous. If so, handles its rejection here, because the transport can no longer
+   * catch it.
+   */
   #catchIfAsync(admission: unknown, fail: (failure: RpcFailure) => void): boolean {
     if (!(admission instanceof Promise)) return false;
     admission.catch((error: unknown) => {
@@ -209,7 +215,9 @@ export class ServicesByCaller {
     return true;
   }
 
-  /** Returns the error for a call that only voters serve [E34], or that needs a leader while the member has none [E24]. */
+  /**
+   * Returns the error for a call that only voters serve [E34], or that needs a leader while the member has none [E24].
+   */
   #wrongMemberFailure(call: Pick<CallContext, 'metadata'>, isForLearners = false): RpcFailure | undefined {
     const { door } = this.#entryPoint;
     if (!isForLearners && door.isLearner()) {
@@ -225,7 +233,10 @@ export class ServicesByCaller {
       : purpose;
   }
 
-  /** Checks the credentials of an open stream again. A password that has left the cache needs no check: UserDoor notices a new one. */
+  /**
+   * Checks the credentials of an open stream again. A password that has left the cache needs no check: UserDoor notices
+   * a new one.
+   */
   #credentialsFailure(call: PresentedCredentials): RpcFailure | undefined {
     const { callers } = this.#entryPoint;
     return callers.isAuthEnabled && callers.identify(call) === 'invalid' ? INVALID_TOKEN : undefined;
@@ -248,8 +259,8 @@ function checkPermission(door: UserDoor, access: AccessRequest, ifCostly?: 'deni
 }
 
 /**
- * Returns the error for a stream that has lost its permission. After "invalid token" a client logs in again and resumes, whereas
- * "permission denied" is final.
+ * Returns the error for a stream that has lost its permission. After "invalid token" a client logs in again and
+ * resumes, whereas "permission denied" is final.
  */
 function recheckPermission(door: UserDoor, access: AccessRequest): RpcFailure | undefined {
   if (door.stillMay(access)) return undefined;
@@ -257,8 +268,8 @@ function recheckPermission(door: UserDoor, access: AccessRequest): RpcFailure | 
 }
 
 /**
- * Wraps `reply`, so that the caller's permissions are checked when the response is sent. The check sees the same state as the service did,
- * because a service reads and responds within one event loop iteration.
+ * Wraps `reply`, so that the caller's permissions are checked when the response is sent. The check sees the same state
+ * as the service did, because a service reads and responds within one event loop iteration.
  */
 function authorizedReply(reply: Reply<unknown>, door: UserDoor, access: AccessRequest): Reply<unknown> {
   const onResponse = (then: () => void): void => {

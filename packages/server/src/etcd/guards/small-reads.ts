@@ -30,7 +30,8 @@ export function withSmallReadCheck(
       if (reservation !== undefined && reads !== undefined) reservation.isSmall = () => isSmall(door.store(), reads);
       one.handler(request, call, reply);
     };
-    // The fast path cannot report that a read is small, so skip it while unread responses are filling the memory budget.
+    // The fast path cannot report that a read is small, so skip it while unread responses are filling the memory
+    // budget.
     return {
       ...one,
       handler,

@@ -222,7 +222,10 @@ export class KvService {
     this.#execute(operation, 'txn', call, reply, txnMessage);
   }
 
-  /** Runs a read-only transaction without a log entry. If all its ranges are serializable, no other member is contacted [E14]. */
+  /**
+   * Runs a read-only transaction without a log entry. If all its ranges are serializable, no other member is contacted
+   * [E14].
+   */
   #readTransaction(request: TxnRequest, operation: TxnOperation, reply: Reply<TxnResponse>, isCostly: boolean): void {
     const copy = withCopiedOperands(operation);
     const query = (): void => {
@@ -232,7 +235,10 @@ export class KvService {
     this.#readWithBackpressure(isSerializableTxn(request), reply, isCostly ? this.#throttled(reply, query) : query);
   }
 
-  /** Throttles an expensive read, because one read barrier releases all waiting reads together. A deferred read repeats its checks. */
+  /**
+   * Throttles an expensive read, because one read barrier releases all waiting reads together. A deferred read repeats
+   * its checks.
+   */
   #throttled(reply: Pick<Reply<never>, 'fail' | 'whenCapacity'>, read: () => void): () => void {
     const runThrottled = (): void => {
       if (turns.isSpent) turns.wait(() => this.#readWithBackpressure(true, reply, runThrottled));
@@ -257,8 +263,8 @@ export class KvService {
   }
 
   /**
-   * Ignores the request's `physical` flag, which makes etcd wait until its database file is compacted. Quorate responds without waiting,
-   * and frees the memory incrementally afterwards.
+   * Ignores the request's `physical` flag, which makes etcd wait until its database file is compacted. Quorate responds
+   * without waiting, and frees the memory incrementally afterwards.
    */
   #compact(request: CompactionRequest, call: CallContext, reply: Reply<CompactionResponse>): void {
     const operation = { kind: 'compact', revision: safeInteger(request.revision) } as const;
@@ -318,8 +324,9 @@ export class KvService {
     reply: Reply<Body>,
     translate: (response: Expected, header: ResponseHeader) => Body,
   ): void {
-    if (call.requestBytes > this.#deps.settings.requestBytesMax)
+    if (call.requestBytes > this.#deps.settings.requestBytesMax) {
       throw new InvalidRequestError(etcdFailure('RequestTooLarge'));
+    }
     const applied = (response: Response): void => {
       if (response.kind !== kind) return;
       try {
@@ -347,7 +354,10 @@ function isReadOnly(request: TxnRequest): boolean {
   return request.success.every(isRange) && request.failure.every(isRange);
 }
 
-/** Whether the request is an empty transaction as Quorate's client sends it, with an empty nested one that asks for a quorum [E14]. */
+/**
+ * Whether the request is an empty transaction as Quorate's client sends it, with an empty nested one that asks for a
+ * quorum [E14].
+ */
 function isReadBarrier({ compare, success, failure }: TxnRequest): boolean {
   if (compare.length + success.length > 0) return false;
   return failure.every(({ requestTxn }) => requestTxn?.compare.length === 0 && !hasOperations(requestTxn));

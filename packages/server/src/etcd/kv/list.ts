@@ -19,8 +19,8 @@ const NO_SORT_CAPACITY: RpcFailure = {
 };
 
 /**
- * Builds the error for a write that was applied but whose response failed. It must not cause a retry. Quorate's client matches the start of
- * this text.
+ * Builds the error for a write that was applied but whose response failed. It must not cause a retry. Quorate's client
+ * matches the start of this text.
  */
 function appliedWriteFailure(reason: string): RpcFailure {
   return {
@@ -40,7 +40,10 @@ export class PendingListResponse implements ListResponse {
   readonly #reservation: SortReservation;
   readonly #isWrite: boolean;
 
-  /** The range iterators in `walks` must be retained with keep(), or have been created in the current event loop iteration. */
+  /**
+   * The range iterators in `walks` must be retained with keep(), or have been created in the current event loop
+   * iteration.
+   */
   constructor(
     header: ResponseHeader,
     { response, walks }: LongResponse,

@@ -1,14 +1,15 @@
 /**
- * Fast path for the most common read: a single key, with no option except `serializable`. It reads and writes protobuf bytes directly and
- * creates no message objects.
+ * Fast path for the most common read: a single key, with no option except `serializable`. It reads and writes protobuf
+ * bytes directly and creates no message objects.
  *
- * In these layouts, each hexadecimal byte before a name is that field's protobuf tag. Parentheses enclose the nested KeyValue message.
+ * In these layouts, each hexadecimal byte before a name is that field's protobuf tag. Parentheses enclose the nested
+ * KeyValue message.
  *
  *     request   0a key-length key, followed by 38 01 (serializable = true) if the read is serializable
  *     response  header | 12 length ( 0a key | 10 create_revision | 18 mod_revision | 20 version | 2a value ) | 20 count
  *
- * The general protobuf codec decodes all other requests. It also encodes the response if the key has a lease, or if the value is empty or
- * has at least REFERENCED_BYTES_MIN bytes. Tests compare the fast path with the general codec.
+ * The general protobuf codec decodes all other requests. It also encodes the response if the key has a lease, or if the
+ * value is empty or has at least REFERENCED_BYTES_MIN bytes. Tests compare the fast path with the general codec.
  */
 
 import { varintBytes, writeVarint } from '@quorate/common/integers';

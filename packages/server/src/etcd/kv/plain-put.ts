@@ -1,6 +1,6 @@
 /**
- * Fast paths for the two most common put requests: etcd's clients send a key and a value, and Quorate's client adds `omit_prev`. Any other
- * request takes the ordinary path, which also reports every fault. Tests compare the paths.
+ * Fast paths for the two most common put requests: etcd's clients send a key and a value, and Quorate's client adds
+ * `omit_prev`. Any other request takes the ordinary path, which also reports every fault. Tests compare the paths.
  */
 
 import { readVarint, varintBytes } from '@quorate/common/integers';
@@ -19,8 +19,8 @@ import { refusedWriteFailure } from '../common/writes.js';
 const KEY_TAG = 0x0a;
 const VALUE_TAG = 0x12;
 /**
- * The log command for a put is this many bytes longer than the encoded PutRequest. The command adds a four-byte header and drops two
- * one-byte tags.
+ * The log command for a put is this many bytes longer than the encoded PutRequest. The command adds a four-byte header
+ * and drops two one-byte tags.
  */
 const COMMAND_EXTRA_BYTES = 2;
 
@@ -58,12 +58,14 @@ export function plainPutCommand(request: Uint8Array): Uint8Array | undefined {
 }
 
 /**
- * Converts a request that has only a key and a value. The two formats are almost the same (0a and 12 are protobuf tags):
+ * Converts a request that has only a key and a value. The two formats are almost the same (0a and 12 are protobuf
+ * tags):
  *
  *     request            0a key-length key 12 value-length value
  *     command       head(4) key-length key    value-length value
  *
- * This function copies the request, shifts the key by one byte to overwrite the value's tag, and writes the command's head in front.
+ * This function copies the request, shifts the key by one byte to overwrite the value's tag, and writes the command's
+ * head in front.
  */
 function bareCommand(request: Uint8Array, keyEnd: number): Uint8Array {
   const command = nodePlatform.allocate(request.length + COMMAND_EXTRA_BYTES);
@@ -95,10 +97,11 @@ export class PendingPut implements PutWaiter {
     const { door, headers } = this.#deps;
     const created = hasCreated(uncheckedStoreOf(door), key, revision);
     if (!created.ok) this.#call.fail(writeFailure(created));
-    else
+    else {
       this.#call.okEncoded(
         Buffer.concat([headers.encodeEmptyResponse(revision), created.value ? WAS_ABSENT : WAS_PRESENT]),
       );
+    }
   }
 
   done(result: Result<Response>): void {

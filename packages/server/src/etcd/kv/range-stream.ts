@@ -1,6 +1,7 @@
 /**
- * Streams a range in chunks, all read at one revision. The last chunk carries the header, count and `more`, as etcd clients expect. Chunks
- * are read only as the client consumes them, so large ranges and slow clients do not starve other calls of time or memory.
+ * Streams a range in chunks, all read at one revision. The last chunk carries the header, count and `more`, as etcd
+ * clients expect. Chunks are read only as the client consumes them, so large ranges and slow clients do not starve
+ * other calls of time or memory.
  */
 import type { RangeRequest, RangeStreamResponse, ResponseHeader } from '@quorate/proto';
 import { slicedWork } from '@quorate/replica/serving';
@@ -9,7 +10,10 @@ import type { CallContext, Duplex } from '../common/service.js';
 import { keyValueMessage } from '../common/translate.js';
 import { TOO_SLOW } from './list.js';
 
-/** Streams the results of the range iterator `walk`. Call this in the same event loop iteration that created the iterator. */
+/**
+ * Streams the results of the range iterator `walk`. Call this in the same event loop iteration that created the
+ * iterator.
+ */
 export function streamRange(
   walk: RangeWalk,
   parts: Duplex<RangeRequest, RangeStreamResponse>,

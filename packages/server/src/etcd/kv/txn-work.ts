@@ -1,4 +1,7 @@
-/** Refuses a transaction that scans too many keys before it enters the log. The store checks again, since earlier writes may add keys. */
+/**
+ * Refuses a transaction that scans too many keys before it enters the log. The store checks again, since earlier writes
+ * may add keys.
+ */
 import { GRPC_CODES } from '@quorate/proto';
 import type { ServedDoor } from '@quorate/replica';
 import { uncheckedStoreOf } from '@quorate/replica/serving';

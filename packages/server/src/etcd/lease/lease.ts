@@ -36,7 +36,10 @@ import { Renewals } from './renewals.js';
 /** Longest time to live that a client may request, in seconds [E27]. */
 const TTL_SECONDS_MAX = 9_000_000_000;
 
-/** Minimum lease TTL in seconds: 1.5 election timeouts. A shorter lease could expire before a new leader can renew it [E27]. */
+/**
+ * Minimum lease TTL in seconds: 1.5 election timeouts. A shorter lease could expire before a new leader can renew it
+ * [E27].
+ */
 export function ttlSecondsMin(electionMs: number): number {
   return Math.ceil((1.5 * electionMs) / 1000);
 }
@@ -78,9 +81,11 @@ export class LeaseService {
       ...(request.useReserve && { useReserve: true as const }),
     } as const;
     executeWrite(this.#deps, operation, call, reply, (granted) => {
-      // Use the lease id from the result: a deduplicated retry has generated a new id, but must return that of its first attempt.
-      if (granted.kind === 'lease')
+      // Use the lease id from the result: a deduplicated retry has generated a new id, but must return that of its
+      // first attempt.
+      if (granted.kind === 'lease') {
         reply.ok({ header: headers.now(), ID: granted.lease, TTL: granted.ttlSeconds, error: '' });
+      }
     });
   }
 
@@ -103,8 +108,8 @@ export class LeaseService {
     const { door, headers } = this.#deps;
     const header = headers.now();
     const lease = door.store().lease(ID);
-    // Report at most the lease's TTL as the remaining time. The lease can really last longer, because a renewal grants some extra time
-    // (renewals.ts).
+    // Report at most the lease's TTL as the remaining time. The lease can really last longer, because a renewal grants
+    // some extra time (renewals.ts).
     const leftMs = Math.min((lease?.deadlineMs ?? 0) - door.timeMs(), 1000 * (lease?.ttlSeconds ?? 0));
     // Report an expired lease as missing, even if it has not been revoked yet [E30].
     if (lease === undefined || leftMs <= 0) return { header, ID, TTL: -1, grantedTTL: 0, keys: [], ofKey: false };
@@ -138,8 +143,8 @@ export class LeaseService {
 }
 
 /**
- * Runs `list` once its response can be buffered and the event loop has time for expensive work. Failures wait too, because the permission
- * check before any response may visit all keys of the leases.
+ * Runs `list` once its response can be buffered and the event loop has time for expensive work. Failures wait too,
+ * because the permission check before any response may visit all keys of the leases.
  */
 function runThrottled(reply: Pick<Reply<never>, 'whenCapacity'>, list: () => void): void {
   reply.whenCapacity(() => (turns.isSpent ? turns.wait(() => runThrottled(reply, list)) : turns.run(list)));
@@ -149,7 +154,10 @@ function runThrottled(reply: Pick<Reply<never>, 'whenCapacity'>, list: () => voi
 const RENEWALS_MAX = 1024;
 /** Renewals in flight that the stream's base memory reservation covers. */
 const RENEWALS_BASE = 1;
-/** Up to this many renewals in flight, a stream competes for memory like any request. Beyond that, it gets only spare memory. */
+/**
+ * Up to this many renewals in flight, a stream competes for memory like any request. Beyond that, it gets only spare
+ * memory.
+ */
 const RENEWALS_SOFT_MAX = 32;
 
 /** The fields of a keep-alive response other than its header. */
@@ -160,8 +168,9 @@ interface RenewalResponse {
 }
 
 /**
- * One client's stream of lease renewals, with responses in request order. To bound memory, the server pauses reading from the stream while
- * too many renewals are in flight, while the memory budget cannot cover another, or while the client leaves responses unread.
+ * One client's stream of lease renewals, with responses in request order. To bound memory, the server pauses reading
+ * from the stream while too many renewals are in flight, while the memory budget cannot cover another, or while the
+ * client leaves responses unread.
  */
 class KeepAlive {
   readonly #deps: EtcdDependencies;

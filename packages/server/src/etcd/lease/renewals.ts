@@ -1,17 +1,18 @@
 /**
- * Renews leases, avoiding a Raft log entry where possible. A renewal through the log grants the TTL plus some extra time, called slack (see
- * the store's control.ts). Further renewals can skip the log as long as a full TTL remains.
+ * Renews leases, avoiding a Raft log entry where possible. A renewal through the log grants the TTL plus some extra
+ * time, called slack (see the store's control.ts). Further renewals can skip the log as long as a full TTL remains.
  *
  * Before skipping the log, a member must check that the lease has not been revoked:
- * - The leader can check locally, because no member acknowledges a revocation before the leader has applied it. One gap remains: a leader
- *   that was just deposed may miss a revocation.
+ * - The leader can check locally, because no member acknowledges a revocation before the leader has applied it. One gap
+ *   remains: a leader that was just deposed may miss a revocation.
  * - A follower does a linearizable read first, and so does a leader with unapplied entries.
  *
- * A renewal always goes through the log if the lease was revoked and granted again, if the caller has lost its permission, or if checking
- * the permission would take long. The store caches the result of that check when it applies that renewal.
+ * A renewal always goes through the log if the lease was revoked and granted again, if the caller has lost its
+ * permission, or if checking the permission would take long. The store caches the result of that check when it applies
+ * that renewal.
  *
- * Clock skew between members does not matter, because this member measures the slack on its own clock. The measurement starts when the
- * member submits the renewal, which is always before the leader timestamps the log entry.
+ * Clock skew between members does not matter, because this member measures the slack on its own clock. The measurement
+ * starts when the member submits the renewal, which is always before the leader timestamps the log entry.
  */
 
 import type { Result } from '@quorate/core';
@@ -50,11 +51,12 @@ export class Renewals {
     }
     const { door } = this.#deps;
     if (door.isCurrentLeader()) this.#renewLocally(lease, ttlSeconds, requestedAt, done);
-    else
+    else {
       door.read('linearizable', (result) => {
         if (result.ok) this.#renewLocally(lease, ttlSeconds, requestedAt, done);
         else this.#renewThroughLog(lease, requestedAt, done);
       });
+    }
   }
 
   #renewLocally(lease: LeaseId, ttlSeconds: number, requestedAt: ClockReadings, done: ResultCallback): void {
@@ -68,8 +70,8 @@ export class Renewals {
   }
 
   /**
-   * Whether a renewal may skip the Raft log. The lease must have more than a full TTL left, and the caller must have permission to renew
-   * it. Returns false for a lease that was revoked and granted again.
+   * Whether a renewal may skip the Raft log. The lease must have more than a full TTL left, and the caller must have
+   * permission to renew it. Returns false for a lease that was revoked and granted again.
    */
   #hasSlackLeft(lease: LeaseId, ttlSeconds: number): boolean {
     const { door, checkPermission: refusalOf } = this.#deps;
@@ -81,12 +83,13 @@ export class Renewals {
   #renewThroughLog(lease: LeaseId, requestedAt: ClockReadings, done: ResultCallback): void {
     // Leave `timeMs` at 0. The leader fills in the time when it proposes the command.
     const operation = { kind: 'lease-renew', lease, timeMs: 0 } as const;
-    // Check before proposing the renewal whether the cluster version grants extra time (slack). If it does now, it still will when the
-    // renewal is applied, because the version never decreases.
+    // Check before proposing the renewal whether the cluster version grants extra time (slack). If it does now, it
+    // still will when the renewal is applied, because the version never decreases.
     const hasSlack = this.#clusterSupportsSlack();
     this.#deps.door.execute({ operation, limits: undefined }, (result) => {
-      if (hasSlack && result.ok && result.value.kind === 'lease')
+      if (hasSlack && result.ok && result.value.kind === 'lease') {
         this.#logged.add(lease, requestedAt, result.value.ttlSeconds);
+      }
       done(result);
     });
   }

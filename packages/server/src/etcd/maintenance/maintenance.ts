@@ -51,7 +51,8 @@ export class MaintenanceService {
     return [
       unary(methods.Status, (request, _call, reply) => reply.ok(this.#status(request))),
       unary(methods.Alarm, (request, _call, reply) => this.#alarm(request, reply)),
-      // Defragment is a no-op, because the store frees memory without defragmentation. The reply has no header, as in etcd [E37].
+      // Defragment is a no-op, because the store frees memory without defragmentation. The reply has no header, as in
+      // etcd [E37].
       unary(methods.Defragment, (_request, _call, reply) => reply.ok({ header: undefined })),
       unary(methods.Hash, (_request, _call, reply) => this.#hash(reply)),
       unary(methods.HashKV, (request, _call, reply) => this.#hashKv(request, reply)),
@@ -76,8 +77,8 @@ export class MaintenanceService {
   }
 
   /**
-   * Chooses the snapshot's format by the `user-agent` header, which only etcd's clients send. Quorate's clients before 0.6.0 read only
-   * Quorate's format.
+   * Chooses the snapshot's format by the `user-agent` header, which only etcd's clients send. Quorate's clients before
+   * 0.6.0 read only Quorate's format.
    */
   #snapshot(call: CallContext): StateSnapshot {
     const { door, settings } = this.#deps;
@@ -103,7 +104,8 @@ export class MaintenanceService {
         ...(leaderId === 0 ? [etcdFailure('NoLeader').message] : []),
         ...alarms.map(({ member, alarm }) => `memberID:${member} alarm:${ALARM_TYPES[alarm]} `),
       ],
-      // Report all space as in use, including history. Otherwise etcd tools would recommend defragmentation, which is a no-op here.
+      // Report all space as in use, including history. Otherwise etcd tools would recommend defragmentation, which is a
+      // no-op here.
       dbSizeInUse: dbSize,
       isLearner: status.role === 'learner',
       storageVersion: ETCD_CLUSTER_VERSION,
@@ -116,8 +118,8 @@ export class MaintenanceService {
   }
 
   /**
-   * Returns the wall-clock time of a revision, or 0 if unknown. For a revision that it has not applied yet, a lagging member would wrongly
-   * report the time of its latest one.
+   * Returns the wall-clock time of a revision, or 0 if unknown. For a revision that it has not applied yet, a lagging
+   * member would wrongly report the time of its latest one.
    */
   #wallTimeOf(revision: number): number {
     if (revision <= 0) return 0;
@@ -201,8 +203,8 @@ export class MaintenanceService {
   }
 
   /**
-   * Handles etcd's Downgrade call. The request is validated but no downgrade ever starts, because Quorate has no older etcd storage format
-   * to switch to.
+   * Handles etcd's Downgrade call. The request is validated but no downgrade ever starts, because Quorate has no older
+   * etcd storage format to switch to.
    */
   #downgrade(request: DowngradeRequest, reply: Reply<DowngradeResponse>): void {
     if (request.action === 'CANCEL') {
@@ -217,8 +219,8 @@ export class MaintenanceService {
     const [major = 0, minor = 0] = ETCD_VERSION.split('.').map(Number);
     const isOneBelow = Number(target[1]) === major && Number(target[2]) === minor - 1;
     if (!isOneBelow) reply.fail(etcdFailure('InvalidDowngradeTargetVersion'));
-    else if (request.action === 'VALIDATE')
+    else if (request.action === 'VALIDATE') {
       reply.ok({ header: this.#deps.headers.now(), version: ETCD_CLUSTER_VERSION });
-    else reply.fail(etcdFailure('NotCapable'));
+    } else reply.fail(etcdFailure('NotCapable'));
   }
 }

@@ -1,8 +1,8 @@
 /**
  * Streams a member's state for `etcdctl snapshot save` [E37]: 32 KiB chunks followed by their SHA-256.
  *
- * The state is padded with zeros to a multiple of 512 bytes, because etcdctl expects such a length from an etcd database. The padding is
- * ignored when the snapshot is loaded.
+ * The state is padded with zeros to a multiple of 512 bytes, because etcdctl expects such a length from an etcd
+ * database. The padding is ignored when the snapshot is loaded.
  */
 import { createHash } from 'node:crypto';
 import { paddingAfter } from '@quorate/etcd-files/seal';
@@ -26,7 +26,8 @@ export function streamSnapshot(
   const send = (blob: Uint8Array): void => {
     sentBytes += blob.length;
     digest.update(blob);
-    // The number of remaining bytes is an estimate, because the snapshot's exact length is known only after it has been encoded.
+    // The number of remaining bytes is an estimate, because the snapshot's exact length is known only after it has been
+    // encoded.
     const remainingBytes = Math.max(BLOB_BYTES, snapshot.bytesEstimate - sentBytes);
     // The message refers to the blob instead of copying it. A snapshot never changes a piece that it has returned.
     SnapshotResponse.encodeInto(writer, { remainingBytes, blob, version });

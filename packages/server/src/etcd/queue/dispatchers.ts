@@ -1,7 +1,7 @@
 /**
- * A member's job dispatchers: one for each queue that has workers here, shared by all users. Clients can put any amount of data under a
- * queue's prefix, so all dispatchers together get a fixed share of the heap. Beyond that the largest is stopped, and its workers find jobs
- * themselves.
+ * A member's job dispatchers: one for each queue that has workers here, shared by all users. Clients can put any amount
+ * of data under a queue's prefix, so all dispatchers together get a fixed share of the heap. Beyond that the largest is
+ * stopped, and its workers find jobs themselves.
  */
 import {
   type CallOptions,

@@ -39,9 +39,11 @@ export class QueueService {
       return !controller.signal.aborted;
     };
     let onRequest = ({ queue, lease, permits, periodMs }: DispatchRequest): void => {
-      if (queue === '' || queue.length > NAME_LENGTH_MAX || permits < 0)
+      if (queue === '' || queue.length > NAME_LENGTH_MAX || permits < 0) {
         return end(invalidArgument(`name a queue of 1 to ${NAME_LENGTH_MAX} characters, and 0 or more permits`));
-      // The dispatcher reads and deletes the queue's keys on the worker's behalf, so the worker must be allowed to do both.
+      }
+      // The dispatcher reads and deletes the queue's keys on the worker's behalf, so the worker must be allowed to do
+      // both.
       const name = keyOf(Buffer.from(queue));
       const access = { kind: 'delete', key: `${name}/`, rangeEnd: `${name}0`, returnPrevious: true } as const;
       if (!passes(deps.checkPermission?.(access, call))) return;

@@ -1,4 +1,7 @@
-/** Counts gRPC and JSON gateway calls by method and outcome, for metrics. The cost per call is a few additions and a clock read. */
+/**
+ * Counts gRPC and JSON gateway calls by method and outcome, for metrics. The cost per call is a few additions and a
+ * clock read.
+ */
 import { GRPC_CODES, type MethodKind } from '@quorate/proto';
 import type { Traffic } from '../../traffic/traffic.js';
 import { CallTimes } from '../common/call-times.js';
@@ -39,7 +42,8 @@ export class CallCount {
   }
 
   /**
-   * Records the end of a call, and returns its duration in milliseconds. `startedMs` is the call's start time, from `performance.now()`.
+   * Records the end of a call, and returns its duration in milliseconds. `startedMs` is the call's start time, from
+   * `performance.now()`.
    */
   end(code: number, startedMs: number): number {
     const milliseconds = performance.now() - startedMs;
@@ -67,8 +71,8 @@ export class CallCount {
 export const CLIENT_VERSION_HEADER = 'client-api-version';
 const VERSION = /^[\w.+-]{1,32}$/;
 /**
- * Maximum number of client versions that are counted separately; any others count as unknown. The limit is needed because a client can
- * send any text as its version.
+ * Maximum number of client versions that are counted separately; any others count as unknown. The limit is needed
+ * because a client can send any text as its version.
  */
 const VERSIONS_MAX = 32;
 const UNKNOWN_VERSION = 'unknown';

@@ -22,7 +22,10 @@ const WITHOUT_RESULT: ReadonlySet<number> = new Set([
 
 type ClientDetails = Pick<CallContext, 'metadata' | 'certificateName' | 'address'>;
 
-/** Details that a transport saves about a unary call for the slow request log, because the request's bytes are gone when the call ends. */
+/**
+ * Details that a transport saves about a unary call for the slow request log, because the request's bytes are gone when
+ * the call ends.
+ */
 export interface RequestDetails {
   /** The start of the first key, or the command of a plain put. */
   subject: string | Uint8Array | undefined;
@@ -76,7 +79,9 @@ export class CallTraffic {
   readonly #traffic: Traffic;
   readonly #method: string;
   readonly #kind: RequestKind | undefined;
-  /** The caller of each stream. Identifying the caller for each message would cost time, and would keep its token alive. */
+  /**
+   * The caller of each stream. Identifying the caller for each message would cost time, and would keep its token alive.
+   */
   readonly #callers = new WeakMap<ClientDetails, string>();
 
   constructor(traffic: Traffic, method: string) {
@@ -95,11 +100,13 @@ export class CallTraffic {
   recordRequest(details: RequestDetails, request: unknown): void {
     const isTxn = this.#method === 'Txn';
     if (isTxn) details.isReadOnly = !hasWrites(request as TxnRequest);
-    // The `name` of a lock or election is a byte array and counts as a key. A user's or role's `name` is a string and does not.
+    // The `name` of a lock or election is a byte array and counts as a key. A user's or role's `name` is a string and
+    // does not.
     const fields = request as { readonly key?: unknown; readonly name?: unknown };
     const key = isTxn ? firstKeyOf(request as TxnRequest) : (fields.key ?? fields.name);
-    if (key instanceof Uint8Array && key.length > 0)
+    if (key instanceof Uint8Array && key.length > 0) {
       details.subject = nodePlatform.latin1(key, 0, Math.min(key.length, NAME_BYTES_MAX));
+    }
   }
 
   /** Records the call's phase timings. Call this before streaming a range response, which may take long. */

@@ -1,6 +1,6 @@
 /**
- * Serves etcd's API for one member, over gRPC and the JSON gateway. Until the member is open, gRPC connections are closed immediately and
- * clients retry.
+ * Serves etcd's API for one member, over gRPC and the JSON gateway. Until the member is open, gRPC connections are
+ * closed immediately and clients retry.
  */
 
 import type { Socket } from 'node:net';
@@ -31,8 +31,8 @@ import { grpcServer } from './grpc-binding.js';
 import { GrpcMemoryAccountant } from './grpc-memory-accountant.js';
 
 /**
- * The gRPC message size limit is this many bytes higher than etcd's request size limit. A request that is only slightly too large
- * therefore passes the gRPC layer and gets etcd's error message [E15].
+ * The gRPC message size limit is this many bytes higher than etcd's request size limit. A request that is only slightly
+ * too large therefore passes the gRPC layer and gets etcd's error message [E15].
  */
 const RECEIVE_SLACK_BYTES = 512 * 1024;
 
@@ -42,7 +42,10 @@ export interface EtcdEndpointOptions
   readonly settings: EtcdSettings;
   readonly budget: Budget;
   readonly traffic?: Traffic | undefined;
-  /** Authenticates callers. By default, the endpoint creates its own instance from this member's users and CALLER_DEFAULTS. */
+  /**
+   * Authenticates callers. By default, the endpoint creates its own instance from this member's users and
+   * CALLER_DEFAULTS.
+   */
   readonly callers?: Callers | undefined;
 }
 
@@ -191,8 +194,8 @@ export class EtcdEndpoint {
       listener();
     };
     this.#stopListeners.add(once);
-    // A quarantine ends streams with the shutdown error, so that etcd's clients move their watches to another member. `NoLeader` would end
-    // the watches permanently.
+    // A quarantine ends streams with the shutdown error, so that etcd's clients move their watches to another member.
+    // `NoLeader` would end the watches permanently.
     forgetQuarantine = door.onQuarantine?.(once);
     return forget;
   }

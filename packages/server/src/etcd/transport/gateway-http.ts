@@ -1,9 +1,11 @@
 /**
- * The JSON gateway's HTTP layer. Maps headers to gRPC metadata, handles cancellation and `Grpc-Timeout`, reads bodies and formats errors:
+ * The JSON gateway's HTTP layer. Maps headers to gRPC metadata, handles cancellation and `Grpc-Timeout`, reads bodies
+ * and formats errors:
  *
  *     {"error":"etcdserver: key is not provided","code":3,"message":"etcdserver: key is not provided"}
  *
- * Newer etcd gateways put the error text in `message`, and older ones in `error`. Quorate sends both, as clients may read either [E45].
+ * Newer etcd gateways put the error text in `message`, and older ones in `error`. Quorate sends both, as clients may
+ * read either [E45].
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
@@ -25,7 +27,9 @@ const DEADLINE: RpcFailure = {
   message: 'context deadline exceeded',
 };
 
-/** The error for a call that the memory budget refuses or evicts. `isUnread` says that no handler has seen the request. */
+/**
+ * The error for a call that the memory budget refuses or evicts. `isUnread` says that no handler has seen the request.
+ */
 export function evictionFailure(message: string, cause: EvictionCause = 'full', isUnread = true): RpcFailure {
   if (cause === 'late') return { code: GRPC_CODES.DEADLINE_EXCEEDED, refusal: 'DeadlineExceeded', message };
   return { code: GRPC_CODES.UNAVAILABLE, refusal: isUnread ? 'NoRoom' : 'Interrupted', message, retryAfterMs: 1000 };
@@ -46,8 +50,8 @@ export class HttpCallContext implements CallContext {
   #isEnded = false;
 
   /**
-   * Starts a timer for the request's `Grpc-Timeout`. When the timer fires, it calls `expired`, which must send the error response, and then
-   * cancels the call. An eviction ends the call in the same way.
+   * Starts a timer for the request's `Grpc-Timeout`. When the timer fires, it calls `expired`, which must send the
+   * error response, and then cancels the call. An eviction ends the call in the same way.
    */
   constructor(incoming: IncomingMessage, outgoing: ServerResponse, expired: (failure: RpcFailure) => void) {
     this.#incoming = incoming;
@@ -104,16 +108,18 @@ export class HttpCallContext implements CallContext {
   onCancel(listener: () => void): void {
     if (this.#isCancelled) listener();
     else this.#onCancel = listener;
-    // Mark the reservation as long-lived: a fully received call with a cancel listener, such as Lock, may wait indefinitely.
+    // Mark the reservation as long-lived: a fully received call with a cancel listener, such as Lock, may wait
+    // indefinitely.
     if (this.#incoming.readableEnded) this.reservation?.enter('standing');
     if (this.#isHalfClosed) this.#onHalfClose(this.#incoming.socket);
   }
 
   /**
-   * Called when the client closes its sending side of the connection. The client may still be waiting for the response, so most calls
-   * continue.
+   * Called when the client closes its sending side of the connection. The client may still be waiting for the response,
+   * so most calls continue.
    *
-   * Calls that can block indefinitely are cancelled. They are recognized by their handler, which has registered an onCancel() listener.
+   * Calls that can block indefinitely are cancelled. They are recognized by their handler, which has registered an
+   * onCancel() listener.
    */
   #onHalfClose(socket: Socket): void {
     this.#isHalfClosed = true;
@@ -138,7 +144,10 @@ export class HttpCallContext implements CallContext {
   }
 }
 
-/** Closes the connection after the response is sent. First discards the rest of the request, but waits no longer than LINGER_MS. */
+/**
+ * Closes the connection after the response is sent. First discards the rest of the request, but waits no longer than
+ * LINGER_MS.
+ */
 function hangUp(incoming: IncomingMessage, outgoing: ServerResponse): void {
   const { socket } = incoming;
   const close = (): void => {
@@ -154,17 +163,20 @@ function hangUp(incoming: IncomingMessage, outgoing: ServerResponse): void {
   else outgoing.once('finish', close);
 }
 
-/** Parses `Grpc-Timeout` (at most eight digits and a unit) into milliseconds. Returns undefined if the header is absent. */
+/**
+ * Parses `Grpc-Timeout` (at most eight digits and a unit) into milliseconds. Returns undefined if the header is absent.
+ */
 export function timeoutOf({ headers }: IncomingMessage): number | RpcFailure | undefined {
   const header = headers['grpc-timeout'];
   if (header === undefined || header === '') return undefined;
   const match = typeof header === 'string' ? /^(\d{1,8})([HMSmun])$/.exec(header) : null;
-  if (match === null)
+  if (match === null) {
     return {
       code: GRPC_CODES.INVALID_ARGUMENT,
       refusal: 'Invalid',
       message: `invalid grpc-timeout: ${String(header)}`,
     };
+  }
   const unitMs = { H: 3_600_000, M: 60_000, S: 1000, m: 1, u: 1e-3, n: 1e-6 }[match[2] as 'H'];
   // Cap the timeout at setTimeout()'s maximum of about 24 days. A longer timer would fire immediately.
   return Math.min(Number(match[1]) * unitMs, 0x7fffffff);

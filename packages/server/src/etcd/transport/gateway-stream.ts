@@ -1,14 +1,14 @@
 /**
- * Implements a streaming call of the JSON gateway. Each message to the client is one line, `{"result":…}`. If the call fails, the last
- * line is `{"error":…}`. The client sends its messages as consecutive JSON objects in the request body.
+ * Implements a streaming call of the JSON gateway. Each message to the client is one line, `{"result":…}`. If the call
+ * fails, the last line is `{"error":…}`. The client sends its messages as consecutive JSON objects in the request body.
  *
- * Each line is one HTTP chunk, as in etcd, because some clients (Python's etcd3gw) parse chunk by chunk. A large line is written in
- * slices, and node:http would make a chunk of each, so this file frames the chunks itself.
+ * Each line is one HTTP chunk, as in etcd, because some clients (Python's etcd3gw) parse chunk by chunk. A large line
+ * is written in slices, and node:http would make a chunk of each, so this file frames the chunks itself.
  *
  * Response headers are delayed until the first line, so that an early failure can still set the HTTP status.
  *
- * Backpressure works as in gRPC. send() returns false while the client has not read earlier data, and the caller must then wait for
- * onDrain(). The request body is read only as fast as its messages are processed.
+ * Backpressure works as in gRPC. send() returns false while the client has not read earlier data, and the caller must
+ * then wait for onDrain(). The request body is read only as fast as its messages are processed.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { COSTLY_BYTES, turns } from '@quorate/grpc';
@@ -96,8 +96,8 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     outgoing.once('close', () => {
       if (!this.#isEnded) options.count.end(GRPC_CODES.CANCELED, startedMs);
     });
-    // Do not drop slow readers of duplex streams, such as watches. A stalled watch costs little memory, because the server keeps only the
-    // watch's position in the history.
+    // Do not drop slow readers of duplex streams, such as watches. A stalled watch costs little memory, because the
+    // server keeps only the watch's position in the history.
     this.#sender = new JsonSender(outgoing, this.#isDuplex ? undefined : options.unreadMs);
     this.#sender.onDrain(() => {
       // Deliver buffered requests first, because the handler's drain listener may fill the send queue again.
@@ -242,7 +242,10 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     this.#reserveInputMemory(isNew);
   }
 
-  /** Reserves memory for a duplex stream's buffered input. With `isNew`, restarts the deadline for a partly received message. */
+  /**
+   * Reserves memory for a duplex stream's buffered input. With `isNew`, restarts the deadline for a partly received
+   * message.
+   */
   #reserveInputMemory(isNew: boolean): void {
     const { reservation } = this.call;
     if (reservation === undefined || !this.#isDuplex || this.#isDone) return;
@@ -252,8 +255,8 @@ export class GatewayStream implements Duplex<unknown, unknown> {
   }
 
   /**
-   * Handles an invalid message in the request body. As in etcd's gateway, an invalid first message is an error, but any later invalid
-   * message is treated as the end of the body.
+   * Handles an invalid message in the request body. As in etcd's gateway, an invalid first message is an error, but any
+   * later invalid message is treated as the end of the body.
    */
   #refuseBody(result: SplitResult): void {
     const message = result === 'too-large' ? 'a message is too large' : 'a message is not a JSON object';

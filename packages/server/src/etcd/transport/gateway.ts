@@ -1,9 +1,9 @@
 /**
- * The JSON gateway [E45]. Exposes each gRPC method as a POST route under `/v3/` (or the older alias `/v3beta/`), reusing the gRPC handlers.
- * gateway-stream.ts implements streams, and @quorate/proto parses the JSON (json/codec.ts).
+ * The JSON gateway [E45]. Exposes each gRPC method as a POST route under `/v3/` (or the older alias `/v3beta/`),
+ * reusing the gRPC handlers. gateway-stream.ts implements streams, and @quorate/proto parses the JSON (json/codec.ts).
  *
- * Requests are subject to gRPC's message size limit. The JSON body may be twice that size, mainly to allow for base64. Responses have no
- * size limit and are streamed as the client reads (json-sender.ts).
+ * Requests are subject to gRPC's message size limit. The JSON body may be twice that size, mainly to allow for base64.
+ * Responses have no size limit and are streamed as the client reads (json-sender.ts).
  */
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
@@ -241,8 +241,8 @@ export class Gateway {
     const parts = new RequestDecodeLimits(codec, txnOperationsMax);
     const message = decodeOrFail(codec, parts, body, reply);
     if (message === undefined) return undefined;
-    // The size limits apply to the request's protobuf encoding. That encoding is never longer than the JSON, so encode and measure the
-    // request only if the JSON exceeds the limit.
+    // The size limits apply to the request's protobuf encoding. That encoding is never longer than the JSON, so encode
+    // and measure the request only if the JSON exceeds the limit.
     call.requestBytes = body.length > requestBytesMax ? codec.encode(message).length : body.length;
     const weight =
       call.requestBytes > messageBytesMax
@@ -286,7 +286,10 @@ function tooLarge(bytes: number, bytesMax: number): RpcFailure {
   return { code: GRPC_CODES.RESOURCE_EXHAUSTED, refusal: 'RequestTooLarge', message };
 }
 
-/** Decodes the body's first JSON value and ignores the rest, like etcd's gateway. On error, fails the call and returns undefined. */
+/**
+ * Decodes the body's first JSON value and ignores the rest, like etcd's gateway. On error, fails the call and returns
+ * undefined.
+ */
 function decodeOrFail(
   codec: Codec<unknown>,
   parts: RequestDecodeLimits,
@@ -298,12 +301,13 @@ function decodeOrFail(
   } catch (error) {
     if (!(error instanceof ProtoError)) throw error;
     if (error instanceof TooManyPartsError) reply.fail(parts.failureOf(error));
-    else
+    else {
       reply.fail({
         code: GRPC_CODES.INVALID_ARGUMENT,
         refusal: refusalOfInvalid(error.message),
         message: error.message,
       });
+    }
     return undefined;
   }
 }
@@ -357,7 +361,10 @@ class HttpReply<Response> implements Reply<Response>, RequestDetails {
     return this.#call.requestBytes;
   }
 
-  /** Runs the handler, or its next step. The request's memory stays reserved until the handler finishes, even if the client disconnects. */
+  /**
+   * Runs the handler, or its next step. The request's memory stays reserved until the handler finishes, even if the
+   * client disconnects.
+   */
   run(step: () => void): void {
     this.#unpin = this.#call.reservation?.pin();
     try {
@@ -435,7 +442,8 @@ class HttpReply<Response> implements Reply<Response>, RequestDetails {
   abort(failure: RpcFailure): void {
     if (this.#isEnded) return;
     this.#recordEnd(failure.code, 0);
-    // A streamed response has sent its status already, so only a broken connection can tell the client that the response is incomplete.
+    // A streamed response has sent its status already, so only a broken connection can tell the client that the
+    // response is incomplete.
     if (this.#outgoing.headersSent) this.#outgoing.destroy();
     else sendFailure(this.#outgoing, failure, this.#options.isLast());
     this.#call.finish();

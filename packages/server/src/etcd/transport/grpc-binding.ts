@@ -168,8 +168,8 @@ class GrpcContext implements CallContext {
   }
 
   /**
-   * Registers a callback with which the transport learns that the stream was cancelled. The handler's own onCancel() listener is called
-   * too.
+   * Registers a callback with which the transport learns that the stream was cancelled. The handler's own onCancel()
+   * listener is called too.
    */
   onEnd(listener: () => void): void {
     this.#onEnd = listener;
@@ -184,8 +184,8 @@ class GrpcContext implements CallContext {
   }
 
   /**
-   * Calls the handler's onCancel() listener after a malformed message has ended the stream. gRPC itself reports no cancellation in this
-   * case.
+   * Calls the handler's onCancel() listener after a malformed message has ended the stream. gRPC itself reports no
+   * cancellation in this case.
    */
   refused(): void {
     this.#isRefused = true;
@@ -200,8 +200,8 @@ function cancelStatusOf({ cancelReason }: UnaryCall | StreamCall): GrpcStatus | 
 }
 
 /**
- * Maximum size at which the shared buffer for encoding replies is kept. If a large reply grows the buffer beyond this size, the buffer is
- * replaced. Sharing one buffer is safe, because gRPC copies each reply.
+ * Maximum size at which the shared buffer for encoding replies is kept. If a large reply grows the buffer beyond this
+ * size, the buffer is replaced. Sharing one buffer is safe, because gRPC copies each reply.
  */
 const WRITER_BYTES_KEPT = 1024 * 1024;
 const newWriter = (): Writer => new Writer(undefined, REFERENCED_BYTES_MIN);
@@ -213,7 +213,10 @@ class GrpcReply<Response> implements Reply<Response>, DirectCall, RequestDetails
   readonly requestBytes: number;
   readonly ticket: WireRequestId | undefined;
   phases: RequestDetails['phases'] = undefined;
-  /** Called when the handler finishes. Until then the request's memory stays reserved, even if its client has disconnected. */
+  /**
+   * Called when the handler finishes. Until then the request's memory stays reserved, even if its client has
+   * disconnected.
+   */
   readonly unpin: (() => void) | undefined;
   readonly #call: UnaryCall;
   readonly #codec: Codec<Response>;
@@ -375,8 +378,9 @@ class GrpcDuplex<Request, Response> implements Duplex<Request, Response> {
     if (this.#isEnded || this.#call.isCancelled) return true;
     this.#count.streamedOut += 1;
     const { traffic } = this.#count;
-    if (traffic?.isMeasured === true)
+    if (traffic?.isMeasured === true) {
       traffic.recordStreamMessage(this.#context, 0, lengthOf(parts) + (head?.length ?? 0));
+    }
     const [only] = parts;
     return only !== undefined && parts.length === 1 ? this.#call.send(only, head) : this.#call.sendParts(parts, head);
   }

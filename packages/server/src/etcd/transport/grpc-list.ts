@@ -1,8 +1,9 @@
 /**
- * Sends a response with many key-values over gRPC. The response may not fit in memory, so it is encoded in slices as the client reads.
+ * Sends a response with many key-values over gRPC. The response may not fit in memory, so it is encoded in slices as
+ * the client reads.
  *
- * A gRPC message starts with its length, so encoding takes two passes: the first computes the size and the second writes the results. A
- * response that fits in one slice needs only one pass.
+ * A gRPC message starts with its length, so encoding takes two passes: the first computes the size and the second
+ * writes the results. A response that fits in one slice needs only one pass.
  *
  * A response of any length uses about 64 KiB of memory. Sorting adds 30 bytes per key (etcd/common/sorted-lists.ts).
  */
@@ -17,8 +18,8 @@ import { keyValueBytes, keyValueBytesMax, writeKeyValue } from './key-value-writ
 
 const PART_BYTES = 64 * 1024;
 /**
- * Maximum size of a response that is encoded in a single pass, in the reusable buffer `shared`. Pass each such response to reply(), which
- * copies it, before encoding the next one.
+ * Maximum size of a response that is encoded in a single pass, in the reusable buffer `shared`. Pass each such response
+ * to reply(), which copies it, before encoding the next one.
  */
 const SHORT_BYTES_MAX = 256 * 1024;
 const shared = nodePlatform.allocate(SHORT_BYTES_MAX);
@@ -58,7 +59,10 @@ export class GrpcListSender {
     slicedWork.add(this.#measure, this.#call.peer);
   }
 
-  /** Tries to encode and send the whole response in one step, without yielding to the event loop. Returns whether the response was sent. */
+  /**
+   * Tries to encode and send the whole response in one step, without yielding to the event loop. Returns whether the
+   * response was sent.
+   */
   #replyAtOnce(head: Uint8Array, walk: RangeWalk): boolean {
     shared.set(head);
     let at = head.length;
@@ -112,7 +116,8 @@ export class GrpcListSender {
   readonly #write = (): boolean => {
     if (this.#hasEnded()) return false;
     if (this.#call.isFull) {
-      // Drop the buffer while waiting, so that this response holds only what gRPC has queued and counted in the caller's memory budget.
+      // Drop the buffer while waiting, so that this response holds only what gRPC has queued and counted in the
+      // caller's memory budget.
       this.#flush();
       this.#part = NO_PART;
       this.#call.onDrain(() => slicedWork.add(this.#write, this.#call.peer));
@@ -188,7 +193,10 @@ export class GrpcListSender {
     this.#call.fail(code as GrpcStatus, message, trailersOf(failure));
   }
 
-  /** Whether the list has failed, or the call was cancelled: by the client, or because the client left the response unread for too long. */
+  /**
+   * Whether the list has failed, or the call was cancelled: by the client, or because the client left the response
+   * unread for too long.
+   */
   #hasEnded(): boolean {
     if (this.#call.isCancelled) {
       this.#list.release();

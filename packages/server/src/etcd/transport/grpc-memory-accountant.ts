@@ -54,7 +54,10 @@ export class GrpcMemoryAccountant implements Accountant {
     return Reservation.open(this.#terms, bytes, claimant);
   }
 
-  /** Reserves memory without caching the credentials, which are too large. Keeps only the caller, for the connection's buffers. */
+  /**
+   * Reserves memory without caching the credentials, which are too large. Keeps only the caller, for the connection's
+   * buffers.
+   */
   #reserveUncached(terms: ReservationOptions, bytes: number, claimant: Evictable): Reservation | string {
     this.#terms = { ...terms, identify: undefined };
     this.#cachedUntilMs = 0;

@@ -1,4 +1,6 @@
-/** Lays out the protobuf encoding of a response whose key-values are still to be read, once their encoded size is known. */
+/**
+ * Lays out the protobuf encoding of a response whose key-values are still to be read, once their encoded size is known.
+ */
 
 import { varintBytes, writeVarint } from '@quorate/common/integers';
 import {
@@ -14,7 +16,10 @@ import { type ListResponse, REFERENCED_BYTES_MIN } from '../common/service.js';
 import { responseOp } from '../common/translate.js';
 import { KVS, PREV_KVS } from './key-value-writer.js';
 
-/** Either fields that are already encoded, or a range iterator whose results will take `length` bytes in the field with the given tag. */
+/**
+ * Either fields that are already encoded, or a range iterator whose results will take `length` bytes in the field with
+ * the given tag.
+ */
 export type Piece = Uint8Array | { readonly walk: RangeWalk; readonly tag: number; readonly length: number };
 
 /** Tags of TxnResponse.responses and of the fields of ResponseOp. */
@@ -23,8 +28,8 @@ const NESTED_TAGS = { range: 0x0a, delete: 0x1a, txn: 0x22 } as const;
 type Nested = Extract<Response, { readonly kind: keyof typeof NESTED_TAGS }>;
 
 /**
- * Splits the response into pieces, in sending order. All range iterators must be done, and `resultBytes` must hold the size of their
- * results.
+ * Splits the response into pieces, in sending order. All range iterators must be done, and `resultBytes` must hold the
+ * size of their results.
  */
 export function piecesOf(list: ListResponse, resultBytes: ReadonlyMap<RangeWalk, number>): Piece[] {
   const { walks } = list;
@@ -49,7 +54,10 @@ export function piecesOf(list: ListResponse, resultBytes: ReadonlyMap<RangeWalk,
   return split(list.response, list.header);
 }
 
-/** Encodes a complete nested response. Large values are not copied, because a transaction can read one value thousands of times. */
+/**
+ * Encodes a complete nested response. Large values are not copied, because a transaction can read one value thousands
+ * of times.
+ */
 function encodeNested(response: Response): Piece[] {
   const writer = new Writer(undefined, REFERENCED_BYTES_MIN);
   TxnResponse.encodeInto(writer, { responses: [responseOp(response)] });

@@ -1,6 +1,6 @@
 /**
- * Sends a response with many key-values as JSON. The key-values are encoded slice by slice, at the pace of the client. Two example
- * responses:
+ * Sends a response with many key-values as JSON. The key-values are encoded slice by slice, at the pace of the client.
+ * Two example responses:
  *
  *     {"header":{...},"kvs":[{...},{...}],"more":true,"count":"2"}
  *     {"header":{...},"succeeded":true,"responses":[{"response_range":{"header":{...},"kvs":[...],"count":"2"}}]}
@@ -34,8 +34,8 @@ const NESTED_FIELDS = { range: 'response_range', delete: 'response_delete_range'
 type Nested = Extract<Response, { readonly kind: keyof typeof NESTED_FIELDS }>;
 
 /**
- * Streams a response. For a Range call, `first` holds the first slice of results. The `ended` callback runs once, when the whole response is queued or
- * the client disconnects.
+ * Streams a response. For a Range call, `first` holds the first slice of results. The `ended` callback runs once, when
+ * the whole response is queued or the client disconnects.
  */
 export function sendJsonList(
   list: ListResponse,
@@ -125,7 +125,10 @@ function fieldsOf(message: MessageInit<RangeResponse>): readonly JsonPart[] {
   return cut(RangeResponse.toJsonParts(message), 1, 1);
 }
 
-/** Removes `first` bytes from the start of the JSON and `last` bytes from its end. The first and last elements of `parts` must be text. */
+/**
+ * Removes `first` bytes from the start of the JSON and `last` bytes from its end. The first and last elements of
+ * `parts` must be text.
+ */
 function cut(parts: readonly JsonPart[], first: number, last: number): readonly JsonPart[] {
   const end = parts.length - 1;
   return parts

@@ -1,7 +1,7 @@
 /**
- * Splits a byte stream into JSON objects. White space between objects is optional, and a chunk may end anywhere. The splitter looks only at
- * braces and strings, and leaves other errors to the JSON parser. Scanning raw bytes is safe, because multi-byte UTF-8 characters never
- * contain ASCII bytes.
+ * Splits a byte stream into JSON objects. White space between objects is optional, and a chunk may end anywhere. The
+ * splitter looks only at braces and strings, and leaves other errors to the JSON parser. Scanning raw bytes is safe,
+ * because multi-byte UTF-8 characters never contain ASCII bytes.
  */
 
 import { GatheredBytes } from '../../http/gathered-bytes.js';
@@ -43,7 +43,9 @@ export class JsonObjectSplitter {
     this.#partialObject.take();
   }
 
-  /** Calls `onObject` for every object that ends in this chunk. Do not call push() again after a result other than 'ok'. */
+  /**
+   * Calls `onObject` for every object that ends in this chunk. Do not call push() again after a result other than 'ok'.
+   */
   push(chunk: Uint8Array): SplitResult {
     let start = 0;
     for (let at = 0; at < chunk.length; at += 1) {
@@ -67,8 +69,8 @@ export class JsonObjectSplitter {
   }
 
   /**
-   * Scans a string up to its next quote or the chunk's end, and returns the index of the last byte read. A native search keeps megabytes of
-   * base64 from holding up other clients.
+   * Scans a string up to its next quote or the chunk's end, and returns the index of the last byte read. A native
+   * search keeps megabytes of base64 from holding up other clients.
    */
   #skipText(chunk: Uint8Array, from: number): number {
     if (this.#isEscaped) {

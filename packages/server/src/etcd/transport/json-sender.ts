@@ -1,15 +1,19 @@
 /**
- * Sends JSON responses with backpressure. A queued response refers to large values in the store instead of copying them (see JsonPart).
+ * Sends JSON responses with backpressure. A queued response refers to large values in the store instead of copying them
+ * (see JsonPart).
  *
- * A response that the client does not read is dropped after a timeout. Otherwise the response would keep those values in memory forever,
- * and its call would never end.
+ * A response that the client does not read is dropped after a timeout. Otherwise the response would keep those values
+ * in memory forever, and its call would never end.
  */
 import type { ServerResponse } from 'node:http';
 import type { JsonPart } from '@quorate/proto';
 import type { Reservation } from '../../budget/reservation.js';
 import { chargeUnread, reservationOf } from '../../http/reservations.js';
 
-/** Max bytes of a part in one write, so that a slow reader shows progress. Must be a multiple of three, so that the encoded chunks can be concatenated without padding. */
+/**
+ * Max bytes of a part in one write, so that a slow reader shows progress. Must be a multiple of three, so that the
+ * encoded chunks can be concatenated without padding.
+ */
 const SLICE_BYTES = 49_152;
 
 export class JsonSender {

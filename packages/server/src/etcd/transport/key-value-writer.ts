@@ -1,6 +1,6 @@
 /**
- * Encodes the results of a range as a repeated field of key-values, directly from the store's memory. This bypasses the generic
- * protobuf codec, which would account for half of the time and most of the memory of a large range request.
+ * Encodes the results of a range as a repeated field of key-values, directly from the store's memory. This bypasses the
+ * generic protobuf codec, which would account for half of the time and most of the memory of a large range request.
  */
 
 import { varintBytes, writeVarint } from '@quorate/common/integers';
@@ -15,7 +15,10 @@ const MOD_REVISION = 0x18;
 const VERSION = 0x20;
 const VALUE = 0x2a;
 const LEASE = 0x30;
-/** Maximum encoding overhead of a key-value pair. Each of its seven fields takes a one-byte tag and a varint of up to ten bytes. */
+/**
+ * Maximum encoding overhead of a key-value pair. Each of its seven fields takes a one-byte tag and a varint of up to
+ * ten bytes.
+ */
 const FRAMING_BYTES_MAX = 7 * 11;
 
 /** Encoded size of the range iterator's current key-value pair, including its tag and length. */
@@ -38,7 +41,10 @@ function bodyBytes({ keyBytes, record, operation }: RangeWalk): number {
   return record.hasLease ? bytes + 1 + int64Bytes(record.lease) : bytes;
 }
 
-/** Writes the range iterator's current key-value pair and returns the next offset. `into` must have room for keyValueBytes() bytes. */
+/**
+ * Writes the range iterator's current key-value pair and returns the next offset. `into` must have room for
+ * keyValueBytes() bytes.
+ */
 export function writeKeyValue(into: Uint8Array, offset: number, walk: RangeWalk, tag: number = KVS): number {
   const { record, operation } = walk;
   let at = offset;

@@ -1,4 +1,7 @@
-/** Limits the number of messages and fields in a decoded request, for both transports. The limits apply before authentication. */
+/**
+ * Limits the number of messages and fields in a decoded request, for both transports. The limits apply before
+ * authentication.
+ */
 import { type Codec, type DecodeLimits, GRPC_CODES, type TooManyPartsError, TxnRequest } from '@quorate/proto';
 import { etcdFailure } from '../common/errors.js';
 import type { RpcFailure } from '../common/service.js';
@@ -43,7 +46,10 @@ export class RequestDecodeLimits {
       : { code: GRPC_CODES.INVALID_ARGUMENT, refusal: 'Invalid', message };
   }
 
-  /** Returns the bytes that a decoded request takes beyond its encoding, or the error if it has too many operations in all. */
+  /**
+   * Returns the bytes that a decoded request takes beyond its encoding, or the error if it has too many operations in
+   * all.
+   */
   estimateHeapBytes(request: unknown): number | RpcFailure {
     const items = this.#isTxn ? operationsIn(request as TxnRequest) : itemsIn(request as object);
     if (items <= FREE_ITEMS) return 0;

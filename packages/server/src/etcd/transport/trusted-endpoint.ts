@@ -1,6 +1,7 @@
 /**
- * Serves keys, leases and watches over gRPC to trusted local processes. These callers have every permission, and the limits of an embedded
- * member instead of etcd's. The code that accepts the sockets must therefore keep everyone else out.
+ * Serves keys, leases and watches over gRPC to trusted local processes. These callers have every permission, and the
+ * limits of an embedded member instead of etcd's. The code that accepts the sockets must therefore keep everyone else
+ * out.
  */
 import type { Socket } from 'node:net';
 import { onAbort } from '@quorate/api';
@@ -18,12 +19,15 @@ import { WatchService } from '../watch/watch.js';
 import { CallCounts } from './call-counts.js';
 import { grpcServer } from './grpc-binding.js';
 
-/** Largest request, in bytes. A request is larger than its command in the log, and the member enforces the limit on commands itself. */
+/**
+ * Largest request, in bytes. A request is larger than its command in the log, and the member enforces the limit on
+ * commands itself.
+ */
 const REQUEST_BYTES_MAX = 2 * COMMAND_BYTES_MAX;
 
 /**
- * Milliseconds between the progress notifications of an idle watch. After a failover, a watch resumes at the last revision reported to it.
- * With etcd's ten minutes, a busy store would have compacted that revision.
+ * Milliseconds between the progress notifications of an idle watch. After a failover, a watch resumes at the last
+ * revision reported to it. With etcd's ten minutes, a busy store would have compacted that revision.
  */
 const PROGRESS_INTERVAL_MS = 1_000;
 

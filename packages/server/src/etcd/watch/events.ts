@@ -13,7 +13,10 @@ export interface EncodedEvents {
 /** The content of an event: its key without the value, its key and value, or also the previous key and value. */
 export type EventDetail = 'keys' | 'plain' | 'previous';
 
-/** Caches the encoding of each array of events. The watch hub passes the same array to many watchers, so they share one encoding. */
+/**
+ * Caches the encoding of each array of events. The watch hub passes the same array to many watchers, so they share one
+ * encoding.
+ */
 const ENCODED = new WeakMap<readonly WatchEvent[], Partial<Record<EventDetail, EncodedEvents>>>();
 
 export function encodedEvents(events: readonly WatchEvent[], detail: EventDetail): EncodedEvents {
@@ -99,8 +102,8 @@ function eventMessage(event: WatchEvent, detail: EventDetail): Event {
 }
 
 /**
- * Whether the event creates its key. Such an event is sent without a previous value, even if the key was deleted earlier in the same
- * revision [E21].
+ * Whether the event creates its key. Such an event is sent without a previous value, even if the key was deleted
+ * earlier in the same revision [E21].
  */
 function isCreation({ type, keyValue }: WatchEvent): boolean {
   return type === 'put' && keyValue.createRevision === keyValue.modRevision;
@@ -111,7 +114,10 @@ const NO_BYTES = new Uint8Array(0);
 /** Number of events that SlicedEncoding encodes per step: about a millisecond of work. */
 const SLICE_EVENTS = 400;
 
-/** Encodes events in steps, as messages of at most `bytesMax` bytes. An event that exceeds this limit gets a message of its own. */
+/**
+ * Encodes events in steps, as messages of at most `bytesMax` bytes. An event that exceeds this limit gets a message of
+ * its own.
+ */
 export class SlicedEncoding {
   /** The messages so far. Every message but the last is a fragment. */
   readonly messages: EncodedSlice[][] = [[]];

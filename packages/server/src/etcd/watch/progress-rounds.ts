@@ -1,7 +1,7 @@
 /**
- * Sends periodic progress notifications that keep idle watches resumable [E23]. A client resumes a watch from the last revision that it was
- * sent. If other keys are busy, that revision is soon compacted, and the watch would fail at the next member although it has missed
- * nothing.
+ * Sends periodic progress notifications that keep idle watches resumable [E23]. A client resumes a watch from the last
+ * revision that it was sent. If other keys are busy, that revision is soon compacted, and the watch would fail at the
+ * next member although it has missed nothing.
  *
  * All streams share one timer, because a member may have ten thousand of them.
  */
@@ -11,9 +11,15 @@ import type { StoreReader } from '@quorate/replica';
 const PROGRESS_CHECK_MS = 1_000;
 /** Number of streams that are notified per event loop iteration. */
 const SLICE_STREAMS = 500;
-/** Fraction of the retained history by which a client's resume revision may lag. The rest gives it time to detect a hung member. */
+/**
+ * Fraction of the retained history by which a client's resume revision may lag. The rest gives it time to detect a hung
+ * member.
+ */
 const LAG_SHARE = 1 / 4;
-/** Lag in revisions that is always allowed. A short history would otherwise cause a message to every watch for each write. */
+/**
+ * Lag in revisions that is always allowed. A short history would otherwise cause a message to every watch for each
+ * write.
+ */
 const LAG_REVISIONS_MIN = 16;
 
 /** Returns the revision below which a watch's client must be sent a progress notification. */

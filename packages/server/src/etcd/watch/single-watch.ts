@@ -3,8 +3,9 @@
  *
  * While catching up, a watch batches events as etcd does: up to BUFFERED_REVISIONS_MAX revisions per response.
  *
- * One write may notify thousands of watches, and CPU cache misses are the main cost of doing so. To touch less memory, the watch receives
- * events through its own methods instead of closures, and allocates nothing for events that it sends immediately.
+ * One write may notify thousands of watches, and CPU cache misses are the main cost of doing so. To touch less memory,
+ * the watch receives events through its own methods instead of closures, and allocates nothing for events that it sends
+ * immediately.
  */
 import { type WatchRequest, WatchResponse, Writer } from '@quorate/proto';
 import type { WatchEvent, Watcher, WatchOptions, WatchSink } from '@quorate/replica';
@@ -27,13 +28,13 @@ import {
 /** Maximum number of revisions per response while a watch is catching up. */
 const BUFFERED_REVISIONS_MAX = 1000;
 /**
- * Maximum bytes of keys and values in one catch-up response. A single revision may exceed this limit. etcd has no limit here, but many
- * gRPC clients refuse messages above 4 MiB by default.
+ * Maximum bytes of keys and values in one catch-up response. A single revision may exceed this limit. etcd has no limit
+ * here, but many gRPC clients refuse messages above 4 MiB by default.
  */
 const BUFFERED_BYTES_MAX = 3.5 * 1024 * 1024;
 /**
- * Maximum number of events that all watches of the process may buffer, since the memory budget does not count them. Further events are sent
- * at once.
+ * Maximum number of events that all watches of the process may buffer, since the memory budget does not count them.
+ * Further events are sent at once.
  */
 const BUFFERED_EVENTS_MAX = 20_000;
 let bufferedEventCount = 0;
@@ -48,9 +49,14 @@ export interface WatchDependencies {
   readonly client?: WatchSink['client'];
   /** Ends the stream. */
   readonly fail: (failure: RpcFailure) => void;
-  /** Called when the stream's send buffer is full. The stream then calls the watch's resume() as soon as there is room. */
+  /**
+   * Called when the stream's send buffer is full. The stream then calls the watch's resume() as soon as there is room.
+   */
   awaitDrain(watch: SingleWatch): void;
-  /** Whether a watch may add a large revision to the full send buffer. Returns true at most once each time the buffer has drained. */
+  /**
+   * Whether a watch may add a large revision to the full send buffer. Returns true at most once each time the buffer
+   * has drained.
+   */
   mayOverfill(): boolean;
   /** Called when a watch that is up to date is about to get new events. */
   markLive(): void;
@@ -80,8 +86,8 @@ interface DeliveryOptions {
 const AUTH_STATE_IDS = new WeakMap<AuthState, symbol>();
 
 /**
- * Returns a symbol that identifies this auth state, so that an idle watch need not retain an old copy of all users and roles. The auth
- * revision cannot serve, because enabling authentication does not change it.
+ * Returns a symbol that identifies this auth state, so that an idle watch need not retain an old copy of all users and
+ * roles. The auth revision cannot serve, because enabling authentication does not change it.
  */
 function authStateIdOf(auth: AuthState): symbol {
   const known = AUTH_STATE_IDS.get(auth);
@@ -175,8 +181,8 @@ export class SingleWatch implements WatchSink {
   }
 
   /**
-   * Returns whether the connection's send buffer, which all of its watches share, is full. As a side effect, a full buffer queues this
-   * watch to be resumed later.
+   * Returns whether the connection's send buffer, which all of its watches share, is full. As a side effect, a full
+   * buffer queues this watch to be resumed later.
    */
   isFull(isRetry = false): boolean {
     if (!this.watcher.isBehind && this.#buffered === undefined) this.#deps.markLive();
@@ -196,8 +202,8 @@ export class SingleWatch implements WatchSink {
   }
 
   /**
-   * Returns whether the watch still has its permission, and ends the watch otherwise. Call it before each message. The permission is
-   * checked only after users or roles have changed.
+   * Returns whether the watch still has its permission, and ends the watch otherwise. Call it before each message. The
+   * permission is checked only after users or roles have changed.
    */
   reauthorize(): boolean {
     const auth = authStateIdOf(this.#etcd.door.rights().auth);
@@ -213,13 +219,14 @@ export class SingleWatch implements WatchSink {
   }
 
   /**
-   * Ends the watch now if its client must log in again. By the next message, a compaction could prevent the client from resuming. A revoked
-   * permission is left until that message, because it may be granted again.
+   * Ends the watch now if its client must log in again. By the next message, a compaction could prevent the client from
+   * resuming. A revoked permission is left until that message, because it may be granted again.
    */
   endIfOutdated(): void {
     if (authStateIdOf(this.#etcd.door.rights().auth) === this.#checkedAuthStateId) return;
-    if (this.#etcd.recheckPermission?.({ kind: 'watch', ...this.#range })?.refusal !== 'PermissionDenied')
+    if (this.#etcd.recheckPermission?.({ kind: 'watch', ...this.#range })?.refusal !== 'PermissionDenied') {
       this.reauthorize();
+    }
   }
 
   close(): void {
@@ -235,8 +242,8 @@ export class SingleWatch implements WatchSink {
       before !== undefined &&
       (before.bytes + bytes > BUFFERED_BYTES_MAX || before.revisions + revisions > BUFFERED_REVISIONS_MAX)
     ) {
-      // Give the response header the revision of the batch's last event. etcd uses the store's current revision instead, which can make a
-      // client miss events if it resumes from that revision.
+      // Give the response header the revision of the batch's last event. etcd uses the store's current revision
+      // instead, which can make a client miss events if it resumes from that revision.
       this.#sendBuffered(before.through);
     }
     this.#buffered ??= { batches: [], events: 0, revisions: 0, bytes: 0, through: 0 };
@@ -304,8 +311,8 @@ export class SingleWatch implements WatchSink {
   /**
    * Encodes every field of a watch response except the events. Set `hasMore` if more fragments follow.
    *
-   * The caller can append the encoded events, because protobuf merges concatenated encodings into one message. The returned bytes are valid
-   * until this method is called again.
+   * The caller can append the encoded events, because protobuf merges concatenated encodings into one message. The
+   * returned bytes are valid until this method is called again.
    */
   #head(revision: number, hasMore: boolean): Uint8Array {
     const { id } = this;

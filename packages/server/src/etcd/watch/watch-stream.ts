@@ -1,12 +1,13 @@
 /**
  * Manages the watches on one stream.
  *
- * Events come from the member's watch hub, which delivers whole revisions and buffers nothing. When the stream's send buffer is full, the
- * hub pauses the watch, and later resumes the watch from the store's history. So a stalled client costs only one cursor per watch and at
- * most two queued messages. These messages reference large values in the store instead of copying them.
+ * Events come from the member's watch hub, which delivers whole revisions and buffers nothing. When the stream's send
+ * buffer is full, the hub pauses the watch, and later resumes the watch from the store's history. So a stalled client
+ * costs only one cursor per watch and at most two queued messages. These messages reference large values in the store
+ * instead of copying them.
  *
- * A progress response for the whole stream guarantees that no event at or below its revision will follow [E23] [B72]. Three rules keep that
- * guarantee:
+ * A progress response for the whole stream guarantees that no event at or below its revision will follow [E23] [B72].
+ * Three rules keep that guarantee:
  * - The response is sent only when all watches have reached their start revision and caught up.
  * - The response is queued after the watches' events.
  * - The response reports the lowest revision that the watches have reached.
@@ -29,13 +30,14 @@ const DUPLICATE_ID = 'mvcc: duplicate watch ID provided on the WatchStream';
 const NEGATIVE_START = 'etcdserver: mvcc: required revision has been compacted';
 const TOO_MANY = 'etcdserver: too many requests';
 /**
- * Maximum number of watch ids that stay reserved after compaction has ended their watches. Beyond this limit, the oldest id is released.
+ * Maximum number of watch ids that stay reserved after compaction has ended their watches. Beyond this limit, the
+ * oldest id is released.
  */
 const COMPACTED_IDS_MAX = 10_000;
 const COMPACTED_ID_BYTES = 64;
 /**
- * Maximum number of paused watches to resume per event loop iteration. Resuming all of them at once would waste work, because a single
- * watch can fill the send buffer again.
+ * Maximum number of paused watches to resume per event loop iteration. Resuming all of them at once would waste work,
+ * because a single watch can fill the send buffer again.
  */
 const RESUMED_MAX = 64;
 
@@ -47,7 +49,9 @@ export class WatchStream implements WatchDependencies {
   readonly #watches = new Map<number, SingleWatch>();
   /** The memory reservation of each watch, by watch id. */
   readonly #reservations = new Map<number, Reservation>();
-  /** Ids of watches that were ended by compaction. As in etcd, an id stays reserved until the client cancels that watch. */
+  /**
+   * Ids of watches that were ended by compaction. As in etcd, an id stays reserved until the client cancels that watch.
+   */
   readonly #compactedIds = new Set<number>();
   /** The memory reservation for `#compactedIds`. If the budget is exhausted, all those ids are released. */
   #compactedIdsReservation: Reservation | undefined;
@@ -59,7 +63,10 @@ export class WatchStream implements WatchDependencies {
   #isClosed = false;
   #hasDrained = false;
 
-  /** `fail` closes the watches and ends the stream with an error. Each new watch needs the credentials of `call` to be valid still. */
+  /**
+   * `fail` closes the watches and ends the stream with an error. Each new watch needs the credentials of `call` to be
+   * valid still.
+   */
   constructor(
     etcd: EtcdDependencies,
     watches: Duplex<WatchRequest, WatchResponse>,
@@ -108,7 +115,8 @@ export class WatchStream implements WatchDependencies {
     const startRevision = safeInteger(request.startRevision);
     const denial = this.etcd.checkPermission?.({ kind: 'watch', key, rangeEnd }, this.#call);
     const refusal = denial ? reasonOf(denial) : this.#refusal(key, rangeEnd, startRevision, watchId);
-    // Count the keys twice: watches of one range share a group, which retains the first watch's strings even after that watch ends.
+    // Count the keys twice: watches of one range share a group, which retains the first watch's strings even after that
+    // watch ends.
     const id = refusal ?? this.#reserveWatch(watchId, 2 * (key.length + (rangeEnd?.length ?? 0)));
     if (typeof id === 'string') {
       const response = { watchId: NO_WATCH, created: true, canceled: true, cancelReason: id };
@@ -187,7 +195,10 @@ export class WatchStream implements WatchDependencies {
     this.#reportBudgetExhausted(reason, { watchId: id });
   }
 
-  /** Most clients abandon a cancelled watch, but reopen a stream after UNAVAILABLE. So the stream ends, unless it has other watches. */
+  /**
+   * Most clients abandon a cancelled watch, but reopen a stream after UNAVAILABLE. So the stream ends, unless it has
+   * other watches.
+   */
   #reportBudgetExhausted(message: string, response: Partial<WatchResponse>): void {
     const refusal = 'NoRoom';
     if (this.#reservations.size === 0) this.fail({ code: GRPC_CODES.UNAVAILABLE, refusal, message });
@@ -204,8 +215,8 @@ export class WatchStream implements WatchDependencies {
   }
 
   /**
-   * Cancels a watch because compaction has removed the next revision that it needs [E19]. The response sets `compactRevision` and has
-   * revision 0 in its header.
+   * Cancels a watch because compaction has removed the next revision that it needs [E19]. The response sets
+   * `compactRevision` and has revision 0 in its header.
    */
   compacted(id: number, compactRevision: number): void {
     this.#removeWatch(id);
@@ -307,7 +318,9 @@ export class WatchStream implements WatchDependencies {
     if (isWanted) this.#scheduleProgress();
   }
 
-  /** Sends a progress notification to each watch that asked for it, and whose client would resume from below `revision`. */
+  /**
+   * Sends a progress notification to each watch that asked for it, and whose client would resume from below `revision`.
+   */
   keepResumable(revision: number = oldestSafeRevision(this.etcd.door.store())): void {
     for (const watch of this.#watches.values()) {
       const isDue = watch.wantsProgress && watch.sentRevision < revision && watch.isCaughtUp;

@@ -1,4 +1,7 @@
-/** Builds and connects the parts of a server that serve clients: HTTP API, etcd's services, web page, budget and metrics. */
+/**
+ * Builds and connects the parts of a server that serve clients: HTTP API, etcd's services, web page, budget and
+ * metrics.
+ */
 import type { Member } from '@quorate/replica';
 import { budgetUserLookup } from '../../auth/budget-users.js';
 import { Budget } from '../../budget/budget.js';
@@ -22,7 +25,9 @@ import { openAudit, type ServerUsers } from '../open-users.js';
 import type { ServerModules } from './open-member.js';
 import type { ServerServices } from './running-server.js';
 
-/** Holds the member once it is open. Components that are created before the member use this object to reach it later. */
+/**
+ * Holds the member once it is open. Components that are created before the member use this object to reach it later.
+ */
 export interface MemberRef {
   member?: Member;
 }

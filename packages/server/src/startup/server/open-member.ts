@@ -35,14 +35,17 @@ export interface OpenMemberOptions
     Required<Pick<OpenOptions, GivenOption>> {
   /** Both addresses are empty if the member runs alone, and must open no peer port. */
   readonly peer: PeerOptions & { readonly advertise: string };
-  /** Whether a member with an empty data directory may create a cluster. If `join` is set, that callback decides instead. */
+  /**
+   * Whether a member with an empty data directory may create a cluster. If `join` is set, that callback decides
+   * instead.
+   */
   readonly found: boolean;
   /** Called to join a cluster if the data directory is empty. Undefined if no join addresses are configured. */
   readonly join: ((request: JoinRequest) => Promise<JoinResult | NewCluster>) | undefined;
   readonly log: Log;
   /**
-   * @deprecated A duplicate of the quota and of the options derived from etcd's flags. Kept only for callers that still merge this field
-   * into their own options.
+   * @deprecated A duplicate of the quota and of the options derived from etcd's flags. Kept only for callers that still
+   * merge this field into their own options.
    */
   readonly place?: Partial<OpenOptions>;
 }
@@ -68,7 +71,9 @@ export interface ServerModules {
   readonly live?: LiveSettings;
 }
 
-/** Milliseconds that a join waits for the check of a rescued backup, which needs the bucket although a join does not. */
+/**
+ * Milliseconds that a join waits for the check of a rescued backup, which needs the bucket although a join does not.
+ */
 const RESCUE_CHECK_MS = 2_000;
 
 export function mayBootstrapAlone(config: Config): boolean {
@@ -129,8 +134,8 @@ export async function openMember(
     ...callbacks,
     locate: (clusterId) => locateMembers(addresses, clusterId, { security, token }),
     ...(tls.members && { tls: tls.members.options }),
-    // Advertise https URLs only if TLS is mandatory. Where TLS is optional, some clients may not support it, and https URLs in the member
-    // list would be useless to them.
+    // Advertise https URLs only if TLS is mandatory. Where TLS is optional, some clients may not support it, and https
+    // URLs in the member list would be useless to them.
     ...(tls.isRequired && { clientUrls: etcdOptions?.member.clientUrls ?? [`https://${clientAddress}`] }),
     log,
     trace: modules.trace,
@@ -142,7 +147,9 @@ export async function openMember(
   return member;
 }
 
-/** Joins a cluster. Meanwhile the member reports itself as empty, unless the others must not count it towards a new one. */
+/**
+ * Joins a cluster. Meanwhile the member reports itself as empty, unless the others must not count it towards a new one.
+ */
 async function announceAndJoin(
   request: JoinRequest,
   plan: JoinOptions,

@@ -1,8 +1,9 @@
 /**
  * A server that has started, and its shutdown.
  *
- * Shutdown takes at most SERVER_SHUTDOWN_TIMEOUT. First the server fails `/readyz` and stops accepting connections. Requests in flight then
- * get up to half of the timeout to finish. Finally the member transfers leadership and stops, responding to any remaining requests.
+ * Shutdown takes at most SERVER_SHUTDOWN_TIMEOUT. First the server fails `/readyz` and stops accepting connections.
+ * Requests in flight then get up to half of the timeout to finish. Finally the member transfers leadership and stops,
+ * responding to any remaining requests.
  */
 import { waitAtMost } from '@quorate/io/node';
 import type { Member } from '@quorate/replica';
@@ -21,14 +22,17 @@ export interface RunningServer {
   readonly address: string;
   readonly member: Member;
   /**
-   * Resolves once the server has stopped, and never rejects. The value is the error that stopped the member, or undefined after close().
+   * Resolves once the server has stopped, and never rejects. The value is the error that stopped the member, or
+   * undefined after close().
    */
   readonly stopped: Promise<Error | undefined>;
   /** Stops the server. It is safe to call this more than once. */
   close(): Promise<void>;
 }
 
-/** Grace period at shutdown, during which responses carry `connection: close`. Idle connections are closed afterwards. */
+/**
+ * Grace period at shutdown, during which responses carry `connection: close`. Idle connections are closed afterwards.
+ */
 const LINGER_MS = 100;
 
 export interface ServerServices {
@@ -79,7 +83,8 @@ export class Server implements RunningServer {
     splitBrainDetector.close();
     page.close();
     api.beginStop();
-    // Close gRPC first: its connections share the HTTP listeners, which cannot finish closing while connections are open.
+    // Close gRPC first: its connections share the HTTP listeners, which cannot finish closing while connections are
+    // open.
     const etcdClosed = etcd.close(timeoutMs / 2);
     const drained = Promise.all([http.drain(Math.min(LINGER_MS, timeoutMs / 4)), etcdClosed]);
     await waitAtMost(timeoutMs / 2, drained);

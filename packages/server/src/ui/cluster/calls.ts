@@ -1,4 +1,7 @@
-/** The calls of the pages Overview, Members and Watchers. Changes take the same path as those of `quorate member`, with the same checks. */
+/**
+ * The calls of the pages Overview, Members and Watchers. Changes take the same path as those of `quorate member`, with
+ * the same checks.
+ */
 import type { Cluster } from '@quorate/replica';
 import type { ClusterCalls } from '@quorate/ui/protocol/cluster';
 import type { EmptyObject } from '@quorate/ui/protocol/common';

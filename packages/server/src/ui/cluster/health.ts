@@ -17,7 +17,9 @@ import type { PollRound } from './report-poller.js';
 
 /** A member that lags by at least this many log entries causes a warning. */
 const LAG_WARNING = 10_000;
-/** Fraction of the quota at which live data causes a warning. History does not count, because the leader compacts it. */
+/**
+ * Fraction of the quota at which live data causes a warning. History does not count, because the leader compacts it.
+ */
 const QUOTA_WARNING = 0.8;
 /** Milliseconds without a leader after which the cluster is reported as unhealthy. */
 const LEADERLESS_WARNING_MS = 10_000;
@@ -61,10 +63,12 @@ export function assessHealth(
   ];
   const problems = [...refusals, ...warnings, ...certificates(false), ...advisories(round)];
   const leader = members.find(({ role }) => role === 'leader');
-  // A leader without a quorum steps down, so another member that reports being the leader reaches voters that this member does not.
+  // A leader without a quorum steps down, so another member that reports being the leader reaches voters that this
+  // member does not.
   const isLedElsewhere = leader?.contact === 'answering' && leader.id !== memberIdText(round.status.id);
-  if (counts.reachable < counts.quorum && !isLedElsewhere)
+  if (counts.reachable < counts.quorum && !isLedElsewhere) {
     return verdict('bad', 'no-quorum', [lostQuorum(round), ...problems]);
+  }
   if (leader === undefined) {
     const isLong = (leaderships.at(-1)?.toAgoMs ?? 0) >= LEADERLESS_WARNING_MS;
     return isLong

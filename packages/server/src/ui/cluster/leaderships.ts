@@ -4,8 +4,9 @@ import { memberIdText } from '../../common/member-id.js';
 import type { PollRound } from './report-poller.js';
 
 /**
- * Returns the leader of the highest term that any member knows. A follower's report counts, because the leader may be of an older release,
- * or only out of this member's reach. A learner's does not: it never starts an election, so it goes on naming a dead leader.
+ * Returns the leader of the highest term that any member knows. A follower's report counts, because the leader may be
+ * of an older release, or only out of this member's reach. A learner's does not: it never starts an election, so it
+ * goes on naming a dead leader.
  */
 export function leaderOf({ members }: PollRound): number | undefined {
   const views = members.flatMap(({ report }) => report?.status ?? []);
@@ -19,7 +20,10 @@ export function leaderOf({ members }: PollRound): number | undefined {
   return views.find((view) => view.term === term && isCredible(view))?.leaderId;
 }
 
-/** A leadership begins when the first member learned of it, and ends when the last one gave it up, or when the next one begins. */
+/**
+ * A leadership begins when the first member learned of it, and ends when the last one gave it up, or when the next one
+ * begins.
+ */
 export function leadershipsOf({ members }: PollRound, leaderId: number | undefined): readonly Leadership[] {
   const byTerm = new Map<number, { leaderId: number; fromAgoMs: number; toAgoMs: number }>();
   for (const { report, reportAgoMs = 0 } of members) {

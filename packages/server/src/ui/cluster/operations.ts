@@ -1,4 +1,7 @@
-/** Turns a round of reports into the contents of the pages Backups, Checks and Slow requests, and into the problems that they show. */
+/**
+ * Turns a round of reports into the contents of the pages Backups, Checks and Slow requests, and into the problems that
+ * they show.
+ */
 import type { BackupStatus, CheckStatus } from '@quorate/replica';
 import type { SlowRequest } from '@quorate/replica/serving';
 import type { Problem } from '@quorate/ui/protocol/cluster';

@@ -1,4 +1,7 @@
-/** Turns one round of reports into the overview that every user may see. It shows no more than `/cluster/status` and `/metrics` do. */
+/**
+ * Turns one round of reports into the overview that every user may see. It shows no more than `/cluster/status` and
+ * `/metrics` do.
+ */
 import type { MemberReport } from '@quorate/replica/serving';
 import type { MemberStats, MemberView, Overview } from '@quorate/ui/protocol/cluster';
 import { memberIdText } from '../../common/member-id.js';
@@ -70,7 +73,10 @@ function lastSeenAgoMs(
   return agoMs === undefined ? undefined : Math.round(agoMs);
 }
 
-/** Returns a member's lag in log entries. A stale report would count newer writes as lag, so the leader's match index is used instead. */
+/**
+ * Returns a member's lag in log entries. A stale report would count newer writes as lag, so the leader's match index is
+ * used instead.
+ */
 function memberLag(
   { info, report, isCurrent }: PolledMember,
   { members }: PollRound,

@@ -1,8 +1,8 @@
 /**
  * Polls every member for its report once a second, for as long as any page listens. All pages share these rounds.
  *
- * A round ends when the reports have arrived, or after WAIT_MS. It waits only for members that responded in the previous round, so a member
- * that hangs delays a single round.
+ * A round ends when the reports have arrived, or after WAIT_MS. It waits only for members that responded in the
+ * previous round, so a member that hangs delays a single round.
  */
 import type { MemberInfo, MemberStatus } from '@quorate/replica';
 import type { JournalEvent, MemberReport, ReportRequest, Reports } from '@quorate/replica/serving';
@@ -12,11 +12,13 @@ import type { ContactState } from '@quorate/ui/protocol/cluster';
 export const ROUND_MS = 1000;
 const WAIT_MS = 200;
 /**
- * Number of rounds without a response after which a member counts as silent. Counting rounds instead of seconds avoids false alarms when
- * this member itself is paused.
+ * Number of rounds without a response after which a member counts as silent. Counting rounds instead of seconds avoids
+ * false alarms when this member itself is paused.
  */
 export const SILENT_ROUNDS = 3;
-/** Number of rounds after which a pending report request is resent, because a connection that breaks loses its frames. */
+/**
+ * Number of rounds after which a pending report request is resent, because a connection that breaks loses its frames.
+ */
 const REPEAT_ROUNDS = 2;
 const EVENTS_MAX = 200;
 
@@ -92,7 +94,10 @@ export class ReportPoller {
     return rounds;
   }
 
-  /** Gives the listener a recent round at once if there is one, and then every round. Returns a function that removes the listener. */
+  /**
+   * Gives the listener a recent round at once if there is one, and then every round. Returns a function that removes
+   * the listener.
+   */
   listen(listener: RoundListener): () => void {
     const isFirst = this.#listeners.size === 0;
     const sinceMs = performance.now() - this.#startedMs;
@@ -125,8 +130,9 @@ export class ReportPoller {
     this.#nextRoundTimer = setTimeout(() => this.#begin(), ROUND_MS);
     const withWatchers = [...this.#listeners].some(({ wantsWatchers }) => wantsWatchers);
     const { id: self, members } = this.#reports.status();
-    for (const id of this.#peers.keys())
+    for (const id of this.#peers.keys()) {
       if (id !== self && !members.some((one) => one.id === id)) this.#peers.delete(id);
+    }
     // Always request the slow requests, because the overview warns if there are many.
     const requestTo = ({ run, eventNumber }: PeerReports): ReportRequest => ({
       run,

@@ -1,4 +1,7 @@
-/** The page's one stream: an overview each second, new events, and the watchers or slow requests for a page that shows them. */
+/**
+ * The page's one stream: an overview each second, new events, and the watchers or slow requests for a page that shows
+ * them.
+ */
 import { type AccessRequest, EVERY_KEY_FROM } from '@quorate/store';
 import type { ClusterCalls, Overview, StreamMessage } from '@quorate/ui/protocol/cluster';
 import type { PageCallContext, SendMessage } from '../common/call.js';
@@ -15,7 +18,10 @@ const EVERY_KEY: AccessRequest = { kind: 'watch', key: '\0', rangeEnd: EVERY_KEY
 /** The overview of each round, which all streams share. */
 const overviews = new WeakMap<PollRound, Overview>();
 
-/** Sends rounds until the call ends. A page that reads slowly misses rounds, but no events, and nothing is queued for it. */
+/**
+ * Sends rounds until the call ends. A page that reads slowly misses rounds, but no events, and nothing is queued for
+ * it.
+ */
 export async function streamOverview(
   { watchers = false, slowRequests = false }: ClusterCalls['stream']['request'],
   { door, signal }: Pick<PageCallContext, 'door' | 'signal'>,

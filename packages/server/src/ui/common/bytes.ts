@@ -3,7 +3,10 @@ import { isUtf8 } from 'node:buffer';
 import type { Key } from '@quorate/store';
 import type { JsonBytes } from '@quorate/ui/protocol/common';
 
-/** Longer byte strings are converted lazily during encoding, so that the response size limit applies before they fill the heap. */
+/**
+ * Longer byte strings are converted lazily during encoding, so that the response size limit applies before they fill
+ * the heap.
+ */
 const EAGER_BYTES_MAX = 1024;
 
 export function jsonBytes(given: Uint8Array): JsonBytes {

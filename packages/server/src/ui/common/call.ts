@@ -1,8 +1,9 @@
 /**
- * Defines the API calls of the web page. Each area exports a PageCallTable of calls that read(), write() and stream() have made.
+ * Defines the API calls of the web page. Each area exports a PageCallTable of calls that read(), write() and stream()
+ * have made.
  *
- * A call reaches the member only through its context, which has the caller's permissions. Only the context of a write() can change
- * anything, and each such change gets a line in the audit log.
+ * A call reaches the member only through its context, which has the caller's permissions. Only the context of a write()
+ * can change anything, and each such change gets a line in the audit log.
  */
 import type { Store } from '@quorate/api';
 import type { FieldChecks } from '@quorate/api/arguments';
@@ -17,15 +18,18 @@ export interface BaseCallContext {
 
 export interface PageCallContext extends BaseCallContext {
   /**
-   * The member's API with the caller's permissions. Unlike a plain UserDoor, it also authorizes watches and leases. Call store() again
-   * after each `await`, because permissions may change. rights() has all users and their password hashes, so call requirePermission()
-   * before you reveal a part of it.
+   * The member's API with the caller's permissions. Unlike a plain UserDoor, it also authorizes watches and leases.
+   * Call store() again after each `await`, because permissions may change. rights() has all users and their password
+   * hashes, so call requirePermission() before you reveal a part of it.
    */
   readonly door: UserDoor;
   /** The high-level API (locks, queues and other recipes) on top of `door`. It is closed when the call ends. */
   readonly store: Store;
   readonly cluster: Cluster;
-  /** The caller's user name. Undefined while authentication is disabled, and for a caller to whom the application grants full access. */
+  /**
+   * The caller's user name. Undefined while authentication is disabled, and for a caller to whom the application grants
+   * full access.
+   */
   readonly user: string | undefined;
   /** Whether the page refuses this caller's writes. */
   readonly isReadOnly: boolean;
@@ -39,20 +43,23 @@ export interface CallSettings {
   /** Minimum role for this call. Default: `user`. */
   readonly needs?: 'nobody' | 'user' | 'root';
   /**
-   * Default: `data`, for which the member first catches up with its leader, so that door.store() is current. A `status` call also runs
-   * without a leader. It cannot access keys while the member serves no clients.
+   * Default: `data`, for which the member first catches up with its leader, so that door.store() is current. A `status`
+   * call also runs without a leader. It cannot access keys while the member serves no clients.
    */
   readonly purpose?: 'data' | 'status';
   /** Marks a long-running call, such as a search. Such calls run one at a time. */
   readonly isSlow?: boolean;
   /**
-   * Marks a call whose memory and work depend on what users have stored. One such read and one such write run at a time, beside one slow
-   * call, because the JSON of a single value can take 20 MB of the heap.
+   * Marks a call whose memory and work depend on what users have stored. One such read and one such write run at a
+   * time, beside one slow call, because the JSON of a single value can take 20 MB of the heap.
    */
   readonly usesRecords?: boolean;
 }
 
-/** Sends one message of a stream, and resolves when the next may be sent. Never rejects: after the stream's end, it does nothing. */
+/**
+ * Sends one message of a stream, and resolves when the next may be sent. Never rejects: after the stream's end, it does
+ * nothing.
+ */
 export type SendMessage<Message> = (message: Message) => Promise<void>;
 
 export interface PageCall<Response = unknown, Message = unknown, Context = PageCallContext> extends CallSettings {
@@ -90,7 +97,10 @@ export function write<Arguments extends object, Response, Context = PageCallCont
   return { ...read(shape, run, settings), kind: 'write' };
 }
 
-/** A call that sends server-sent events until `run` settles. It has no timeout, so `run` must end when the signal is aborted. */
+/**
+ * A call that sends server-sent events until `run` settles. It has no timeout, so `run` must end when the signal is
+ * aborted.
+ */
 export function stream<Arguments extends object, Message, Context = PageCallContext>(
   shape: FieldChecks<Arguments>,
   run: (given: Arguments, context: Context, send: SendMessage<Message>) => Promise<void>,

@@ -5,7 +5,10 @@ import type { ErrorBody } from '@quorate/ui/protocol/common';
 
 type Extras = Pick<ErrorBody['error'], 'outcome' | 'details' | 'retryAfterMs'>;
 
-/** A call may throw this error or a StoreError. Any other error is a bug, which the server logs and the caller does not see. */
+/**
+ * A call may throw this error or a StoreError. Any other error is a bug, which the server logs and the caller does not
+ * see.
+ */
 export class CallError extends Error {
   readonly status: number;
   readonly code: string;

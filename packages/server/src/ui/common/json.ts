@@ -1,10 +1,14 @@
 import { outlineOf } from '@quorate/api/common';
 import { invalid } from './errors.js';
 
-/** Parses JSON with at most `partsMax` arrays, objects and commas. Counts first, because each two-byte `{}` takes 60 bytes of heap. */
+/**
+ * Parses JSON with at most `partsMax` arrays, objects and commas. Counts first, because each two-byte `{}` takes 60
+ * bytes of heap.
+ */
 export function parsedJson(what: string, text: string, partsMax: number, advice = ''): unknown {
-  if (text.length > partsMax && outlineOf(text, '').parts > partsMax)
+  if (text.length > partsMax && outlineOf(text, '').parts > partsMax) {
     throw invalid(`${what} has too many parts; allowed: ${partsMax} arrays, objects and commas`);
+  }
   try {
     return JSON.parse(text) as unknown;
   } catch {

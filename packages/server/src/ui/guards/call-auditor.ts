@@ -54,7 +54,10 @@ export class CallAuditor {
 
 const bytesOf = (key: string | undefined): Buffer => Buffer.from(key ?? '', 'latin1');
 
-/** Gives an operation the field names of etcd's requests, so that one search of the log finds the changes of every client. */
+/**
+ * Gives an operation the field names of etcd's requests, so that one search of the log finds the changes of every
+ * client.
+ */
 function describeOperation(operation: Command['operation'], response?: Response): object {
   if (operation.kind === 'txn') return branchesOf(operation, response);
   const { key, rangeEnd, user, role, type, update, ...rest } = operation as Partial<

@@ -52,7 +52,9 @@ export function contextOf({ rules, cluster, isOwner, callers, ...plain }: Contex
   };
 }
 
-/** Wraps the cluster API: membership changes are refused for read-only calls, and otherwise written to the audit log. */
+/**
+ * Wraps the cluster API: membership changes are refused for read-only calls, and otherwise written to the audit log.
+ */
 function withWriteGuard(cluster: Cluster, { mayWrite, auditor }: AccessRules): Cluster {
   return intercepted(cluster, CLUSTER_CHANGES, async (change, make) => {
     if (!mayWrite) throw READ_ONLY_ERROR;

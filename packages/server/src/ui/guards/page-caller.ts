@@ -1,8 +1,8 @@
 /**
  * The sender of a request, identified by a token or a client certificate.
  *
- * The page keeps its token in the tab's session storage. A cookie would also go to every other port of the host. HTTP Basic credentials are
- * ignored, because a browser sends them by itself, and they may be meant for a proxy.
+ * The page keeps its token in the tab's session storage. A cookie would also go to every other port of the host. HTTP
+ * Basic credentials are ignored, because a browser sends them by itself, and they may be meant for a proxy.
  */
 import type { IncomingMessage } from 'node:http';
 import { type Caller, type ServedDoor, UserDoor } from '@quorate/replica';
@@ -60,8 +60,8 @@ export class PageCaller implements Requester {
   }
 
   /**
-   * Returns an error if the login has ended since setIdentity(). The check does not extend a token's life, so an open tab cannot keep it
-   * for ever.
+   * Returns an error if the login has ended since setIdentity(). The check does not extend a token's life, so an open
+   * tab cannot keep it for ever.
    */
   recheckLogin(): CallError | undefined {
     const { isAuthEnabled: isNeeded } = this.#callers;

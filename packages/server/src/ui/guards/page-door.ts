@@ -1,6 +1,7 @@
 /**
- * The member's API for one call of the web page. Extends UserDoor with all that etcd's services do themselves, so that no call can forget
- * it: checking that the member serves clients, authorizing watches and leases, and audit logging. It also enforces read-only mode.
+ * The member's API for one call of the web page. Extends UserDoor with all that etcd's services do themselves, so that
+ * no call can forget it: checking that the member serves clients, authorizing watches and leases, and audit logging. It
+ * also enforces read-only mode.
  */
 
 import { failure, type LongListener } from '@quorate/core';
@@ -38,8 +39,8 @@ export class PageDoor extends UserDoor {
   }
 
   /**
-   * Denies `monitor` while the member serves no clients, because its users and roles may be stale. That permission reveals keys and user
-   * names from other members' watchers and slow requests.
+   * Denies `monitor` while the member serves no clients, because its users and roles may be stale. That permission
+   * reveals keys and user names from other members' watchers and slow requests.
    */
   override stillMay(access: AccessRequest): boolean {
     return (access.kind !== 'monitor' || this.#rules.isOpen()) && super.stillMay(access);
@@ -120,7 +121,8 @@ export class PageDoor extends UserDoor {
   }
 
   #requireServing(): void {
-    if (!this.#rules.isOpen())
+    if (!this.#rules.isOpen()) {
       throw new CallError(503, 'no-leader', 'this member serves no keys yet: /readyz says why');
+    }
   }
 }

@@ -9,7 +9,10 @@ import { CallError, callErrorOf } from '../common/errors.js';
 import { parsedJson } from '../common/json.js';
 import { encodeResult } from './result.js';
 
-/** Interval at which a stream's caller is authorized again and is sent an SSE comment, which keeps proxies from closing the stream. */
+/**
+ * Interval at which a stream's caller is authorized again and is sent an SSE comment, which keeps proxies from closing
+ * the stream.
+ */
 const HEARTBEAT_MS = 5_000;
 /** Maximum time for which a caller may leave a response unread, or keep sending a request after its response. */
 export const STALLED_MS = 30_000;
@@ -142,7 +145,8 @@ export class PageExchange {
   async stream(run: (send: (text: string) => Promise<void>) => Promise<void>, reauthorize?: () => void): Promise<void> {
     clearTimeout(this.#deadline);
     reservationOf(this.incoming)?.enter('standing');
-    // Poll whether the application's server is closing: server.close() waits for every response, and emits no event when it is called.
+    // Poll whether the application's server is closing: server.close() waits for every response, and emits no event
+    // when it is called.
     const { server } = this.incoming.socket as { readonly server?: { readonly listening: boolean } };
     const isListening = (): boolean => server?.listening === true;
     const wasListening = isListening();

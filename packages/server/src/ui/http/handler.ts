@@ -1,6 +1,6 @@
 /**
- * Serves the web page under any path: its files, and its calls below `api/1/`. A member's port, an application's router, `quorate ui` and
- * the playground all use this handler. They differ in the Responder that executes the calls.
+ * Serves the web page under any path: its files, and its calls below `api/1/`. A member's port, an application's
+ * router, `quorate ui` and the playground all use this handler. They differ in the Responder that executes the calls.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { ForeignListener } from '../../http/early-responses.js';

@@ -1,10 +1,13 @@
-/** Encodes a call's result. JSON.stringify() would build it on the heap, where a control byte of a key can take twelve bytes. */
+/**
+ * Encodes a call's result. JSON.stringify() would build it on the heap, where a control byte of a key can take twelve
+ * bytes.
+ */
 import { escapedPieces, PIECE_CHARS } from '../../common/json-pieces.js';
 import { CallError } from '../common/errors.js';
 
 /**
- * Maximum size of a JSON response. Twice the largest page of a list with the default limit on requests: 1 MiB of keys, one more key and a
- * cursor, all of control bytes.
+ * Maximum size of a JSON response. Twice the largest page of a list with the default limit on requests: 1 MiB of keys,
+ * one more key and a cursor, all of control bytes.
  */
 export const RESULT_BYTES_MAX: number = 64 * 1024 * 1024;
 

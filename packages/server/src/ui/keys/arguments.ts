@@ -1,4 +1,7 @@
-/** Checks for the arguments of the pages Keys and History. They return keys as the store keeps them: one character per byte. */
+/**
+ * Checks for the arguments of the pages Keys and History. They return keys as the store keeps them: one character per
+ * byte.
+ */
 import type { Check, FieldChecks } from '@quorate/api/arguments';
 import type { Key } from '@quorate/store';
 import { type Interval, keyInterval, prefixInterval } from '@quorate/store/keyspace/key-ranges';
@@ -27,8 +30,9 @@ export function listOf<Item>(item: Check<Item>, least: number, most: number): Ch
   const allowed = `a list of ${least} to ${most} items`;
   const list = checks.listOf(item, allowed, least);
   return (name, value) => {
-    if (Array.isArray(value) && value.length > most)
+    if (Array.isArray(value) && value.length > most) {
       throw invalid(`${name} has ${value.length} items; allowed: ${allowed}`);
+    }
     return list(name, value);
   };
 }
@@ -45,7 +49,8 @@ export const SCOPE: FieldChecks<Scope> = {
 
 export function intervalsOf(scope: Scope): readonly Interval[] {
   if (scope.keys === undefined && scope.prefix !== undefined) return [prefixInterval(scope.prefix)];
-  if (scope.keys !== undefined && scope.prefix === undefined)
+  if (scope.keys !== undefined && scope.prefix === undefined) {
     return [...new Set(scope.keys)].toSorted().map(keyInterval);
+  }
   throw invalid('give either prefix or keys');
 }

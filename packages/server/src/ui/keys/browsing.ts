@@ -8,11 +8,15 @@ import { CallError } from '../common/errors.js';
 
 /** Maximum work per call before it returns a cursor: about 100,000 keys. */
 export const WORK_MAX = 100_000;
-/** Milliseconds after a write during which browsing pauses for PAUSE_MS after each slice, and so leaves most of the thread to writes. */
+/**
+ * Milliseconds after a write during which browsing pauses for PAUSE_MS after each slice, and so leaves most of the
+ * thread to writes.
+ */
 const BUSY_MS = 100;
 const PAUSE_MS = 1;
 /**
- * On a busy member, a call returns a cursor early once it has exceeded both this time and this number of slices, well before its timeout.
+ * On a busy member, a call returns a cursor early once it has exceeded both this time and this number of slices, well
+ * before its timeout.
  */
 const SOFT_DEADLINE_MS = 1000;
 const SLICES_MIN = 20;

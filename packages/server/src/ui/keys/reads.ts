@@ -28,8 +28,9 @@ const prefixes: Check<readonly string[]> = (name, value) => {
   const list = listOf(prefix, 1, KEYS_MAX)(name, value);
   const isWrong = (one: string, at: number): boolean =>
     one <= (list[at] as string) || one.startsWith(list[at] as string);
-  if (list.slice(1).some(isWrong))
+  if (list.slice(1).some(isWrong)) {
     throw invalid(`${name} overlap or are out of order; allowed: the folders of one list`);
+  }
   return list;
 };
 

@@ -1,4 +1,7 @@
-/** Orders the writes of a restore: by key, except that the keys of a job group keep their queue order (api's recipes/queue/copying.ts). */
+/**
+ * Orders the writes of a restore: by key, except that the keys of a job group keep their queue order (api's
+ * recipes/queue/copying.ts).
+ */
 import { groupPrefixOf, inGroupOrder } from '@quorate/api/internal';
 import type { Key } from '@quorate/store';
 import type { Difference, DifferenceVisitor } from '@quorate/store/browse/changes';

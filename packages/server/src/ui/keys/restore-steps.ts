@@ -1,8 +1,9 @@
 /**
  * Divides a restore into transactions, and keeps these from compacting the revision that they restore.
  *
- * Each step reads its values from the history, and adds the values that it replaces to the history. A step that took the history over its
- * budget would destroy the values of the later steps. The last step may do so, because nothing is read after it.
+ * Each step reads its values from the history, and adds the values that it replaces to the history. A step that took
+ * the history over its budget would destroy the values of the later steps. The last step may do so, because nothing is
+ * read after it.
  */
 import type { Difference } from '@quorate/store/browse/changes';
 import { TransactionPacker } from '../../common/transaction-packer.js';
@@ -44,8 +45,12 @@ export class RestoreSteps {
   /** Throws if the steps before the last could cause the compaction of `revision`. */
   requireHistoryCapacity({ door }: PageCallContext, revision: number): void {
     const capacity = door.historyRoomOf?.(revision);
-    if (capacity === undefined || (this.#earlierGrowthBytes <= capacity.bytes && this.count - 1 <= capacity.revisions))
+    if (
+      capacity === undefined ||
+      (this.#earlierGrowthBytes <= capacity.bytes && this.count - 1 <= capacity.revisions)
+    ) {
       return;
+    }
     throw new CallError(
       409,
       'history-full',

@@ -1,9 +1,9 @@
 /**
  * Restores keys to an earlier revision. The history stays, and the restore is a new change.
  *
- * A restore works out the same differences as its preview, from the revision that the preview saw, and compares each key with that
- * revision. So it never overwrites a change that the user has not seen. Differences that do not fit into one transaction take several
- * steps, each with a call of its own (restore-steps.ts).
+ * A restore works out the same differences as its preview, from the revision that the preview saw, and compares each
+ * key with that revision. So it never overwrites a change that the user has not seen. Differences that do not fit into
+ * one transaction take several steps, each with a call of its own (restore-steps.ts).
  */
 import { dueMsOf, ttlMsUntil } from '@quorate/api/internal';
 import { updateOf } from '@quorate/replica/serving';
@@ -34,23 +34,24 @@ interface RestoreRequest extends Scope {
 }
 
 /**
- * If the difference is a job's deleted delay key, returns the job's due time. That key sorts before its job, so no step restores the job
- * without its delay.
+ * If the difference is a job's deleted delay key, returns the job's due time. That key sorts before its job, so no step
+ * restores the job without its delay.
  */
 function deletedDelayOf({ left, right }: Difference): number | undefined {
   return left === undefined && right !== undefined ? dueMsOf(right) : undefined;
 }
 
 /**
- * Whether the restore skips a key. With `dropsLeases`, a key that had a lease is not skipped for that reason, and is restored without the
- * lease.
+ * Whether the restore skips a key. With `dropsLeases`, a key that had a lease is not skipped for that reason, and is
+ * restored without the lease.
  */
 function isSkipped({ prefix, dropsLeases }: RestoreRequest, difference: Difference): boolean {
   const { key, left, right } = difference;
   const dueMs = deletedDelayOf(difference);
   // `dropsLeases` does not apply, because a delay without a lease would block its job for ever.
   if (dueMs !== undefined) return dueMs <= Date.now();
-  // For a key that the user has named and whose lease is the same, this is an ordinary edit, such as the Undo of a saved value.
+  // For a key that the user has named and whose lease is the same, this is an ordinary edit, such as the Undo of a
+  // saved value.
   if (prefix === undefined && left !== undefined && left.lease === right?.lease) return false;
   const reason = reasonToSkip({
     // Without a prefix, the user has named each key.
@@ -76,7 +77,10 @@ function visit(
   return inRestoreOrder((key, inner) => visitDifferences(view, { ...query, from: key }, inner), first, visitor);
 }
 
-/** Counts the steps from the key `first` on, with bounded work. Returns whether keys remain. A preview passes `onDifference`. */
+/**
+ * Counts the steps from the key `first` on, with bounded work. Returns whether keys remain. A preview passes
+ * `onDifference`.
+ */
 function* scanChanges(
   view: BrowseView,
   restore: RestoreRequest,
@@ -123,8 +127,9 @@ export const RESTORE_CALLS: PageCallTable<Pick<KeysCalls, 'keys/restore-preview'
             return;
           }
           const { key, left, right } = one;
-          if (!isSkipped(given, one))
+          if (!isSkipped(given, one)) {
             counts[left === undefined ? 'created' : right === undefined ? 'deleted' : 'changed']++;
+          }
           if (isSkipped(withoutChoice, one)) leaseGone++;
           if (shown.length < LIMIT_DEFAULT && keyBytes < RESULT_KEY_BYTES_MAX) shown.push(one);
           keyBytes += key.length;
@@ -152,8 +157,8 @@ export const RESTORE_CALLS: PageCallTable<Pick<KeysCalls, 'keys/restore-preview'
         },
         shouldStop: () => false,
       });
-      // The first step checks the history's capacity for all steps, so that a refusal comes before any write. Each later step checks only
-      // its own write.
+      // The first step checks the history's capacity for all steps, so that a refusal comes before any write. Each
+      // later step checks only its own write.
       if (given.from === '' && following !== undefined) {
         const all = new RestoreSteps();
         yield* scanChanges(view, given, '', all);

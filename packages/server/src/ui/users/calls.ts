@@ -1,4 +1,6 @@
-/** The calls about users and roles. As in etcd's API, a caller without the root role sees only itself and its own roles. */
+/**
+ * The calls about users and roles. As in etcd's API, a caller without the root role sees only itself and its own roles.
+ */
 import type { Check } from '@quorate/api/arguments';
 import { type User as Account, type AuthState, ROOT, type Store } from '@quorate/store';
 import type { Role, User, UsersCalls } from '@quorate/ui/protocol/users';
@@ -79,7 +81,8 @@ export const USERS_CALLS: PageCallTable<UsersCalls> = {
     { user: name, action: checks.oneOf('read', 'write', 'administer'), key: name, isPrefix: checks.flag },
     ({ user, action, key, isPrefix }, context) => {
       if (key === '' && !isPrefix && action !== 'administer') throw invalid('key is empty; allowed: at least one byte');
-      // Read the cluster version from the member's store, which rights() returns, because the status of a member without Raft has none.
+      // Read the cluster version from the member's store, which rights() returns, because the status of a member
+      // without Raft has none.
       const { auth, clusterVersion } = context.door.rights() as Store;
       return verdictOf(auth, clusterVersion, accountOf(user, context), accessRequestOf(action, key, isPrefix));
     },

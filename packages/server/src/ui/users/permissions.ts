@@ -54,8 +54,9 @@ export function grantedPermissions(permissions: readonly Granted[], shownMax: nu
 }
 
 /**
- * Returns the merged ranges in key order. A range that may be written and lies within a larger one that may be read is listed after that
- * one, as `readwrite`: people read "all keys, and write jobs/" more easily than three ranges that do not overlap.
+ * Returns the merged ranges in key order. A range that may be written and lies within a larger one that may be read is
+ * listed after that one, as `readwrite`: people read "all keys, and write jobs/" more easily than three ranges that do
+ * not overlap.
  */
 export function effectivePermissions(permissions: readonly Granted[], shownMax: number): Permissions {
   const ofKeys = permissions.filter(isKeyPermission);

@@ -32,7 +32,10 @@ export async function largestGroups(
   return { ...found, rows: await rowsOf(found.rows, withFirst, 1) };
 }
 
-/** Ranks groups by size. A group's wait queue has one key per job: the `turn` key for the first job, and a position key for each other. */
+/**
+ * Ranks groups by size. A group's wait queue has one key per job: the `turn` key for the first job, and a position key
+ * for each other.
+ */
 function rank(keys: QueueKeys, context: PageCallContext): Promise<LargestGroups> {
   const prefix = keyOf(keys.groups);
   return inSlices(context, function* (view) {

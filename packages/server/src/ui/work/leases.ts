@@ -1,6 +1,6 @@
 /**
- * Reads and revokes leases. A caller sees a lease if the caller may read all of its keys. A lease without keys shows only to root and to
- * the user who created it.
+ * Reads and revokes leases. A caller sees a lease if the caller may read all of its keys. A lease without keys shows
+ * only to root and to the user who created it.
  */
 import type { Key, LeaseId } from '@quorate/store';
 import {
@@ -103,8 +103,8 @@ export function showLease(id: LeaseId, context: PageCallContext): Lease | undefi
 }
 
 /**
- * `keyCount` is the number of keys that the user has confirmed. The store cannot check it atomically, so a key may still be attached before
- * the revocation.
+ * `keyCount` is the number of keys that the user has confirmed. The store cannot check it atomically, so a key may
+ * still be attached before the revocation.
  */
 export async function revokeLease(id: LeaseId, keyCount: number, context: PageCallContext): Promise<void> {
   const lease = showLease(id, context);

@@ -1,7 +1,7 @@
 /**
- * Finds locks, semaphores, barriers and elections, including those of etcd's clients. Nothing lists them, but each holder or waiter has a
- * lock key `NAME/<lease in hex>` that is attached to that lease. So a walk over the leases finds all lock keys, however many other keys
- * there are.
+ * Finds locks, semaphores, barriers and elections, including those of etcd's clients. Nothing lists them, but each
+ * holder or waiter has a lock key `NAME/<lease in hex>` that is attached to that lease. So a walk over the leases finds
+ * all lock keys, however many other keys there are.
  */
 import { parseParticipant } from '@quorate/api/internal';
 import type { Key, KeyValue, LeaseId } from '@quorate/store';
@@ -134,7 +134,10 @@ export function listLocks({ filter = '', after }: NamesRequest, context: PageCal
   });
 }
 
-/** Reads the keys below the name, which is cheaper than a walk over all leases, and shows the wait queue at one revision. */
+/**
+ * Reads the keys below the name, which is cheaper than a walk over all leases, and shows the wait queue at one
+ * revision.
+ */
 export async function showLock(name: Key, context: PageCallContext): Promise<Lock | undefined> {
   if (!mayRead(context, lockKeyRangeOf(name))) return undefined;
   return await inSlices(context, function* (view) {

@@ -1,4 +1,7 @@
-/** Retries or removes many jobs, a part in each call. Jobs after `seenRevision` stay, so the work ends even if retried jobs fail again. */
+/**
+ * Retries or removes many jobs, a part in each call. Jobs after `seenRevision` stay, so the work ends even if retried
+ * jobs fail again.
+ */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { op, type Store, when } from '@quorate/api';
 import {
@@ -24,7 +27,10 @@ const BATCH_SIZE = 16;
 /** Number of jobs, and milliseconds of changes, after which a call returns a cursor. */
 const JOBS_PER_CALL_MAX = 512;
 const CALL_MS_MAX = 1_000;
-/** Fraction of the failed jobs that one call may retry if that is more than JOBS_PER_CALL_MAX, because each call reads all their keys. */
+/**
+ * Fraction of the failed jobs that one call may retry if that is more than JOBS_PER_CALL_MAX, because each call reads
+ * all their keys.
+ */
 const RETRIED_SHARE = 1 / 32;
 
 function byAge(one: JobRef, other: JobRef): number {
@@ -35,7 +41,9 @@ function cursorOf({ change }: Request, { id, revision }: JobRef): string {
   return change === 'retry' ? `${revision} ${id}` : id;
 }
 
-/** Returns the oldest jobs after the cursor. A group's jobs fail one after another, so their age is the group's order. */
+/**
+ * Returns the oldest jobs after the cursor. A group's jobs fail one after another, so their age is the group's order.
+ */
 async function oldestOf(request: Request, reader: Store, signal: AbortSignal): Promise<JobWindow> {
   const { queue, state, seenRevision } = request;
   const [, revision = 0, id = ''] = /^(\d+) (.*)$/s.exec(request.after ?? '') ?? [];

@@ -38,7 +38,10 @@ export function pageOf(names: Iterable<string>, { filter, after }: NamesRequest)
   return { rows, next: rest.length > PAGE_ROWS ? rows.at(-1) : undefined, total: matching.length };
 }
 
-/** Maps names to rows, a few at a time. Reads that run together share a request to the leader, but also block the event loop together. */
+/**
+ * Maps names to rows, a few at a time. Reads that run together share a request to the leader, but also block the event
+ * loop together.
+ */
 export async function rowsOf<Name, Row>(
   names: readonly Name[],
   read: (name: Name) => Promise<Row>,
@@ -70,7 +73,10 @@ export interface Registry<Row> {
   readonly errorRowOf: (name: string, problem: string) => Row;
 }
 
-/** Returns a page of the rows that the caller may read. A row whose records are too large says so, and the others are served. */
+/**
+ * Returns a page of the rows that the caller may read. A row whose records are too large says so, and the others are
+ * served.
+ */
 export async function listRows<Row>(
   request: NamesRequest,
   context: PageCallContext,
@@ -104,8 +110,9 @@ function namesOf(
       if (view.spend(4 + key.length / BYTES_PER_WORK)) yield;
       if ((yield* view.versionAt(keys.head, view.revision)) === NO_VERSION) continue;
       const whole = nameIn(Buffer.from(key, 'latin1'));
-      if (whole === undefined || !matches(whole) || !mayRead(context, prefixInterval(keyOf(dataPrefixOf(whole)))))
+      if (whole === undefined || !matches(whole) || !mayRead(context, prefixInterval(keyOf(dataPrefixOf(whole))))) {
         continue;
+      }
       const name = whole.length > NAME_CHARS_MAX ? `${Buffer.from(whole.slice(0, NAME_CHARS_MAX)).toString()}…` : whole;
       total += 1;
       if ((after !== undefined && name <= after) || name > (names[PAGE_ROWS] ?? name) || names.includes(name)) continue;

@@ -97,8 +97,9 @@ async function scheduleProblemsOf(context: PageCallContext): Promise<SchedulePro
     const latest = runs && parseRuns(parseRecord(runs.value))?.[0];
     if (latest?.error !== undefined && !isMissed(latest)) failedSchedules.add(name);
     if (isMissed(latest)) schedules.add(name);
-    else if (withoutProcesses.length <= PAGE_ROWS && countUnderPrefix(context, keys.processes) === 0)
+    else if (withoutProcesses.length <= PAGE_ROWS && countUnderPrefix(context, keys.processes) === 0) {
       withoutProcesses.push(name);
+    }
   });
   // A schedule without processes records nothing, so its pattern must be evaluated, which can take milliseconds.
   const rows = await rowsOf(withoutProcesses.slice(0, PAGE_ROWS), (name) => showSchedule(name, context), 2);

@@ -137,7 +137,10 @@ interface Candidates {
   readonly after: (count: number) => string | undefined;
 }
 
-/** Returns job ids in execution order, or undefined if there are too many. Only a group's waiting jobs have keys of their own. */
+/**
+ * Returns job ids in execution order, or undefined if there are too many. Only a group's waiting jobs have keys of
+ * their own.
+ */
 async function sortedIdsOf(
   { queue, state, group }: RequestOf<'jobs'>,
   store: Store,
@@ -153,7 +156,10 @@ async function sortedIdsOf(
   return keyCount <= SORTED_MAX ? await idsOf(store, keys, state, { signal }) : undefined;
 }
 
-/** Returns the maximum number of jobs to read for one page. A group filter needs more, because the group's jobs are mixed with others. */
+/**
+ * Returns the maximum number of jobs to read for one page. A group filter needs more, because the group's jobs are
+ * mixed with others.
+ */
 function readMaxOf({ group }: RequestOf<'jobs'>): number {
   return group === undefined ? PAGE_ROWS : SORTED_MAX;
 }

@@ -1,4 +1,6 @@
-/** The plain keys of the sample shop, without their prefix. A value that is neither text nor bytes is stored as JSON. */
+/**
+ * The plain keys of the sample shop, without their prefix. A value that is neither text nor bytes is stored as JSON.
+ */
 
 const DATABASE = { host: 'db-1.internal', port: 5432, database: 'shop', pool: { min: 2, max: 10 }, timeoutMs: 5000 };
 const CHECKOUT = { enabled: false, percent: 0, countries: ['DE'] };

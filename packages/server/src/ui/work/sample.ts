@@ -1,6 +1,6 @@
 /**
- * Sample data: a small shop below `shop/`, with something to see on every page. The shop's processes are real workers, schedulers and
- * holders of locks, so retrying a job or triggering a schedule works too.
+ * Sample data: a small shop below `shop/`, with something to see on every page. The shop's processes are real workers,
+ * schedulers and holders of locks, so retrying a job or triggering a schedule works too.
  */
 import { linkSignals, onAbort, op, type Store, StoreError, when } from '@quorate/api';
 import { pause } from '@quorate/api/common';
@@ -25,8 +25,8 @@ interface Shop {
 }
 
 /**
- * Resolves when the data is written. The shop's processes run until the signal is aborted; the caller then closes the stores. Rejects with
- * `conflict`, and writes nothing, if a key begins with `shop/`.
+ * Resolves when the data is written. The shop's processes run until the signal is aborted; the caller then closes the
+ * stores. Rejects with `conflict`, and writes nothing, if a key begins with `shop/`.
  */
 export async function startSample(
   storeOf: (processName: string) => Store | Promise<Store>,
@@ -120,8 +120,9 @@ async function startQueues({ webs: [web], workers, signal, run, until }: Shop): 
   }
   run(workers[1].queue(`${ROOT}thumbnails`).work((_, job) => untilAborted(job.signal), { parallel: 2, ttlMs, signal }));
 
-  for (const month of ['07', '08', '09'])
+  for (const month of ['07', '08', '09']) {
     await web.queue(`${ROOT}exports`).add({ report: 'vat', month }, { id: `vat-${month}` });
+  }
   const webhooks = web.queue(`${ROOT}webhooks`);
   const announce = (...orders: readonly number[]): Promise<unknown> =>
     webhooks.addMany(

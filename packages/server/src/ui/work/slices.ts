@@ -4,7 +4,9 @@ import type { BrowseView, IncrementalTask } from '@quorate/store/browse/view';
 import type { PageCallContext } from '../common/call.js';
 import { CallError } from '../common/errors.js';
 
-/** Runs `walk` until it returns. The view gives every lease and key, so `walk` must authorize each one that it reveals. */
+/**
+ * Runs `walk` until it returns. The view gives every lease and key, so `walk` must authorize each one that it reveals.
+ */
 export async function inSlices<Result>(
   context: PageCallContext,
   walk: (view: BrowseView) => IncrementalTask<Result>,

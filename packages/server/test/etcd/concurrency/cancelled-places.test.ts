@@ -1,6 +1,6 @@
 /**
- * Tests how cancelled calls affect lock and election queues. In some tests, a cancellation arrives only after the same session has
- * rejoined the queue with a new call.
+ * Tests how cancelled calls affect lock and election queues. In some tests, a cancellation arrives only after the same
+ * session has rejoined the queue with a new call.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -125,7 +125,8 @@ test('a Lock whose place in the queue was given up and taken again does not repo
   await until(() => watchers(server) === 1);
   const second = begin(server, Lock, { name: NAME, lease: 3n });
   await until(() => watchers(server) === 2);
-  // Make the session with lease 2 leave the lock's queue and rejoin it. That session then waits behind the session with lease 3.
+  // Make the session with lease 2 leave the lock's queue and rejoin it. That session then waits behind the session with
+  // lease 3.
   await call(server, Unlock, { key: bytes('name/2') });
   const last = begin(server, Lock, { name: NAME, lease: 2n });
   await until(() => watchers(server) === 3);

@@ -1,4 +1,7 @@
-/** Checks servers/permission-table.ts at members whose state is not simply the cluster's: one that joins, lags, is restored or is removed [P1]. */
+/**
+ * Checks servers/permission-table.ts at members whose state is not simply the cluster's: one that joins, lags, is
+ * restored or is removed [P1].
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -29,7 +32,10 @@ const AUTH = SERVICES['etcdserverpb.Auth'];
 /** Long enough that a member whose entries are held back keeps its leader while a busy machine runs the table. */
 const TUNING = { electionMs: 5000, requestTimeoutMs: 20_000 };
 
-/** Calls that a member answers without its leader. They change nothing, and reveal only a state that the caller was allowed to see. */
+/**
+ * Calls that a member answers without its leader. They change nothing, and reveal only a state that the caller was
+ * allowed to see.
+ */
 const FROM_OLD_STATE: ReadonlySet<string> = new Set([
   'Range, serializable',
   'Txn, a comparison',
@@ -98,7 +104,10 @@ function clientOf(t: TestContext, { address }: RunningServer, user?: string): Cl
   return client;
 }
 
-/** The calls of the web page that get past the guards. Calls for the status count only with `withStatus`, because they need no leader. */
+/**
+ * The calls of the web page that get past the guards. Calls for the status count only with `withStatus`, because they
+ * need no leader.
+ */
 async function admittedByPage({ address }: RunningServer, token: string, withStatus: boolean): Promise<string[]> {
   const page = new PageClient(`http://${address}/ui/`, { authorization: token && `Bearer ${token}` });
   const calls = [...CALLS].filter(
@@ -150,8 +159,8 @@ describe('the permission table', () => {
   const join: NonNullable<OpenOptions['join']> = (request) => first.member.cluster.join(request);
 
   /**
-   * Runs the denied calls while the third member gets no entries. Lets it catch up once the calls that need no leader are answered. On a
-   * busy machine, the member may have lost its leader by then.
+   * Runs the denied calls while the third member gets no entries. Lets it catch up once the calls that need no leader
+   * are answered. On a busy machine, the member may have lost its leader by then.
    */
   async function admittedWhileShut(
     t: TestContext,
@@ -207,7 +216,8 @@ describe('the permission table', () => {
     const byPage = admittedByPage(third, token, false);
     const { admitted, hadLeader } = await admittedWhileShut(t, new Map([['former', former]]));
     assert.deepEqual(await byPage, []);
-    // A member without a leader gives a backup on its old permissions, because it may be the survivor of a lost majority.
+    // A member without a leader gives a backup on its old permissions, because it may be the survivor of a lost
+    // majority.
     const isRecovery = (name: string): boolean => name === 'Snapshot' && !hadLeader;
     assert.deepEqual(
       admitted.filter((name) => !FROM_OLD_STATE.has(name) && !isRecovery(name)),

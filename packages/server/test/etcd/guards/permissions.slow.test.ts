@@ -1,4 +1,7 @@
-/** Checks the permissions in servers/permission-table.ts for every call and caller, over gRPC, the JSON gateway and the HTTP API at /key. */
+/**
+ * Checks the permissions in servers/permission-table.ts for every call and caller, over gRPC, the JSON gateway and the
+ * HTTP API at /key.
+ */
 import assert from 'node:assert/strict';
 import { describe, it, test } from 'node:test';
 import { SERVICES } from '@quorate/proto';
@@ -19,7 +22,8 @@ test('GHSA-q8m4-xhhv-38mg: every method has a row in the permission table, and n
   assert.throws(() => methodPolicyOf('/etcdserverpb.KV/Steal'), /no row in the permission table/u);
   const tested = new Set(ROWS.map(({ method }) => method.path));
   const untested = etcd.services.filter(({ method }) => !tested.has(method.path));
-  // Logging in requires no permission. The table also runs against etcd, which lacks Dispatch: api's fleet.stores.slow.test.ts has its callers.
+  // Logging in requires no permission. The table also runs against etcd, which lacks Dispatch: api's
+  // fleet.stores.slow.test.ts has its callers.
   assert.deepEqual(
     untested.map(({ method }) => method.path.replace(/^.*\//, '')),
     ['Authenticate', 'Dispatch'],

@@ -5,8 +5,8 @@ import { ROWS, refusalOf } from '@quorate/testkit/servers/permission-table';
 
 const REFUSAL = /etcdserver: (user name is empty|permission denied|invalid auth token|revision of auth store is old)$/u;
 /**
- * Responses that show that the caller passed the permission check. The list includes errors, because many of the test's permitted requests
- * fail afterwards, for example on a missing lease or user.
+ * Responses that show that the caller passed the permission check. The list includes errors, because many of the test's
+ * permitted requests fail afterwards, for example on a missing lease or user.
  */
 const ADMITTED: readonly RegExp[] = [
   /^ok$/u,
@@ -21,7 +21,10 @@ const verdictOf = (answer: string): string =>
 const httpVerdictOf = (status: number): string | number =>
   [200, 201, 400, 404, 405, 409].includes(status) ? 'may' : status;
 
-/** Sends every request as every caller, and lists the responses that differ from what servers/permission-table.ts expects. */
+/**
+ * Sends every request as every caller, and lists the responses that differ from what servers/permission-table.ts
+ * expects.
+ */
 export async function wrongAnswers(callers: ClientsByCaller): Promise<readonly string[]> {
   const wrong: string[] = [];
   for (const row of ROWS) {
@@ -33,8 +36,8 @@ export async function wrongAnswers(callers: ClientsByCaller): Promise<readonly s
       };
       check('gRPC', verdictOf(await doors.grpc(row)), text);
       if (method.httpPaths.length > 0) check('JSON', verdictOf(await doors.gateway(row)), text);
-      // The HTTP API at /key and /cluster refuses an outdated JWT for every call. etcd's API differs: it accepts an outdated JWT for admin
-      // calls.
+      // The HTTP API at /key and /cluster refuses an outdated JWT for every call. etcd's API differs: it accepts an
+      // outdated JWT for admin calls.
       const httpStatus = caller === 'old JWT of root' ? 401 : status;
       for (const one of http) check(`${one[0]} ${one[1]}`, httpVerdictOf(await doors.keyApi(one)), httpStatus);
     }
@@ -42,7 +45,10 @@ export async function wrongAnswers(callers: ClientsByCaller): Promise<readonly s
   return wrong;
 }
 
-/** Whether the member could not serve at the time. Elections send such an error with the code UNKNOWN, so its text counts too. */
+/**
+ * Whether the member could not serve at the time. Elections send such an error with the code UNKNOWN, so its text
+ * counts too.
+ */
 function isUnavailable(response: string): boolean {
   const texts = Object.values(ETCD_ERRORS).flatMap(({ grpcCode, text }) =>
     grpcCode === GRPC_CODES.UNAVAILABLE ? [`UNKNOWN ${text}`] : [],
@@ -51,12 +57,16 @@ function isUnavailable(response: string): boolean {
 }
 
 const LEARNER = /rpc not supported for learner$/u;
-/** A deleted user's token fails with one of several errors, depending on the step at which the member learns of the deletion. */
+/**
+ * A deleted user's token fails with one of several errors, depending on the step at which the member learns of the
+ * deletion.
+ */
 const DENIED = /user name not found$|^40[13]$/u;
 
 /**
- * Sends every request that the table denies, all at once, which is possible because none of them may change anything. Returns the names of
- * those that were admitted. Throws at a response that shows neither an admission nor a refusal, such as a missed deadline.
+ * Sends every request that the table denies, all at once, which is possible because none of them may change anything.
+ * Returns the names of those that were admitted. Throws at a response that shows neither an admission nor a refusal,
+ * such as a missed deadline.
  */
 export async function admittedInError(callers: ClientsByCaller): Promise<readonly string[]> {
   const admitted = new Set<string>();

@@ -103,8 +103,8 @@ test('a range of many keys is whole, over gRPC and as JSON, and others are answe
 
 test('a list returns keys of any bytes and length unchanged, in one pass and in two', async (t) => {
   const server = await runEtcd(t);
-  // The server handles short keys with a loop and longer keys with a native call, so test both kinds of key. The last key is longer than a
-  // response chunk.
+  // The server handles short keys with a loop and longer keys with a native call, so test both kinds of key. The last
+  // key is longer than a response chunk.
   const keys = [2, 48, 49, 64, 65, 300, 70_000].map((length) =>
     Buffer.from(Array.from({ length }, (_, at) => (0xfe - at) & 0xff)),
   );

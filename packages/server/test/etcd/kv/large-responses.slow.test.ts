@@ -41,8 +41,8 @@ test('as JSON, a response may be longer than all that may wait', async (t) => {
     assert.equal(status, 200);
     assert.ok(Buffer.from(valueOf(body), 'base64').equals(value), path);
   }
-  // Also test a response with many small values, which consists mostly of JSON text. The server has to buffer that text, whereas it keeps
-  // only references to large values.
+  // Also test a response with many small values, which consists mostly of JSON text. The server has to buffer that
+  // text, whereas it keeps only references to large values.
   for (let count = 0; count < 3000; count += 1) await server.member.kv.put(`many/${count}`, 'v'.repeat(100));
   const { body } = await postJson(server, '/v3/kv/range', { key: base64('many/'), range_end: base64('many0') });
   assert.equal(body.kvs.length, 3000);
@@ -54,7 +54,9 @@ test('as JSON, a response may be longer than all that may wait', async (t) => {
   watch.request.destroy();
 });
 
-/** Sends a request and never reads the response. Use it for responses that are too large for the connection's buffers. */
+/**
+ * Sends a request and never reads the response. Use it for responses that are too large for the connection's buffers.
+ */
 async function askWithoutReading({ address }: RunningEtcd, path: string, body: string, headers = ''): Promise<Socket> {
   const socket = connect(Number(address.split(':').at(-1)), 'localhost');
   socket.on('error', () => {});
@@ -71,8 +73,8 @@ test('as JSON, clients that do not read delay nobody, and lose their responses i
   const all = JSON.stringify({ key: base64('all/'), range_end: base64('all0') });
   const unread = [];
   for (let count = 0; count < 3; count += 1) unread.push(await askWithoutReading(server, '/v3/kv/range', all));
-  // Also leave a watch stream unread. The server closes the unread range responses but must keep the watch open, because an unread watch
-  // needs little memory.
+  // Also leave a watch stream unread. The server closes the unread range responses but must keep the watch open,
+  // because an unread watch needs little memory.
   const watch = await askWithoutReading(
     server,
     '/v3/watch',
@@ -120,7 +122,8 @@ test('as JSON, where too much text waits, others wait until the client has lost 
   const value = Buffer.alloc(2000);
   for (let count = 0; count < 8000; count += 1) await server.member.kv.put(`all/${count}`, value);
   const range = { key: base64('all/'), range_end: base64('all0') };
-  // Include a put, so that the server has to buffer the whole response. A plain range response is generated only as the client reads.
+  // Include a put, so that the server has to buffer the whole response. A plain range response is generated only as the
+  // client reads.
   const writing = { success: [{ request_range: range }, { request_put: { key: FOO } }] };
   const first = await askWithoutReading(server, '/v3/kv/txn', JSON.stringify(writing));
   await until(() => first.bytesRead > 0);

@@ -8,7 +8,10 @@ import { Headers } from '../../../src/etcd/common/header.js';
 import { rangeMessage, rangeOperation } from '../../../src/etcd/common/translate.js';
 import { parsePlainGet, respondToPlainGet } from '../../../src/etcd/kv/plain-get.js';
 
-/** Returns whether the request takes the fast path. If it does, also asserts that the fast and ordinary paths parse it identically. */
+/**
+ * Returns whether the request takes the fast path. If it does, also asserts that the fast and ordinary paths parse it
+ * identically.
+ */
 function isPlain(bytes: Uint8Array): boolean {
   const get = parsePlainGet(bytes);
   if (get === undefined) return false;

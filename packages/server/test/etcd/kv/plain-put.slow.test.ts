@@ -27,7 +27,10 @@ function ordinaryCommand(request: Uint8Array): Uint8Array | undefined {
   }
 }
 
-/** Returns whether the request takes the fast path. If it does, also asserts that the fast and ordinary paths build the same command. */
+/**
+ * Returns whether the request takes the fast path. If it does, also asserts that the fast and ordinary paths build the
+ * same command.
+ */
 function check(request: Uint8Array): boolean {
   const command = plainPutCommand(request);
   if (command === undefined) return parseOmitPrevPut(request) !== undefined;
@@ -161,7 +164,8 @@ test('a plain put gets the same response on both paths, however the member ends 
   ];
   for (end of ends) {
     const short = await outcome({ key: Buffer.from('a'), value: Buffer.from('1') });
-    // Protobuf omits an empty value from the encoded request, so this request takes the ordinary path instead of the fast path.
+    // Protobuf omits an empty value from the encoded request, so this request takes the ordinary path instead of the
+    // fast path.
     assert.deepEqual(short, await outcome({ key: Buffer.from('a') }));
   }
 });

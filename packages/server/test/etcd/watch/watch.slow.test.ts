@@ -542,8 +542,8 @@ test('a watch whose stream ends with its confirmation watches nothing', async (t
 
 test('a watch that catches up gets up to 1,000 revisions at once, with the present revision in the header, as in etcd', async (t) => {
   const server = await runEtcd(t);
-  // Clients accept messages of up to 4 MiB, so only two of these 1.4 MB values fit into one message. The eight puts therefore arrive in
-  // four messages.
+  // Clients accept messages of up to 4 MiB, so only two of these 1.4 MB values fit into one message. The eight puts
+  // therefore arrive in four messages.
   for (let count = 0; count < 8; count += 1) await server.member.kv.put('large', Buffer.alloc(1_400_000));
   // Only every 1,000th revision changes the key `sparse`, so its events are far apart in the history.
   for (let count = 0; count < 3000; count += 1) await server.member.kv.put(count % 1000 === 0 ? 'sparse' : 'other', '');

@@ -14,7 +14,10 @@ export interface Answer {
 const OWN_FIELDS: ReadonlySet<string> = new Set(['cluster_id', 'member_id', 'raft_term']);
 /** Matches the Go gRPC library's error for malformed messages, whose wording differs from ours. */
 const MALFORMED = /^grpc: error unmarshalling request: .*$/s;
-/** A lease's remaining time is rounded down to whole seconds, so etcd and Quorate may report times that differ by one second. */
+/**
+ * A lease's remaining time is rounded down to whole seconds, so etcd and Quorate may report times that differ by one
+ * second.
+ */
 const TTL_TOLERANCE_SECONDS = 1;
 
 export function answerOf(method: Method<unknown, unknown>, outcome: Outcome<unknown>): Answer {
@@ -37,8 +40,8 @@ export function isSame(name: string, one: Answer, other: Answer): boolean {
 }
 
 /**
- * Normalizes two LeaseTimeToLive answers for comparison. Remaining TTLs that differ by one second count as equal. The lease's keys are
- * sorted, because etcd 3.4 returns them unordered.
+ * Normalizes two LeaseTimeToLive answers for comparison. Remaining TTLs that differ by one second count as equal. The
+ * lease's keys are sorted, because etcd 3.4 returns them unordered.
  */
 function timeToLivePair(one: Answer, other: Answer): [Answer, Answer] {
   const first = one.reply as JsonObject | undefined;

@@ -9,8 +9,8 @@ const WAITING: ReadonlySet<string> = new Set(['/v3lockpb.Lock/Lock', '/v3electio
 const NEWER: ReadonlySet<string> = new Set([
   '/etcdserverpb.Maintenance/Downgrade',
   '/etcdserverpb.Auth/AuthStatus',
-  // The empty request lacks both a role and a permission. etcd 3.4 reports the missing role, while 3.5 and later report the missing
-  // permission.
+  // The empty request lacks both a role and a permission. etcd 3.4 reports the missing role, while 3.5 and later report
+  // the missing permission.
   '/etcdserverpb.Auth/RoleGrantPermission',
   // etcd accepts a compaction at revision 0, because its compacted revision starts at -1 (see requests.ts).
   '/etcdserverpb.KV/Compact',
@@ -31,8 +31,8 @@ export async function emptyRequestStatuses(client: GrpcClient): Promise<Readonly
   for (const path of emptyRequestPaths()) {
     const { code, message } = await client.callBytes(path, new Uint8Array(0));
     statuses[path] = { code, message };
-    // etcd silently drops a membership change until its Raft layer has learned that the previous change was applied. A linearizable read
-    // gives the Raft layer time to catch up.
+    // etcd silently drops a membership change until its Raft layer has learned that the previous change was applied. A
+    // linearizable read gives the Raft layer time to catch up.
     if (path.includes('.Cluster/')) await client.callBytes(RANGE, KEY_A);
   }
   return statuses;

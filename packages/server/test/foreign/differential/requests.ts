@@ -1,6 +1,6 @@
 /**
- * Generates random range, put, delete, transaction, compaction and lease requests that cover every option, as well as invalid requests
- * for each etcd error. It uses few keys, values and leases, so that requests collide.
+ * Generates random range, put, delete, transaction, compaction and lease requests that cover every option, as well as
+ * invalid requests for each etcd error. It uses few keys, values and leases, so that requests collide.
  */
 import {
   type CompactionRequest,
@@ -18,7 +18,8 @@ import {
 import type { Random } from '../support/random.js';
 
 /**
- * The current and compacted revisions, as reported by the servers under test. The request generator uses them to pick realistic revisions.
+ * The current and compacted revisions, as reported by the servers under test. The request generator uses them to pick
+ * realistic revisions.
  */
 export interface Known {
   revision: number;
@@ -26,8 +27,8 @@ export interface Known {
 }
 
 /**
- * A gRPC call to make: a method and its request. For malformed calls, `path` overrides the method's path and `bytes` overrides the encoded
- * request.
+ * A gRPC call to make: a method and its request. For malformed calls, `path` overrides the method's path and `bytes`
+ * overrides the encoded request.
  */
 export interface Call {
   readonly method: Method<unknown, unknown>;
@@ -60,8 +61,8 @@ const VALUES: readonly Uint8Array[] = [
 const LEASES: readonly bigint[] = [1n, 2n, 3n, 4n, 2n ** 62n, -5n];
 const UNKNOWN_LEASE = 999n;
 /**
- * Base TTL of generated leases, long enough that no lease expires during a run. Each lease's TTL is this base plus a multiple of
- * TTL_STEP_SECONDS. The large steps keep the order of the leases' deadlines independent of request timing.
+ * Base TTL of generated leases, long enough that no lease expires during a run. Each lease's TTL is this base plus a
+ * multiple of TTL_STEP_SECONDS. The large steps keep the order of the leases' deadlines independent of request timing.
  */
 const TTL_BASE_SECONDS = 1_000_000;
 const TTL_STEP_SECONDS = 10_000;
@@ -81,8 +82,9 @@ export class RequestSource {
   readonly #known: Known;
   #ttls = 0;
   /**
-   * Allowed difference: etcd panics if a transaction deletes a key and then writes it with ignoreValue or ignoreLease, while Quorate
-   * refuses the transaction. To avoid the panic, generated transactions never combine deletions with these options.
+   * Allowed difference: etcd panics if a transaction deletes a key and then writes it with ignoreValue or ignoreLease,
+   * while Quorate refuses the transaction. To avoid the panic, generated transactions never combine deletions with
+   * these options.
    */
   #mayIgnore = true;
   #mayDelete = true;
@@ -227,7 +229,8 @@ export class RequestSource {
       key: this.key(),
       rangeEnd: random.oneIn(3) ? this.rangeEnd() : NO_BYTES,
     };
-    // Sometimes generate a malformed comparison, whose operand is missing or in the wrong field. The server then uses 0 as the operand.
+    // Sometimes generate a malformed comparison, whose operand is missing or in the wrong field. The server then uses 0
+    // as the operand.
     switch (random.oneIn(15) ? random.pick(['VERSION', 'VALUE', undefined] as const) : target) {
       case 'VERSION':
         return { ...shown, version: random.below(4) - (random.oneIn(20) ? 2 : 0) };
@@ -252,8 +255,8 @@ export class RequestSource {
     // Leave the latest revisions uncompacted, so that requests can still read older revisions.
     const usual = compactRevision + this.#random.below(Math.max(1, revision - compactRevision - 20));
     const drawn = isUsual ? usual : this.revision();
-    // Allowed difference: etcd accepts a first compaction at revision 0 as a no-op, because its compacted revision starts at -1. Quorate
-    // refuses that request, so compact at revision 1 instead.
+    // Allowed difference: etcd accepts a first compaction at revision 0 as a no-op, because its compacted revision
+    // starts at -1. Quorate refuses that request, so compact at revision 1 instead.
     const first = compactRevision === 0 && drawn === 0 ? 1 : drawn;
     return { revision: first, physical: this.#random.oneIn(2) };
   }
@@ -273,8 +276,8 @@ export class RequestSource {
     const random = this.#random;
     const ID = random.pick(LEASES);
     if (random.oneIn(15)) return { ID, TTL: TTL_TOO_LARGE_SECONDS };
-    // A lease with such a short TTL would expire during the run. To prevent that, session.ts revokes the lease at once on etcd and on
-    // Quorate.
+    // A lease with such a short TTL would expire during the run. To prevent that, session.ts revokes the lease at once
+    // on etcd and on Quorate.
     if (random.oneIn(6)) return { ID: 0n, TTL: random.pick([0, -1, 1, 2, 3]) };
     this.#ttls += 1;
     return { ID, TTL: TTL_BASE_SECONDS + (this.#ttls % TTL_STEPS) * TTL_STEP_SECONDS };

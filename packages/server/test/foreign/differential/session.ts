@@ -1,8 +1,8 @@
 /**
  * Sends the same random requests to a real etcd and to Quorate, one at a time, and compares every response.
  *
- * Requests are generated from the seed and from earlier responses. Once the two servers have answered differently, the seed no longer
- * reproduces the rest of the run.
+ * Requests are generated from the seed and from earlier responses. Once the two servers have answered differently, the
+ * seed no longer reproduces the rest of the run.
  */
 import { type MessageInit, type ResponseHeader, SERVICES, type WatchCreateRequest } from '@quorate/proto';
 import { GrpcClient, type Outcome } from '../support/grpc-client.js';
@@ -27,8 +27,8 @@ export interface DifferentialResult {
 }
 
 /**
- * WATCH_STEP_IN: on average, one in this many steps is a watch operation. WATCH_CHECK_EVERY: number of requests between comparisons of
- * watch events.
+ * WATCH_STEP_IN: on average, one in this many steps is a watch operation. WATCH_CHECK_EVERY: number of requests between
+ * comparisons of watch events.
  */
 const WATCH_STEP_IN = 80;
 const WATCH_CHECK_EVERY = 200;
@@ -104,7 +104,10 @@ export class DifferentialSession {
     if (granted.every((ID) => ID !== undefined)) await this.#giveBack(step, granted);
   }
 
-  /** Revokes a lease whose id was chosen by the server. `ids` holds two ids, because etcd and Quorate each chose their own. */
+  /**
+   * Revokes a lease whose id was chosen by the server. `ids` holds two ids, because etcd and Quorate each chose their
+   * own.
+   */
   async #giveBack(step: number, ids: readonly bigint[]): Promise<void> {
     const outcomes = await Promise.all(
       this.#clients.map((client, i) => client.call(LEASE.LeaseRevoke, { ID: ids[i] ?? 0n })),
@@ -150,7 +153,8 @@ export class DifferentialSession {
     return {
       key: this.#source.key(),
       rangeEnd: this.#source.rangeEnd(),
-      // Allowed difference: etcd 3.4 creates and then cancels a watch at a negative revision, while newer versions refuse it [E18].
+      // Allowed difference: etcd 3.4 creates and then cancels a watch at a negative revision, while newer versions
+      // refuse it [E18].
       startRevision: random.oneIn(2) ? 0 : this.#past(Math.max(0, this.#source.revision())),
       filters: random.pick([[], [], [], ['NOPUT'], ['NODELETE'], ['NOPUT', 'NODELETE'], [9]]),
       prevKv: random.oneIn(2),
@@ -159,7 +163,10 @@ export class DifferentialSession {
     };
   }
 
-  /** Allowed difference: watches in etcd 3.4 miss a deletion at exactly the compacted revision, while newer versions deliver it. */
+  /**
+   * Allowed difference: watches in etcd 3.4 miss a deletion at exactly the compacted revision, while newer versions
+   * deliver it.
+   */
   #past(revision: number): number {
     return revision > 0 && revision === this.#known.compactRevision ? revision + 1 : revision;
   }
@@ -184,8 +191,8 @@ async function ask(client: GrpcClient, { method, request, path, bytes }: Call): 
 }
 
 /**
- * If the server chose the id of a granted lease, returns that id and masks it in the response. etcd and Quorate choose different ids, so
- * their responses would otherwise never match.
+ * If the server chose the id of a granted lease, returns that id and masks it in the response. etcd and Quorate choose
+ * different ids, so their responses would otherwise never match.
  */
 function grantedByServer(call: Call, outcome: Outcome<unknown>): bigint | undefined {
   if (call.method.name !== 'LeaseGrant' || (call.request as { ID?: bigint }).ID !== 0n) return undefined;

@@ -1,5 +1,6 @@
 /**
- * Opens the same watches on etcd and Quorate, with one stream to each server. Both servers must deliver the same events in the same order.
+ * Opens the same watches on etcd and Quorate, with one stream to each server. Both servers must deliver the same events
+ * in the same order.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
@@ -7,7 +8,9 @@ import { type JsonValue, type MessageInit, type WatchCreateRequest, WatchRequest
 import type { GrpcStream } from '../support/grpc-client.js';
 import { masked } from './answers.js';
 
-/** Number of polls before giving up. A time limit would be unreliable, because a busy machine may stall this process. */
+/**
+ * Number of polls before giving up. A time limit would be unreliable, because a busy machine may stall this process.
+ */
 const POLLS_MAX = 10_000;
 const POLL_MS = 1;
 const ASKED_SHOWN = 8;
@@ -38,7 +41,8 @@ class WatchLog {
     }
     const { events, ...rest } = response;
     const { events: told, ...shown } = WatchResponse.toJson(response);
-    // Compare only the events, not the responses that carry them. Each server may batch revisions into responses differently.
+    // Compare only the events, not the responses that carry them. Each server may batch revisions into responses
+    // differently.
     if (Array.isArray(told)) lines.push(...told);
     if (rest.created) this.#newest = rest.watchId;
     if (rest.watchId === this.#newest) this.#told += events.length;
@@ -87,7 +91,8 @@ export class WatchPair {
   }
 
   /**
-   * Cancels a watch on etcd and on Quorate. For a watch that does not exist, pass `isKnown` as false, because the servers will not reply.
+   * Cancels a watch on etcd and on Quorate. For a watch that does not exist, pass `isKnown` as false, because the
+   * servers will not reply.
    */
   async cancel(watchId: number, isKnown: boolean): Promise<void> {
     await this.#ask({ cancelRequest: { watchId } }, isKnown);
@@ -103,8 +108,8 @@ export class WatchPair {
   }
 
   /**
-   * Waits until etcd and Quorate have sent the same watch events. If their events still differ when polling ends, returns the first
-   * difference.
+   * Waits until etcd and Quorate have sent the same watch events. If their events still differ when polling ends,
+   * returns the first difference.
    */
   async agree(): Promise<WatchDifference | undefined> {
     for (let polls = 0; ; polls += 1) {
@@ -120,7 +125,10 @@ export class WatchPair {
     return undefined;
   }
 
-  /** Discards the events that were already compared. Keeps the last record of each watch, because it shows whether the watch has ended. */
+  /**
+   * Discards the events that were already compared. Keeps the last record of each watch, because it shows whether the
+   * watch has ended.
+   */
   #forget(): void {
     for (const { lines } of this.#logs) {
       for (const told of lines.values()) told.splice(0, told.length - 1);
@@ -128,8 +136,8 @@ export class WatchPair {
   }
 
   /**
-   * Waits until every watch that started at a past revision has caught up, so that a later compaction cannot cancel it. This can be slow,
-   * because etcd updates lagging watches only every 100 ms.
+   * Waits until every watch that started at a past revision has caught up, so that a later compaction cannot cancel it.
+   * This can be slow, because etcd updates lagging watches only every 100 ms.
    *
    * `key` and `revision` must identify the latest change in the store.
    */

@@ -1,9 +1,11 @@
 /**
- * Runs the three loads from load.ts at full size on three members, and prints the latency that another client sees meanwhile:
+ * Runs the three loads from load.ts at full size on three members, and prints the latency that another client sees
+ * meanwhile:
  *
  *     node packages/server/dist/test/foreign/slow-readers/bin.js [--system etcd]
  *
- * Members keep their data under TMPDIR. The clients share one machine with the members, and reading the responses takes most of the time.
+ * Members keep their data under TMPDIR. The clients share one machine with the members, and reading the responses takes
+ * most of the time.
  */
 import { parseArgs } from 'node:util';
 import { ForeignSystem, type SystemName } from '../support/systems.js';

@@ -1,6 +1,6 @@
 /**
- * Three heavy but legitimate loads: slow watchers, mass read timeouts, and concurrent large range requests. Each function fails if a
- * call is refused, a watch ends or misses an event, or a connection closes.
+ * Three heavy but legitimate loads: slow watchers, mass read timeouts, and concurrent large range requests. Each
+ * function fails if a call is refused, a watch ends or misses an event, or a connection closes.
  */
 import assert from 'node:assert/strict';
 import { SERVICES, type WatchResponse } from '@quorate/proto';
@@ -83,7 +83,8 @@ export interface Timeouts {
 }
 
 /**
- * Makes many reads on one member time out together, by pausing all other members. A watch on the same connection as the reads must survive.
+ * Makes many reads on one member time out together, by pausing all other members. A watch on the same connection as the
+ * reads must survive.
  */
 export async function timeOutTogether(system: ForeignSystem, { reads, timeoutMs }: Timeouts): Promise<ProbeResult> {
   const [member, ...others] = system.members as [ForeignMember, ...ForeignMember[]];

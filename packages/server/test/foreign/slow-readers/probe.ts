@@ -1,6 +1,6 @@
 /**
- * A latency probe that repeatedly writes and reads one small key from a separate process. When stopped, it reports its failures and its
- * median and worst latency.
+ * A latency probe that repeatedly writes and reads one small key from a separate process. When stopped, it reports its
+ * failures and its median and worst latency.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';

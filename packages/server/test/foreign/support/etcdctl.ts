@@ -5,7 +5,9 @@ import type { ForeignSystem } from './systems.js';
 
 const TIMEOUT_MS = 30_000;
 const POLL_MS = 5;
-/** A busy machine can exceed etcdctl's defaults of 2 s and 5 s. A command's own flags come later, and override these. */
+/**
+ * A busy machine can exceed etcdctl's defaults of 2 s and 5 s. A command's own flags come later, and override these.
+ */
 const PATIENT_FLAGS = ['--dial-timeout=20s', '--command-timeout=20s'];
 
 export interface Printed {
@@ -89,7 +91,10 @@ export async function etcdctl(
   return command.ended();
 }
 
-/** Normalizes output so that Quorate and etcd can be compared. Addresses, directories and run-specific values become placeholders. */
+/**
+ * Normalizes output so that Quorate and etcd can be compared. Addresses, directories and run-specific values become
+ * placeholders.
+ */
 export function comparable(system: ForeignSystem, text: string): string {
   let shown = text.replaceAll(system.folder, 'FOLDER');
   for (const { name, endpoint, peerUrl } of system.members) {
@@ -105,8 +110,8 @@ export function comparable(system: ForeignSystem, text: string): string {
         'N',
       )
       .replaceAll(/(?<="(?:ClusterID|MemberID|RaftTerm|Leader|RaftIndex|DBSize|Hash)" ?: ?)\d+/g, 'N')
-      // Mask the hexadecimal ids of members, clusters and leases. Also mask the spaces before each id, because shorter ids get more
-      // padding.
+      // Mask the hexadecimal ids of members, clusters and leases. Also mask the spaces before each id, because shorter
+      // ids get more padding.
       .replaceAll(/ *\b[0-9a-f]{8,16}\b/g, (id) => (id.startsWith(' ') ? ' HEX' : 'HEX'))
       .replaceAll(/\b3\.\d+\.\d+\b/g, 'VERSION')
       .replaceAll(/\b[\d.]+ (?:kB|MB|B)\b/g, 'SIZE')

@@ -1,11 +1,14 @@
-/** A small gRPC client on node:http2. It shows a server's responses exactly, and can send requests that no other client would. */
+/**
+ * A small gRPC client on node:http2. It shows a server's responses exactly, and can send requests that no other client
+ * would.
+ */
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } from 'node:http2';
 import { GRPC_PREFIX_BYTES, type MessageInit, type Method } from '@quorate/proto';
 
 const CALL_TIMEOUT_MS = 30_000;
 /**
- * Memory limit of the HTTP/2 session. It is generous, because Node.js drops responses once the limit is exceeded. The unsent data of
- * refused calls also counts toward the limit.
+ * Memory limit of the HTTP/2 session. It is generous, because Node.js drops responses once the limit is exceeded. The
+ * unsent data of refused calls also counts toward the limit.
  */
 const SESSION_MEGABYTES = 4_096;
 /** Default flow-control window, large enough that it never delays a test. */
@@ -25,7 +28,10 @@ function framed(message: Uint8Array): Buffer {
   return bytes;
 }
 
-/** Splits incoming bytes into messages. One message may span thousands of chunks, so the chunks are not joined until it is complete. */
+/**
+ * Splits incoming bytes into messages. One message may span thousands of chunks, so the chunks are not joined until it
+ * is complete.
+ */
 class Unframer {
   #chunks: Buffer[] = [];
   #bytes = 0;

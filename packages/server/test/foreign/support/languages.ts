@@ -1,6 +1,7 @@
 /**
- * Installs and runs etcd's client libraries for other languages. Each library is driven by a small program in ../clients, which makes
- * calls and prints the responses. The language's package manager installs the library into a temporary directory.
+ * Installs and runs etcd's client libraries for other languages. Each library is driven by a small program in
+ * ../clients, which makes calls and prints the responses. The language's package manager installs the library into a
+ * temporary directory.
  */
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { cp } from 'node:fs/promises';
@@ -15,7 +16,10 @@ const SOURCES = fileURLToPath(new URL('../../../../test/foreign/clients/', impor
 const CACHE = path.join(TOOLS, 'cache');
 const run = promisify(execFile);
 
-/** JVM flags for a fast start. The programs run for only seconds, so the optimizing compiler would cost more than it saves. */
+/**
+ * JVM flags for a fast start. The programs run for only seconds, so the optimizing compiler would cost more than it
+ * saves.
+ */
 const QUICK_JAVA = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC'];
 const COPY_JARS = 'org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies';
 
